@@ -23,6 +23,7 @@ func arrows() map[string][]string {
 		"":           {},
 		"session":    {},
 		"auth":       {"session"},
+		"keyspace":   {},
 		"fsm":        {"session"},
 		"fsm/backup": {"fsm"},
 		"connlimit":  {"session"},

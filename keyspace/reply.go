@@ -1,0 +1,89 @@
+package keyspace
+
+// Kind is the RESP3 type of a reply. RESP2 clients get the form named in the comment.
+type Kind uint8
+
+// The kinds of replies.
+const (
+	KindNull      Kind = iota // RESP2: null bulk string
+	KindNullArray             // RESP2: null array
+	KindStatus                // Str
+	KindError                 // Str, which starts with a code such as ERR
+	KindInt                   // Int
+	KindBulk                  // Str
+	KindKey                   // Str is a key as the Tx knows it; the client gets its name as a bulk string
+	KindDouble                // Str is the formatted number. RESP2: bulk string
+	KindBool                  // Int is 0 or 1. RESP2: integer
+	KindBigNumber             // Str. RESP2: bulk string
+	KindVerbatim              // Str starts with a format such as "txt:". RESP2: bulk string without it
+	KindArray                 // Elems
+	KindSet                   // Elems. RESP2: array
+	KindMap                   // Elems alternate between key and value. RESP2: flat array
+	KindPairs                 // Elems alternate as in a map. RESP3: array of two-element arrays. RESP2: flat array
+	KindPush                  // Elems. RESP2: array
+)
+
+// Reply is the result of a command, independent of the protocol version. The zero Reply is null.
+type Reply struct {
+	Kind  Kind
+	Int   int64
+	Str   string
+	Elems []Reply
+}
+
+// Error is an error reply: a code such as ERR or WRONGTYPE, a space and a message.
+type Error string
+
+// Error implements error.
+func (e Error) Error() string { return string(e) }
+
+// Errors that many commands share, in the words of Redis: client libraries compare them.
+const (
+	ErrSyntax     Error = "ERR syntax error"
+	ErrNotInteger Error = "ERR value is not an integer or out of range"
+	ErrWrongType  Error = "WRONGTYPE Operation against a key holding the wrong kind of value"
+	ErrDatabase   Error = "ERR DB index is out of range"
+)
+
+// Codes of errors that Redis does not have. They differ from ERR because phpredis turns an ERR reply into false, which
+// applications ignore, and raises an exception for codes that it does not know.
+const (
+	CodeUnsupported = "UNSUPPORTED" // a command or option of Redis that is out of scope
+	CodeTooLarge    = "TOOLARGE"    // a value, transaction or reply exceeds a limit
+)
+
+// OK returns the status reply OK.
+func OK() Reply { return Status("OK") }
+
+// Status returns a simple string.
+func Status(s string) Reply { return Reply{Kind: KindStatus, Str: s} }
+
+// Fail returns the error reply for an [Error].
+func Fail(err error) Reply { return Reply{Kind: KindError, Str: err.Error()} }
+
+// Int returns an integer.
+func Int[N int | int64](n N) Reply { return Reply{Kind: KindInt, Int: int64(n)} }
+
+// Bulk returns a bulk string.
+func Bulk(s string) Reply { return Reply{Kind: KindBulk, Str: s} }
+
+// Key returns the name of a key.
+func Key(key string) Reply { return Reply{Kind: KindKey, Str: key} }
+
+// Array returns an array.
+func Array(elems ...Reply) Reply { return Reply{Kind: KindArray, Elems: elems} }
+
+// Map returns a map of alternating keys and values.
+func Map(elems ...Reply) Reply { return Reply{Kind: KindMap, Elems: elems} }
+
+// IsNull reports whether r is one of the two null replies.
+func (r Reply) IsNull() bool { return r.Kind == KindNull || r.Kind == KindNullArray }
+
+// Size returns the bytes that r keeps in memory, counting shared strings each time.
+func (r Reply) Size() int {
+	size := ElementCost + len(r.Str)
+	for _, e := range r.Elems {
+		size += e.Size()
+	}
+	return size
+}

@@ -1,0 +1,67 @@
+package keyspace
+
+// Databases is the number of databases that clients can select, as in the default configuration of Redis.
+const Databases = 16
+
+// Entry is the content of a key. The zero Entry stands for a missing key.
+type Entry struct {
+	Value    Value
+	ExpireAt int64 // Unix milliseconds; the key exists up to and including this time. 0 = no expiry
+}
+
+// Tx is one database within a transaction. A command sees its own writes and those of earlier commands. Keys are
+// opaque: a command compares them and returns them with [Key], and does nothing else with them.
+type Tx interface {
+	// Now returns the time of the transaction in Unix milliseconds. It is constant.
+	Now() int64
+	// Random returns a number in [0, n), the same on every replica. The command needs the flag [Random].
+	Random(n int) int
+	// Charge accounts for memory that the command is about to allocate or traverse beyond the size of its arguments:
+	// bytes of new strings, and ElementCost for each element. The command returns the error unchanged.
+	Charge(bytes int) error
+
+	// Get returns the content of a key; the zero Entry if the key is missing or has expired.
+	Get(key string) Entry
+	// Put replaces the content of a key; the zero Entry deletes it. A collection is never empty. Every Put invalidates
+	// WATCH, so a command calls it only where Redis counts the key as modified.
+	Put(key string, e Entry)
+	// Rename moves an existing key to another name, which it overwrites. A session keeps its identity.
+	Rename(from, to string)
+
+	// Scan examines about count keys from a cursor on, and returns those that match a glob pattern and have the type
+	// (TypeNone = any). Cursor 0 starts and ends an iteration; any number below 1<<32 is a valid starting point. Scan
+	// charges for the keys that it examines.
+	Scan(cursor uint64, count int, pattern string, t Type) (keys []string, next uint64, err error)
+	// Len returns the number of keys.
+	Len() int
+	// Flush deletes all keys.
+	Flush()
+
+	// DB returns the number of this database, and Select another database within the same transaction.
+	DB() int
+	Select(db int) Tx
+
+	// Notify records a keyspace notification, such as (ClassList, "lpush", key). Publish records a pub/sub message. Both
+	// are delivered when the transaction commits.
+	Notify(class Class, event, key string)
+	Publish(channel, message string)
+}
+
+// ElementCost is the charge for one element that a command visits or returns: the size of a [Reply], rounded up.
+const ElementCost = 64
+
+// Class is a class of keyspace notifications: its letter in the Redis setting notify-keyspace-events.
+type Class byte
+
+// The classes of keyspace notifications. The Tx itself reports ClassExpired, ClassEvicted and ClassNew.
+const (
+	ClassGeneric   Class = 'g'
+	ClassString    Class = '$'
+	ClassList      Class = 'l'
+	ClassSet       Class = 's'
+	ClassHash      Class = 'h'
+	ClassSortedSet Class = 'z'
+	ClassExpired   Class = 'x'
+	ClassEvicted   Class = 'e'
+	ClassNew       Class = 'n'
+)
