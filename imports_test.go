@@ -43,7 +43,7 @@ func arrows() map[string][]string {
 		"node/audit":    {"fsm", "session"},
 		"node/events":   {"fsm", "session"},
 		"node/webhook":  {"session"},
-		"api":           {"connlimit", "socket", "session"},
+		"api":           {"connlimit", "socket", "keyspace", "session"},
 		"store":         {"node/storelog", "session"}, // adapters of the log's store
 		"client":        {"session"},
 		"cmd":           {"api", "node", "node/audit", "node/webhook", "store", "fsm/backup", "auth", "client", "session"},
@@ -79,6 +79,7 @@ func places() map[string][]string {
 		"github.com/coreos/go-oidc":           {"api"},
 		"github.com/go-json-experiment/json":  {"api"},
 		"github.com/tinylib/msgp":             {"api"},
+		"github.com/yuin/gopher-lua":          {"api"},
 		"github.com/spf13":                    {"cmd"},
 		"github.com/coreos/go-systemd":        {"cmd"},
 		"github.com/knadh/koanf":              {"cmd"},

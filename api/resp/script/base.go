@@ -1,0 +1,163 @@
+package script
+
+import (
+	"strconv"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+func baseLibrary() functions {
+	return functions{
+		"assert":       baseAssert,
+		"error":        baseError,
+		"pcall":        basePCall,
+		"xpcall":       baseXPCall,
+		"getmetatable": baseGetMetatable,
+		"setmetatable": baseSetMetatable,
+		"tonumber":     baseToNumber,
+		"tostring":     baseToString,
+		"unpack":       baseUnpack,
+		"rawset": func(c call) int {
+			c.set(c.tableArg(1), c.anyArg(2), c.anyArg(3))
+			return c.results(c.Get(1))
+		},
+	}
+}
+
+func baseAssert(c call) int {
+	if lua.LVIsFalse(c.anyArg(1)) {
+		c.throwAt(1, c.stringArgOr(2, "assertion failed!"))
+	}
+	return c.GetTop()
+}
+
+func baseError(c call) int {
+	level := c.intArgOr(2, 1)
+	if message, ok := toString(c.Get(1)); ok && level > 0 {
+		c.throwAt(level, message)
+	}
+	return c.throw(c.Get(1))
+}
+
+func (c call) throwAt(level int, message string) {
+	c.charge(len(message))
+	c.throw(lua.LString(c.where(level) + message))
+}
+
+// try calls the first value on the stack with the others. It replaces the stack with true and the results, or returns
+// the thrown value. It does not catch an exceeded limit.
+func (c call) try() lua.LValue {
+	if c.level >= maxSyntaxDepth {
+		return lua.LString("C stack overflow")
+	}
+	if c.level == len(c.states) && c.level >= freeStates {
+		c.charge(stateCost)
+	}
+	var results []lua.LValue
+	thrown := c.protect(func(inner call) {
+		c.XMoveTo(inner.LState, c.GetTop())
+		inner.Call(inner.GetTop()-1, lua.MultRet)
+		results = make([]lua.LValue, inner.GetTop())
+		for i := range results {
+			results[i] = inner.Get(i + 1)
+		}
+	})
+	message, _ := thrown.(lua.LString)
+	c.charge(len(message))
+	c.SetTop(0)
+	c.Push(lua.LTrue)
+	c.results(results...)
+	return thrown
+}
+
+func basePCall(c call) int {
+	c.anyArg(1)
+	thrown := c.try()
+	if thrown == nil {
+		return c.GetTop()
+	}
+	if message, ok := stringField(thrown, "err"); ok { // as Redis 7 does, for scripts written for Redis 6
+		thrown = lua.LString(message)
+	}
+	return c.results(lua.LFalse, thrown)
+}
+
+func baseXPCall(c call) int {
+	handler := c.anyArg(2)
+	c.SetTop(1)
+	thrown := c.try()
+	if thrown == nil {
+		return c.GetTop()
+	}
+	c.SetTop(0)
+	c.results(handler, thrown)
+	if c.try() != nil {
+		return c.results(lua.LFalse, lua.LString("error in error handling"))
+	}
+	return c.results(lua.LFalse, c.Get(2))
+}
+
+func baseGetMetatable(c call) int {
+	if metatable := c.GetMetatable(c.anyArg(1)); metatable != c.env.scalarMetatable {
+		return c.results(metatable)
+	}
+	return c.results(lua.LNil)
+}
+
+func baseSetMetatable(c call) int {
+	t, metatable := c.tableArg(1), c.Get(2)
+	c.checkArg(c.GetTop() > 1 && (metatable == lua.LNil || metatable.Type() == lua.LTTable), 2, "nil or table expected")
+	if c.GetMetaField(t, "__metatable") != lua.LNil {
+		c.fail("cannot change a protected metatable")
+	}
+	c.writable(t).Metatable = metatable
+	return c.results(t)
+}
+
+func baseToNumber(c call) int {
+	base := c.intArgOr(2, 10)
+	if base == 10 {
+		if n, ok := c.toNumber(c.anyArg(1)); ok {
+			return c.results(lua.LNumber(n))
+		}
+		return c.results(lua.LNil)
+	}
+	digits := strings.Trim(c.stringArg(1), whitespace)
+	c.checkArg(2 <= base && base <= 36, 2, "base out of range")
+	if len(digits) > maxNumberBytes {
+		return c.results(lua.LNil)
+	}
+	if base == 16 {
+		digits = strings.TrimPrefix(strings.ToLower(digits), "0x")
+	}
+	if n, err := strconv.ParseUint(digits, base, 64); err == nil || n > 0 { // saturates, as strtoul does
+		return c.results(lua.LNumber(n))
+	}
+	return c.results(lua.LNil)
+}
+
+func baseToString(c call) int {
+	v := c.anyArg(1)
+	if handler := c.GetMetaField(v, "__tostring"); handler != lua.LNil {
+		return c.results(c.invoke(handler, v))
+	}
+	s := display(v)
+	if v.Type() != lua.LTString {
+		c.charge(len(s))
+	}
+	return c.results(lua.LString(s))
+}
+
+func baseUnpack(c call) int {
+	t := c.tableArg(1)
+	first, last := c.intArgOr(2, 1), c.intArgOr(3, t.Len())
+	count := max(last-first+1, 0)
+	if count+c.GetTop() > maxValues {
+		c.fail("too many results to unpack")
+	}
+	for i := range count {
+		c.Push(t.RawGet(lua.LNumber(first + i)))
+	}
+	return count
+}

@@ -1,0 +1,134 @@
+package script
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+)
+
+// CodeLimit is the code of the errors that [Script.Run] returns.
+const CodeLimit = "SCRIPTLIMIT"
+
+// Limits bounds one run. A zero field takes its value from [DefaultLimits].
+type Limits struct {
+	// Timeout is the max wall-clock time, including the time in commands.
+	Timeout time.Duration
+
+	// MaxBytes bounds the estimated size of all strings, tables, closures, command arguments and replies that the run
+	// creates, whether or not they are still reachable. The interpreter's stacks have fixed limits of their own.
+	MaxBytes int
+}
+
+// DefaultLimits returns 1 s and 64 MiB.
+func DefaultLimits() Limits { return Limits{Timeout: time.Second, MaxBytes: 64 << 20} }
+
+const (
+	maxCallDepth  = 256    // per interpreter state, which allocates all frames at once
+	maxValues     = 8000   // results of a library function: LUAI_MAXCSTACK of Lua 5.1
+	maxStackSlots = 20_000 // per interpreter state: enough to pass maxValues through a vararg function
+	maxNesting    = 1000   // of replies, JSON, MessagePack and pattern items
+	freeStates    = 4      // interpreter states that are not charged
+)
+
+// Estimated sizes in bytes. TestRun_HeapStaysNearMaxBytes compares them with the heap.
+const (
+	tableCost   = 512 // with the first groups of its maps
+	slotCost    = 32  // an array element and its boxed value
+	entryCost   = 128 // any other table entry, which gopher-lua keeps in two maps and a slice
+	closureCost = 128
+	upvalueCost = 256 // a number in it retains a block of gopher-lua's allocator
+	replyCost   = 64
+	stateCost   = 4 << 20 // full stacks
+)
+
+const readOnlyMessage = "Attempt to modify a readonly table"
+
+func limitError(format string, args ...any) error {
+	return keyspace.Error(CodeLimit + " script " + singleLine(fmt.Sprintf(format, args...)))
+}
+
+// poll unwinds the run if it must end. Each loop that can take longer than one pass over a value calls it.
+func (c call) poll() {
+	if c.aborted != nil || c.Err() != nil {
+		c.throw(lua.LNil)
+	}
+}
+
+// charge accounts for bytes that are about to be allocated, and polls.
+func (c call) charge(bytes int) { c.chargeEach(1, bytes) }
+
+// chargeEach charges count times size bytes without overflow.
+func (c call) chargeEach(count, size int) {
+	if c.aborted == nil && float64(count)*float64(size) > float64(c.in.Limits.MaxBytes-c.allocated) {
+		c.aborted = limitError("exceeded the memory limit of %d bytes", c.in.Limits.MaxBytes)
+	}
+	c.poll()
+	c.allocated += count * size
+}
+
+func (c call) newTable() *lua.LTable {
+	c.charge(tableCost)
+	return c.CreateTable(1, 1) // with 0, the first write would allocate 32 entries
+}
+
+// writable returns t, unless runs share it. Every change of a table passes through it.
+func (c call) writable(t *lua.LTable) *lua.LTable {
+	if c.env.readOnly[t] {
+		c.throw(lua.LString(readOnlyMessage))
+	}
+	return t
+}
+
+// set is t[key] = value without metamethods.
+func (c call) set(t *lua.LTable, key, value lua.LValue) {
+	c.writable(t)
+	n, _ := key.(lua.LNumber)
+	switch {
+	case key == lua.LNil:
+		c.fail("table index is nil")
+	case math.IsNaN(float64(n)):
+		c.fail("table index is NaN")
+	case t.RawGet(key) != lua.LNil:
+		c.poll()
+	case value == lua.LNil:
+		c.poll()
+		return
+	case isIndex(n) && n < lua.LNumber(lua.MaxArrayIndex): // gopher-lua fills the array up to the index
+		c.chargeEach(max(int(n)-t.Len(), 0), slotCost)
+	default:
+		c.charge(entryCost)
+		key = detach(key)
+	}
+	t.RawSet(key, detach(value))
+}
+
+func isIndex(n lua.LNumber) bool { return n >= 1 && float64(n) == math.Floor(float64(n)) }
+
+// detach copies a number out of the block in which gopher-lua allocated it, so that the block can be collected.
+func detach(v lua.LValue) lua.LValue {
+	if n, ok := v.(lua.LNumber); ok {
+		return n
+	}
+	return v
+}
+
+// buffer builds a string and charges for it.
+type buffer struct {
+	c    call
+	text strings.Builder
+}
+
+func (b *buffer) write(parts ...string) {
+	for _, part := range parts {
+		b.c.charge(len(part))
+		b.text.Grow(len(part)) // doubles, which leaves less garbage than append
+		b.text.WriteString(part)
+	}
+}
+
+func (b *buffer) value() lua.LValue { return lua.LString(b.text.String()) }

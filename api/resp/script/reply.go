@@ -1,0 +1,188 @@
+package script
+
+import (
+	"slices"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+)
+
+// The conversions follow https://redis.io/docs/latest/develop/programmability/lua-api/#data-type-conversion.
+
+// fromReply converts the reply of a command, in the protocol that the script has selected.
+func (c call) fromReply(r keyspace.Reply) lua.LValue {
+	c.charge(len(r.Str))
+	if c.resp3 {
+		if v := c.fromRESP3(r); v != nil {
+			return v
+		}
+	}
+	switch r.Kind {
+	case keyspace.KindNull, keyspace.KindNullArray:
+		return lua.LFalse
+	case keyspace.KindStatus:
+		return c.wrap("ok", lua.LString(r.Str))
+	case keyspace.KindError:
+		return c.errorTable(r.Str)
+	case keyspace.KindInt, keyspace.KindBool:
+		return lua.LNumber(r.Int)
+	case keyspace.KindVerbatim:
+		_, text, _ := strings.Cut(r.Str, ":")
+		return lua.LString(text)
+	case keyspace.KindArray, keyspace.KindSet, keyspace.KindMap, keyspace.KindPairs, keyspace.KindPush:
+		return c.array(len(r.Elems), func(i int) lua.LValue { return c.fromReply(r.Elems[i]) })
+	}
+	return lua.LString(r.Str)
+}
+
+// fromRESP3 returns nil for the kinds that are the same in RESP2.
+func (c call) fromRESP3(r keyspace.Reply) lua.LValue {
+	switch r.Kind {
+	case keyspace.KindNull, keyspace.KindNullArray:
+		return lua.LNil
+	case keyspace.KindBool:
+		return lua.LBool(r.Int != 0)
+	case keyspace.KindDouble:
+		n, _ := parseNumber(r.Str)
+		return c.wrap("double", lua.LNumber(n))
+	case keyspace.KindBigNumber:
+		return c.wrap("big_number", lua.LString(r.Str))
+	case keyspace.KindVerbatim:
+		format, text, _ := strings.Cut(r.Str, ":")
+		t := c.wrap("format", lua.LString(format))
+		c.set(t, lua.LString("string"), lua.LString(text))
+		return c.wrap("verbatim_string", t)
+	case keyspace.KindSet:
+		t := c.newTable()
+		for _, member := range r.Elems {
+			c.set(t, c.fromReply(member), lua.LTrue)
+		}
+		return c.wrap("set", t)
+	case keyspace.KindMap:
+		t := c.newTable()
+		for pair := range slices.Chunk(r.Elems, 2) {
+			c.set(t, c.fromReply(pair[0]), c.fromReply(pair[1]))
+		}
+		return c.wrap("map", t)
+	case keyspace.KindPairs:
+		return c.array(len(r.Elems)/2, func(i int) lua.LValue { return c.fromReply(keyspace.Array(r.Elems[2*i:][:2]...)) })
+	}
+	return nil
+}
+
+// toReply converts the result of a script. It calls no metamethods.
+func (c call) toReply(value lua.LValue, depth int) keyspace.Reply {
+	c.charge(replyCost)
+	switch v := value.(type) {
+	case lua.LString:
+		return keyspace.Bulk(c.export(string(v)))
+	case lua.LNumber:
+		return keyspace.Int(toInt64(float64(v)))
+	case lua.LBool:
+		var r keyspace.Reply
+		if v {
+			r = keyspace.Int(1)
+		}
+		if c.resp3 {
+			r.Kind = keyspace.KindBool
+		}
+		return r
+	case *lua.LTable:
+		if depth == maxNesting {
+			return keyspace.Fail(keyspace.Error("ERR reached lua stack limit"))
+		}
+		if kind, text := scalarReply(v); kind != keyspace.KindNull {
+			return keyspace.Reply{Kind: kind, Str: c.export(text)}
+		}
+		return c.aggregateReply(v, depth+1)
+	}
+	return keyspace.Reply{}
+}
+
+// scalarReply recognizes tables such as {ok = "OK"}. It returns KindNull for others.
+func scalarReply(t *lua.LTable) (keyspace.Kind, string) {
+	if s, ok := stringField(t, "err"); ok {
+		return keyspace.KindError, replyLine(strings.TrimRight(s, "\r\n"))
+	}
+	if s, ok := stringField(t, "ok"); ok {
+		return keyspace.KindStatus, replyLine(s)
+	}
+	if n, ok := t.RawGetString("double").(lua.LNumber); ok {
+		return keyspace.KindDouble, formatDouble(float64(n))
+	}
+	if s, ok := stringField(t, "big_number"); ok {
+		return keyspace.KindBigNumber, singleLine(s)
+	}
+	verbatim := t.RawGetString("verbatim_string")
+	if format, ok := stringField(verbatim, "format"); ok {
+		if s, ok := stringField(verbatim, "string"); ok {
+			return keyspace.KindVerbatim, (substring(format, 1, 3) + "   ")[:3] + ":" + s
+		}
+	}
+	return keyspace.KindNull, ""
+}
+
+func (c call) aggregateReply(t *lua.LTable, depth int) keyspace.Reply {
+	var elems []keyspace.Reply
+	if entries, ok := t.RawGetString("map").(*lua.LTable); ok {
+		for key, value := range c.entries(entries) {
+			elems = append(elems, c.toReply(key, depth), c.toReply(value, depth))
+		}
+		return keyspace.Map(elems...)
+	}
+	if members, ok := t.RawGetString("set").(*lua.LTable); ok {
+		for member := range c.entries(members) {
+			elems = append(elems, c.toReply(member, depth))
+		}
+		return keyspace.Reply{Kind: keyspace.KindSet, Elems: elems}
+	}
+	for i := 1; t.RawGetInt(i) != lua.LNil; i++ {
+		elems = append(elems, c.toReply(t.RawGetInt(i), depth))
+	}
+	return keyspace.Array(elems...)
+}
+
+// wrap returns {[key] = value}.
+func (c call) wrap(key string, value lua.LValue) *lua.LTable {
+	t := c.newTable()
+	c.set(t, lua.LString(key), value)
+	return t
+}
+
+// array returns a table of n elements. The argument of element counts from 0.
+func (c call) array(n int, element func(i int) lua.LValue) *lua.LTable {
+	t := c.newTable()
+	for i := range n {
+		c.set(t, lua.LNumber(i+1), element(i))
+	}
+	return t
+}
+
+func (c call) stringArray(list []string) *lua.LTable {
+	return c.array(len(list), func(i int) lua.LValue { return lua.LString(list[i]) })
+}
+
+func stringField(v lua.LValue, key string) (string, bool) {
+	t, ok := v.(*lua.LTable)
+	if !ok {
+		return "", false
+	}
+	s, ok := t.RawGetString(key).(lua.LString)
+	return string(s), ok
+}
+
+// maxLineBytes is where the text of a status or an error is truncated.
+const maxLineBytes = 64 << 10
+
+// replyLine returns s as the text of a status or an error, which ends at a zero byte in Redis.
+func replyLine(s string) string {
+	s, _, _ = strings.Cut(substring(s, 1, maxLineBytes), "\x00")
+	return singleLine(s)
+}
+
+// singleLine keeps a script from injecting replies into the protocol.
+func singleLine(s string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(s, "\r", " "), "\n", " ")
+}

@@ -1,0 +1,140 @@
+package script
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+)
+
+// Invocation is the input of one run.
+type Invocation struct {
+	Keys, Args []string // KEYS and ARGV
+
+	// RESP3 is the client's protocol. The result does not depend on it: each kind of reply has a RESP2 form.
+	RESP3 bool
+
+	// Call executes a command for redis.call, on the goroutine of Run. args starts with the command's name and may be
+	// retained. Errors are replies of KindError; KindKey must not occur. Run cannot interrupt Call.
+	Call func(args []string) keyspace.Reply
+
+	Limits Limits
+}
+
+// run is the state of one execution. It is the context of its interpreter states, which is how the shared library
+// functions find it.
+type run struct {
+	context.Context
+	in  Invocation
+	env *environment
+
+	allocated int   // bytes
+	aborted   error // once set, no more Lua code runs
+
+	states    []*lua.LState // one per level of protected calls
+	level     int
+	errorLine int // of the latest error
+
+	keys, args *lua.LTable
+	resp3      bool // set by redis.setresp
+	json       jsonSettings
+	random     rand.PCG
+}
+
+// Run executes the script. An error in the script is a reply of KindError. If a limit is exceeded, ctx ends, or Call or
+// the interpreter panics, Run returns a [keyspace.Error] with the code [CodeLimit] instead, and the caller should
+// discard the effects of the script's commands.
+func (s *Script) Run(ctx context.Context, in Invocation) (keyspace.Reply, error) {
+	in.Limits.Timeout = cmp.Or(in.Limits.Timeout, DefaultLimits().Timeout)
+	in.Limits.MaxBytes = cmp.Or(in.Limits.MaxBytes, DefaultLimits().MaxBytes)
+	limited, cancel := context.WithTimeout(ctx, in.Limits.Timeout)
+	defer cancel()
+	r := &run{Context: limited, in: in, env: sharedEnvironment(), json: defaultJSONSettings()}
+	r.random.Seed(rand.Uint64(), rand.Uint64())
+
+	var reply keyspace.Reply
+	thrown := r.protect(func(c call) {
+		r.keys, r.args = c.stringArray(in.Keys), c.stringArray(in.Args)
+		reply = c.toReply(c.invoke(&lua.LFunction{Proto: s.proto, Env: r.env.scope}), 0)
+	})
+	switch {
+	case thrown == nil:
+		return reply, nil
+	case r.aborted != nil:
+		return keyspace.Reply{}, r.aborted
+	case ctx.Err() != nil:
+		return keyspace.Reply{}, limitError("was canceled")
+	case limited.Err() != nil:
+		return keyspace.Reply{}, limitError("exceeded the time limit of %v", in.Limits.Timeout)
+	}
+	message := fmt.Sprintf("%s script: %s, on @%s:%d.", errorMessage(thrown), s.sha, chunkName, r.errorLine)
+	return keyspace.Reply{Kind: keyspace.KindError, Str: singleLine(message)}, nil
+}
+
+// protect runs body and returns the value that it threw, or nil. Each level has its own interpreter state, because
+// gopher-lua closes all upvalues of a state on an error, including those of functions that continue.
+func (r *run) protect(body func(call)) lua.LValue {
+	if r.level == len(r.states) {
+		r.states = append(r.states, r.newState())
+	}
+	state := r.states[r.level]
+	r.level++
+	state.Push(newFunction("?", func(c call) int {
+		defer c.annotatePanic()
+		body(c)
+		return 0
+	}))
+	err := state.PCall(0, 0, nil)
+	r.level--
+	if thrown, ok := errors.AsType[*lua.ApiError](err); ok {
+		return thrown.Object
+	}
+	return nil
+}
+
+// annotatePanic records the line of a Lua error, and makes any other panic abort the run.
+func (c call) annotatePanic() {
+	cause := recover()
+	if cause == nil {
+		return
+	}
+	thrown, ok := cause.(*lua.ApiError)
+	if ok {
+		c.errorLine = cmp.Or(c.line(0), c.line(1), c.line(2))
+	} else {
+		c.aborted = limitError("failed with an internal error: %v", cause)
+		thrown = &lua.ApiError{Object: lua.LNil}
+	}
+	thrown.StackTrace = "omitted" // or PCall builds one, at a cost that no limit covers
+	panic(thrown)
+}
+
+func (r *run) newState() *lua.LState {
+	state := lua.NewState(lua.Options{
+		SkipOpenLibs:     true,
+		CallStackSize:    maxCallDepth,
+		RegistrySize:     128,
+		RegistryGrowStep: maxStackSlots / 8,
+		RegistryMaxSize:  maxStackSlots,
+	})
+	state.SetContext(r)
+	state.SetMetatable(lua.LString(""), r.env.stringMetatable)
+	state.SetMetatable(lua.LNil, r.env.scalarMetatable)
+	state.SetMetatable(lua.LFalse, r.env.scalarMetatable)
+	return state
+}
+
+func errorMessage(thrown lua.LValue) string {
+	if message, ok := stringField(thrown, "err"); ok {
+		return replyLine(message)
+	}
+	if thrown.Type() == lua.LTTable {
+		return "ERR unknown error"
+	}
+	return "ERR " + replyLine(display(thrown))
+}

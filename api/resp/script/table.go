@@ -1,0 +1,135 @@
+package script
+
+import (
+	"iter"
+	"sort"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+func tableLibrary() functions {
+	return functions{
+		"concat":   tableConcat,
+		"insert":   tableInsert,
+		"remove":   tableRemove,
+		"sort":     tableSort,
+		"maxn":     tableMaxN,
+		"foreach":  tableForEach,
+		"foreachi": tableForEachIndex,
+		"getn":     func(c call) int { return c.results(lua.LNumber(c.tableArg(1).Len())) },
+	}
+}
+
+// entries iterates in the order of pairs.
+func (c call) entries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
+	return func(yield func(key, value lua.LValue) bool) {
+		for key, value := t.Next(lua.LNil); key != lua.LNil && yield(key, value); key, value = t.Next(key) {
+			c.poll()
+		}
+	}
+}
+
+// arrayShape returns the number of entries of t and its highest index, which is -1 unless all keys are indexes.
+func (c call) arrayShape(t *lua.LTable) (count, highest int) {
+	for key := range c.entries(t) {
+		count++
+		if n, _ := key.(lua.LNumber); isIndex(n) && highest >= 0 {
+			highest = max(highest, int(min(n, 1<<30)))
+		} else {
+			highest = -1
+		}
+	}
+	return count, highest
+}
+
+func tableConcat(c call) int {
+	t, separator, out := c.tableArg(1), c.stringArgOr(2, ""), buffer{c: c}
+	for i, last := c.intArgOr(3, 1), c.intArgOr(4, t.Len()); i <= last; i++ {
+		v := t.RawGet(lua.LNumber(i))
+		s, ok := toString(v)
+		if !ok {
+			c.fail("invalid value (%s) at index %d in table for 'concat'", v.Type(), i)
+		}
+		if out.write(s); i < last {
+			out.write(separator)
+		}
+	}
+	return c.results(out.value())
+}
+
+func tableInsert(c call) int {
+	t := c.tableArg(1)
+	length := t.Len()
+	index := length + 1
+	if c.GetTop() == 3 {
+		index = c.intArg(2)
+	} else if c.GetTop() != 2 {
+		c.fail("wrong number of arguments to 'insert'")
+	}
+	if 1 <= index && index <= length {
+		c.charge(slotCost)
+		c.writable(t).Insert(index, detach(c.Get(-1)))
+	} else {
+		c.set(t, lua.LNumber(index), c.Get(-1))
+	}
+	return 0
+}
+
+func tableRemove(c call) int {
+	t := c.tableArg(1)
+	length := t.Len()
+	if index := c.intArgOr(2, length); 1 <= index && index <= length {
+		return c.results(c.writable(t).Remove(index))
+	}
+	return 0
+}
+
+// tableSort sorts a copy, because the comparison may change the table.
+func tableSort(c call) int {
+	t, less := c.tableArg(1), c.Get(2)
+	c.checkType(less == lua.LNil || less.Type() == lua.LTFunction, 2, "function")
+	c.chargeEach(t.Len(), slotCost)
+	values := make([]lua.LValue, t.Len())
+	for i := range values {
+		values[i] = t.RawGetInt(i + 1)
+	}
+	sort.Slice(values, func(i, j int) bool {
+		if less != lua.LNil {
+			return lua.LVAsBool(c.invoke(less, values[i], values[j]))
+		}
+		c.poll()
+		return c.LessThan(values[i], values[j])
+	})
+	for i, v := range values {
+		c.set(t, lua.LNumber(i+1), v)
+	}
+	return 0
+}
+
+func tableMaxN(c call) int {
+	var highest lua.LNumber
+	for key := range c.entries(c.tableArg(1)) {
+		n, _ := key.(lua.LNumber)
+		highest = max(highest, n)
+	}
+	return c.results(highest)
+}
+
+func tableForEach(c call) int {
+	for key, value := range c.entries(c.tableArg(1)) {
+		if result := c.invoke(c.Get(2), key, value); result != lua.LNil {
+			return c.results(result)
+		}
+	}
+	return 0
+}
+
+func tableForEachIndex(c call) int {
+	t := c.tableArg(1)
+	for i := range t.Len() {
+		if result := c.invoke(c.Get(2), lua.LNumber(i+1), t.RawGetInt(i+1)); result != lua.LNil {
+			return c.results(result)
+		}
+	}
+	return 0
+}
