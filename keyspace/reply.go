@@ -87,3 +87,45 @@ func (r Reply) Size() int {
 	}
 	return size
 }
+
+// boolInt returns 1 or 0, which data commands use even in RESP3.
+func boolInt(b bool) Reply {
+	if b {
+		return Int(1)
+	}
+	return Int(0)
+}
+
+func double(f float64) Reply { return Reply{Kind: KindDouble, Str: FormatFloat(f)} }
+
+func nullArray() Reply { return Reply{Kind: KindNullArray} }
+
+func bulkOrNull[S ~string](s S, exists bool) Reply {
+	if !exists {
+		return Reply{}
+	}
+	return Bulk(string(s))
+}
+
+// arrayOf returns an array with one element for each item.
+func arrayOf[T any](items []T, reply func(T) Reply) Reply {
+	elems := make([]Reply, len(items))
+	for i, item := range items {
+		elems[i] = reply(item)
+	}
+	return Array(elems...)
+}
+
+// pairsOf returns a reply with two elements for each item.
+func pairsOf[T any](items []T, first, second func(T) Reply) Reply {
+	elems := make([]Reply, 0, 2*len(items))
+	for _, item := range items {
+		elems = append(elems, first(item), second(item))
+	}
+	return Reply{Kind: KindPairs, Elems: elems}
+}
+
+func (r Reply) as(kind Kind) Reply {
+	r.Kind = kind
+	return r
+}

@@ -1,13 +1,121 @@
 package keyspace
 
-import "iter"
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+)
 
-// Type is the data type of a value.
+// Type is the data type of a value. The numbers are part of the snapshot format.
 type Type uint8
 
-// Value is the immutable content of a key.
+// The data types.
+const (
+	TypeNone Type = iota
+	TypeString
+	TypeHash
+	TypeList
+	TypeSet
+	TypeSortedSet
+)
+
+// String returns the name that the TYPE command replies with.
+func (t Type) String() string {
+	if t > TypeSortedSet {
+		return "unknown"
+	}
+	return [...]string{"none", "string", "hash", "list", "set", "zset"}[t]
+}
+
+// Value is the immutable content of a key. A write derives a new Value that shares memory with the old one, so any
+// number of goroutines may read a Value and run commands on it.
 type Value interface {
 	Type() Type
+	// Size estimates the bytes of heap that the value occupies. It takes constant time and depends on the content alone.
 	Size() int
+	// Elements serializes the value for [Extend]: a string itself, the elements of a list or set, the alternating fields
+	// and values of a hash, or the alternating members and scores of a sorted set.
 	Elements() iter.Seq[string]
+}
+
+var (
+	errElementCount = errors.New("wrong number of elements")
+	errDuplicate    = errors.New("duplicate element")
+)
+
+// Extend is the inverse of [Value.Elements]: no command can distinguish its result from the original. The caller starts
+// with a nil Value and passes consecutive chunks, all but the last of even length. The elements are copied. They may be
+// untrusted: Extend rejects an unknown type, an empty value, incomplete pairs, duplicates and invalid scores.
+func Extend(v Value, t Type, elements []string) (Value, error) {
+	v, err := extend(v, t, elements)
+	if err != nil {
+		return nil, fmt.Errorf("decode %s value: %w", t, err)
+	}
+	return v, nil
+}
+
+func extend(v Value, t Type, elements []string) (Value, error) {
+	switch {
+	case v != nil && v.Type() != t:
+		return nil, fmt.Errorf("continues a %s", v.Type())
+	case v != nil && len(elements) == 0:
+		return v, nil
+	case len(elements) == 0, (t == TypeHash || t == TypeSortedSet) && len(elements)%2 != 0:
+		return nil, errElementCount
+	}
+	switch t {
+	case TypeString:
+		if v != nil || len(elements) != 1 {
+			return nil, errElementCount
+		}
+		return newString(elements[0]), nil
+	case TypeHash:
+		return orEmpty[Hash](v).extend(elements)
+	case TypeList:
+		return orEmpty[list](v).push(tail, elements...), nil
+	case TypeSet:
+		return orEmpty[set](v).extend(elements)
+	case TypeSortedSet:
+		return orEmpty[sortedSet](v).extend(elements)
+	}
+	return nil, fmt.Errorf("invalid type %d", t)
+}
+
+func orEmpty[V Value](v Value) V {
+	typed, _ := v.(V)
+	return typed
+}
+
+// String is a string value.
+type String string
+
+// newString copies s, which may be part of a large buffer that the value must not keep alive.
+func newString(s string) String { return String(strings.Clone(s)) }
+
+// Type implements [Value].
+func (String) Type() Type { return TypeString }
+
+// Size implements [Value].
+func (s String) Size() int { return stringOverhead + heapSize(string(s)) }
+
+// Elements implements [Value].
+func (s String) Elements() iter.Seq[string] {
+	return func(yield func(string) bool) { yield(string(s)) }
+}
+
+// Bytes of heap besides the strings, on 64-bit platforms. TestValue_SizeEstimatesHeap compares them with the runtime's
+// figures. Quotas are enforced in the state machine, so these numbers are part of the log format.
+const (
+	stringOverhead       = 16
+	treeOverhead         = 80
+	listElementOverhead  = 21
+	setMemberOverhead    = 29
+	hashFieldOverhead    = 46
+	scoredMemberOverhead = 66
+)
+
+// heapSize approximates the size classes of Go's allocator: multiples of 8 or 16 bytes, then steps of up to an eighth.
+func heapSize(s string) int {
+	return (len(s) + len(s)/32*2 + 7) &^ 7
 }

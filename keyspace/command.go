@@ -1,0 +1,162 @@
+package keyspace
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Flags are properties of a command.
+type Flags uint8
+
+// The flags of commands.
+const (
+	Write  Flags = 1 << iota // may modify the keyspace
+	Random                   // calls Tx.Random
+)
+
+// Command is a row of the command table; callers must not modify it. All args exclude the command's name. Run,
+// Unconditional and Timeout require args that [Command.CheckArity] accepts.
+type Command struct {
+	Name  string // lower case
+	Arity int    // as in Redis: the number of arguments including the name; -n means at least n
+	Flags Flags
+	Keys  KeySpec
+
+	// Run executes the command. If it returns an error, it has written nothing and the reply is meaningless. The error is
+	// an [Error] or comes from the Tx.
+	Run func(tx Tx, args []string) (Reply, error)
+	// Unconditional reports whether the command stores its arguments whatever value the key has. A logout tombstone may
+	// suppress only such writes. Nil means false.
+	Unconditional func(args []string) bool
+	// Timeout is set for blocking commands and returns how long the client wants to wait; 0 means forever. Run never
+	// blocks: it returns a null reply, as Redis does inside MULTI, and the caller waits and retries.
+	Timeout func(args []string) (time.Duration, error)
+}
+
+// KeySpec locates the keys of a command. As in COMMAND INFO, the name has position 0 and -1 is the last argument.
+type KeySpec struct {
+	First, Last, Step int // a fixed range; First = 0 means none
+	NumKeys           int // the position of a number that is followed by as many keys; 0 means none
+}
+
+var (
+	oneKey  = KeySpec{First: 1, Last: 1, Step: 1}
+	twoKeys = KeySpec{First: 1, Last: 2, Step: 1}
+	allKeys = KeySpec{First: 1, Last: -1, Step: 1}
+)
+
+var commandTable = indexByName(
+	serverCommands(), genericCommands(), expiryCommands(), stringCommands(), counterCommands(), bitmapCommands(),
+	hashCommands(), listCommands(), popCommands(), setCommands(), sortedSetCommands(), rangeCommands(),
+	algebraCommands(),
+)
+
+func indexByName(groups ...[]Command) map[string]*Command {
+	table := map[string]*Command{}
+	for _, c := range slices.Concat(groups...) {
+		table[c.Name] = &c
+	}
+	return table
+}
+
+// maxKeyword exceeds the length of every command name and option.
+const maxKeyword = 32
+
+// Lookup returns the command with a name in any case, or nil. It does not allocate.
+func Lookup(name string) *Command {
+	var buffer [maxKeyword]byte
+	return commandTable[string(appendKeyword(buffer[:0], name))]
+}
+
+// keyword returns an argument in the form in which it is compared with the names of options.
+func keyword(arg string) string { return string(appendKeyword(make([]byte, 0, maxKeyword), arg)) }
+
+// appendKeyword lowers ASCII letters only. Unicode's case folding would accept spellings that Redis rejects.
+func appendKeyword(buffer []byte, s string) []byte {
+	for i := range min(len(s), maxKeyword) {
+		c := s[i]
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		buffer = append(buffer, c)
+	}
+	return buffer
+}
+
+// Commands returns all commands, sorted by name.
+func Commands() []*Command {
+	return slices.SortedFunc(maps.Values(commandTable), func(a, b *Command) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// CheckArity returns Redis's [Error] if the number of arguments contradicts Arity.
+func (c *Command) CheckArity(args []string) error {
+	if n := len(args) + 1; n == c.Arity || c.Arity < 0 && n >= -c.Arity {
+		return nil
+	}
+	return arityError(c.Name)
+}
+
+// KeyIndexes returns the ascending positions in args of all keys that Run may access by name. Args may be malformed.
+func (c *Command) KeyIndexes(args []string) []int {
+	var indexes []int
+	first, last, step := c.KeyRange()
+	if last < 0 {
+		last += len(args) + 1
+	}
+	for position := first; first > 0 && position <= min(last, len(args)); position += step {
+		indexes = append(indexes, position-1)
+	}
+	if start := c.Keys.NumKeys; start > 0 && start <= len(args) {
+		if n, err := ParseInt(args[start-1]); err == nil && n <= int64(len(args)-start) {
+			for i := range n {
+				indexes = append(indexes, start+int(i))
+			}
+		}
+	}
+	return indexes
+}
+
+// KeyRange returns the fixed key positions that COMMAND INFO reports.
+func (c *Command) KeyRange() (first, last, step int) { return c.Keys.First, c.Keys.Last, c.Keys.Step }
+
+type runFunc = func(tx Tx, args []string) (Reply, error)
+
+// onKey adapts a command that starts by loading its key; run gets the arguments after the key. Commands for which Redis
+// reports invalid arguments before WRONGTYPE call load themselves.
+func onKey[V Value](run func(s slot[V], args []string) (Reply, error)) runFunc {
+	return func(tx Tx, args []string) (Reply, error) {
+		s, err := load[V](tx, args[0])
+		if err != nil {
+			return Reply{}, err
+		}
+		return run(s, args[1:])
+	}
+}
+
+// with binds the first parameter of a function that implements several commands.
+func with[T any](run func(T, Tx, []string) (Reply, error), variant T) runFunc {
+	return func(tx Tx, args []string) (Reply, error) { return run(variant, tx, args) }
+}
+
+func always([]string) bool { return true }
+
+func arityError(name string) error {
+	return Error("ERR wrong number of arguments for '" + name + "' command")
+}
+
+func unsupportedOption(name string) error {
+	return Error(CodeUnsupported + " option '" + strings.ToUpper(name) + "' is not supported")
+}
+
+// charge is Tx.Charge for amounts that a client controls. It rejects those that could overflow the Tx's sum.
+func charge(tx Tx, bytes int64) error {
+	if bytes >= 1<<30 {
+		return Error(CodeTooLarge + " the command would process too much data")
+	}
+	return tx.Charge(int(bytes))
+}
+
+func chargeElements(tx Tx, n int64) error { return charge(tx, min(n, math.MaxInt32)*ElementCost) }

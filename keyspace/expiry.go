@@ -1,0 +1,155 @@
+package keyspace
+
+import (
+	"math"
+	"strings"
+)
+
+func expiryCommands() []Command {
+	return []Command{
+		expireCommand("expire", inSeconds),
+		expireCommand("expireat", atSeconds),
+		expireCommand("pexpire", inMillis),
+		expireCommand("pexpireat", atMillis),
+		{Name: "expiretime", Arity: 2, Keys: oneKey, Run: with(ttl, atSeconds)},
+		{Name: "persist", Arity: 2, Flags: Write, Keys: oneKey, Run: persist},
+		{Name: "pexpiretime", Arity: 2, Keys: oneKey, Run: with(ttl, atMillis)},
+		{Name: "pttl", Arity: 2, Keys: oneKey, Run: with(ttl, inMillis)},
+		{Name: "ttl", Arity: 2, Keys: oneKey, Run: with(ttl, inSeconds)},
+	}
+}
+
+// timeFormat is a way to specify an expiry, named by its option of SET.
+type timeFormat string
+
+const (
+	inSeconds timeFormat = "ex"
+	inMillis  timeFormat = "px"
+	atSeconds timeFormat = "exat"
+	atMillis  timeFormat = "pxat"
+)
+
+// scale returns the format's origin and unit in milliseconds.
+func (f timeFormat) scale(tx Tx) (origin, unit int64) {
+	if f == inSeconds || f == inMillis {
+		origin = tx.Now()
+	}
+	if f == inSeconds || f == atSeconds {
+		return origin, 1000
+	}
+	return origin, 1
+}
+
+// parse converts an argument to Unix milliseconds. The command's name is for the error message.
+func (f timeFormat) parse(tx Tx, arg string, minimum int64, command string) (int64, error) {
+	n, err := ParseInt(arg)
+	if err != nil {
+		return 0, err
+	}
+	origin, unit := f.scale(tx)
+	if n < max(minimum, math.MinInt64/unit) || n > (math.MaxInt64-origin)/unit {
+		return 0, Error("ERR invalid expire time in '" + command + "' command")
+	}
+	return origin + n*unit, nil
+}
+
+func expireCommand(name string, format timeFormat) Command {
+	return Command{Name: name, Arity: -3, Flags: Write, Keys: oneKey, Run: func(tx Tx, args []string) (Reply, error) {
+		condition, err := parseExpireCondition(args[2:])
+		if err != nil {
+			return Reply{}, err
+		}
+		at, err := format.parse(tx, args[1], math.MinInt64, name)
+		if err != nil {
+			return Reply{}, err
+		}
+		e := tx.Get(args[0])
+		if e.Value == nil || !condition.allowsExpiry(e.ExpireAt, at) {
+			return Int(0), nil
+		}
+		setExpiry(tx, args[0], e.Value, at)
+		return Int(1), nil
+	}}
+}
+
+func setExpiry(tx Tx, key string, v Value, at int64) {
+	if at <= tx.Now() {
+		deleteKey(tx, key)
+		return
+	}
+	tx.Put(key, Entry{Value: v, ExpireAt: at})
+	tx.Notify(ClassGeneric, "expire", key)
+}
+
+// updateCondition holds the options that EXPIRE and ZADD share.
+type updateCondition struct{ nx, xx, gt, lt bool }
+
+// add reports whether the option is a condition.
+func (c *updateCondition) add(option string) bool {
+	switch option {
+	case "nx":
+		c.nx = true
+	case "xx":
+		c.xx = true
+	case "gt":
+		c.gt = true
+	case "lt":
+		c.lt = true
+	default:
+		return false
+	}
+	return true
+}
+
+func parseExpireCondition(args []string) (c updateCondition, err error) {
+	for _, arg := range args {
+		if !c.add(keyword(arg)) {
+			return c, Error("ERR Unsupported option " + printable(arg))
+		}
+	}
+	switch {
+	case c.nx && (c.xx || c.gt || c.lt):
+		return c, Error("ERR NX and XX, GT or LT options at the same time are not compatible")
+	case c.gt && c.lt:
+		return c, Error("ERR GT and LT options at the same time are not compatible")
+	}
+	return c, nil
+}
+
+// printable makes an argument fit for an error reply, which is one short line.
+func printable(arg string) string {
+	arg, _, _ = strings.Cut(arg[:min(len(arg), 128)], "\x00")
+	return strings.NewReplacer("\r", " ", "\n", " ").Replace(arg)
+}
+
+func (c updateCondition) allowsExpiry(current, next int64) bool {
+	if current == 0 {
+		return !c.xx && !c.gt
+	}
+	return !c.nx && (!c.gt || next > current) && (!c.lt || next < current)
+}
+
+func persist(tx Tx, args []string) (Reply, error) { return boolInt(removeExpiry(tx, args[0])), nil }
+
+func removeExpiry(tx Tx, key string) bool {
+	e := tx.Get(key)
+	if e.ExpireAt == 0 {
+		return false
+	}
+	tx.Put(key, Entry{Value: e.Value})
+	tx.Notify(ClassGeneric, "persist", key)
+	return true
+}
+
+func ttl(format timeFormat, tx Tx, args []string) (Reply, error) {
+	e := tx.Get(args[0])
+	switch {
+	case e.Value == nil:
+		return Int(-2), nil
+	case e.ExpireAt == 0:
+		return Int(-1), nil
+	}
+	origin, unit := format.scale(tx)
+	millis := max(e.ExpireAt-origin, 0)
+	return Int(millis/unit + millis%unit*2/unit), nil // rounds without overflow
+}

@@ -1,0 +1,264 @@
+package keyspace
+
+import (
+	"cmp"
+	"math"
+	"math/big"
+	"slices"
+	"time"
+)
+
+// popCommands take elements from an end of a list or sorted set.
+func popCommands() []Command {
+	allButLast := KeySpec{First: 1, Last: -2, Step: 1}
+	return []Command{
+		{Name: "blmove", Arity: 6, Flags: Write, Keys: twoKeys, Run: lmove, Timeout: lastTimeout},
+		{Name: "blmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: blmpop, Timeout: firstTimeout},
+		{Name: "blpop", Arity: -3, Flags: Write, Keys: allButLast, Run: with(bpop, head), Timeout: lastTimeout},
+		{Name: "brpop", Arity: -3, Flags: Write, Keys: allButLast, Run: with(bpop, tail), Timeout: lastTimeout},
+		{Name: "brpoplpush", Arity: 4, Flags: Write, Keys: twoKeys, Run: rpoplpush, Timeout: lastTimeout},
+		{Name: "bzmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: bzmpop, Timeout: firstTimeout},
+		{Name: "bzpopmax", Arity: -3, Flags: Write, Keys: allButLast, Run: with(bzpop, tail), Timeout: lastTimeout},
+		{Name: "bzpopmin", Arity: -3, Flags: Write, Keys: allButLast, Run: with(bzpop, head), Timeout: lastTimeout},
+		{Name: "lmove", Arity: 5, Flags: Write, Keys: twoKeys, Run: lmove},
+		{Name: "lmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: with(lmpop, "0")},
+		{Name: "lpop", Arity: -2, Flags: Write, Keys: oneKey, Run: with(pop, head)},
+		{Name: "rpop", Arity: -2, Flags: Write, Keys: oneKey, Run: with(pop, tail)},
+		{Name: "rpoplpush", Arity: 3, Flags: Write, Keys: twoKeys, Run: rpoplpush},
+		{Name: "zmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: with(zmpop, "0")},
+		{Name: "zpopmax", Arity: -2, Flags: Write, Keys: oneKey, Run: with(zpop, tail)},
+		{Name: "zpopmin", Arity: -2, Flags: Write, Keys: oneKey, Run: with(zpop, head)},
+	}
+}
+
+const errNumKeys Error = "ERR numkeys should be greater than 0"
+
+func firstTimeout(args []string) (time.Duration, error) { return parseTimeout(args[0]) }
+func lastTimeout(args []string) (time.Duration, error)  { return parseTimeout(args[len(args)-1]) }
+
+// parseTimeout rounds seconds up to milliseconds, and limits them to a century so that deadlines do not overflow.
+func parseTimeout(arg string) (time.Duration, error) {
+	const centuryMillis = 100 * 365 * 24 * 3600 * 1000
+	seconds, err := parseLongDouble(arg)
+	if err != nil {
+		return 0, Error("ERR timeout is not a float or out of range")
+	}
+	millis, _ := seconds.Mul(seconds, big.NewFloat(1000)).Float64()
+	switch millis = math.Ceil(millis); {
+	case millis >= math.MaxInt64:
+		return 0, Error("ERR timeout is out of range")
+	case millis < 0:
+		return 0, Error("ERR timeout is negative")
+	}
+	return time.Duration(min(millis, centuryMillis)) * time.Millisecond, nil
+}
+
+// parsePopCount parses "[count]".
+func parsePopCount(args []string) (int64, error) {
+	switch len(args) {
+	case 0:
+		return 1, nil
+	case 1:
+		return parseAtLeast(args[0], 0, errNegative)
+	}
+	return 0, ErrSyntax
+}
+
+func parseSide(t Type, arg string) (side, error) {
+	names := []string{"left", "right"}
+	if t == TypeSortedSet {
+		names = []string{"min", "max"}
+	}
+	i := slices.Index(names, keyword(arg))
+	if i < 0 {
+		return head, ErrSyntax
+	}
+	return i == 1, nil
+}
+
+// popRequest pops from the first of several keys that exists.
+type popRequest struct {
+	keys  []string
+	end   side
+	count int64
+}
+
+// parseMultiPop parses "numkeys key... side [COUNT count]", and validates the timeout.
+func parseMultiPop(t Type, timeout string, args []string) (r popRequest, err error) {
+	n, err := parseAtLeast(args[0], 1, errNumKeys)
+	if err != nil {
+		return r, err
+	}
+	if n > int64(len(args)-2) {
+		return r, ErrSyntax
+	}
+	r = popRequest{keys: args[1 : 1+n], count: 1}
+	if r.end, err = parseSide(t, args[1+n]); err != nil {
+		return r, err
+	}
+	options := args[2+n:]
+	if len(options) >= 2 && keyword(options[0]) == "count" {
+		if r.count, err = parseAtLeast(options[1], 1, "ERR count should be greater than 0"); err != nil {
+			return r, err
+		}
+		options = options[2:]
+	}
+	if len(options) > 0 {
+		return r, ErrSyntax
+	}
+	_, err = parseTimeout(timeout)
+	return r, err
+}
+
+// span returns the indexes to pop from n elements.
+func (r popRequest) span(n int) span { return span{0, atMost(r.count, n)}.from(r.end, n) }
+
+// fromList returns the key as it was before, and the popped elements.
+func (r popRequest) fromList(tx Tx) (slot[list], []string, error) {
+	s, err := loadFirst[list](tx, r.keys)
+	if err != nil {
+		return s, nil, err
+	}
+	part := r.span(s.value.Len())
+	elements, err := s.value.items.read(tx, part)
+	if len(elements) > 0 {
+		s.save(s.value.removeSpan(part), r.end.pick("lpop", "rpop"))
+	}
+	return s, orderFrom(r.end, elements), err
+}
+
+func (r popRequest) fromSortedSet(tx Tx) (slot[sortedSet], []scored, error) {
+	s, err := loadFirst[sortedSet](tx, r.keys)
+	if err != nil {
+		return s, nil, err
+	}
+	members, err := removeRanks(tx, s, r.span(s.value.Len()), r.end.pick("zpopmin", "zpopmax"))
+	return s, orderFrom(r.end, members), err
+}
+
+// orderFrom reverses ascending items in place if they are wanted from the tail.
+func orderFrom[T any](end side, items []T) []T {
+	if end == tail {
+		slices.Reverse(items)
+	}
+	return items
+}
+
+func pop(end side, tx Tx, args []string) (Reply, error) {
+	if len(args) > 2 {
+		return Reply{}, arityError(end.pick("lpop", "rpop"))
+	}
+	count, err := parsePopCount(args[1:])
+	if err != nil {
+		return Reply{}, err
+	}
+	s, elements, err := popRequest{args[:1], end, count}.fromList(tx)
+	switch {
+	case err != nil || !s.exists && len(args) == 1:
+		return Reply{}, err
+	case !s.exists:
+		return nullArray(), nil
+	case len(args) == 1:
+		return Bulk(elements[0]), nil
+	}
+	return arrayOf(elements, Bulk), nil
+}
+
+func bpop(end side, tx Tx, args []string) (Reply, error) {
+	if _, err := lastTimeout(args); err != nil {
+		return Reply{}, err
+	}
+	s, elements, err := popRequest{args[:len(args)-1], end, 1}.fromList(tx)
+	if len(elements) == 0 {
+		return nullArray(), err
+	}
+	return Array(Key(s.key), Bulk(elements[0])), nil
+}
+
+func blmpop(tx Tx, args []string) (Reply, error) { return lmpop(args[0], tx, args[1:]) }
+
+func lmpop(timeout string, tx Tx, args []string) (Reply, error) {
+	r, err := parseMultiPop(TypeList, timeout, args)
+	if err != nil {
+		return Reply{}, err
+	}
+	s, elements, err := r.fromList(tx)
+	if len(elements) == 0 {
+		return nullArray(), err
+	}
+	return Array(Key(s.key), arrayOf(elements, Bulk)), nil
+}
+
+func rpoplpush(tx Tx, args []string) (Reply, error) {
+	return lmove(tx, slices.Concat(args[:2], []string{"right", "left"}, args[2:]))
+}
+
+// lmove implements "source destination from to [timeout]".
+func lmove(tx Tx, args []string) (Reply, error) {
+	from, fromErr := parseSide(TypeList, args[2])
+	to, toErr := parseSide(TypeList, args[3])
+	err := cmp.Or(fromErr, toErr)
+	if err == nil && len(args) > 4 {
+		_, err = lastTimeout(args)
+	}
+	if err != nil {
+		return Reply{}, err
+	}
+	source, err := load[list](tx, args[0])
+	if err != nil || !source.exists {
+		return Reply{}, err
+	}
+	target, err := load[list](tx, args[1])
+	if err != nil {
+		return Reply{}, err
+	}
+	i := span{0, 1}.from(from, source.value.Len()).start
+	element, rest := source.value.items.at(i), source.value.remove(i)
+	if source.key == target.key {
+		target.value = rest
+	}
+	pushed := target.value.insert(span{}.from(to, target.value.Len()).start, element)
+	if source.key == target.key {
+		rest = pushed
+	}
+	target.save(pushed, to.pick("lpush", "rpush"))
+	source.save(rest, from.pick("lpop", "rpop"))
+	return Bulk(element), nil
+}
+
+func zpop(end side, tx Tx, args []string) (Reply, error) {
+	count, err := parsePopCount(args[1:])
+	if err != nil {
+		return Reply{}, err
+	}
+	_, members, err := popRequest{args[:1], end, count}.fromSortedSet(tx)
+	if len(args) == 1 {
+		return membersReply(members, true).as(KindArray), err
+	}
+	return membersReply(members, true), err
+}
+
+func bzpop(end side, tx Tx, args []string) (Reply, error) {
+	if _, err := lastTimeout(args); err != nil {
+		return Reply{}, err
+	}
+	s, members, err := popRequest{args[:len(args)-1], end, 1}.fromSortedSet(tx)
+	if len(members) == 0 {
+		return nullArray(), err
+	}
+	return Array(Key(s.key), members[0].nameReply(), members[0].scoreReply()), nil
+}
+
+func bzmpop(tx Tx, args []string) (Reply, error) { return zmpop(args[0], tx, args[1:]) }
+
+func zmpop(timeout string, tx Tx, args []string) (Reply, error) {
+	r, err := parseMultiPop(TypeSortedSet, timeout, args)
+	if err != nil {
+		return Reply{}, err
+	}
+	s, members, err := r.fromSortedSet(tx)
+	if len(members) == 0 {
+		return nullArray(), err
+	}
+	return Array(Key(s.key), arrayOf(members, func(m scored) Reply { return Array(m.nameReply(), m.scoreReply()) })), nil
+}

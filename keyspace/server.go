@@ -1,0 +1,48 @@
+package keyspace
+
+import "strconv"
+
+func serverCommands() []Command {
+	return []Command{
+		{Name: "dbsize", Arity: 1, Run: dbsize},
+		{Name: "echo", Arity: 2, Run: ping},
+		{Name: "flushall", Arity: -1, Flags: Write, Run: flushall},
+		{Name: "flushdb", Arity: -1, Flags: Write, Run: flushdb},
+		{Name: "ping", Arity: -1, Run: ping},
+		{Name: "time", Arity: 1, Run: serverTime},
+	}
+}
+
+func dbsize(tx Tx, _ []string) (Reply, error) { return Int(tx.Len()), nil }
+
+func flushall(tx Tx, args []string) (Reply, error) {
+	for db := range Databases {
+		if _, err := flushdb(tx.Select(db), args); err != nil {
+			return Reply{}, err
+		}
+	}
+	return OK(), nil
+}
+
+func flushdb(tx Tx, args []string) (Reply, error) {
+	if len(args) > 1 || len(args) == 1 && keyword(args[0]) != "sync" && keyword(args[0]) != "async" {
+		return Reply{}, ErrSyntax
+	}
+	tx.Flush()
+	return OK(), nil
+}
+
+func ping(_ Tx, args []string) (Reply, error) {
+	switch len(args) {
+	case 0:
+		return Status("PONG"), nil
+	case 1:
+		return Bulk(args[0]), nil
+	}
+	return Reply{}, arityError("ping")
+}
+
+func serverTime(tx Tx, _ []string) (Reply, error) {
+	seconds, micros := tx.Now()/1000, tx.Now()%1000*1000
+	return Array(Bulk(strconv.FormatInt(seconds, 10)), Bulk(strconv.FormatInt(micros, 10))), nil
+}

@@ -1,0 +1,160 @@
+package keyspace
+
+import (
+	"iter"
+	"math"
+	"strings"
+)
+
+func setCommands() []Command {
+	return []Command{
+		{Name: "sadd", Arity: -3, Flags: Write, Keys: oneKey, Run: onKey(sadd)},
+		{Name: "scard", Arity: 2, Keys: oneKey, Run: onKey(length[set])},
+		{Name: "sismember", Arity: 3, Keys: oneKey, Run: onKey(sismember)},
+		{Name: "smembers", Arity: 2, Keys: oneKey, Run: onKey(smembers)},
+		{Name: "smismember", Arity: -3, Keys: oneKey, Run: onKey(smismember)},
+		{Name: "smove", Arity: 4, Flags: Write, Keys: twoKeys, Run: onKey(smove)},
+		{Name: "spop", Arity: -2, Flags: Write | Random, Keys: oneKey, Run: spop},
+		{Name: "srandmember", Arity: -2, Flags: Random, Keys: oneKey, Run: with(randomMembers[set], "")},
+		{Name: "srem", Arity: -3, Flags: Write, Keys: oneKey, Run: onKey(removeMembers[set]("srem"))},
+		{Name: "sscan", Arity: -3, Keys: oneKey, Run: scanCollection[set]},
+	}
+}
+
+// set is a set of strings. The commands that it shares with hashes see members without values.
+type set struct{ members dict[struct{}] }
+
+func (set) Type() Type  { return TypeSet }
+func (s set) Len() int  { return s.members.len() }
+func (s set) Size() int { return treeOverhead + s.Len()*setMemberOverhead + s.members.nameBytes }
+
+func (s set) Elements() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		s.members.all()(func(e dictEntry[struct{}]) bool { return yield(e.name) })
+	}
+}
+
+func (s set) All() iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		s.Elements()(func(member string) bool { return yield(member, "") })
+	}
+}
+
+func (s set) page(o scanOptions) (iter.Seq2[string, string], uint64) {
+	return s.members.page(o, func(struct{}) string { return "" })
+}
+
+func (s set) nameAt(i int) Reply { return entryName(s.members.entries.at(i)) }
+func (set) valueAt(int) Reply    { return Reply{} }
+
+func (s set) has(member string) bool {
+	_, found := s.members.find(member)
+	return found
+}
+
+func (s set) add(member string) set {
+	i, found := s.members.find(member)
+	if found {
+		return s
+	}
+	if rank, ok := s.intsetRank(member); ok {
+		i = rank
+	}
+	return set{s.members.insert(i, strings.Clone(member), struct{}{})}
+}
+
+// intsetRank returns the index that keeps a small set of ascending integers sorted, like an intset in Redis.
+func (s set) intsetRank(member string) (rank int, ok bool) {
+	added, err := ParseInt(member)
+	if err != nil || s.Len() >= maxSmall {
+		return 0, false
+	}
+	previous := int64(math.MinInt64)
+	for element := range s.Elements() {
+		n, err := ParseInt(element)
+		if err != nil || n < previous {
+			return 0, false
+		}
+		if previous = n; n < added {
+			rank++
+		}
+	}
+	return rank, true
+}
+
+func (s set) remove(member string) set {
+	if i, found := s.members.find(member); found {
+		s.members = s.members.remove(i)
+	}
+	return s
+}
+
+// extend keeps the order of the members, which add would not.
+func (s set) extend(members []string) (Value, error) {
+	for _, member := range members {
+		i, found := s.members.find(member)
+		if found {
+			return nil, errDuplicate
+		}
+		s.members = s.members.insert(i, strings.Clone(member), struct{}{})
+	}
+	return s, nil
+}
+
+func sadd(s slot[set], members []string) (Reply, error) {
+	v := s.value
+	for _, member := range members {
+		v = v.add(member)
+	}
+	if v.Len() > s.value.Len() {
+		s.save(v, "sadd")
+	}
+	return Int(v.Len() - s.value.Len()), nil
+}
+
+func sismember(s slot[set], args []string) (Reply, error) { return boolInt(s.value.has(args[0])), nil }
+
+func smismember(s slot[set], members []string) (Reply, error) {
+	return arrayOf(members, func(member string) Reply { return boolInt(s.value.has(member)) }), nil
+}
+
+func smembers(s slot[set], _ []string) (Reply, error) {
+	entries, err := s.value.members.read(s.tx)
+	return arrayOf(entries, entryName).as(KindSet), err
+}
+
+func smove(source slot[set], args []string) (Reply, error) {
+	if !source.exists {
+		return Int(0), nil
+	}
+	target, err := load[set](source.tx, args[0])
+	if found := source.value.has(args[1]); err != nil || !found || source.key == target.key {
+		return boolInt(found), err
+	}
+	source.save(source.value.remove(args[1]), "srem")
+	_, err = sadd(target, args[1:])
+	return Int(1), err
+}
+
+func spop(tx Tx, args []string) (Reply, error) {
+	count, err := parsePopCount(args[1:])
+	if err != nil {
+		return Reply{}, err
+	}
+	s, err := load[set](tx, args[0])
+	if err != nil || len(args) == 1 && !s.exists {
+		return Reply{}, err
+	}
+	indexes, err := sample(tx, s.value.Len(), count)
+	if err != nil {
+		return Reply{}, err
+	}
+	members := make([]string, len(indexes))
+	for i, index := range indexes {
+		members[i] = s.value.members.entries.at(index).name
+	}
+	if _, err = removeMembers[set]("spop")(s, members); len(args) == 1 {
+		return Bulk(members[0]), err
+	}
+	return arrayOf(members, Bulk).as(KindSet), err
+}

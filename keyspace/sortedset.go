@@ -1,0 +1,245 @@
+package keyspace
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+)
+
+func sortedSetCommands() []Command {
+	return []Command{
+		{Name: "zadd", Arity: -4, Flags: Write, Keys: oneKey, Run: with(zadd, zaddOptions{})},
+		{Name: "zcard", Arity: 2, Keys: oneKey, Run: onKey(length[sortedSet])},
+		{Name: "zincrby", Arity: 4, Flags: Write, Keys: oneKey, Run: with(zadd, zaddOptions{incr: true})},
+		{Name: "zmscore", Arity: -3, Keys: oneKey, Run: onKey(zmscore)},
+		{Name: "zrandmember", Arity: -2, Flags: Random, Keys: oneKey, Run: with(randomMembers[sortedSet], "withscores")},
+		{Name: "zrank", Arity: -3, Keys: oneKey, Run: with(zrank, head)},
+		{Name: "zrem", Arity: -3, Flags: Write, Keys: oneKey, Run: onKey(removeMembers[sortedSet]("zrem"))},
+		{Name: "zrevrank", Arity: -3, Keys: oneKey, Run: with(zrank, tail)},
+		{Name: "zscan", Arity: -3, Keys: oneKey, Run: scanCollection[sortedSet]},
+		{Name: "zscore", Arity: 3, Keys: oneKey, Run: onKey(zscore)},
+	}
+}
+
+// scored is a member of a sorted set. The score is never NaN.
+type scored struct {
+	name  string
+	score float64
+}
+
+func (m scored) compare(other scored) int {
+	if m.score != other.score {
+		return cmp.Compare(m.score, other.score)
+	}
+	return strings.Compare(m.name, other.name)
+}
+
+func (m scored) nameReply() Reply  { return Bulk(m.name) }
+func (m scored) scoreReply() Reply { return double(m.score) }
+
+func membersReply(members []scored, withScores bool) Reply {
+	if withScores {
+		return pairsOf(members, scored.nameReply, scored.scoreReply)
+	}
+	return arrayOf(members, scored.nameReply)
+}
+
+type sortedSet struct {
+	scores dict[float64] // snapshots do not keep its insertion order, so no command may expose that
+	ranks  *tree[scored]
+}
+
+func (sortedSet) Type() Type                   { return TypeSortedSet }
+func (z sortedSet) Len() int                   { return z.ranks.len() }
+func (z sortedSet) Elements() iter.Seq[string] { return flatten(z.All()) }
+func (z sortedSet) nameAt(i int) Reply         { return z.ranks.at(i).nameReply() }
+func (z sortedSet) valueAt(i int) Reply        { return z.ranks.at(i).scoreReply() }
+
+func (z sortedSet) Size() int {
+	return 2*treeOverhead + z.Len()*scoredMemberOverhead + z.scores.nameBytes
+}
+
+func (z sortedSet) All() iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		z.ranks.walk(0, func(m scored) bool { return yield(m.name, FormatFloat(m.score)) })
+	}
+}
+
+func (z sortedSet) page(o scanOptions) (iter.Seq2[string, string], uint64) {
+	return z.scores.page(o, FormatFloat)
+}
+
+func (z sortedSet) rank(m scored) int {
+	return z.ranks.search(func(other scored) bool { return other.compare(m) >= 0 })
+}
+
+// put takes ownership of the name.
+func (z sortedSet) put(m scored) sortedSet {
+	if m.score == 0 {
+		m.score = 0 // drops the sign, as a listpack in Redis does
+	}
+	if i, found := z.scores.find(m.name); found {
+		old := z.scores.entries.at(i)
+		m.name = old.name // both indexes share one string
+		z.scores, z.ranks = z.scores.replace(i, m.score), z.ranks.remove(z.rank(scored{old.name, old.value}))
+	} else {
+		z.scores = z.scores.insert(i, m.name, m.score)
+	}
+	z.ranks = z.ranks.insert(z.rank(m), m)
+	return z
+}
+
+func (z sortedSet) remove(name string) sortedSet {
+	if i, found := z.scores.find(name); found {
+		z.ranks = z.ranks.remove(z.rank(scored{name, z.scores.entries.at(i).value}))
+		z.scores = z.scores.remove(i)
+	}
+	return z
+}
+
+func (z sortedSet) extend(pairs []string) (Value, error) {
+	want := z.Len() + len(pairs)/2
+	for pair := range slices.Chunk(pairs, 2) {
+		score, err := parseFloat(pair[1])
+		if err != nil {
+			return nil, err
+		}
+		z = z.put(scored{strings.Clone(pair[0]), score})
+	}
+	if z.Len() != want {
+		return nil, errDuplicate
+	}
+	return z, nil
+}
+
+type zaddOptions struct {
+	updateCondition
+	ch, incr bool
+}
+
+// parse adds the leading options to o and returns the members that follow them.
+func (o *zaddOptions) parse(args []string) ([]scored, error) {
+	for ; len(args) > 0; args = args[1:] {
+		if option := keyword(args[0]); option == "ch" {
+			o.ch = true
+		} else if option == "incr" {
+			o.incr = true
+		} else if !o.add(option) {
+			break
+		}
+	}
+	switch {
+	case len(args) == 0 || len(args)%2 != 0:
+		return nil, ErrSyntax
+	case o.nx && o.xx:
+		return nil, Error("ERR XX and NX options at the same time are not compatible")
+	case o.nx && (o.gt || o.lt) || o.gt && o.lt:
+		return nil, Error("ERR GT, LT, and/or NX options at the same time are not compatible")
+	case o.incr && len(args) > 2:
+		return nil, Error("ERR INCR option supports a single increment-element pair")
+	}
+	members := make([]scored, 0, len(args)/2)
+	for pair := range slices.Chunk(args, 2) {
+		score, err := parseFloat(pair[0])
+		if err != nil {
+			return nil, err
+		}
+		members = append(members, scored{strings.Clone(pair[1]), score})
+	}
+	return members, nil
+}
+
+// allowsScore accepts NaN, so that the caller reports it.
+func (c updateCondition) allowsScore(current float64, exists bool, next float64) bool {
+	if !exists {
+		return !c.xx
+	}
+	return !(c.nx || c.gt && next <= current || c.lt && next >= current)
+}
+
+func zadd(o zaddOptions, tx Tx, args []string) (Reply, error) {
+	members, err := o.parse(args[1:])
+	if err != nil {
+		return Reply{}, err
+	}
+	s, err := load[sortedSet](tx, args[0])
+	if err != nil {
+		return Reply{}, err
+	}
+	if o.incr {
+		return incrementScore(s, members[0], o.updateCondition)
+	}
+	z, changed := s.value, 0
+	for _, m := range members {
+		if old, found := z.scores.get(m.name); o.allowsScore(old, found, m.score) && (!found || old != m.score) {
+			z = z.put(m)
+			changed++
+		}
+	}
+	if changed > 0 {
+		s.save(z, "zadd")
+	}
+	if o.ch {
+		return Int(changed), nil
+	}
+	return Int(z.Len() - s.value.Len()), nil
+}
+
+func incrementScore(s slot[sortedSet], m scored, c updateCondition) (Reply, error) {
+	old, found := s.value.scores.get(m.name)
+	if found {
+		m.score += old
+	}
+	switch {
+	case !c.allowsScore(old, found, m.score):
+		return Reply{}, nil
+	case math.IsNaN(m.score):
+		return Reply{}, Error("ERR resulting score is not a number (NaN)")
+	case !found || old != m.score:
+		s.save(s.value.put(m), "zincr")
+	}
+	return m.scoreReply(), nil
+}
+
+func (z sortedSet) scoreOrNull(name string) Reply {
+	if score, found := z.scores.get(name); found {
+		return double(score)
+	}
+	return Reply{}
+}
+
+func zscore(s slot[sortedSet], args []string) (Reply, error) {
+	return s.value.scoreOrNull(args[0]), nil
+}
+
+func zmscore(s slot[sortedSet], args []string) (Reply, error) {
+	return arrayOf(args, s.value.scoreOrNull), nil
+}
+
+func zrank(from side, tx Tx, args []string) (Reply, error) {
+	withScore := len(args) == 3
+	if len(args) > 3 {
+		return Reply{}, arityError(from.pick("zrank", "zrevrank"))
+	}
+	if withScore && keyword(args[2]) != "withscore" {
+		return Reply{}, ErrSyntax
+	}
+	s, err := load[sortedSet](tx, args[0])
+	score, found := s.value.scores.get(args[1])
+	switch {
+	case !found && withScore:
+		return nullArray(), err
+	case !found:
+		return Reply{}, err
+	}
+	rank := s.value.rank(scored{args[1], score})
+	if from == tail {
+		rank = s.value.Len() - 1 - rank
+	}
+	if withScore {
+		return Array(Int(rank), double(score)), nil
+	}
+	return Int(rank), nil
+}

@@ -1,0 +1,287 @@
+package keyspace
+
+import "slices"
+
+// maxStringBytes is the default of proto-max-bulk-len in Redis. The Tx enforces its own, lower limit.
+const maxStringBytes = 512 << 20
+
+func stringCommands() []Command {
+	keyValuePairs := KeySpec{First: 1, Last: -1, Step: 2}
+	return []Command{
+		{Name: "append", Arity: 3, Flags: Write, Keys: oneKey, Run: onKey(appendString)},
+		{Name: "delex", Arity: -2, Flags: Write, Keys: oneKey, Run: delex},
+		{Name: "delifeq", Arity: 3, Flags: Write, Keys: oneKey, Run: onKey(delifeq)},
+		{Name: "get", Arity: 2, Keys: oneKey, Run: onKey(get)},
+		{Name: "getdel", Arity: 2, Flags: Write, Keys: oneKey, Run: onKey(getdel)},
+		{Name: "getex", Arity: -2, Flags: Write, Keys: oneKey, Run: getex},
+		{Name: "getrange", Arity: 4, Keys: oneKey, Run: getrange},
+		{Name: "getset", Arity: 3, Flags: Write, Keys: oneKey, Run: onKey(getset)},
+		{Name: "mget", Arity: -2, Keys: allKeys, Run: mget},
+		{Name: "mset", Arity: -3, Flags: Write, Keys: keyValuePairs, Run: mset, Unconditional: always},
+		{Name: "msetnx", Arity: -3, Flags: Write, Keys: keyValuePairs, Run: msetnx},
+		{Name: "psetex", Arity: 4, Flags: Write, Keys: oneKey, Run: setex("psetex", inMillis), Unconditional: always},
+		{Name: "set", Arity: -3, Flags: Write, Keys: oneKey, Run: setString, Unconditional: isPlainSet},
+		{Name: "setex", Arity: 4, Flags: Write, Keys: oneKey, Run: setex("setex", inSeconds), Unconditional: always},
+		{Name: "setnx", Arity: 3, Flags: Write, Keys: oneKey, Run: msetnx},
+		{Name: "setrange", Arity: 4, Flags: Write, Keys: oneKey, Run: setrange},
+		{Name: "strlen", Arity: 2, Keys: oneKey, Run: onKey(strlen)},
+		{Name: "substr", Arity: 4, Keys: oneKey, Run: getrange},
+	}
+}
+
+func get(s slot[String], _ []string) (Reply, error) { return bulkOrNull(s.value, s.exists), nil }
+
+func strlen(s slot[String], _ []string) (Reply, error) { return Int(len(s.value)), nil }
+
+func getdel(s slot[String], _ []string) (Reply, error) {
+	return bulkOrNull(s.value, deleteKey(s.tx, s.key)), nil
+}
+
+func getset(s slot[String], args []string) (Reply, error) {
+	putString(s.tx, s.key, args[0], 0)
+	return bulkOrNull(s.value, s.exists), nil
+}
+
+func mget(tx Tx, args []string) (Reply, error) {
+	return arrayOf(args, func(key string) Reply {
+		s, ok := tx.Get(key).Value.(String)
+		return bulkOrNull(s, ok)
+	}), nil
+}
+
+// putString overwrites a key of any type. An expiry of 0 means none.
+func putString(tx Tx, key, value string, expireAt int64) {
+	if expireAt != 0 && expireAt <= tx.Now() {
+		deleteKey(tx, key)
+		return
+	}
+	tx.Put(key, Entry{Value: newString(value), ExpireAt: expireAt})
+	tx.Notify(ClassString, "set", key)
+	if expireAt != 0 {
+		tx.Notify(ClassGeneric, "expire", key)
+	}
+}
+
+// stringOptions are the options of SET and GETEX. Options that share a field exclude each other.
+type stringOptions struct {
+	condition, operand string // nx, xx, ifeq or ifne
+	expiry, time       string // a timeFormat, keepttl or persist
+	get                bool
+}
+
+func parseStringOptions(command string, args []string) (o stringOptions, err error) {
+	isSet := command == "set"
+	for i := 0; i < len(args); i++ {
+		var valid bool
+		switch option, more := keyword(args[i]), i+1 < len(args); option {
+		case "get":
+			o.get, valid = true, isSet
+		case "nx", "xx":
+			valid = isSet && choose(&o.condition, option)
+		case "ifeq", "ifne", "ifdeq", "ifdne":
+			if valid = isSet && more && choose(&o.condition, option); valid {
+				i++
+				o.operand = args[i]
+			}
+		case "keepttl", "persist":
+			valid = isSet == (option == "keepttl") && choose(&o.expiry, option)
+		case "ex", "px", "exat", "pxat":
+			if valid = more && choose(&o.expiry, option); valid {
+				i++
+				o.time = args[i]
+			}
+		}
+		if !valid {
+			return o, ErrSyntax
+		}
+	}
+	return o, nil
+}
+
+// choose sets one of several exclusive options. It reports false if another one was set.
+func choose(choice *string, option string) bool {
+	ok := *choice == "" || *choice == option
+	*choice = option
+	return ok
+}
+
+// expireAt returns 0 if the options specify no time.
+func (o stringOptions) expireAt(tx Tx, command string) (int64, error) {
+	if o.expiry == "" || o.expiry == "keepttl" || o.expiry == "persist" {
+		return 0, nil
+	}
+	return timeFormat(o.expiry).parse(tx, o.time, 1, command)
+}
+
+// allows evaluates the condition.
+func (o stringOptions) allows(tx Tx, key string) (bool, error) {
+	switch o.condition {
+	case "":
+		return true, nil
+	case "nx", "xx":
+		return hasKey(tx, key) == (o.condition == "xx"), nil
+	case "ifeq", "ifne":
+		s, err := load[String](tx, key)
+		return (s.exists && string(s.value) == o.operand) == (o.condition == "ifeq"), err
+	}
+	return false, unsupportedOption(o.condition)
+}
+
+func isPlainSet(args []string) bool {
+	o, err := parseStringOptions("set", args[2:])
+	return err == nil && o.condition == "" && !o.get
+}
+
+func setString(tx Tx, args []string) (Reply, error) {
+	key, value := args[0], args[1]
+	o, err := parseStringOptions("set", args[2:])
+	if err != nil {
+		return Reply{}, err
+	}
+	expireAt, err := o.expireAt(tx, "set")
+	if err != nil {
+		return Reply{}, err
+	}
+	var old Reply
+	if o.get {
+		if old, err = onKey(get)(tx, args); err != nil {
+			return Reply{}, err
+		}
+	}
+	if allowed, err := o.allows(tx, key); err != nil || !allowed {
+		return old, err
+	}
+	if o.expiry == "keepttl" {
+		slot[String]{tx: tx, key: key, expireAt: tx.Get(key).ExpireAt}.save(newString(value), "set")
+	} else {
+		putString(tx, key, value, expireAt)
+	}
+	if o.get {
+		return old, nil
+	}
+	return OK(), nil
+}
+
+func setex(name string, format timeFormat) runFunc {
+	return func(tx Tx, args []string) (Reply, error) {
+		expireAt, err := format.parse(tx, args[1], 1, name)
+		if err != nil {
+			return Reply{}, err
+		}
+		putString(tx, args[0], args[2], expireAt)
+		return OK(), nil
+	}
+}
+
+func getex(tx Tx, args []string) (Reply, error) {
+	o, err := parseStringOptions("getex", args[1:])
+	if err != nil {
+		return Reply{}, err
+	}
+	s, err := load[String](tx, args[0])
+	if err != nil || !s.exists {
+		return Reply{}, err
+	}
+	switch expireAt, err := o.expireAt(tx, "getex"); {
+	case err != nil:
+		return Reply{}, err
+	case expireAt != 0:
+		setExpiry(tx, s.key, s.value, expireAt)
+	case o.expiry == "persist":
+		removeExpiry(tx, s.key)
+	}
+	return Bulk(string(s.value)), nil
+}
+
+func mset(tx Tx, args []string) (Reply, error) {
+	if len(args)%2 != 0 {
+		return Reply{}, arityError("mset")
+	}
+	for pair := range slices.Chunk(args, 2) {
+		putString(tx, pair[0], pair[1], 0)
+	}
+	return OK(), nil
+}
+
+func msetnx(tx Tx, args []string) (Reply, error) {
+	if len(args)%2 != 0 {
+		return Reply{}, arityError("msetnx")
+	}
+	for pair := range slices.Chunk(args, 2) {
+		if hasKey(tx, pair[0]) {
+			return Int(0), nil
+		}
+	}
+	_, err := mset(tx, args)
+	return Int(1), err
+}
+
+func delex(tx Tx, args []string) (Reply, error) {
+	if len(args) == 1 {
+		return del(tx, args)
+	}
+	if len(args) != 3 {
+		return Reply{}, arityError("delex")
+	}
+	o := stringOptions{condition: keyword(args[1]), operand: args[2]}
+	switch s, err := load[String](tx, args[0]); {
+	case err != nil:
+		return Reply{}, Error("ERR Key should be of string type if conditions are specified")
+	case !s.exists:
+		return Int(0), nil
+	case !slices.Contains([]string{"ifeq", "ifne", "ifdeq", "ifdne"}, o.condition):
+		return Reply{}, Error("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
+	}
+	allowed, err := o.allows(tx, args[0])
+	return boolInt(allowed && deleteKey(tx, args[0])), err
+}
+
+// delifeq is Valkey's form of DELEX IFEQ.
+func delifeq(s slot[String], args []string) (Reply, error) {
+	return boolInt(string(s.value) == args[0] && deleteKey(s.tx, s.key)), nil
+}
+
+func getrange(tx Tx, args []string) (Reply, error) {
+	r, err := parseIndexRange(args[1], args[2])
+	if err != nil {
+		return Reply{}, err
+	}
+	s, err := load[String](tx, args[0])
+	part := r.resolveInString(len(s.value))
+	return Bulk(string(s.value[part.start:part.end])), err
+}
+
+func appendString(s slot[String], args []string) (Reply, error) {
+	return overwrite(s, args[0], int64(len(s.value)), "append")
+}
+
+func setrange(tx Tx, args []string) (Reply, error) {
+	offset, err := ParseInt(args[1])
+	if err != nil {
+		return Reply{}, err
+	}
+	if offset < 0 {
+		return Reply{}, Error("ERR offset is out of range")
+	}
+	s, err := load[String](tx, args[0])
+	if err != nil || args[2] == "" {
+		return Int(len(s.value)), err
+	}
+	return overwrite(s, args[2], offset, "setrange")
+}
+
+// overwrite stores data at an offset, pads the string with zeros as needed, and replies with the new length.
+func overwrite(s slot[String], data string, offset int64, event string) (Reply, error) {
+	if offset > int64(maxStringBytes-len(data)) {
+		return Reply{}, Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
+	}
+	size := max(len(s.value), int(offset)+len(data))
+	if err := s.tx.Charge(size); err != nil {
+		return Reply{}, err
+	}
+	buffer := make([]byte, size)
+	copy(buffer, s.value)
+	copy(buffer[offset:], data)
+	s.save(String(buffer), event)
+	return Int(size), nil
+}
