@@ -1316,7 +1316,7 @@ paths:
       description: |
         For admins and operators. The file holds everything that was acknowledged before the request. The cluster goes on serving. The file's first line
         says when and where it was made; its last 32 bytes are the SHA-256 of all before them. A file without them is not whole. It holds hashes of keys
-        and passwords and sealed values, never a key or a password.
+        and passwords and sealed attributes. Values written over the Redis protocol are unencrypted and can contain valid session IDs.
       responses:
         "200":
           description: The file.

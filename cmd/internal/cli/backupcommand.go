@@ -30,7 +30,8 @@ FILE has mode 0600 and appears when it is whole. It replaces a file of that name
 With --every the command goes on until it is stopped. It names each file by its time, and deletes the oldest of its
 files beyond --keep. A backup that fails is reported and tried again.
 
-The file holds hashes of keys and passwords and sealed values, never a key or a password. To bring it back:
+The file holds hashes of keys and passwords and sealed attributes. Values written over the Redis protocol are
+unencrypted and can contain valid session IDs, so encrypt the file. To restore it:
 hydrastore restore FILE`,
 	}
 	f := &connection{program: p}
