@@ -31,6 +31,7 @@ type Record struct {
 	NoTickle       bool  // tickles move no timer
 	Permanent      bool  // no timer ends it
 	BindAddress    session.AddressBinding
+	ApplicationKey bool // the user is an application's account
 	DeviceBound    bool
 	KeyEndMS       int64 // from when on its present key opens nothing; 0 = it has no end of its own
 

@@ -75,6 +75,7 @@ func (s *state) record(slot uint32) Record {
 		AttributesVersion: r.attributesVersion, UserAgent: string(s.arena.get(r.agent)),
 		Attributes: attributesOf(s.arena.get(r.attributes)),
 	}
+	out.ApplicationKey = s.users.applications[r.user] != nil
 	if r.ofDevice() {
 		out.Rotate = false // nobody but the device can, and it does so by itself
 	}

@@ -19,12 +19,14 @@ func (n *Service) OpenApplication(
 	ctx, cancel := n.limit(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	p, err := n.authenticate(ctx, c)
+	point, err := n.read(ctx, c)
 	if err != nil {
-		return nil, err
+		return nil, session.AsError("read", err)
 	}
+	p := &principal{call: c, point: point, hash: c.Key.Hash()}
+	p.record, _ = n.fsm.SessionByKey(p.hash)
 	application, salt, ok := n.fsm.ApplicationOf(p.hash)
-	if !ok {
+	if !ok || !p.record.ApplicationKey || !n.allowsAddress(p.record, c.Address) {
 		return nil, session.ErrNoApplicationKey()
 	}
 	if name != "" {

@@ -28,14 +28,19 @@ type addressMismatches struct {
 // strict policy gets the answer of an unknown key.
 func (n *Service) find(p session.Presented) (fsm.Record, bool) {
 	record, ok := n.sessionOf(p.Key)
-	if !ok || !addressMismatch(record, p.Address) {
-		return record, ok
-	}
-	n.addressMismatches.count(record, p.Address)
-	if record.BindAddress == session.BindStrict {
+	if !ok || !n.allowsAddress(record, p.Address) {
 		return fsm.Record{}, false
 	}
 	return record, true
+}
+
+// allowsAddress reports whether the session may be used from the address, and counts a mismatch.
+func (n *Service) allowsAddress(r fsm.Record, address netip.Addr) bool {
+	if !addressMismatch(r, address) {
+		return true
+	}
+	n.addressMismatches.count(r, address)
+	return r.BindAddress != session.BindStrict
 }
 
 // addressMismatch reports whether a session that is bound to its address is presented by another client, or at an

@@ -22,29 +22,31 @@ func (n *Service) spentSessionOf(k session.Key) (fsm.Record, bool) {
 	return named(k)(n.fsm.SessionOfSpentKey(k.Hash()))
 }
 
+// named filters the result of every lookup of a presented key. It treats an application's key as unknown: only
+// OpenApplication accepts those.
 func named(k session.Key) func(fsm.Record, bool) (fsm.Record, bool) {
 	return func(r fsm.Record, found bool) (fsm.Record, bool) {
-		if !found || !k.Names(r.Number) {
+		if !found || r.ApplicationKey || !k.Names(r.Number) {
 			return fsm.Record{}, false
 		}
 		return r, true
 	}
 }
 
-// namesItsSession is asked before a key goes into the log without having been looked up: apply knows its hash, of which
-// the number that some formats have is no part. A key that this node does not know may have been issued a moment ago at
-// another one.
+// namesItsSession applies the rules of named to a key that is about to enter the log without a lookup: apply sees only
+// its hash. A key that this node does not know may just have been issued at another node.
 func (n *Service) namesItsSession(ctx context.Context, k session.Key) (bool, error) {
-	if !k.NamesSession() {
-		return true, nil
-	}
 	if n.knowsNamed(k) {
 		return true, nil
 	}
 	if _, err := n.read(ctx, session.Call{}); err != nil {
 		return false, session.AsError("read", err)
 	}
-	return n.knowsNamed(k), nil
+	if k.NamesSession() {
+		return n.knowsNamed(k), nil
+	}
+	r, _ := n.fsm.SessionByKey(k.Hash())
+	return !r.ApplicationKey, nil
 }
 
 func (n *Service) knowsNamed(k session.Key) bool {

@@ -310,9 +310,9 @@ func administeredApplications(e *env) {
 	_, err = e.s.CreateApplication(e.Context(), e.admin, session.Application{Name: "x", Policy: "missing"})
 	e.code("under a policy that there is not", err, session.CodeNotFound)
 	_, err = e.s.CreateApplication(e.Context(), session.Call{Key: made.Key}, session.Application{Name: "forum"})
-	e.code("an application makes another one", err, session.CodeForbidden)
+	e.code("an application makes another one", err, session.CodeUnauthenticated)
 	_, err = e.s.Login(e.Context(), session.Call{Key: made.Key}, session.Login{User: "ada", Vouched: true})
-	e.code("an application logs somebody in without a password", err, session.CodeForbidden)
+	e.code("an application logs somebody in without a password", err, session.CodeUnauthenticated)
 
 	changed := made.Application
 	changed.People = "customers"

@@ -116,6 +116,7 @@ func cases() []testCase {
 		{"disabled persons", disabledPersons},
 		{"lists of an application's sessions", listsOfValues},
 		{"applications are made and deleted", administeredApplications},
+		{"application keys are unknown outside the Redis port", applicationKeysAreUnknownElsewhere},
 	}
 }
 

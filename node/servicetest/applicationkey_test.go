@@ -1,0 +1,50 @@
+package servicetest_test
+
+import (
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Every call but OpenApplication treats an application's key as unknown, whether it is the caller's or the subject's.
+// REST, forward auth, the pages, the console and the legacy protocols all authenticate through these calls.
+func applicationKeysAreUnknownElsewhere(e *env) {
+	e.user("ada", session.RoleUser)
+	revoked := e.login("ada")
+	_, err := e.s.Logout(e.Context(), session.Call{Key: revoked.Key})
+	e.ok("log out", err)
+	created, _ := e.application(session.Application{Name: "shop"})
+	issued := session.Issued{Key: created.Key}
+
+	for name, call := range e.sessionCalls() {
+		e.code(name+" as the caller", call(session.Call{Key: created.Key}), session.CodeUnauthenticated)
+		want := call(e.asAdmin(revoked))
+		if got := call(e.asAdmin(issued)); got == nil || session.CodeOf(got) != session.CodeOf(want) {
+			e.Errorf("%s as the subject: got %v, want %v", name, got, want)
+		}
+	}
+	_, err = e.other.ListSessions(e.Context(), session.Call{Key: created.Key}, session.Filter{User: "shop"}, session.Page{})
+	e.code("list the application's keys", err, session.CodeUnauthenticated)
+	_, err = e.other.RevokeUserSessions(e.Context(), session.Call{Key: created.Key}, "shop", session.UserSessions{})
+	e.code("revoke the application's keys", err, session.CodeUnauthenticated)
+
+	for _, c := range []session.Call{{Key: created.Key}, e.asAdmin(issued)} {
+		_, err = e.other.Logout(e.Context(), c)
+		e.ok("log out, which ignores unknown keys", err)
+	}
+	e.loginWith(e.asAdmin(issued), session.Login{User: "ada", Vouched: true}) // would replace a user's session
+	_, err = e.s.OpenApplication(e.Context(), session.Call{Key: created.Key}, "shop")
+	e.ok("open the application afterwards", err)
+}
+
+// sessionCalls returns the calls that act on a presented key, by name.
+func (e *env) sessionCalls() map[string]func(session.Call) error {
+	s, ctx, patch := e.other, e.Context(), session.AttributePatch{"a": []byte("1")}
+	errorOf := func(_ any, err error) error { return err }
+	return map[string]func(session.Call) error{
+		"check":    func(c session.Call) error { return errorOf(s.Check(ctx, c)) },
+		"look":     func(c session.Call) error { return errorOf(s.Look(ctx, c)) },
+		"touch":    func(c session.Call) error { return errorOf(s.Touch(ctx, c)) },
+		"rotate":   func(c session.Call) error { return errorOf(s.Rotate(ctx, c)) },
+		"delegate": func(c session.Call) error { return errorOf(s.Delegate(ctx, c, session.Delegation{Label: "a"})) },
+		"patch":    func(c session.Call) error { return errorOf(s.PatchAttributes(ctx, c, patch, nil)) },
+	}
+}
