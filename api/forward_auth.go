@@ -58,6 +58,9 @@ func (h *handlers) ForwardAuth(c echo.Context, p rest.ForwardAuthParams) error {
 	header := c.Response().Header()
 	header.Set(headerRemoteUser, url.PathEscape(checked.User))
 	header.Set(headerRemoteGroups, joinRoles(checked.Roles))
+	if c.Request().Header.Get(headerFilterCookies) != "" {
+		header.Set("Cookie", h.server.cookies.siteCookies(c.Request())) // even if empty: it must replace the original
+	}
 	if p.Status != nil && *p.Status == rest.N200 {
 		return c.NoContent(http.StatusOK)
 	}

@@ -233,3 +233,16 @@ func TestForwardAuthKnowsTheLogInPage(t *testing.T) {
 		t.Errorf("with a page of the site's own: got %d to %q", r.StatusCode, got)
 	}
 }
+
+func TestForwardAuth_ReturnsSiteCookiesOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	h := newFrontDoor(t)
+	headers := map[string]string{"Cookie": `a={"b":1};__Host-sid=` + h.user.Reveal() + "; __Host-sid2=c;"}
+	if r := h.forward("GET", "", headers); r.StatusCode != http.StatusNoContent || r.Header["Cookie"] != nil {
+		t.Errorf("got %d with cookies %q, want 204 without cookies", r.StatusCode, r.Header["Cookie"])
+	}
+	headers["Sec-Hydrastore-Filter-Cookies"] = "1"
+	if got, want := h.forward("GET", "", headers).Header.Get("Cookie"), `a={"b":1}; __Host-sid2=c`; got != want {
+		t.Errorf("got cookies %q, want %q", got, want)
+	}
+}

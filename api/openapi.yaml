@@ -272,6 +272,11 @@ paths:
                 The user's name, percent-encoded in UTF-8: letters and digits of ASCII and `-_.~$&+:=@` stand for themselves.
               schema: {type: string}
             Remote-Groups: {description: "The session's roles in force, joined by commas.", schema: {type: string}}
+            Cookie:
+              description: |
+                Only if the request has the header `Sec-Hydrastore-Filter-Cookies: 1`. The request's cookies without Hydrastore's,
+                possibly empty. The proxy sends them to the site instead of the original header.
+              schema: {type: string}
         "302":
           description: Nobody is logged in, and `redirect=true` asks for this.
           headers:

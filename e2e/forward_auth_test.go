@@ -71,14 +71,14 @@ func site(t *testing.T) string {
 	}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
-		var told []string
+		cgi := http.Header{} // CGI does not distinguish underscores from hyphens
 		for name, values := range r.Header {
-			if strings.HasPrefix(strings.ReplaceAll(strings.ToLower(name), "_", "-"), "remote-user") {
-				told = append(told, values...)
+			for _, value := range values {
+				cgi.Add(strings.ReplaceAll(name, "_", "-"), value)
 			}
 		}
-		fmt.Fprintf(w, "%s %s %q %v, users %q, groups %q",
-			r.Method, r.URL.Path, body, err, told, r.Header.Values("Remote-Groups"))
+		fmt.Fprintf(w, "%s %s %q %v, users %q, groups %q, cookies: %s", r.Method, r.URL.Path, body, err,
+			cgi["Remote-User"], cgi["Remote-Groups"], strings.Join(cgi["Cookie"], "; "))
 	})}
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() { server.Close() })
@@ -161,6 +161,7 @@ func TestProxiesProtectASite(t *testing.T) {
 				wantAnonymous(t, l)
 				cookie := wantLogin(t, l)
 				wantKnown(t, l, cookie)
+				wantCookiesFiltered(t, l, cookie)
 				_, key, _ := strings.Cut(cookie, "=")
 				c.must(2, http.StatusNoContent, logOut(key)) // elsewhere
 				wantLoginPage(t, l, cookie)
@@ -190,7 +191,9 @@ func TestProxiesProtectASite(t *testing.T) {
 
 // lies are headers with which a client says that it is the admin.
 func lies(more ...string) map[string]string {
-	headers := map[string]string{"Remote-User": "admin", "Remote_User": "admin", "Remote-Groups": "admin"}
+	headers := map[string]string{
+		"Remote-User": "admin", "Remote_User": "admin", "Remote-Groups": "admin", "Remote_Groups": "admin",
+	}
 	for i := 0; i < len(more); i += 2 {
 		headers[more[i]] = more[i+1]
 	}
@@ -255,10 +258,32 @@ func wantKnown(t *testing.T, l *line, cookie string) {
 		if r.body != nil {
 			body = `\"1234567\"`
 		}
-		want := fmt.Sprintf(`%s /secret "%s" <nil>, users ["%%C5%%82ukasz"], groups ["user"]`, r.method, body)
+		want := fmt.Sprintf(`%s /secret "%s" <nil>, users ["%%C5%%82ukasz"], groups ["user"], cookies: `, r.method, body)
 		if a, err := l.expect(http.StatusOK, r); err != nil || string(a.text) != want {
 			t.Errorf("%s with a session: got %s, %v, want %s", r.method, a.text, err, want)
 		}
+	}
+}
+
+// wantCookiesFiltered checks that the site gets exactly its own cookies, and that Hydrastore's pages still get theirs.
+func wantCookiesFiltered(t *testing.T, l *line, cookie string) {
+	t.Helper()
+	large := "a=" + strings.Repeat("1", 3500) + "; b=" + strings.Repeat("2", 3500)
+	for _, test := range []struct{ sent, want string }{
+		{cookie + "; a=1", "a=1"},
+		{"a=1; " + cookie, "a=1"},
+		{`a={"b":1,"c":2}; ` + cookie + "; session=2", `a={"b":1,"c":2}; session=2`},
+		{"__Secure-hydrastore-console=1; " + cookie + "; __Host-session2=3", "__Host-session2=3"},
+		{large + "; " + cookie, large},
+	} {
+		a, err := l.expect(http.StatusOK, request{method: http.MethodGet, path: "/", headers: lies("Cookie", test.sent)})
+		if _, got, _ := strings.Cut(string(a.text), "cookies: "); err != nil || got != test.want {
+			t.Errorf("the site got the cookies %.80q, %v, want %.80q", got, err, test.want)
+		}
+	}
+	devices := request{method: http.MethodGet, path: "/.hydrastore/devices", headers: lies("Cookie", cookie)}
+	if _, err := l.expect(http.StatusOK, devices); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -278,10 +303,8 @@ func TestPageProtectsASite(t *testing.T) {
 	c := startCluster(t, 1, withCookie)
 	c.must(0, http.StatusCreated, newUser(c.admin(), "łukasz", servicePassword, "user"))
 	dir, address := t.TempDir(), freeAddress(t)
-	const around = "events {}\nhttp { access_log off; server { listen %s; root html;\n%s\n" +
-		"location / { proxy_pass http://%s; } } }"
-	copied := strings.ReplaceAll(lines.String(), "127.0.0.1:8700", c.nodes[0].api)
-	config := fmt.Sprintf(around, address, copied, site(t))
+	copied := strings.NewReplacer("127.0.0.1:8700", c.nodes[0].api, "127.0.0.1:8000", site(t)).Replace(lines.String())
+	config := fmt.Sprintf("events {}\nhttp { access_log off; server { listen %s;\n%s} }", address, copied)
 	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -295,17 +318,14 @@ func TestPageProtectsASite(t *testing.T) {
 		}
 		return err
 	})
-	a, err := l.expect(http.StatusOK, request{
-		method: http.MethodGet, path: "/secret", headers: lies("Cookie", wantLogin(t, l))})
-	const want = `users ["%C5%82ukasz"]`
-	if err != nil || !strings.Contains(string(a.text), want) {
-		t.Errorf("got %s, %v, want %s", a.text, err, want)
-	}
+	cookie := wantLogin(t, l)
+	wantKnown(t, l, cookie)
+	wantCookiesFiltered(t, l, cookie)
 	b, wanted := startBrowser(t), "http://"+address+"/secret?a=b"
 	b.do(chromedp.Navigate(wanted))
 	b.wantPage(wanted, "Log in") // in its place: the browser keeps the address
 	b.logIn("łukasz", servicePassword)
-	b.wantPage(wanted, want)
+	b.wantPage(wanted, `users ["%C5%82ukasz"]`)
 }
 
 func withCookie(_ int, settings fields) {

@@ -3,16 +3,13 @@ package console
 import (
 	"net/http"
 
+	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// cookieName begins with what makes browsers insist on Secure. It is not the cookie of protected sites: what those
-// send and show does not concern the console.
-const cookieName = "__Secure-hydrastore-console"
-
 // keyOf returns the key in the console's cookie; zero where there is none that a session could have.
 func keyOf(header http.Header) session.Key {
-	found := (&http.Request{Header: header}).CookiesNamed(cookieName)
+	found := (&http.Request{Header: header}).CookiesNamed(protocol.ConsoleCookie)
 	if len(found) != 1 {
 		return session.Key{}
 	}
@@ -26,7 +23,8 @@ func keyOf(header http.Header) session.Key {
 // setCookie gives the browser a key; "" takes it back. The cookie goes when the browser is closed.
 func setCookie(header http.Header, key string) {
 	cookie := http.Cookie{
-		Name: cookieName, Value: key, Path: Path, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		Name: protocol.ConsoleCookie, Value: key, Path: Path,
+		Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 	}
 	if key == "" {
 		cookie.MaxAge = -1

@@ -148,3 +148,7 @@ func ValidatePath(path string) error {
 	}
 	return nil
 }
+
+// ConsoleCookie is the name of the console's session cookie, which is separate from the cookie of protected sites. Its
+// prefix makes browsers require the Secure attribute.
+const ConsoleCookie = "__Secure-hydrastore-console"

@@ -49,8 +49,12 @@ static_resources:
                       http_service:
                         server_uri: {uri: "http://hydrastore", cluster: hydrastore, timeout: 15s}
                         path_override: /v1/forward-auth?status=200&redirect=true
+                        # The response has the request's cookies without Hydrastore's. The site gets only those.
+                        authorization_request:
+                          headers_to_add: [{key: sec-hydrastore-filter-cookies, value: "1"}]
                         authorization_response:
-                          allowed_upstream_headers: {patterns: [{exact: remote-user}, {exact: remote-groups}]}
+                          allowed_upstream_headers:
+                            patterns: [{exact: remote-user}, {exact: remote-groups}, {exact: cookie}]
                           allowed_client_headers: {patterns: [{exact: location}, {exact: www-authenticate}]}
                   - name: envoy.filters.http.router
                     typed_config:

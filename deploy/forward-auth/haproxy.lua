@@ -19,6 +19,7 @@ core.register_action("hydrastore", { "http-req" }, function(txn)
     headers["x-forwarded-host"] = { txn.f:req_hdr("host") }
     headers["x-forwarded-method"] = { txn.f:method() }
     headers["x-forwarded-uri"] = { txn.f:pathq() }
+    headers["sec-hydrastore-filter-cookies"] = { "1" }
 
     local answer = core.httpclient():get({ url = check, headers = headers, timeout = 15000 })
     local function header(name)
@@ -29,4 +30,5 @@ core.register_action("hydrastore", { "http-req" }, function(txn)
     txn:set_var("txn.hydrastore_location", header("location"))
     txn:set_var("txn.hydrastore_user", header("remote-user"))
     txn:set_var("txn.hydrastore_groups", header("remote-groups"))
+    txn:set_var("txn.hydrastore_cookies", header("cookie"))
 end, 0)

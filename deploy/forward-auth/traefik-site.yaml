@@ -16,7 +16,7 @@ http:
     checks:
       entryPoints: [checks]
       rule: Path(`/v1/forward-auth`)
-      middlewares: [another-node]
+      middlewares: [filter-cookies, another-node]
       service: hydrastore
 
   middlewares:
@@ -27,10 +27,14 @@ http:
     # Where a node cannot be reached, the next one is asked. What was sent to a node is never sent again.
     another-node:
       retry: {attempts: 3}
+    # The response has the request's cookies without Hydrastore's. The site gets only those.
+    filter-cookies:
+      headers:
+        customRequestHeaders: {Sec-Hydrastore-Filter-Cookies: "1"}
     hydrastore:
       forwardAuth:
         address: http://127.0.0.1:8081/v1/forward-auth?redirect=true
-        authResponseHeaders: [Remote-User, Remote-Groups]
+        authResponseHeaders: [Remote-User, Remote-Groups, Cookie]
 
   services:
     site:
