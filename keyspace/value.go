@@ -115,7 +115,7 @@ const (
 	scoredMemberOverhead = 66
 )
 
-// heapSize approximates the size classes of Go's allocator: multiples of 8 or 16 bytes, then steps of up to an eighth.
+// heapSize approximates the size classes of Go's allocator: multiples of 16 bytes, then steps of up to an eighth.
 func heapSize(s string) int {
-	return (len(s) + len(s)/32*2 + 7) &^ 7
+	return (len(s) + len(s)/32*2 + 15) &^ 15
 }

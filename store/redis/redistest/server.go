@@ -43,6 +43,8 @@ type Options struct {
 	Master *Server
 	// Lines are further lines of redis.conf.
 	Lines []string
+	// Program is the path of redis-server; "" = the one from [Path].
+	Program string
 }
 
 // Server is one redis-server. Its data folder stays when it is stopped.
@@ -61,6 +63,7 @@ type place struct {
 	dir       string
 	authority string // folder of its certificates; "" = it speaks no TLS
 	mode      string // "" or "--sentinel"
+	program   string // "" = the one from Path
 }
 
 // Path finds redis-server; an error says how to get it.
@@ -70,6 +73,35 @@ func Path() (string, error) {
 		return "", errors.New("redis-server is not installed, so this test cannot run: scripts/ci-deps installs it")
 	}
 	return path, nil
+}
+
+// T is the part of testing.TB that StartReference needs.
+type T interface {
+	Context() context.Context
+	TempDir() string
+	Cleanup(func())
+	Fatal(args ...any)
+	Skip(args ...any)
+}
+
+// StartReference runs the pinned Redis 8 that specifies the Redis port until the test ends, and returns its address. If
+// it is not installed, the test is skipped, or fails under HYDRASTORE_E2E=require.
+func StartReference(t T) string {
+	cache, _ := os.UserCacheDir()
+	program, err := exec.LookPath(filepath.Join(cache, "hydrastore-tools", "redis", "bin", "redis-server"))
+	if err != nil {
+		const missing = "Redis 8 is not installed: scripts/ci-deps installs it"
+		if os.Getenv("HYDRASTORE_E2E") == "require" {
+			t.Fatal(missing)
+		}
+		t.Skip(missing)
+	}
+	s, err := Start(t.Context(), t.TempDir(), Options{Program: program})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Stop)
+	return s.Address()
 }
 
 // Start runs a server with its data in the folder dir. Call Stop at the end.
@@ -104,7 +136,7 @@ func Start(ctx context.Context, dir string, o Options) (*Server, error) {
 	}
 	return start(
 		ctx,
-		place{dir: dir, authority: authority},
+		place{dir: dir, authority: authority, program: o.Program},
 		func(port string) []string { return append(lines, listen(authority, port)...) },
 	)
 }
@@ -200,6 +232,9 @@ func (s *Server) config() string { return filepath.Join(s.dir, "redis.conf") }
 // Resume runs the server at the same address and with the same data after a Stop.
 func (s *Server) Resume(ctx context.Context) error {
 	path, err := Path()
+	if s.program != "" {
+		path, err = s.program, nil
+	}
 	if err != nil {
 		return err
 	}

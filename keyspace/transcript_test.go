@@ -1,0 +1,98 @@
+package keyspace_test
+
+import (
+	"flag"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
+	"github.com/hydrastore/hydrastore/store/redis/redistest"
+)
+
+var record = flag.Bool("record", false, "rewrite testdata/*.txt with the replies of Redis")
+
+// replay checks a transcript, whose lines are "command => reply ! event:key ...". "" is an empty argument.
+func replay(t *testing.T, file string, rewrite bool, run func([]string) (keyspace.Reply, []string)) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(string(data), "\n")
+	for i, line := range lines {
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		command, want, _ := strings.Cut(line, " => ")
+		reply, events := run(strings.Split(strings.ReplaceAll(command, `""`, ""), " "))
+		got := keyspacetest.Format(reply)
+		if len(events) > 0 {
+			got += " ! " + strings.Join(events, " ")
+		}
+		if lines[i] = command + " => " + got; got != want && !rewrite {
+			t.Errorf("%s:%d: %s\n got %s\nwant %s", file, i+1, command, got, want)
+		}
+	}
+	if rewrite {
+		if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func transcripts(t *testing.T) []string {
+	files, _ := filepath.Glob("testdata/*.txt")
+	if len(files) == 0 {
+		t.Fatal("no transcripts")
+	}
+	return files
+}
+
+func TestTranscripts_MatchCommands(t *testing.T) {
+	t.Parallel()
+	for _, file := range transcripts(t) {
+		s := newStore()
+		replay(t, file, false, func(command []string) (keyspace.Reply, []string) {
+			reply := s.run(command...)
+			return reply, s.events
+		})
+	}
+}
+
+func TestTranscripts_MatchRedis(t *testing.T) {
+	conn, err := net.Dial("tcp", redistest.StartReference(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	client := keyspacetest.NewClient(conn)
+	run := func(command []string) (reply keyspace.Reply, events []string) {
+		const end = "end of the notifications"
+		if err := client.Send(command, []string{"ECHO", end}); err != nil {
+			t.Fatal(err)
+		}
+		for {
+			switch r, err := client.Receive(); {
+			case err != nil:
+				t.Fatal(err)
+			case r.Str == end:
+				return reply, events
+			case r.Kind == keyspace.KindPush && r.Elems[0].Str == "pmessage":
+				_, event, _ := strings.Cut(r.Elems[2].Str, ":")
+				events = append(events, event+":"+r.Elems[3].Str)
+			default:
+				reply = r
+			}
+		}
+	}
+	for _, setup := range []string{"HELLO 3", "CONFIG SET notify-keyspace-events EA", "PSUBSCRIBE *"} {
+		run(strings.Fields(setup))
+	}
+	for _, file := range transcripts(t) {
+		run([]string{"FLUSHALL"})
+		replay(t, file, *record, run)
+	}
+}

@@ -1,0 +1,192 @@
+package keyspace_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+)
+
+// restore passes a value through a snapshot.
+func restore(t *testing.T, v keyspace.Value) (restored keyspace.Value) {
+	for chunk := range slices.Chunk(slices.Collect(v.Elements()), 50) {
+		var err error
+		if restored, err = keyspace.Extend(restored, v.Type(), chunk); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !sameValue(v, restored) {
+		t.Fatalf("the restored %s differs from %q", v.Type(), slices.Collect(v.Elements()))
+	}
+	return restored
+}
+
+func sameValue(a, b keyspace.Value) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Type() == b.Type() && a.Size() == b.Size() &&
+		slices.Equal(slices.Collect(a.Elements()), slices.Collect(b.Elements()))
+}
+
+// collections has the commands that add and remove an element of the key k.
+var collections = []struct{ add, remove, scan string }{
+	{"HSET k %v value", "HDEL k %v", "HSCAN"},
+	{"SADD k %v", "SREM k %v", "SSCAN"},
+	{"ZADD k 0.5 %v", "ZREM k %v", "ZSCAN"},
+	{"RPUSH k %v", "LREM k 1 %v", ""},
+}
+
+func TestExtend_RejectsInvalidInput(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		start    keyspace.Value
+		t        keyspace.Type
+		elements string
+	}{
+		{nil, keyspace.TypeNone, "a"}, {nil, 99, "a"}, {nil, keyspace.TypeList, ""}, {nil, keyspace.TypeString, "a b"},
+		{keyspace.String("a"), keyspace.TypeString, "b"}, {keyspace.String("a"), keyspace.TypeList, "b"},
+		{nil, keyspace.TypeHash, "a"}, {nil, keyspace.TypeHash, "a 1 a 2"}, {nil, keyspace.TypeSet, "a a"},
+		{nil, keyspace.TypeSortedSet, "a"}, {nil, keyspace.TypeSortedSet, "a nan"}, {nil, keyspace.TypeSortedSet, "a 1 a 2"},
+	} {
+		if v, err := keyspace.Extend(c.start, c.t, strings.Fields(c.elements)); v != nil || err == nil {
+			t.Errorf("%v: got %v, %v", c, v, err)
+		}
+	}
+}
+
+func heapBytes() int {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties sync.Pools
+	runtime.ReadMemStats(&stats)
+	return int(stats.HeapAlloc)
+}
+
+// The arguments are substrings of a longer line, so a value that failed to copy them would exceed its estimate.
+func TestValue_SizeEstimatesHeap(t *testing.T) {
+	padding := strings.Repeat(" ", 200)
+	for _, add := range []string{"SET k %v", "HSET k %v value", "SADD k %v", "ZADD k 1 %v", "RPUSH k %v"} {
+		for _, c := range []struct{ elements, bytes int }{{1, 8}, {1, 1100}, {5, 20}, {100, 36}, {10000, 8}, {10000, 300}} {
+			if add == "SET k %v" && c.elements > 1 {
+				continue
+			}
+			values := make([]keyspace.Value, 10000/c.elements)
+			s, estimate := newStore(), 0
+			before := heapBytes()
+			for i := range values {
+				for j := range c.elements {
+					s.must(t, fmt.Sprintf(add, fmt.Sprintf("%0*d", c.bytes, j))+padding)
+				}
+				values[i] = s.dbs[0]["k"].Value
+				estimate += values[i].Size()
+				s.must(t, "DEL k")
+			}
+			ratio := float64(estimate) / float64(heapBytes()-before)
+			t.Logf("%s %+v: Size %d is %.2f of the heap", values[0].Type(), c, values[0].Size(), ratio)
+			if ratio < 0.85 || ratio > 1.25 {
+				t.Fail()
+			}
+		}
+	}
+}
+
+func TestValue_UnchangedByConcurrentWrites(t *testing.T) {
+	t.Parallel()
+	for _, c := range collections {
+		for _, n := range []int{5, 512, 1500} {
+			s := newStore()
+			for i := range n {
+				s.must(t, fmt.Sprintf(c.add, i))
+			}
+			shared := s.dbs[0]["k"]
+			want := restore(t, shared.Value)
+			var writers sync.WaitGroup
+			for range 3 {
+				writers.Go(func() {
+					s := newStore()
+					s.dbs[0]["k"] = shared
+					for i := range 100 {
+						s.must(t, fmt.Sprintf(c.add, n+i))
+						s.must(t, fmt.Sprintf(c.remove, i))
+					}
+				})
+			}
+			if writers.Wait(); !sameValue(shared.Value, want) {
+				t.Errorf("a %s of %d elements changed", want.Type(), n)
+			}
+		}
+	}
+}
+
+// The list grows to three levels of the tree and shrinks to nothing, with updates at random positions.
+func TestList_MatchesSlice(t *testing.T) {
+	t.Parallel()
+	s, random, want := newStore(), rand.New(rand.NewPCG(3, 4)), []string{"first"}
+	s.must(t, "RPUSH k first")
+	for step := 0; len(want) > 0; step++ {
+		if got := slices.Collect(s.dbs[0]["k"].Value.Elements()); !slices.Equal(got, want) {
+			t.Fatalf("step %d: got %v, want %v", step, got, want)
+		}
+		if i := random.IntN(len(want)); step < 1500 || step%4 == 0 {
+			s.must(t, fmt.Sprintf("LINSERT k BEFORE %s %d", want[i], step))
+			want = slices.Insert(want, i, strconv.Itoa(step))
+		} else {
+			s.must(t, "LREM k -1 "+want[i])
+			want = slices.Delete(want, i, i+1)
+		}
+	}
+}
+
+func TestScan_ReturnsStableElementsDespiteWrites(t *testing.T) {
+	t.Parallel()
+	for _, c := range collections[:3] {
+		for _, stable := range []int{100, 2000} { // with 100, the collection becomes small during the scan
+			s, missing := newStore(), map[string]bool{}
+			for i := range 600 + stable {
+				if s.must(t, fmt.Sprintf(c.add, i)); i >= 600 {
+					missing[strconv.Itoa(i)] = true
+				}
+			}
+			pages := 0
+			for cursor := "0"; pages == 0 || cursor != "0"; pages++ {
+				reply := s.must(t, c.scan+" k "+cursor)
+				cursor = reply.Elems[0].Str
+				if _, err := strconv.ParseUint(cursor, 10, 53); err != nil {
+					t.Fatal(err)
+				}
+				for _, e := range reply.Elems[1].Elems {
+					delete(missing, e.Str)
+				}
+				s.must(t, fmt.Sprintf(c.add, -1-pages))
+				for i := range 10 {
+					s.must(t, fmt.Sprintf(c.remove, (10*pages+i)%600))
+				}
+			}
+			if len(missing) > 0 || pages < 10 {
+				t.Errorf("%s: %d pages missed %v", c.scan, pages, missing)
+			}
+		}
+	}
+}
+
+func TestSrandmember_SamplesUniformly(t *testing.T) {
+	t.Parallel()
+	s, counts := newStore(), map[string]int{}
+	s.must(t, "SADD k a b c d")
+	for range 24_000 {
+		e := s.must(t, "SRANDMEMBER k 3").Elems
+		counts[e[0].Str+e[1].Str+e[2].Str]++
+	}
+	for _, n := range counts {
+		if len(counts) != 4*3*2 || n < 850 || n > 1150 {
+			t.Fatalf("want each of 24 permutations about 1000 times, got %v", counts)
+		}
+	}
+}
