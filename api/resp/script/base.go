@@ -8,7 +8,11 @@ import (
 )
 
 func baseLibrary() functions {
+	iterator := newFunction("next", baseNext)
 	return functions{
+		"pairs":        func(c call) int { return c.results(iterator, c.tableArg(), lua.LNil) },
+		"next":         baseNext,
+		"select":       baseSelect,
 		"assert":       baseAssert,
 		"error":        baseError,
 		"pcall":        basePCall,
@@ -19,10 +23,29 @@ func baseLibrary() functions {
 		"tostring":     baseToString,
 		"unpack":       baseUnpack,
 		"rawset": func(c call) int {
-			c.set(c.tableArg(1), c.anyArg(2), c.anyArg(3))
+			c.set(c.tableArg(), c.anyArg(2), c.anyArg(3))
 			return c.results(c.Get(1))
 		},
 	}
+}
+
+func baseNext(c call) int {
+	if key, value := nextEntry(c.tableArg(), c.Get(2)); key != lua.LNil {
+		return c.results(key, value)
+	}
+	return c.results(lua.LNil)
+}
+
+func baseSelect(c call) int {
+	if c.Get(1) == lua.LString("#") {
+		return c.results(lua.LNumber(c.GetTop() - 1))
+	}
+	first := c.intArg(1)
+	if first < 0 {
+		first += c.GetTop()
+	}
+	c.checkArg(first >= 1, 1, "index out of range")
+	return max(c.GetTop()-first, 0)
 }
 
 func baseAssert(c call) int {
@@ -106,7 +129,7 @@ func baseGetMetatable(c call) int {
 }
 
 func baseSetMetatable(c call) int {
-	t, metatable := c.tableArg(1), c.Get(2)
+	t, metatable := c.tableArg(), c.Get(2)
 	c.checkArg(c.GetTop() > 1 && (metatable == lua.LNil || metatable.Type() == lua.LTTable), 2, "nil or table expected")
 	if c.GetMetaField(t, "__metatable") != lua.LNil {
 		c.fail("cannot change a protected metatable")
@@ -150,7 +173,7 @@ func baseToString(c call) int {
 }
 
 func baseUnpack(c call) int {
-	t := c.tableArg(1)
+	t := c.tableArg()
 	first, last := c.intArgOr(2, 1), c.intArgOr(3, t.Len())
 	count := max(last-first+1, 0)
 	if count+c.GetTop() > maxValues {

@@ -94,9 +94,10 @@ func (c call) anyArg(i int) lua.LValue {
 	return c.Get(i)
 }
 
-func (c call) tableArg(i int) *lua.LTable {
-	t, ok := c.Get(i).(*lua.LTable)
-	c.checkType(ok, i, "table")
+// tableArg returns the first argument.
+func (c call) tableArg() *lua.LTable {
+	t, ok := c.Get(1).(*lua.LTable)
+	c.checkType(ok, 1, "table")
 	return t
 }
 

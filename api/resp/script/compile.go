@@ -36,7 +36,7 @@ type Script struct {
 
 // SHA1 returns the name of a script for EVALSHA: 40 lowercase hexadecimal digits.
 func SHA1(source string) string {
-	sum := sha1.Sum([]byte(source))
+	sum := sha1.Sum(readOnlyBytes(source))
 	return hex.EncodeToString(sum[:])
 }
 

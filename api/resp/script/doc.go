@@ -30,4 +30,7 @@
 //   - Syntax errors and some type errors are worded differently. Type errors do not name the variable.
 //   - Strings compare bytewise, whatever the locale. NaN is always formatted as nan. The last digit of ^ and of
 //     transcendental functions may differ from the C library's.
+//   - A fraction or a number beyond 2^62 becomes a command argument with the fewest digits that identify it. Redis
+//     occasionally prints more digits for the same value. string.format omits the sign of 0 with %+.0d.
+//   - The text of a status, an error or a big number is truncated to 64 KiB.
 package script

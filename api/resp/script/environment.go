@@ -13,7 +13,7 @@ type environment struct {
 	scope           *lua.LTable // where code looks up global names: the fields of _G and the intrinsics
 	stringMetatable *lua.LTable
 	scalarMetatable *lua.LTable
-	null            lua.LValue // cjson.null
+	null            *lua.LUserData // cjson.null
 	readOnly        map[*lua.LTable]bool
 }
 
@@ -22,7 +22,7 @@ var sharedEnvironment = sync.OnceValue(newEnvironment)
 type fields map[string]lua.LValue
 
 func newEnvironment() *environment {
-	e := &environment{null: &lua.LUserData{Metatable: lua.LNil}, readOnly: map[*lua.LTable]bool{}}
+	e := &environment{null: &lua.LUserData{}, readOnly: map[*lua.LTable]bool{}}
 	stock := lua.NewState(lua.Options{SkipOpenLibs: true})
 	defer stock.Close()
 	lua.OpenBase(stock)
@@ -41,7 +41,7 @@ func newEnvironment() *environment {
 		"cjson":    e.table(jsonLibrary(), fields{"null": e.null}),
 		"cmsgpack": e.table(msgpackLibrary(), nil),
 	}
-	for _, name := range []string{"ipairs", "next", "pairs", "rawequal", "rawget", "select", "type"} {
+	for _, name := range []string{"ipairs", "rawequal", "rawget", "type"} {
 		names[name] = stock.GetGlobal(name)
 	}
 	globals := e.table(baseLibrary(), names)
@@ -52,6 +52,7 @@ func newEnvironment() *environment {
 	globals.ForEach(e.scope.RawSet)
 	e.scope.Metatable = globals.Metatable
 	e.scalarMetatable = e.table(scalarMetamethods(), nil)
+	e.null.Metatable = e.scalarMetatable
 	e.stringMetatable = e.table(scalarMetamethods(), fields{"__index": names["string"]})
 	return e
 }

@@ -139,7 +139,7 @@ func arithmetic(event string, op func(a, b float64) float64) function {
 	}
 }
 
-// scalarMetamethods gives strings, booleans and nil the coercions and the error messages of Lua 5.1.
+// scalarMetamethods gives all types but tables the coercions and the error messages of Lua 5.1.
 func scalarMetamethods() functions {
 	invalid := func(action string) function {
 		return func(c call) int { return c.fail("attempt to %s a %s value", action, c.Get(1).Type()) }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 	"time"
+	"unsafe"
 
 	lua "github.com/yuin/gopher-lua"
 
@@ -16,7 +17,8 @@ const CodeLimit = "SCRIPTLIMIT"
 
 // Limits bounds one run. A zero field takes its value from [DefaultLimits].
 type Limits struct {
-	// Timeout is the max wall-clock time, including the time in commands.
+	// Timeout is the max wall-clock time, including the time in commands. A run overshoots it by the operation in
+	// progress, such as a lookup with a very long key.
 	Timeout time.Duration
 
 	// MaxBytes bounds the estimated size of all strings, tables, closures, command arguments and replies that the run
@@ -88,18 +90,21 @@ func (c call) writable(t *lua.LTable) *lua.LTable {
 func (c call) set(t *lua.LTable, key, value lua.LValue) {
 	c.writable(t)
 	n, _ := key.(lua.LNumber)
-	switch {
+	c.poll()
+	switch i := arrayIndex(key); {
 	case key == lua.LNil:
 		c.fail("table index is nil")
 	case math.IsNaN(float64(n)):
 		c.fail("table index is NaN")
 	case t.RawGet(key) != lua.LNil:
-		c.poll()
+		if value == lua.LNil && i > 0 && i == t.Len() {
+			t.Remove(i) // Len scans trailing nils, which would make popping a stack quadratic
+			return
+		}
 	case value == lua.LNil:
-		c.poll()
 		return
-	case isIndex(n) && n < lua.LNumber(lua.MaxArrayIndex): // gopher-lua fills the array up to the index
-		c.chargeEach(max(int(n)-t.Len(), 0), slotCost)
+	case i > 0: // gopher-lua fills the array up to the index
+		c.chargeEach(max(i-t.Len(), 0), slotCost)
 	default:
 		c.charge(entryCost)
 		key = detach(key)
@@ -109,6 +114,14 @@ func (c call) set(t *lua.LTable, key, value lua.LValue) {
 
 func isIndex(n lua.LNumber) bool { return n >= 1 && float64(n) == math.Floor(float64(n)) }
 
+// arrayIndex returns key if gopher-lua stores it in a table's array, and otherwise 0.
+func arrayIndex(key lua.LValue) int {
+	if n, _ := key.(lua.LNumber); isIndex(n) && n < lua.LNumber(lua.MaxArrayIndex) {
+		return int(n)
+	}
+	return 0
+}
+
 // detach copies a number out of the block in which gopher-lua allocated it, so that the block can be collected.
 func detach(v lua.LValue) lua.LValue {
 	if n, ok := v.(lua.LNumber); ok {
@@ -116,6 +129,9 @@ func detach(v lua.LValue) lua.LValue {
 	}
 	return v
 }
+
+// readOnlyBytes avoids a copy of s, which would have to be charged. The caller must not change the result.
+func readOnlyBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
 // buffer builds a string and charges for it.
 type buffer struct {

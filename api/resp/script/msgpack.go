@@ -3,7 +3,6 @@ package script
 import (
 	"errors"
 	"math"
-	"unsafe"
 
 	"github.com/tinylib/msgp/msgp"
 	lua "github.com/yuin/gopher-lua"
@@ -104,8 +103,7 @@ func msgpackUnpack(c call, limit, offset int) int {
 	if all {
 		limit = math.MaxInt
 	}
-	// The decoder only reads. A copy would make a loop over unpack_one quadratic.
-	d := msgpackDecoder{c: c, rest: unsafe.Slice(unsafe.StringData(input), len(input))[offset:]}
+	d := msgpackDecoder{c: c, rest: readOnlyBytes(input)[offset:]}
 	for c.SetTop(0); len(d.rest) > 0 && c.GetTop() < limit; {
 		c.Push(d.decode(0))
 	}

@@ -113,7 +113,7 @@ func scalarReply(t *lua.LTable) (keyspace.Kind, string) {
 		return keyspace.KindDouble, formatDouble(float64(n))
 	}
 	if s, ok := stringField(t, "big_number"); ok {
-		return keyspace.KindBigNumber, singleLine(s)
+		return keyspace.KindBigNumber, replyLine(s)
 	}
 	verbatim := t.RawGetString("verbatim_string")
 	if format, ok := stringField(verbatim, "format"); ok {
@@ -173,7 +173,7 @@ func stringField(v lua.LValue, key string) (string, bool) {
 	return string(s), ok
 }
 
-// maxLineBytes is where the text of a status or an error is truncated.
+// maxLineBytes is where the text of a status, an error or a big number is truncated.
 const maxLineBytes = 64 << 10
 
 // replyLine returns s as the text of a status or an error, which ends at a zero byte in Redis.

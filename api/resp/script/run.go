@@ -124,8 +124,9 @@ func (r *run) newState() *lua.LState {
 	})
 	state.SetContext(r)
 	state.SetMetatable(lua.LString(""), r.env.stringMetatable)
-	state.SetMetatable(lua.LNil, r.env.scalarMetatable)
-	state.SetMetatable(lua.LFalse, r.env.scalarMetatable)
+	for _, sample := range []lua.LValue{lua.LNil, lua.LFalse, lua.LNumber(0), &lua.LFunction{}} {
+		state.SetMetatable(sample, r.env.scalarMetatable)
+	}
 	return state
 }
 

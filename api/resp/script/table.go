@@ -16,14 +16,24 @@ func tableLibrary() functions {
 		"maxn":     tableMaxN,
 		"foreach":  tableForEach,
 		"foreachi": tableForEachIndex,
-		"getn":     func(c call) int { return c.results(lua.LNumber(c.tableArg(1).Len())) },
+		"getn":     func(c call) int { return c.results(lua.LNumber(c.tableArg().Len())) },
 	}
+}
+
+// nextEntry is t.Next, which by itself skips an entry if the array has shrunk below key.
+func nextEntry(t *lua.LTable, key lua.LValue) (lua.LValue, lua.LValue) {
+	if i := arrayIndex(key); i > 0 && t.RawGetInt(i) == lua.LNil {
+		if key = lua.LNumber(min(i, t.Len())); key == lua.LNumber(0) {
+			key = lua.LNil
+		}
+	}
+	return t.Next(key)
 }
 
 // entries iterates in the order of pairs.
 func (c call) entries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 	return func(yield func(key, value lua.LValue) bool) {
-		for key, value := t.Next(lua.LNil); key != lua.LNil && yield(key, value); key, value = t.Next(key) {
+		for key, value := t.Next(lua.LNil); key != lua.LNil && yield(key, value); key, value = nextEntry(t, key) {
 			c.poll()
 		}
 	}
@@ -43,7 +53,7 @@ func (c call) arrayShape(t *lua.LTable) (count, highest int) {
 }
 
 func tableConcat(c call) int {
-	t, separator, out := c.tableArg(1), c.stringArgOr(2, ""), buffer{c: c}
+	t, separator, out := c.tableArg(), c.stringArgOr(2, ""), buffer{c: c}
 	for i, last := c.intArgOr(3, 1), c.intArgOr(4, t.Len()); i <= last; i++ {
 		v := t.RawGet(lua.LNumber(i))
 		s, ok := toString(v)
@@ -58,7 +68,7 @@ func tableConcat(c call) int {
 }
 
 func tableInsert(c call) int {
-	t := c.tableArg(1)
+	t := c.tableArg()
 	length := t.Len()
 	index := length + 1
 	if c.GetTop() == 3 {
@@ -76,7 +86,7 @@ func tableInsert(c call) int {
 }
 
 func tableRemove(c call) int {
-	t := c.tableArg(1)
+	t := c.tableArg()
 	length := t.Len()
 	if index := c.intArgOr(2, length); 1 <= index && index <= length {
 		return c.results(c.writable(t).Remove(index))
@@ -86,7 +96,7 @@ func tableRemove(c call) int {
 
 // tableSort sorts a copy, because the comparison may change the table.
 func tableSort(c call) int {
-	t, less := c.tableArg(1), c.Get(2)
+	t, less := c.tableArg(), c.Get(2)
 	c.checkType(less == lua.LNil || less.Type() == lua.LTFunction, 2, "function")
 	c.chargeEach(t.Len(), slotCost)
 	values := make([]lua.LValue, t.Len())
@@ -108,7 +118,7 @@ func tableSort(c call) int {
 
 func tableMaxN(c call) int {
 	var highest lua.LNumber
-	for key := range c.entries(c.tableArg(1)) {
+	for key := range c.entries(c.tableArg()) {
 		n, _ := key.(lua.LNumber)
 		highest = max(highest, n)
 	}
@@ -116,7 +126,7 @@ func tableMaxN(c call) int {
 }
 
 func tableForEach(c call) int {
-	for key, value := range c.entries(c.tableArg(1)) {
+	for key, value := range c.entries(c.tableArg()) {
 		if result := c.invoke(c.Get(2), key, value); result != lua.LNil {
 			return c.results(result)
 		}
@@ -125,7 +135,7 @@ func tableForEach(c call) int {
 }
 
 func tableForEachIndex(c call) int {
-	t := c.tableArg(1)
+	t := c.tableArg()
 	for i := range t.Len() {
 		if result := c.invoke(c.Get(2), lua.LNumber(i+1), t.RawGetInt(i+1)); result != lua.LNil {
 			return c.results(result)
