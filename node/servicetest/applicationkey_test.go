@@ -21,7 +21,8 @@ func applicationKeysAreUnknownElsewhere(e *env) {
 			e.Errorf("%s as the subject: got %v, want %v", name, got, want)
 		}
 	}
-	_, err = e.other.ListSessions(e.Context(), session.Call{Key: created.Key}, session.Filter{User: "shop"}, session.Page{})
+	_, err = e.other.ListSessions(e.Context(), session.Call{Key: created.Key}, session.Filter{User: "shop"},
+		session.Page{})
 	e.code("list the application's keys", err, session.CodeUnauthenticated)
 	_, err = e.other.RevokeUserSessions(e.Context(), session.Call{Key: created.Key}, "shop", session.UserSessions{})
 	e.code("revoke the application's keys", err, session.CodeUnauthenticated)
