@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net"
 	"net/http"
 	"net/url"
@@ -120,8 +121,9 @@ func (h *handlers) answerNewApplication(c echo.Context, a session.NewApplication
 	setMeta(c, a.Meta)
 	m := applicationModel(a.Application)
 	return writeModel(c, http.StatusCreated, rest.IssuedApplication{
-		Key: a.Key.Reveal(), Name: m.Name, Prefixes: m.Prefixes, Policy: m.Policy, UserField: m.UserField, People: m.People,
-		Sessions: m.Sessions, CreatedAt: m.CreatedAt, Address: unlessZero(h.redisAddress(c, a)),
+		Key: a.Key.Reveal(), Name: m.Name, Policy: m.Policy, UserField: m.UserField, People: m.People,
+		SessionPatterns: m.SessionPatterns, MaxMemoryBytes: m.MaxMemoryBytes, Eviction: m.Eviction, Scripts: m.Scripts,
+		Sessions: m.Sessions, Usage: m.Usage, CreatedAt: m.CreatedAt, Address: unlessZero(h.redisAddress(c, a)),
 	})
 }
 
@@ -148,7 +150,21 @@ func (h *handlers) redisAddress(c echo.Context, a session.NewApplication) string
 
 func applicationModel(a session.Application) rest.Application {
 	return rest.Application{
-		Name: a.Name, Prefixes: append([]string{}, a.Prefixes...), Policy: a.Policy, UserField: a.UserField, People: a.People,
-		Sessions: a.Sessions, CreatedAt: rest.Timestamp{Time: a.CreatedAt},
+		Name: a.Name, Policy: a.Policy, UserField: a.UserField, People: a.People,
+		SessionPatterns: append([]string{}, a.SessionPatterns...), MaxMemoryBytes: a.MaxMemoryBytes,
+		Eviction: rest.Eviction(cmp.Or(a.Eviction, session.EvictAnonymous)), Scripts: !a.ScriptsDisabled,
+		Sessions: a.Sessions, Usage: usageModel(a.Usage), CreatedAt: rest.Timestamp{Time: a.CreatedAt},
+	}
+}
+
+func usageModel(u session.ApplicationUsage) rest.ApplicationUsage {
+	incidents := make([]rest.Incident, len(u.Incidents))
+	for i, in := range u.Incidents {
+		incidents[i] = rest.Incident{
+			Kind: string(in.Kind), Detail: in.Detail, Count: in.Count, LastAt: rest.Timestamp{Time: in.LastAt},
+		}
+	}
+	return rest.ApplicationUsage{
+		MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, Incidents: incidents,
 	}
 }

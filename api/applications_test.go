@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 type applicationAnswer struct {
 	Name      string   `json:"name"`
-	Prefixes  []string `json:"prefixes"`
+	Patterns  []string `json:"session_patterns"`
 	Policy    string   `json:"policy"`
 	UserField string   `json:"user_field"`
 	People    string   `json:"people"`
@@ -22,7 +23,7 @@ type applicationAnswer struct {
 }
 
 func (a applicationAnswer) settings() string {
-	return fmt.Sprint(a.Name, a.Prefixes, a.Policy, a.UserField, a.People)
+	return fmt.Sprint(a.Name, a.Patterns, a.Policy, a.UserField, a.People)
 }
 
 func TestApplications(t *testing.T) {
@@ -31,9 +32,9 @@ func TestApplications(t *testing.T) {
 	ask := func(method, target, body string) request {
 		return request{method: method, target: "/v1/applications" + target, body: body, key: h.admin}
 	}
-	r := h.do(ask("POST", "", `{"name":"Store","prefixes":["s:"],"user_field":"user.id"}`))
+	r := h.do(ask("POST", "", `{"name":"Store","session_patterns":["s:{id}"],"user_field":"user.id"}`))
 	made := read[applicationAnswer](t, r, 201)
-	if r.Header.Get("Location") != "/v1/applications/store" || made.settings() != "store[s:]applicationuser.id" ||
+	if r.Header.Get("Location") != "/v1/applications/store" || made.settings() != "store[s:{id}]applicationuser.id" ||
 		keyOf(t, made.Key).IsZero() || made.Address != nil {
 		t.Errorf("made %s at %s", made.settings(), r.Header.Get("Location"))
 	}
@@ -41,7 +42,7 @@ func TestApplications(t *testing.T) {
 	wantProblem(t, h.do(ask("POST", "", `{"name":"a/b"}`)), 400, session.CodeInvalid)
 	wantProblem(t, h.do(ask("POST", "", `{}`)), 400, session.CodeInvalid)
 
-	changed := read[applicationAnswer](t, h.do(ask("PATCH", "/STORE", `{"people":"customers","prefixes":[]}`)), 200)
+	changed := read[applicationAnswer](t, h.do(ask("PATCH", "/STORE", `{"people":"customers","session_patterns":[]}`)), 200)
 	if got := changed.settings(); got != "store[]applicationuser.idcustomers" {
 		t.Errorf("changed: %s", got)
 	}
@@ -58,19 +59,8 @@ func TestApplications(t *testing.T) {
 	}
 
 	// What the application keeps is listed, and ends.
-	service, ctx := h.service, t.Context()
-	a, err := service.OpenApplication(ctx, session.Call{Key: keyOf(t, another.Key)}, "store")
-	if err != nil {
-		t.Fatal(err)
-	}
-	person, nobody := "4/2", ""
-	for name, user := range map[string]*string{"a": &person, "b": &nobody} {
-		if _, _, err := service.ChangeValues(ctx, a, []session.ValueChange{
-			{Operation: session.SetText, Name: a.Name([]byte(name), ""), Text: []byte("secret text"), User: user},
-		}, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
+	nodetest.SaveSession(t, h.service, keyOf(t, another.Key), "a", "4/2")
+	nodetest.SaveSession(t, h.service, keyOf(t, another.Key), "b", "")
 	type kept struct {
 		User, Application string
 		Visitor           bool
@@ -116,5 +106,30 @@ func TestAddressOfAnApplication(t *testing.T) {
 			address.Hostname() != "example.com" || strings.HasPrefix(address.Scheme, "rediss") != secure {
 			t.Errorf("got %s", address.Redacted())
 		}
+	}
+}
+
+func TestApplications_ValidateAndKeepQuotaSettings(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	h.do(request{method: "POST", target: "/v1/applications", key: h.admin,
+		body: `{"name":"store","max_memory_bytes":5368709120,"eviction":"noeviction","scripts":false}`})
+	patch := func(body string) request {
+		return request{method: "PATCH", target: "/v1/applications/store", body: body, key: h.admin}
+	}
+	for _, body := range []string{
+		`{"max_memory_bytes":-1}`, `{"max_memory_bytes":1.5}`, `{"eviction":"lru"}`, `{"session_patterns":["no-id"]}`,
+	} {
+		wantProblem(t, h.do(patch(body)), 400, session.CodeInvalid)
+	}
+	got := read[struct {
+		Eviction string
+		Scripts  bool
+		Usage    struct {
+			Quota int64 `json:"quota_bytes"`
+		}
+	}](t, h.do(patch(`{"people":"customers"}`)), 200)
+	if got.Eviction != "noeviction" || got.Scripts || got.Usage.Quota != 5<<30 {
+		t.Errorf("got %+v, want the settings of the creation", got)
 	}
 }

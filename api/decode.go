@@ -67,6 +67,10 @@ func whole(name string, to *int) member {
 	return member{name, func(v *jsonbody.Value) (err error) { *to, err = v.Whole(); return err }}
 }
 
+func integer64(name string, to *int64) member {
+	return member{name, func(v *jsonbody.Value) (err error) { *to, err = v.Int64(); return err }}
+}
+
 func texts(name string, to *[]string) member {
 	return member{name, func(v *jsonbody.Value) (err error) { *to, err = v.Texts(maxListElements); return err }}
 }

@@ -82,6 +82,7 @@ func newMetrics(s *Server) (*metrics, error) {
 func watchedCodes() []session.Code {
 	return []session.Code{
 		session.CodeUnauthenticated, session.CodeThrottled, session.CodeOverloaded, session.CodeNoQuorum,
+		session.CodeOutOfMemory,
 		session.CodeUnavailable,
 		session.CodeOutcomeUnknown, session.CodeInternal,
 	}

@@ -79,6 +79,7 @@ func clusterModel(s session.ClusterStatus) rest.ClusterStatus {
 		AppliedIndex: s.Applied, FormatLevel: s.FormatLevel, Time: rest.Timestamp{Time: s.Time}, Sessions: s.Sessions,
 		SessionsNode: present(s.SessionsOf),
 		Healthy:      s.Healthy, FailuresTolerated: s.Failures, Phase: rest.MovePhase(s.Phase), PhaseSince: since,
+		MemoryBytes: s.MemoryBytes, MemoryBudgetBytes: s.MemoryBudgetBytes,
 		Members: members,
 	}
 }

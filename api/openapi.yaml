@@ -105,6 +105,7 @@ paths:
         "429": {$ref: "#/components/responses/Throttled"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
+        "507": {$ref: "#/components/responses/OutOfMemory"}
         default: {$ref: "#/components/responses/AnyProblem"}
     get:
       operationId: listSessions
@@ -456,6 +457,7 @@ paths:
         "415": {$ref: "#/components/responses/UnsupportedMediaType"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
+        "507": {$ref: "#/components/responses/OutOfMemory"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
   /v1/session/attributes:
@@ -491,6 +493,7 @@ paths:
         "415": {$ref: "#/components/responses/UnsupportedMediaType"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
+        "507": {$ref: "#/components/responses/OutOfMemory"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
   /v1/session/sealed_attributes:
@@ -525,6 +528,7 @@ paths:
         "415": {$ref: "#/components/responses/UnsupportedMediaType"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
+        "507": {$ref: "#/components/responses/OutOfMemory"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
   /v1/sessions/{id}:
@@ -1818,6 +1822,11 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
+    OutOfMemory:
+      description: "`out_of_memory`: the cluster's memory budget is exhausted, and nothing was done. Deletes and logins of admins still work."
+      content:
+        application/problem+json:
+          schema: {$ref: "#/components/schemas/Problem"}
     NotDone:
       description: |
         Certainly not done: `no_quorum`, `overloaded`, `unavailable` (starting or draining) or `too_stale` (local reads). Ask
@@ -2191,17 +2200,57 @@ components:
         end_permanent: {type: boolean, description: Let a new password end permanent sessions too.}
     Application:
       type: object
-      required: [name, prefixes, policy, user_field, people, sessions, created_at]
+      required:
+        [name, session_patterns, max_memory_bytes, eviction, scripts, policy, user_field, people, sessions, usage, created_at]
       properties:
         name: {type: string}
-        prefixes:
-          type: array
-          items: {type: string}
+        session_patterns: {$ref: "#/components/schemas/SessionPatterns"}
+        max_memory_bytes: {$ref: "#/components/schemas/MaxMemoryBytes"}
+        eviction: {$ref: "#/components/schemas/Eviction"}
+        scripts: {type: boolean, description: Whether it may run Lua scripts. True for a new application.}
         policy: {type: string}
         user_field: {type: string, description: "Empty: where well-known frameworks name the user."}
         people: {type: string}
         sessions: {type: integer, description: Live sessions.}
         created_at: {type: string, format: date-time}
+        usage: {$ref: "#/components/schemas/ApplicationUsage"}
+    SessionPatterns:
+      type: array
+      items: {type: string}
+      description: |
+        The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+        for any text, as in `myapp:{id}`. All other keys are plain.
+    MaxMemoryBytes:
+      type: integer
+      format: int64
+      description: The application's memory quota. 0, the default, is an equal share of the cluster's budget.
+    Eviction:
+      type: string
+      enum: [anonymous, volatile-ttl, noeviction]
+      description: |
+        The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
+        those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+    ApplicationUsage:
+      type: object
+      required: [memory_bytes, quota_bytes, plain_keys, incidents]
+      properties:
+        memory_bytes: {type: integer, format: int64, description: "Accounted bytes of sessions, plain keys, scripts and subscriptions."}
+        quota_bytes: {type: integer, format: int64, description: The quota in force. 0 until the cluster has a memory budget.}
+        plain_keys: {type: integer, description: Keys that are not sessions.}
+        incidents:
+          type: array
+          items: {$ref: "#/components/schemas/Incident"}
+    Incident:
+      type: object
+      description: Counts one failure of an application in the whole cluster. Client libraries often hide these failures.
+      required: [kind, detail, count, last_at]
+      properties:
+        kind:
+          type: string
+          description: "`unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit` or `hidden_pattern`."
+        detail: {type: string, description: "A command's name, a session prefix or a key class; never a key or value."}
+        count: {type: integer, format: int64}
+        last_at: {type: string, format: date-time}
     ApplicationPage:
       type: object
       required: [items]
@@ -2227,12 +2276,10 @@ components:
       required: [name]
       properties:
         name: {type: string, description: Of its account. At most 128 bytes; case does not matter.}
-        prefixes:
-          type: array
-          items: {type: string}
-          description: |
-            What the names of its sessions begin with, such as `sess:`. A prefix is no secret: lists show it. Those of well-known session
-            libraries need not be named.
+        session_patterns: {$ref: "#/components/schemas/SessionPatterns"}
+        max_memory_bytes: {$ref: "#/components/schemas/MaxMemoryBytes"}
+        eviction: {$ref: "#/components/schemas/Eviction"}
+        scripts: {type: boolean, description: Whether it may run Lua scripts. True for a new application.}
         policy: {type: string, description: "Of its sessions. Left out, `application`."}
         user_field:
           type: string
@@ -2247,12 +2294,10 @@ components:
       type: object
       additionalProperties: false
       properties:
-        prefixes:
-          type: array
-          items: {type: string}
-          description: |
-            What the names of its sessions begin with, such as `sess:`. A prefix is no secret: lists show it. Those of well-known session
-            libraries need not be named.
+        session_patterns: {$ref: "#/components/schemas/SessionPatterns"}
+        max_memory_bytes: {$ref: "#/components/schemas/MaxMemoryBytes"}
+        eviction: {$ref: "#/components/schemas/Eviction"}
+        scripts: {type: boolean, description: Whether it may run Lua scripts. True for a new application.}
         policy: {type: string, description: "Of its sessions. Left out, `application`."}
         user_field:
           type: string
@@ -2486,7 +2531,7 @@ components:
       type: object
       required:
         [cluster_id, node_id, leader_id, term, commit_index, applied_index, format_level, time, sessions, healthy,
-         failures_tolerated, phase, phase_since, members]
+         failures_tolerated, phase, phase_since, memory_bytes, memory_budget_bytes, members]
       properties:
         cluster_id: {type: string}
         node_id: {type: string, description: The answering node.}
@@ -2498,6 +2543,8 @@ components:
         time: {type: string, format: date-time, description: The replicated clock.}
         sessions: {type: integer}
         sessions_node: {$ref: "#/components/schemas/SessionsNode"}
+        memory_bytes: {type: integer, format: int64, description: "Accounted bytes of the replicated data, which every node holds."}
+        memory_budget_bytes: {type: integer, format: int64, description: The limit of memory_bytes. 0 until a node has reported its memory.}
         healthy: {type: boolean, description: There is a leader and all voters are healthy.}
         failures_tolerated: {type: integer, description: Servers that may still be lost while a majority stays. 0 without a leader.}
         phase: {$ref: "#/components/schemas/MovePhase"}
@@ -2574,6 +2621,7 @@ components:
             - idempotency_mismatch
             - throttled
             - session_limit
+            - out_of_memory
             - overloaded
             - no_quorum
             - outcome_unknown

@@ -168,41 +168,52 @@ func decodeLeaderTransfer(body []byte) (nodeID string, err error) {
 
 func decodeNewApplication(body []byte) (session.Application, error) {
 	var a session.Application
-	err := decodeMembers(body, "name",
-		text("name", &a.Name),
-		texts("prefixes", &a.Prefixes),
-		text("policy", &a.Policy),
-		text("user_field", &a.UserField),
-		text("people", &a.People),
-	)
-	return a, err
+	var ch applicationChange
+	err := decodeMembers(body, "name", append([]member{text("name", &a.Name)}, ch.members()...)...)
+	return ch.over(a), err
 }
 
 // applicationChange is a merge patch of an application; nil fields stay.
 type applicationChange struct {
-	prefixes                  *[]string
-	policy, userField, people *string
+	sessionPatterns                     *[]string
+	policy, userField, people, eviction *string
+	maxMemoryBytes                      *int64
+	scripts                             *bool
 }
 
 func decodeApplicationChange(body []byte) (applicationChange, error) {
 	var ch applicationChange
-	err := decodeMembers(body, "",
-		optional(texts, "prefixes", &ch.prefixes),
-		optional(text, "policy", &ch.policy),
-		optional(text, "user_field", &ch.userField),
-		optional(text, "people", &ch.people),
-	)
+	err := decodeMembers(body, "", ch.members()...)
 	return ch, err
 }
 
-func (ch applicationChange) over(a session.Application) session.Application {
-	if ch.prefixes != nil {
-		a.Prefixes = *ch.prefixes
+func (ch *applicationChange) members() []member {
+	return []member{
+		optional(texts, "session_patterns", &ch.sessionPatterns),
+		optional(text, "policy", &ch.policy),
+		optional(text, "user_field", &ch.userField),
+		optional(text, "people", &ch.people),
+		optional(integer64, "max_memory_bytes", &ch.maxMemoryBytes),
+		optional(text, "eviction", &ch.eviction),
+		optional(boolean, "scripts", &ch.scripts),
 	}
-	for to, from := range map[*string]*string{&a.Policy: ch.policy, &a.UserField: ch.userField, &a.People: ch.people} {
-		if from != nil {
-			*to = *from
-		}
+}
+
+func (ch *applicationChange) over(a session.Application) session.Application {
+	setIfPresent(&a.SessionPatterns, ch.sessionPatterns)
+	setIfPresent(&a.Policy, ch.policy)
+	setIfPresent(&a.UserField, ch.userField)
+	setIfPresent(&a.People, ch.people)
+	setIfPresent(&a.MaxMemoryBytes, ch.maxMemoryBytes)
+	setIfPresent(&a.Eviction, (*session.Eviction)(ch.eviction))
+	if ch.scripts != nil {
+		a.ScriptsDisabled = !*ch.scripts
 	}
 	return a
+}
+
+func setIfPresent[T any](to, from *T) {
+	if from != nil {
+		*to = *from
+	}
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -31,9 +32,10 @@ func (c *Client) ListApplications(
 func (c *Client) CreateApplication(
 	ctx context.Context, a session.Application, options ...Option,
 ) (session.NewApplication, error) {
-	r, prefixes := c.request(http.MethodPost, "/v1/applications", options), append([]string{}, a.Prefixes...)
+	r, s := c.request(http.MethodPost, "/v1/applications", options), applicationSettings(a)
 	if err := r.json(wire.NewApplication{
-		Name: a.Name, Prefixes: &prefixes, Policy: &a.Policy, UserField: &a.UserField, People: &a.People,
+		Name: a.Name, Policy: s.Policy, UserField: s.UserField, People: s.People,
+		SessionPatterns: s.SessionPatterns, MaxMemoryBytes: s.MaxMemoryBytes, Eviction: s.Eviction, Scripts: s.Scripts,
 	}); err != nil {
 		return session.NewApplication{}, err
 	}
@@ -51,10 +53,8 @@ func (c *Client) GetApplication(
 func (c *Client) UpdateApplication(
 	ctx context.Context, a session.Application, options ...Option,
 ) (session.Application, session.Meta, error) {
-	r, prefixes := c.request(http.MethodPatch, applicationPath(a.Name), options), append([]string{}, a.Prefixes...)
-	if err := r.json(wire.ApplicationChange{
-		Prefixes: &prefixes, Policy: &a.Policy, UserField: &a.UserField, People: &a.People,
-	}); err != nil {
+	r := c.request(http.MethodPatch, applicationPath(a.Name), options)
+	if err := r.json(applicationSettings(a)); err != nil {
 		return session.Application{}, session.Meta{}, err
 	}
 	return c.application(ctx, r)
@@ -97,15 +97,36 @@ func (c *Client) newApplication(ctx context.Context, r *request) (session.NewApp
 		return session.NewApplication{}, unreadable(err)
 	}
 	return session.NewApplication{Application: applicationOf(wire.Application{
-		Name: w.Name, Prefixes: w.Prefixes, Policy: w.Policy, UserField: w.UserField, People: w.People, Sessions: w.Sessions,
-		CreatedAt: w.CreatedAt,
+		Name: w.Name, Policy: w.Policy, UserField: w.UserField, People: w.People, Sessions: w.Sessions,
+		SessionPatterns: w.SessionPatterns, MaxMemoryBytes: w.MaxMemoryBytes, Eviction: w.Eviction, Scripts: w.Scripts,
+		Usage: w.Usage, CreatedAt: w.CreatedAt,
 	}), Key: key, Address: orEmpty(w.Address), Meta: meta}, nil
 }
 
 func applicationOf(w wire.Application) session.Application {
 	return session.Application{
-		Name: w.Name, Prefixes: w.Prefixes, Policy: w.Policy, UserField: w.UserField, People: w.People, Sessions: w.Sessions,
-		CreatedAt: w.CreatedAt.UTC(),
+		Name: w.Name, Policy: w.Policy, UserField: w.UserField, People: w.People, Sessions: w.Sessions,
+		SessionPatterns: w.SessionPatterns, MaxMemoryBytes: w.MaxMemoryBytes, Eviction: session.Eviction(w.Eviction),
+		ScriptsDisabled: !w.Scripts, Usage: usageOf(w.Usage), CreatedAt: w.CreatedAt.UTC(),
+	}
+}
+
+// usageOf leaves Databases empty: only INFO on the Redis port reports them.
+func usageOf(w wire.ApplicationUsage) session.ApplicationUsage {
+	u := session.ApplicationUsage{MemoryBytes: w.MemoryBytes, QuotaBytes: w.QuotaBytes, PlainKeys: w.PlainKeys}
+	for _, in := range w.Incidents {
+		u.Incidents = append(u.Incidents, session.Incident{
+			Kind: session.IncidentKind(in.Kind), Detail: in.Detail, Count: in.Count, LastAt: in.LastAt.UTC(),
+		})
+	}
+	return u
+}
+
+func applicationSettings(a session.Application) wire.ApplicationChange {
+	return wire.ApplicationChange{
+		Policy: &a.Policy, UserField: &a.UserField, People: &a.People,
+		SessionPatterns: new(append([]string{}, a.SessionPatterns...)), MaxMemoryBytes: &a.MaxMemoryBytes,
+		Eviction: new(wire.Eviction(cmp.Or(a.Eviction, session.EvictAnonymous))), Scripts: new(!a.ScriptsDisabled),
 	}
 }
 

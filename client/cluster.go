@@ -93,6 +93,7 @@ func statusOf(w wire.ClusterStatus) session.ClusterStatus {
 		Applied: w.AppliedIndex, FormatLevel: w.FormatLevel, Time: w.Time.UTC(), Sessions: w.Sessions,
 		SessionsOf: orEmpty(w.SessionsNode), Healthy: w.Healthy,
 		Failures: w.FailuresTolerated, Phase: session.MovePhase(w.Phase), PhaseSince: since, Members: members,
+		MemoryBytes: w.MemoryBytes, MemoryBudgetBytes: w.MemoryBudgetBytes,
 	}
 }
 

@@ -21,16 +21,22 @@ func appBehindBalancer(t *testing.T, changes func(int, fields)) (*cluster, *gore
 	t.Helper()
 	c := (&cluster{t: t, dir: shortDir(t), redis: true, changes: changes}).bootstrap(3)
 	_, balancer := startBalancer(t, c)
-	made := command{
-		args: []string{"app", "add", "shop", "--socket", c.nodes[0].dir + "/operator.sock"},
-	}.run(t)
+	options := c.addApplication("shop")
+	options.Addr = balancer
+	return c, options
+}
+
+// addApplication creates an application and returns its connection options.
+func (c *cluster) addApplication(name string, flags ...string) *goredis.Options {
+	c.t.Helper()
+	args := []string{"app", "add", name, "--socket", c.nodes[0].dir + "/operator.sock"}
+	made := command{args: append(args, flags...)}.run(c.t)
 	options, err := goredis.ParseURL(strings.TrimSpace(made.stdout))
 	if err != nil || made.code != 0 {
-		t.Fatalf("make an application: %v\n%s", err, made.stderr)
+		c.t.Fatalf("make an application: %v\n%s", err, made.stderr)
 	}
-	options.Addr = balancer
 	options.ReadTimeout = 2 * patience // the nodes have a limit of their own
-	return c, options
+	return options
 }
 
 // shopper is a user of the application: each request adds 1 to a number in the session.
@@ -71,7 +77,7 @@ func shop(t *testing.T, library *goredis.Client, users int, meanwhile func()) []
 	all := make([]*shopper, users)
 	var working sync.WaitGroup
 	for i := range all {
-		s := &shopper{name: "sess:" + strconv.Itoa(i)}
+		s := &shopper{name: sessionPrefix + strconv.Itoa(i)}
 		all[i] = s
 		working.Go(func() {
 			for ctx.Err() == nil {

@@ -142,7 +142,7 @@ func TestIdentityProviderLogsOut(t *testing.T) {
 	library := goredis.NewClient(&goredis.Options{Addr: c.nodes[1].redis, Username: "shop", Password: made})
 	defer library.Close()
 	for _, subject := range []string{"ada", "bob"} {
-		if err := library.Set(t.Context(), "sess:"+subject, `{"user":"`+subject+`"}`, time.Hour).Err(); err != nil {
+		if err := library.Set(t.Context(), sessionPrefix+subject, `{"user":"`+subject+`"}`, time.Hour).Err(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -157,7 +157,7 @@ func TestIdentityProviderLogsOut(t *testing.T) {
 			}
 		}
 		for _, subject := range []string{"ada", "bob"} {
-			if n, err := library.Exists(t.Context(), "sess:"+subject).Result(); err != nil {
+			if n, err := library.Exists(t.Context(), sessionPrefix+subject).Result(); err != nil {
 				t.Fatal(err)
 			} else if n > 0 {
 				all = append(all, subject+" in the shop")

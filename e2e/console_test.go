@@ -135,10 +135,10 @@ func (d *day) live() {
 	portal, err := d.service.Login(d.t.Context(), session.Call{}, session.Login{User: "portal", Password: servicePassword})
 	d.must(err)
 	d.portal = session.Call{Key: portal.Key}
-	shop, err := d.service.CreateApplication(d.t.Context(), operator, session.Application{Name: "shop"})
+	shop, err := d.service.CreateApplication(d.t.Context(), operator,
+		session.Application{Name: "shop", MaxMemoryBytes: 256 << 20})
 	d.must(err)
-	opened, err := d.service.OpenApplication(d.t.Context(), session.Call{Key: shop.Key}, "shop")
-	d.must(err)
+	d.crawledBlog()
 	const steps = 144
 	for i := range steps {
 		busy := 1 + 6*(1-math.Cos(2*math.Pi*float64(i)/steps))
@@ -153,10 +153,7 @@ func (d *day) live() {
 			}
 		}
 		user := fmt.Sprint(d.random.IntN(1000))
-		_, _, err := d.service.ChangeValues(d.t.Context(), opened, []session.ValueChange{{
-			Operation: session.SetText, Name: opened.Name([]byte(user), ""), Text: []byte("x"), User: &user, TTL: 2 * time.Hour,
-		}}, nil)
-		d.must(err)
+		nodetest.SaveSession(d.t, d.service, shop.Key, user, user)
 		d.use()
 		d.must(d.service.Log.Advance(24 * time.Hour / steps))
 	}
@@ -341,4 +338,19 @@ func (b *browser) wantGone(address, text string) {
 		}
 		return err
 	})
+}
+
+// crawledBlog adds an application that has reached its quota.
+func (d *day) crawledBlog() {
+	blog, err := d.service.CreateApplication(d.t.Context(), session.Call{Operator: true},
+		session.Application{Name: "blog", MaxMemoryBytes: 1 << 20})
+	d.must(err)
+	for i := range 20 {
+		name := fmt.Sprintf("sess:%032d", i)
+		if i < 8 {
+			name = fmt.Sprint("page:", i)
+		}
+		_, err := nodetest.Exec(d.service, blog.Key, "set", name, `{"cookie":{},"text":"`+strings.Repeat("x", 100_000)+`"}`)
+		d.must(err)
+	}
 }

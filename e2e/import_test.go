@@ -17,8 +17,12 @@ import (
 type removal struct {
 	t        *testing.T
 	dir      string
+	socket   string
 	old, new *goredis.Client
 }
+
+// sessionPrefix followed by letters, digits and hyphens matches a built-in session pattern.
+const sessionPrefix = "sess:0123456789abcdef-"
 
 const oldPassword = "Harbour/3@violet"
 
@@ -32,11 +36,19 @@ func startRemoval(t *testing.T) *removal {
 	}
 	t.Cleanup(old.Stop)
 	c := (&cluster{t: t, dir: shortDir(t), redis: true}).bootstrap(1)
-	made := command{args: []string{"app", "add", "shop", "--socket", c.nodes[0].dir + "/operator.sock"}}.run(t)
-	r := &removal{t: t, dir: t.TempDir()}
+	r := &removal{t: t, dir: t.TempDir(), socket: c.nodes[0].dir + "/operator.sock"}
 	r.old = r.connect("old.url", "redis://:Harbour%2F3%40violet@"+old.Address())
-	r.new = r.connect("new.url", strings.TrimSpace(made.stdout))
+	r.new = r.connect("new.url", strings.TrimSpace(r.operate("app", "add", "shop")))
 	return r
+}
+
+func (r *removal) operate(args ...string) string {
+	r.t.Helper()
+	done := command{args: append(args, "--socket", r.socket)}.run(r.t)
+	if done.code != 0 {
+		r.t.Fatalf("%s: exit code %d\n%s", args, done.code, done.stderr)
+	}
+	return done.stdout
 }
 
 func (r *removal) connect(file, address string) *goredis.Client {
@@ -104,51 +116,54 @@ func (r *removal) lives(name string, want time.Duration) {
 	}
 }
 
+// annsSession is a session of a recognised user, so its logout leaves a tombstone.
+func annsSession(cart string) string { return `{"passport":{"user":"ann"},"cart":"` + cart + `"}` }
+
 // TestImport brings sessions over while their users go on in Redis, and goes on after some have come.
 func TestImport(t *testing.T) {
 	t.Parallel()
 	r := startRemoval(t)
-	for _, name := range []string{"stays", "changes", "is used", "logs out", "changes here", "logs out here"} {
-		r.do(r.old, "SET", "session:"+name, "one", "EX", 3600)
+	for _, name := range []string{"stays", "changes", "is-used", "logs-out", "changes-here", "logs-out-here"} {
+		r.do(r.old, "SET", sessionPrefix+name, annsSession("one"), "EX", 3600)
 	}
-	r.do(r.old, "HSET", "session:hash", "n", 1, "cart", "x", "user_id", 42)
-	r.do(r.old, "EXPIRE", "session:hash", 3600)
-	r.do(r.old, "SET", "session:endless", "one")
-	r.do(r.old, "SET", "session:stays_LOCK", "token", "PX", 30_000_000)
+	r.do(r.old, "HSET", sessionPrefix+"hash", "n", 1, "cart", "x", "user_id", 42)
+	r.do(r.old, "EXPIRE", sessionPrefix+"hash", 3600)
+	r.do(r.old, "SET", sessionPrefix+"endless", annsSession("one"))
+	r.do(r.old, "SET", sessionPrefix+"stays_LOCK", "token", "PX", 30_000_000)
 	r.do(r.old, "SET", "page:1", "<html>")
-	r.do(r.old, "RPUSH", "session:queue", "a")
+	r.do(r.old, "RPUSH", sessionPrefix+"queue", "a")
 	r.bring("8 brought", "1 left out: locks", "1 left out: neither", "1 left out: not named")
-	r.has("session:stays", "one")
-	r.lives("session:stays", time.Hour)
-	r.lives("session:hash", time.Hour)
+	r.has(sessionPrefix+"stays", annsSession("one"))
+	r.lives(sessionPrefix+"stays", time.Hour)
+	r.lives(sessionPrefix+"hash", time.Hour)
 
 	// what users do before the application has its new address
-	r.do(r.old, "SET", "session:changes", "two", "EX", 7200)
-	r.do(r.old, "EXPIRE", "session:is used", 7200)
-	r.do(r.old, "DEL", "session:logs out")
-	r.do(r.old, "HSET", "session:hash", "n", 2)
-	r.do(r.old, "HDEL", "session:hash", "cart")
-	r.do(r.old, "SET", "session:comes", "one", "EX", 3600)
+	r.do(r.old, "SET", sessionPrefix+"changes", annsSession("two"), "EX", 7200)
+	r.do(r.old, "EXPIRE", sessionPrefix+"is-used", 7200)
+	r.do(r.old, "DEL", sessionPrefix+"logs-out")
+	r.do(r.old, "HSET", sessionPrefix+"hash", "n", 2)
+	r.do(r.old, "HDEL", sessionPrefix+"hash", "cart")
+	r.do(r.old, "SET", sessionPrefix+"comes", annsSession("one"), "EX", 3600)
 	// and after; those two have been in use in Redis, too
-	for _, name := range []string{"session:changes here", "session:logs out here"} {
-		r.do(r.old, "SET", name, "old", "EX", 7200)
+	for _, name := range []string{sessionPrefix + "changes-here", sessionPrefix + "logs-out-here"} {
+		r.do(r.old, "SET", name, annsSession("old"), "EX", 7200)
 	}
-	r.do(r.new, "SET", "session:changes here", "new", "EX", 3600)
-	r.do(r.new, "DEL", "session:logs out here")
-	r.has("session:logs out here", "") // and so the application could save another one there
+	r.do(r.new, "SET", sessionPrefix+"changes-here", annsSession("new"), "EX", 3600)
+	r.do(r.new, "DEL", sessionPrefix+"logs-out-here")
+	r.has(sessionPrefix+"logs-out-here", "") // and so the application could save another one there
 
 	others := []string{"1 left out: locks", "1 left out: neither", "1 left out: not named"}
 	r.bring(append([]string{"1 brought", "3 brought earlier, and written again", "2 brought earlier, and unchanged",
 		"1 ended", "1 left alone: changed in Hydrastore", "1 left out: ended in Hydrastore"}, others...)...)
-	r.has("session:changes", "two")
-	r.lives("session:changes", 2*time.Hour)
-	r.lives("session:is used", 2*time.Hour)
-	r.has("session:logs out", "")
-	r.has("session:comes", "one")
-	r.has("session:changes here", "new")
-	r.has("session:logs out here", "")
+	r.has(sessionPrefix+"changes", annsSession("two"))
+	r.lives(sessionPrefix+"changes", 2*time.Hour)
+	r.lives(sessionPrefix+"is-used", 2*time.Hour)
+	r.has(sessionPrefix+"logs-out", "")
+	r.has(sessionPrefix+"comes", annsSession("one"))
+	r.has(sessionPrefix+"changes-here", annsSession("new"))
+	r.has(sessionPrefix+"logs-out-here", "")
 	want := map[string]string{"n": "2", "user_id": "42"}
-	if got := r.new.HGetAll(t.Context(), "session:hash").Val(); !maps.Equal(got, want) {
+	if got := r.new.HGetAll(t.Context(), sessionPrefix+"hash").Val(); !maps.Equal(got, want) {
 		t.Errorf("the hash is %v, want %v", got, want)
 	}
 	r.bring(append(
@@ -156,22 +171,48 @@ func TestImport(t *testing.T) {
 	)...)
 
 	// Without its notes the import relies on what the cluster remembers.
-	r.bringWith([]string{"--notes", "others", "--prefix", "session:logs,session:changes"},
+	r.bringWith([]string{"--notes", "others", "--prefix", sessionPrefix + "logs," + sessionPrefix + "changes"},
 		"0 brought", "1 brought earlier",
 		"1 left alone", "1 left out: ended", "1 left out: locks", "7 left out: not named")
-	r.has("session:logs out here", "")
-	r.has("session:changes here", "new")
+	r.has(sessionPrefix+"logs-out-here", "")
+	r.has(sessionPrefix+"changes-here", annsSession("new"))
+}
+
+func TestImport_SkipsRejectedSessions(t *testing.T) {
+	t.Parallel()
+	r := startRemoval(t)
+	const bob = `{"passport":{"user":"bob"}}`
+	r.do(r.new, "SET", sessionPrefix+"earlier", bob)
+	r.operate("user", "disable", "shop/bob")
+	large := annsSession(strings.Repeat("x", 1<<20))
+	r.do(r.old, "MSET", sessionPrefix+"ann", annsSession("one"), sessionPrefix+"bob", bob, sessionPrefix+"large", large,
+		sessionPrefix+"too-large", strings.Repeat("x", 5<<20))
+	r.bring("2 brought", "1 left out: larger", "1 left out, Hydrastore refuses them: NOPERM")
+	r.has(sessionPrefix+"ann", annsSession("one"))
+	r.has(sessionPrefix+"large", large)
+	r.has(sessionPrefix+"bob", "")
+}
+
+func TestImport_FailsAtMemoryQuota(t *testing.T) {
+	t.Parallel()
+	r := startRemoval(t)
+	r.operate("app", "set", "shop", "--max-memory", "64KiB")
+	r.do(r.old, "SET", sessionPrefix+"large", annsSession(strings.Repeat("x", 100<<10)))
+	got := command{args: []string{"import", "--from-file", "old.url", "--to-file", "new.url"}, dir: r.dir}.run(t)
+	if got.code != 1 || !strings.Contains(got.stderr, "OOM") {
+		t.Errorf("got code %d, want 1 and OOM\n%s%s", got.code, got.stdout, got.stderr)
+	}
 }
 
 // TestImportFromAnEmptyRedis logs nobody out.
 func TestImportFromAnEmptyRedis(t *testing.T) {
 	t.Parallel()
 	r := startRemoval(t)
-	r.do(r.old, "SET", "sess:a", "one", "EX", 3600)
+	r.do(r.old, "SET", sessionPrefix+"a", annsSession("one"), "EX", 3600)
 	r.bring("1 brought")
 	r.do(r.old, "FLUSHALL")
 	r.bring("0 brought")
-	r.has("sess:a", "one")
+	r.has(sessionPrefix+"a", annsSession("one"))
 }
 
 // TestImportsThatCannotBe say why, without a password.
@@ -189,7 +230,7 @@ func TestImportsThatCannotBe(t *testing.T) {
 	write("two", "redis://shop:"+r.new.Options().Password+"@"+r.new.Options().Addr+"/2")
 	write("wrong", "redis://shop:"+key+"@"+r.new.Options().Addr)
 	write("bad", "somebody else's text")
-	r.do(r.old, "SET", "sess:a", "one")
+	r.do(r.old, "SET", sessionPrefix+"a", annsSession("one"))
 	r.bring("1 brought")
 	for name, test := range map[string]struct {
 		line string

@@ -37,6 +37,7 @@ func TestPrometheusTellsOfADeadNode(t *testing.T) {
 	need(t, "prometheus")
 	c := (&cluster{t: t, dir: shortDir(t), redis: true}).bootstrap(3)
 	c.admin()
+	c.addApplication("shop")
 	p := startPrometheus(t, c)
 	for _, chart := range dashboard(t) {
 		eventually(t, "data for the chart "+chart.title, func() error {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -19,6 +21,20 @@ type application struct {
 	visitors            string // the user that those sessions belong to which are nobody's
 	sessions            int    // recorded
 	spaces              []uint32
+	settings            *Settings
+	sessionBytes        int64
+	anonymous           *btree.BTreeG[uint64] // the sequence numbers of its anonymous sessions
+
+	tables      [databaseCount]kvstore.Table
+	expiries    [databaseCount]int64 // of the tables, as in users.expiries
+	notifyFlags string               // keyspace.NotifySetting
+}
+
+// Settings is what a node needs to prepare the commands of an application. It is immutable.
+type Settings struct {
+	session.Application          // without Sessions and Usage
+	Salt                [32]byte // see HashName
+	Patterns            session.KeyPatterns
 }
 
 // space is a part of an application's sessions. What its record says of it never changes, so that snapshots read it
@@ -28,6 +44,7 @@ type space struct {
 	database uint8
 	prefix   string
 	sessions *btree.BTreeG[uint64] // their sequence numbers
+	expiring int                   // those with a TTL
 }
 
 type spaceKey struct {
@@ -54,36 +71,51 @@ func (s *state) spaceOf(a *application, database uint8, prefix string) uint32 {
 		prefix = ""
 	}
 	key := spaceKey{a.user, database, prefix}
-	place, known := ss.spacePlaces[key]
-	if !known {
-		place = uint32(len(ss.spaces))
-		ss.spaces = append(ss.spaces, &space{
-			of: a, database: database, prefix: prefix, sessions: btree.NewOrderedG[uint64](accountsDegree),
-		})
-		if ss.spacePlaces == nil {
-			ss.spacePlaces = map[spaceKey]uint32{}
-		}
-		ss.spacePlaces[key] = place
-		a.spaces = append(a.spaces, place)
+	if place, known := ss.spacePlaces[key]; known {
+		return place
 	}
-	return place
+	return ss.addSpace(&space{
+		of: a, database: database, prefix: strings.Clone(prefix), sessions: btree.NewOrderedG[uint64](accountsDegree),
+	})
 }
 
-// addToSpace lets a session of an application be listed.
+// addSpace reuses the index of an empty space once the application has many, since clients choose prefixes.
+func (ss *sessions) addSpace(sp *space) (index uint32) {
+	a := sp.of
+	empty := slices.IndexFunc(a.spaces, func(i uint32) bool { return ss.spaces[i].sessions.Len() == 0 })
+	if empty >= 0 && len(a.spaces) > session.MaxPrefixes {
+		index = a.spaces[empty]
+		delete(ss.spacePlaces, ss.spaces[index].key())
+		ss.spaces = slices.Clone(ss.spaces) // snapshots share the slice
+		ss.spaces[index] = sp
+	} else {
+		index = uint32(len(ss.spaces))
+		ss.spaces, a.spaces = append(ss.spaces, sp), append(a.spaces, index)
+	}
+	ss.spacePlaces[sp.key()] = index
+	return index
+}
+
+func (sp *space) key() spaceKey { return spaceKey{sp.of.user, sp.database, sp.prefix} }
+
+// addToSpace indexes and accounts the session of an application; removeFromSpace undoes that.
 func (s *state) addToSpace(r *sessionRec) {
-	if r.ofApplication() {
-		sp := s.sessions.spaces[s.extrasOf(r).space]
-		sp.sessions.ReplaceOrInsert(r.seq)
-		sp.of.sessions++
-	}
+	s.updateSpace(r, 1, (*btree.BTreeG[uint64]).ReplaceOrInsert)
 }
+func (s *state) removeFromSpace(r *sessionRec) { s.updateSpace(r, -1, (*btree.BTreeG[uint64]).Delete) }
 
-func (s *state) removeFromSpace(r *sessionRec) {
-	if r.ofApplication() {
-		sp := s.sessions.spaces[s.extrasOf(r).space]
-		sp.sessions.Delete(r.seq)
-		sp.of.sessions--
+func (s *state) updateSpace(r *sessionRec, sign int, update func(*btree.BTreeG[uint64], uint64) (uint64, bool)) {
+	if !r.ofApplication() {
+		return
 	}
+	x := s.extrasOf(r)
+	sp := s.sessions.spaces[x.space]
+	if update(sp.sessions, r.seq); s.isVisitor(r) {
+		update(sp.of.anonymous, r.seq)
+	}
+	sp.expiring += sign * int(bit(x.idleMS != 0))
+	sp.of.sessions += sign
+	sp.of.sessionBytes += int64(sign) * sessionSize(s.arena.get(x.value))
 }
 
 // applicationOf returns the application that a session belongs to, nil when a key opens it.
@@ -111,6 +143,10 @@ func (s *state) findApplication(name string) *application {
 // storeApplication puts what an application is like beside the record of its account, in place of what stood there.
 func (s *state) storeApplication(a *application) {
 	a.visitors = a.Name + session.PeopleMark
+	a.settings = &Settings{Application: a.Application, Salt: a.salt, Patterns: session.NewKeyPatterns(a.SessionPatterns)}
+	if a.anonymous == nil {
+		a.anonymous = btree.NewOrderedG[uint64](accountsDegree)
+	}
 	u := s.mutUser(a.user)
 	s.arena.drop(u.application, s.shared)
 	u.application = s.arena.put(a.encode())
@@ -122,70 +158,62 @@ func (a *application) encode() []byte {
 	if a == nil {
 		return nil
 	}
-	out := append(appendUints(nil, uint64(a.CreatedAt.UnixMilli())), a.salt[:]...)
-	out = appendShort(appendShort(appendShort(out, []byte(a.Policy)), []byte(a.UserField)), []byte(a.People))
-	for _, prefix := range a.Prefixes {
-		out = appendShort(out, []byte(prefix))
-	}
+	out, _ := a.moved().MarshalVT() // fails only for a wrong buffer size
 	return out
 }
 
-// decodeApplication reads what encode wrote; false when it cannot have.
-func decodeApplication(blob []byte) (a *application, ok bool) {
-	f := fields{b: blob}
-	a = &application{}
-	a.CreatedAt = time.UnixMilli(f.instant()).UTC()
-	copy(a.salt[:], f.take(len(a.salt)))
-	a.Policy = string(f.bytes(session.MaxPolicyNameBytes))
-	a.UserField = string(f.bytes(session.MaxUserFieldBytes))
-	a.People = string(f.bytes(session.MaxApplicationNameBytes))
-	for len(f.b) > 0 && len(a.Prefixes) <= session.MaxPrefixes {
-		a.Prefixes = append(a.Prefixes, string(f.bytes(session.MaxPrefixBytes)))
+// SettingsToProto returns what an admin chooses of an application.
+func SettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
+	return &fsmpb.ApplicationSettings{
+		Policy: a.Policy, UserField: a.UserField, People: a.People, SessionPatterns: slices.Clone(a.SessionPatterns),
+		MaxMemoryBytes: a.MaxMemoryBytes, Eviction: string(a.Eviction), ScriptsDisabled: a.ScriptsDisabled,
 	}
-	return a, !f.bad
+}
+
+func newApplication(name string, m *fsmpb.ApplicationSettings, createdMS int64) *application {
+	return &application{Application: session.Application{
+		Name: name, Policy: m.GetPolicy(), UserField: m.GetUserField(), People: m.GetPeople(),
+		SessionPatterns: slices.Clone(m.GetSessionPatterns()), MaxMemoryBytes: m.GetMaxMemoryBytes(),
+		Eviction: session.Eviction(m.GetEviction()), ScriptsDisabled: m.GetScriptsDisabled(),
+		CreatedAt: time.UnixMilli(createdMS).UTC(),
+	}}
 }
 
 // shown is the application as others see it.
 func (a *application) shown() session.Application {
 	out := a.Application
-	out.Prefixes, out.Sessions = slices.Clone(a.Prefixes), a.sessions
+	out.SessionPatterns, out.Sessions = slices.Clone(a.SessionPatterns), a.sessions
 	return out
 }
 
-// ApplicationOf finds the application that a living key opens, which is one of its service account's. The salt is that
-// of the names' hashes.
-func (m *Machine) ApplicationOf(key session.KeyHash) (a session.Application, salt [32]byte, ok bool) {
+// ApplicationOf returns the settings of the application that a key opens, or nil.
+func (m *Machine) ApplicationOf(key session.KeyHash) *Settings {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := m.state
-	slot, _ := s.live(key, m.self())
-	if slot == 0 {
-		return a, salt, false
+	if a := m.openedBy(key); a != nil {
+		return a.settings
 	}
-	of := s.opens(s.sessions.recs.at(slot))
-	if of == nil {
-		return a, salt, false
-	}
-	return of.shown(), of.salt, true
+	return nil
 }
 
 // Application finds an application by its folded name.
-func (m *Machine) Application(name string) (a session.Application, salt [32]byte, ok bool) {
+func (m *Machine) Application(name string) (a session.Application, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	of := m.state.findApplication(name)
 	if of == nil {
-		return a, salt, false
+		return a, false
 	}
-	return of.shown(), of.salt, true
+	return m.state.describe(m.state.memoryUse(), of), true
 }
 
 // Applications returns all applications in the order of their names.
 func (m *Machine) Applications() []session.Application {
 	return reading(m, func(s *state) []session.Application {
 		out := make([]session.Application, 0, len(s.users.applications))
+		use := s.memoryUse()
 		for _, a := range s.users.applications { // sorted below
-			out = append(out, a.shown())
+			out = append(out, s.describe(use, a))
 		}
 		slices.SortFunc(out, func(a, b session.Application) int { return strings.Compare(a.Name, b.Name) })
 		return out
@@ -193,17 +221,16 @@ func (m *Machine) Applications() []session.Application {
 }
 
 // maxApplicationBytes bounds what encode writes.
-const maxApplicationBytes = 8 + 32 + 3*2 + session.MaxPolicyNameBytes + session.MaxUserFieldBytes +
-	session.MaxApplicationNameBytes + session.MaxPrefixes*(2+session.MaxPrefixBytes)
+const maxApplicationBytes = 1024 + session.MaxPatterns*(3+session.MaxPatternBytes)
 
 // restoreApplication makes an account that of an application again; false when no log can have made it.
 func (s *state) restoreApplication(slot uint32, blob []byte) bool {
-	a, ok := decodeApplication(blob)
-	if !ok {
+	var m fsmpb.MovedApplication
+	if m.UnmarshalVT(blob) != nil || !settingsAreValid(m.Settings) {
 		return false
 	}
-	a.Name, a.user = string(s.userName(slot)), slot
-	if !s.canBeApplication(a) || !s.users.recs.at(slot).stored() {
+	a, ok := s.parseMovedApplication(string(s.userName(slot)), &m)
+	if a.user = slot; !ok || !s.users.recs.at(slot).stored() {
 		return false
 	}
 	s.storeApplication(a)

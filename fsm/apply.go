@@ -30,6 +30,9 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*Applied, error) {
 		m.locked(func() { s.index = index })
 		return &Applied{Index: index, ClockMS: s.clock, Ignored: true}, nil
 	}
+	if s.assembled, err = s.staging.assemble(entry); err != nil {
+		return nil, fmt.Errorf("apply entry %d: %w", index, err)
+	}
 	m.begin(index, entry.ClockMs)
 	out := &Applied{Index: index, ClockMS: s.clock, Ended: m.end(int(entry.Ends))}
 	out.Batches = m.applyBatches(term, entry.Batches, commands)
@@ -54,13 +57,14 @@ func (m *Machine) begin(index uint64, clock int64) {
 		s.index = index
 		s.clock = max(s.clock, clock)
 		s.activity.advance(s.clock, s.sessions.n)
+		s.arena.setSnapshots(oldest, newest)
 		s.arena.reclaim(oldest)
+		s.staging.expire(s.clock)
 		s.forgetOutdated()
 		s.forgetDryAttempts(&s.attempts)
 		s.forgetDryAttempts(&s.knownNetworks)
 		s.forgetChallenges()
-		s.sessions.locks.forget(s)
-		s.sessions.ended.forget(s)
+		s.sessions.tombstones.forget(s)
 		s.sessions.logouts.forget(s)
 		s.endedByCommands, s.emptied, s.sealQuestions, s.sealAnswers = nil, false, nil, nil
 		if s.open() {
@@ -89,7 +93,7 @@ func (m *Machine) end(budget int) []Ended {
 				if ended, dead = s.endDue(ended); !dead {
 					ended, dead = s.purge(ended)
 				}
-				if more = dead || s.dropOrphan(); !more {
+				if more = dead || s.expireItem() || s.dropOrphan(); !more {
 					return
 				}
 				if budget -= max(1, before-s.sessions.n); budget <= 0 { // programs' sessions count, too
@@ -145,10 +149,10 @@ func underOneLock(commands []*fsmpb.Command) int {
 	work := 0
 	for n, c := range commands {
 		switch k := c.Kind.(type) {
-		case *fsmpb.Command_ChangeValues:
-			work += 1 + len(k.ChangeValues.GetChanges())
+		case *fsmpb.Command_Transact:
+			work += 1 + len(k.Transact.GetTransactions())
 		case *fsmpb.Command_BeginImport, *fsmpb.Command_ImportRevisions,
-			*fsmpb.Command_ImportUsers, *fsmpb.Command_ImportSessions:
+			*fsmpb.Command_ImportUsers, *fsmpb.Command_ImportSessions, *fsmpb.Command_ImportKeys, *fsmpb.Command_Chunk:
 			work += commandsPerLock
 		default:
 			work++
@@ -163,6 +167,10 @@ func underOneLock(commands []*fsmpb.Command) int {
 // apply applies one command. A command that fails changes nothing, except that a spent key ends its session; one that
 // succeeds is a use of the key behind its authority.
 func (s *state) apply(c *fsmpb.Command, r *fsmpb.Result) {
+	if chunk := c.GetChunk(); chunk != nil {
+		s.applyChunk(chunk, r)
+		return
+	}
 	s.by = authorized{}
 	s.events.nobody()
 	if s.closedTo(c) {
@@ -252,10 +260,10 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 		s.putApplication(k.PutApplication, r)
 	case *fsmpb.Command_DeleteApplication:
 		s.deleteApplication(k.DeleteApplication, r)
-	case *fsmpb.Command_ChangeValues:
-		s.changeValues(k.ChangeValues, r)
-	case *fsmpb.Command_NoteNoValue:
-		s.noteNoValue(k.NoteNoValue, r)
+	case *fsmpb.Command_Transact:
+		s.transact(k.Transact, r)
+	case *fsmpb.Command_ImportKeys:
+		s.importKeys(k.ImportKeys, r)
 	case *fsmpb.Command_DelegateSession:
 		s.delegateSession(k.DelegateSession, r)
 	case *fsmpb.Command_EndIdentity:
@@ -264,6 +272,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 		s.bindDevice(k.BindDevice, r)
 	case *fsmpb.Command_RotateByDevice:
 		s.rotateByDevice(k.RotateByDevice, r)
+	case *fsmpb.Command_ReportMemory:
+		s.reportMemory(k.ReportMemory, r)
 	case *fsmpb.Command_HoldLease:
 		s.holdLease(k.HoldLease, r)
 	}

@@ -38,7 +38,7 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) {
 		return
 	}
 	old := s.arena.get(rec.attributes)
-	blob, err := mergeAttributes(old, changes, attributeQuota(c.MaxAttributesBytes))
+	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
 		refuse(r, about("attributes", err))
 		return

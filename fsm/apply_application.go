@@ -2,9 +2,7 @@ package fsm
 
 import (
 	"cmp"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
@@ -46,10 +44,7 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 
 // parseApplication judges what an application is to be like.
 func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *session.Error) {
-	a = &application{Application: session.Application{
-		Name: c.Name, Prefixes: slices.Clone(c.Prefixes), Policy: c.Policy, UserField: c.UserField, People: c.People,
-		CreatedAt: time.UnixMilli(s.clock).UTC(),
-	}}
+	a = newApplication(c.Name, c.Settings, s.clock)
 	if err := session.ValidateApplication(a.Application); err != nil {
 		return nil, errInvalid(invalidField(err))
 	}
@@ -57,7 +52,7 @@ func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *
 		return nil, errMalformed()
 	}
 	copy(a.salt[:], c.Salt)
-	if _, p := s.policies.find(c.Policy); p == nil {
+	if _, p := s.policies.find(a.Policy); p == nil {
 		return nil, session.ErrNoSuchPolicy()
 	}
 	if c.Key != nil {
@@ -153,8 +148,10 @@ func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) {
 	account, was, version := s.account(a.user), a.shown(), s.nextVersion()
 	delete(s.users.applications, a.user)
 	for _, place := range a.spaces {
-		sp := s.sessions.spaces[place]
-		delete(s.sessions.spacePlaces, spaceKey{a.user, sp.database, sp.prefix})
+		delete(s.sessions.spacePlaces, s.sessions.spaces[place].key())
+	}
+	for db := range a.tables {
+		s.clearTable(a, db)
 	}
 	s.unstore(a.user)
 	setVersion(r, version)

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -25,7 +27,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 	if !ok {
 		return
 	}
-	if err := s.mayDelegate(c, shown.slot); err != nil {
+	if err := cmp.Or(s.mayDelegate(c, shown.slot), s.checkGrowth(sessionRecordBytes+len(c.UserAgent))); err != nil {
 		refuse(r, err)
 		return
 	}

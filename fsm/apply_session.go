@@ -32,6 +32,10 @@ type login struct {
 	address [16]byte // zero = unknown
 }
 
+// byAdmin reports whether no limit may reject the login: an admin must be able to free memory and sessions. API keys
+// are not exempt.
+func (l *login) byAdmin() bool { return l.roles&roleAdmin != 0 && l.flags&sessionPermanent == 0 }
+
 type idempotencyKey struct{ scope, body [32]byte }
 
 func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) {
@@ -90,6 +94,10 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) {
 			refuse(r, err)
 			return
 		}
+	}
+	if err := s.checkGrowth(sessionRecordBytes + len(l.blob) + len(c.UserAgent)); err != nil && !l.byAdmin() {
+		refuse(r, err)
+		return
 	}
 	s.findEnded(c, &l)
 	if err := s.enforceQuotas(c, &l); err != nil {

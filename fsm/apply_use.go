@@ -91,7 +91,7 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) {
 		return
 	}
 	old := s.arena.get(rec.attributes)
-	blob, err := mergeAttributes(old, changes, attributeQuota(c.MaxAttributesBytes))
+	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
 		refuse(r, about("attributes", err))
 		return

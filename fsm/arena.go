@@ -15,20 +15,50 @@ const (
 	deferredEffort = 4096 // blobs freed late per entry: bounds the work after a snapshot's end
 )
 
-// blobSizes are the sizes of a blob with its header. The largest holds what an application keeps in a session at its
-// limit.
+// blobSizes are the sizes of a blob with its header. Larger blobs have largeClass.
 var blobSizes = [...]int{
 	16, 24, 32, 48, 64, 96, 128, 192, 256, 384, 512, 768, 1024, 1536, 2048, 3072, 4096, 6144, 8192, 12288, 17408,
-	24576, 34816, 49152, 69632, 98304, 132608,
+}
+
+// largeClass has one allocation for each blob. Go's own size classes waste at most a quarter there, and a freed blob
+// pins no slab.
+const largeClass = len(blobSizes)
+
+// blobSize returns the bytes that a blob of a length occupies, or a little more.
+func blobSize(length int) int64 {
+	const page = 8 << 10 // of Go's allocator
+	if class := classOf(length); class != largeClass {
+		return int64(blobSizes[class])
+	}
+	return int64((length + page - 1) / page * page)
+}
+
+func classOf(length int) int {
+	class, _ := slices.BinarySearch(blobSizes[:], length+blobHeader)
+	return class
 }
 
 // arena keeps the byte strings of variable length: names, password hashes, user agents, attributes. Blobs never change
 // once written, so a snapshot needs only the directories of slabs; a blob freed while a snapshot may still read it is
 // used again after that snapshot's end only. The same goes for the memory of a slab whose last blob was freed.
 type arena struct {
-	classes  [len(blobSizes)]blobClass
-	bytes    int64           // occupied, headers and slack included
-	deferred []*deferredRefs // freed while a snapshot ran, oldest first
+	classes   [len(blobSizes)]blobClass
+	large     [][]byte
+	freeLarge []uint32        // indexes of large
+	bytes     int64           // occupied, headers and slack included
+	deferred  []*deferredRefs // freed while a snapshot ran, oldest first
+
+	// A snapshot must not pin blobs that are younger than it is, or a slow backup would hold all that clients write
+	// meanwhile.
+	oldest, newest uint64             // running snapshots; 0 = none
+	born           map[blobRef]uint64 // the newest snapshot at the time of put, if one ran
+	young          []youngBlob
+}
+
+// youngBlob is a freed blob that the snapshots after born, up to freed, may read.
+type youngBlob struct {
+	ref         blobRef
+	born, freed uint64
 }
 
 type blobClass struct {
@@ -49,7 +79,7 @@ type deferredRefs struct {
 	refs   [deferredPage]blobRef
 }
 
-// slabLen is the number of blobs in a slab, a power of two: slabs of 16 to 518 KiB.
+// slabLen is the number of blobs in a slab, a power of two: slabs of 16 to 272 KiB.
 func slabLen(class int) uint32 {
 	switch size := blobSizes[class]; {
 	case size <= 64:
@@ -58,10 +88,8 @@ func slabLen(class int) uint32 {
 		return 256
 	case size <= 1024:
 		return 64
-	case size <= 17408:
-		return 16
 	}
-	return 4
+	return 16
 }
 
 func (a *arena) cell(class int, index uint32) []byte {
@@ -79,13 +107,31 @@ func (a *arena) put(b []byte) blobRef {
 	if len(b) == 0 {
 		return 0
 	}
-	class, _ := slices.BinarySearch(blobSizes[:], len(b)+blobHeader)
+	a.bytes += blobSize(len(b))
+	class := classOf(len(b))
+	if class == largeClass {
+		return a.putLarge(slices.Clone(b))
+	}
 	index := a.take(class)
 	cell := a.cell(class, index)
 	binary.LittleEndian.PutUint16(cell, uint16(len(cell)-blobHeader-len(b)))
 	copy(cell[blobHeader:], b)
-	a.bytes += int64(blobSizes[class])
-	return blobRef(uint32(class)<<blobIndexBits | index)
+	ref := blobRef(uint32(class)<<blobIndexBits | index)
+	if a.newest != 0 {
+		a.born[ref] = a.newest
+	}
+	return ref
+}
+
+func (a *arena) putLarge(b []byte) blobRef {
+	index := uint32(len(a.large))
+	if last := len(a.freeLarge) - 1; last >= 0 {
+		index, a.freeLarge = a.freeLarge[last], a.freeLarge[:last]
+		a.large[index] = b
+	} else {
+		a.large = append(a.large, b)
+	}
+	return blobRef(uint32(largeClass)<<blobIndexBits | index)
 }
 
 func (a *arena) take(class int) uint32 {
@@ -115,6 +161,9 @@ func (a *arena) get(ref blobRef) []byte {
 	if ref == 0 {
 		return nil
 	}
+	if ref.class() == largeClass {
+		return slices.Clip(a.large[ref.index()])
+	}
 	return blobBytes(a.cell(ref.class(), ref.index()))
 }
 
@@ -131,9 +180,20 @@ func (a *arena) drop(ref blobRef, shared uint64) {
 	if ref == 0 {
 		return
 	}
+	if ref.class() == largeClass { // snapshots have their own copy of the directory
+		a.bytes -= blobSize(len(a.large[ref.index()]))
+		a.large[ref.index()], a.freeLarge = nil, append(a.freeLarge, ref.index())
+		return
+	}
 	a.bytes -= int64(blobSizes[ref.class()])
-	if shared == 0 {
+	born := a.born[ref]
+	delete(a.born, ref)
+	if born >= shared {
 		a.recycle(ref)
+		return
+	}
+	if born != 0 {
+		a.young = append(a.young, youngBlob{ref, born, shared})
 		return
 	}
 	last := len(a.deferred) - 1
@@ -157,6 +217,26 @@ func (a *arena) recycle(ref blobRef) {
 	}
 }
 
+// setSnapshots records the running snapshots, and recycles the young blobs that none of them reads.
+func (a *arena) setSnapshots(oldest, newest uint64) {
+	if oldest == a.oldest && newest == a.newest {
+		return
+	}
+	if a.newest == 0 || newest == 0 {
+		a.born = map[blobRef]uint64{}
+	}
+	a.oldest, a.newest = oldest, newest
+	pinned := a.young
+	a.young = nil
+	for _, b := range pinned {
+		if b.born >= newest || b.freed < oldest {
+			a.recycle(b.ref)
+		} else {
+			a.young = append(a.young, b)
+		}
+	}
+}
+
 // reclaim recycles some of the blobs that no snapshot reads any more; oldest is the oldest running one, 0 when there is
 // none.
 func (a *arena) reclaim(oldest uint64) {
@@ -177,7 +257,7 @@ func (a *arena) reclaim(oldest uint64) {
 
 // freeze returns the blobs as they are now.
 func (a *arena) freeze() frozenArena {
-	var f frozenArena
+	f := frozenArena{large: slices.Clone(a.large)}
 	for i := range a.classes {
 		f.slabs[i] = a.classes[i].slabs
 	}
@@ -187,11 +267,15 @@ func (a *arena) freeze() frozenArena {
 // frozenArena reads the blobs that existed at its making.
 type frozenArena struct {
 	slabs [len(blobSizes)][][]byte
+	large [][]byte
 }
 
 func (f *frozenArena) get(ref blobRef) []byte {
 	if ref == 0 {
 		return nil
+	}
+	if ref.class() == largeClass {
+		return slices.Clip(f.large[ref.index()])
 	}
 	return blobBytes(slabCell(f.slabs[ref.class()], ref.class(), ref.index()))
 }

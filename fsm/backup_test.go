@@ -56,8 +56,11 @@ func usedCluster(t *testing.T, h *history, entries int) *log {
 	}
 	now := l.m.Moving()
 	l.apply(finishFilling(now.Filling, now.Origin, uint64(now.Accounts), uint64(now.Sessions)), openCluster())
+	if now.Phase == fsm.PhaseMoved {
+		l.must(&fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: &fsmpb.OpenCluster{Force: true}}})
+	}
 	if l.m.Phase() != fsm.PhaseOpen {
-		t.Fatal("the cluster does not serve")
+		t.Fatalf("the cluster does not serve: %+v", l.m.Moving())
 	}
 	return l
 }

@@ -20,10 +20,10 @@ import (
 // once a block is followed by its own checksum, what it held has no influence any more.)
 const (
 	snapshotMagic   = "HYDRAFSM"
-	snapshotVersion = 4
+	snapshotVersion = 5
 
 	blockTarget = 256 << 10 // a block is written when it has grown to this
-	maxBlock    = 512 << 10 // no block is longer: what a reader allocates before it knows more
+	maxBlock    = 9 << 20   // has room for a hash field and its value at their limits
 	blockHead   = 5
 )
 
@@ -33,6 +33,8 @@ const (
 	blockMeta blockKind = iota + 1
 	blockSealKeys
 	blockSealHolders
+	blockMemory
+	blockChunks
 	blockPolicies
 	blockUsers
 	blockSessions
@@ -41,8 +43,8 @@ const (
 	blockKnownNetworks
 	blockChallengeSecrets
 	blockUsedChallenges
-	blockLocks
-	blockEndedNames
+	blockKeys
+	blockTombstones
 	blockLogouts
 	blockTrailer
 )
@@ -159,9 +161,14 @@ func (b *blockReader) next() (blockKind, []byte, error) {
 	if kind < blockMeta || kind > blockTrailer || n == 0 || n > maxBlock-blockHead {
 		return 0, nil, fmt.Errorf("snapshot is damaged: no block has kind %d and %d bytes", kind, n)
 	}
-	b.buf = slices.Grow(b.buf[:blockHead], int(n)+4)
-	if _, err := b.read(b.buf[blockHead : blockHead+n+4]); err != nil {
-		return 0, nil, err
+	b.buf = b.buf[:blockHead]
+	for left := int(n) + 4; left > 0; { // in steps, so that a corrupt length allocates little
+		step := min(left, 2*blockTarget)
+		b.buf = slices.Grow(b.buf, step)[:len(b.buf)+step]
+		if _, err := b.read(b.buf[len(b.buf)-step:]); err != nil {
+			return 0, nil, err
+		}
+		left -= step
 	}
 	body, sum := b.buf[:blockHead+n], b.buf[blockHead+n:blockHead+n+4]
 	if crc32.Checksum(body, castagnoli) != binary.LittleEndian.Uint32(sum) {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 const (
@@ -200,18 +201,15 @@ func kindHasUnknown(c *fsmpb.Command) bool {
 		return hasUnknown(k.OpenCluster)
 	case *fsmpb.Command_PutApplication:
 		m := k.PutApplication
-		return hasUnknown(m) || authorityHasUnknown(m.Authority) || m.Key != nil &&
+		return hasUnknown(m) || hasUnknown(m.Settings) || authorityHasUnknown(m.Authority) || m.Key != nil &&
 			kindHasUnknown(&fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: m.Key}})
 	case *fsmpb.Command_DeleteApplication:
 		return hasUnknown(k.DeleteApplication) || authorityHasUnknown(k.DeleteApplication.Authority)
-	case *fsmpb.Command_ChangeValues:
-		return hasUnknown(k.ChangeValues) || authorityHasUnknown(k.ChangeValues.Authority) ||
-			anyHasUnknown(k.ChangeValues.Watches) ||
-			slices.ContainsFunc(k.ChangeValues.Changes, func(m *fsmpb.ValueChange) bool {
-				return hasUnknown(m) || anyHasUnknown(m.Fields)
-			})
-	case *fsmpb.Command_NoteNoValue:
-		return hasUnknown(k.NoteNoValue) || authorityHasUnknown(k.NoteNoValue.Authority)
+	case *fsmpb.Command_Transact:
+		return hasUnknown(k.Transact) || authorityHasUnknown(k.Transact.Authority) || anyHasUnknown(k.Transact.Incidents) ||
+			slices.ContainsFunc(k.Transact.Transactions, transactionHasUnknown)
+	case *fsmpb.Command_ImportKeys:
+		return hasUnknown(k.ImportKeys) || anyHasUnknown(k.ImportKeys.Keys)
 	case *fsmpb.Command_DelegateSession:
 		return hasUnknown(k.DelegateSession) || authorityHasUnknown(k.DelegateSession.Authority)
 	case *fsmpb.Command_EndIdentity:
@@ -220,10 +218,23 @@ func kindHasUnknown(c *fsmpb.Command) bool {
 		return hasUnknown(k.BindDevice)
 	case *fsmpb.Command_RotateByDevice:
 		return hasUnknown(k.RotateByDevice)
+	case *fsmpb.Command_Chunk:
+		return hasUnknown(k.Chunk)
+	case *fsmpb.Command_ReportMemory:
+		return hasUnknown(k.ReportMemory)
 	case *fsmpb.Command_HoldLease:
 		return hasUnknown(k.HoldLease)
 	}
 	return true
+}
+
+// transactionHasUnknown includes Redis commands that a newer release has added.
+func transactionHasUnknown(m *fsmpb.Transaction) bool {
+	return hasUnknown(m) || anyHasUnknown(m.Watches) || slices.ContainsFunc(m.Operations, func(op *fsmpb.Operation) bool {
+		return hasUnknown(op) || anyHasUnknown(op.Hints) ||
+			keyspace.Lookup(op.Name) == nil && utf8.ValidString(op.Name) &&
+				!slices.Contains([]string{"", OpWatch, OpTouch, OpDeleteSessions}, op.Name)
+	})
 }
 
 func movedRevisionsHasUnknown(m *fsmpb.MovedRevisions) bool {
@@ -241,12 +252,12 @@ func importHasUnknown(m *fsmpb.BeginImport) bool {
 
 func movedUserHasUnknown(m *fsmpb.MovedUser) bool {
 	return hasUnknown(m) || anyHasUnknown(m.Preferences) || m.Account != nil && (hasUnknown(m.Account) ||
-		m.Account.Application != nil && hasUnknown(m.Account.Application))
+		hasUnknown(m.Account.Application) || hasUnknown(m.Account.Application.GetSettings()))
 }
 
 func movedSessionHasUnknown(m *fsmpb.MovedSession) bool {
 	return hasUnknown(m) || anyHasUnknown(m.Attributes) || anyHasUnknown(m.Retired) ||
-		m.Value != nil && (hasUnknown(m.Value) || anyHasUnknown(m.Value.Fields)) ||
+		m.Value != nil && hasUnknown(m.Value) ||
 		m.Device != nil && hasUnknown(m.Device)
 }
 

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -79,8 +80,8 @@ func TestUnknownFieldAnywhereStopsTheNode(t *testing.T) {
 	messages := fsmpb.File_fsm_proto.Messages()
 	for i := range messages.Len() {
 		name := messages.Get(i).FullName()
-		if !visited[name] && name.Name() != "Result" && name.Name() != "Refusal" && name.Name() != "SessionState" &&
-			name.Name() != "Successor" && name.Name() != "ValueResult" && name.Name() != "ValueResults" {
+		results := "Result Refusal SessionState Successor TransactResult Outcome LoadedSession Reply"
+		if !visited[name] && !slices.Contains(strings.Fields(results), string(name.Name())) {
 			t.Errorf("no golden step holds a %s", name)
 		}
 	}
@@ -120,7 +121,7 @@ func TestBrokenTextAnywhereStopsTheNode(t *testing.T) {
 		for j := range m.Fields().Len() {
 			f := m.Fields().Get(j)
 			if f.Kind() == protoreflect.StringKind && !broken[f.FullName()] && m.Name() != "Result" && m.Name() != "Refusal" &&
-				m.Name() != "SessionState" {
+				m.Name() != "SessionState" && m.Name() != "Outcome" {
 				t.Errorf("no golden step has a %s", f.FullName())
 			}
 		}

@@ -61,12 +61,14 @@ var commandEvents = map[string][]fsm.EventKind{
 		fsm.EventUserCreated, fsm.EventApplicationCreated, fsm.EventApplicationChanged, fsm.EventLogin,
 	},
 	"delete_application": {fsm.EventApplicationDeleted, fsm.EventUserDeleted},
-	"change_values":      {fsm.EventLogin, fsm.EventKeyRotated, fsm.EventSessionEnded},
-	"note_no_value":      nil, // an application has read something
+	"transact":           {fsm.EventLogin, fsm.EventKeyRotated, fsm.EventSessionEnded},
+	"import_keys":        nil, // plain keys are no sessions
 	"delegate_session":   {fsm.EventLogin},
 	"end_identity":       {fsm.EventSessionEnded, fsm.EventUserSessionsRevoked},
 	"bind_device":        {fsm.EventDeviceBound},
 	"rotate_by_device":   nil, // it happens every few minutes
+	"chunk":              nil, // the last one reports the events of its command
+	"report_memory":      nil, // node configuration
 	"hold_lease":         nil, // which node does the cluster's work
 	"give_back_attempt":  nil, // the log-in it belongs to has failed for another reason than the password
 }

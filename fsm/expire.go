@@ -28,6 +28,9 @@ func (s *state) nextDeadline() (at int64, ok bool) {
 		var d due
 		d, ok = s.policies.first()
 		at = d.deadline
+		if table, some := s.users.expiries.Min(); some && (!ok || table.at < at) {
+			at, ok = table.at, true
+		}
 		if grace, some := s.sessions.graces.Min(); some && (!ok || grace.ms < at) {
 			at, ok = grace.ms, true
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 // exported is all that a machine gives to a move.
@@ -118,10 +118,7 @@ func (s *modelSession) asMoved(retired []*fsmpb.MovedKey) *fsmpb.MovedSession {
 	if v := s.value; v != nil {
 		out.Value = &fsmpb.MovedValue{
 			Application: v.of.name, Database: v.database, Prefix: v.prefix,
-			Kind: uint32(session.TextValue), Text: []byte(v.text),
-		}
-		if v.fields != nil {
-			out.Value.Kind, out.Value.Fields = uint32(session.HashValue), sortedValueFields(v.fields)
+			Value: append([]byte{byte(keyspace.TypeString)}, v.text...),
 		}
 	}
 	for i, k := range s.retired {
@@ -147,7 +144,7 @@ func (u *modelUser) asMoved(created int64) *fsmpb.MovedUser {
 		}
 		if a := u.app; a != nil {
 			out.Account.Application = &fsmpb.MovedApplication{
-				Prefixes: a.put.Prefixes, Policy: a.put.Policy, UserField: a.put.UserField, People: a.put.People, Salt: a.salt,
+				Settings: a.put.Settings, Salt: a.salt,
 				CreatedMs: a.created,
 			}
 		}

@@ -64,7 +64,10 @@ func goldenSteps() []goldenStep {
 		Id:      bytesOf(idOf(1)), User: "ann", UserVersion: 11, Address: goldenAddress(1), UserAgent: "curl/8",
 	}
 	shop := application("shop", 70)
-	shop.Prefixes, shop.UserField, shop.People, shop.Policy = []string{"sess:"}, "passport.user", "people", "default"
+	shop.Settings = &fsmpb.ApplicationSettings{
+		Policy: "default", UserField: "passport.user", People: "people", SessionPatterns: []string{"s:{id}"},
+		MaxMemoryBytes: 1 << 20, Eviction: "volatile-ttl", ScriptsDisabled: true,
+	}
 	shop.Salt = bytesOf(keyOf(73))
 	byService := &fsmpb.CreateSession{
 		KeyHash: bytesOf(keyOf(2)),
@@ -322,17 +325,11 @@ func goldenSteps() []goldenStep {
 			KeyHash: bytesOf(keyOf(40)), Authority: system(), MaxAttributesBytes: session.MaxAttributesBytes,
 			Changes: []*fsmpb.AttributeChange{{Name: "long", Value: []byte("1")}}})},
 		{"put_application", putApplication(shop)},
-		{"change_values", changeValues(&fsmpb.ChangeValues{
-			Authority: authority(70), Database: 3, MaxValueBytes: 100_000,
-			Watches: []*fsmpb.ValueWatch{{Name: bytesOf(nameOf(1).Hash)}},
-			Changes: goldenChanges()})},
-		{"change_values_more", changeValues(&fsmpb.ChangeValues{
-			Authority: authority(70), Database: 3,
-			Changes: []*fsmpb.ValueChange{withID(setText(1, "late", "people/42"), 80), valueChange(session.GetValue, 2)}})},
-		{"note_no_value", noteNoValue(&fsmpb.NoteNoValue{
-			Authority: authority(70), Names: [][]byte{bytesOf(nameOf(1).Hash)}})},
+		{"transact", transact(&fsmpb.Transact{
+			Authority: authority(70), MaxValueBytes: 100_000, Transactions: goldenTransactions(), Ticket: 3,
+			Incidents: []*fsmpb.Incident{{Kind: "unsupported_command", Detail: "xadd", Count: 2}}})},
 		{"put_application_again", putApplication(&fsmpb.PutApplication{
-			Name: "shop", Policy: "default", Authority: system(),
+			Name: "shop", Settings: &fsmpb.ApplicationSettings{Policy: "default"}, Authority: system(),
 			Key: &fsmpb.CreateSession{KeyHash: bytesOf(keyOf(71)), Id: bytesOf(idOf(71)), Policy: "web"}})},
 		{"put_application_other", putApplication(application("forum", 72))},
 		{"delete_application", deleteApplication(&fsmpb.DeleteApplication{Name: "forum", Authority: system()})},
@@ -351,21 +348,24 @@ func goldenSteps() []goldenStep {
 			Id: bytesOf(idOf(190)), KeyHash: bytesOf(keyOf(191)), Address: goldenAddress(9), SuccessorHash: bytesOf(keyOf(192)),
 			KeyMs: keyMS}}}},
 		{"hold_lease", holdLease(&fsmpb.HoldLease{Name: "webhook", LeaseMs: 15_000, Note: []byte("1a2b-1:7:0")})},
+		{"report_memory", reportMemory(1<<30, "node-b")},
+		{"chunk", chunk(&fsmpb.Chunk{Id: 7, Total: 9, Owner: bytesOf(keyOf(1)), Data: []byte("first")})},
 	}
 }
 
-// goldenChanges are changes of values with all their fields.
-func goldenChanges() []*fsmpb.ValueChange {
-	rename, lock := valueChange(session.RenameValue, 1), valueChange(session.SetLock, 3)
-	rename.ToName, rename.ToPrefix = bytesOf(nameOf(4).Hash), "other:"
-	lock.Text, lock.TtlMs, lock.Condition, lock.Equal = []byte("host|1"), 5000, uint32(session.IfAbsentOrPrefixed),
-		[]byte("host")
-	add := valueChange(session.AddToField, 2)
-	add.Fields, add.Delta, add.KeepTtl = fields("n", ""), -3, true
-	use := valueChange(session.TouchValue, 2)
-	use.Loaded, use.NeverAgain, use.OnlyUse, use.UsedMs = 99, true, true, start
-	return []*fsmpb.ValueChange{
-		withID(setText(1, "cart", "people/42"), 75), rename, withID(setFields(2, "user", "7"), 76), add, lock, use,
+// goldenTransactions use all fields. The last one conflicts and leaves a reservation.
+func goldenTransactions() []*fsmpb.Transaction {
+	stale := setText(1, "late", "people/42")
+	stale.Hints[0].FreshIds, stale.Hints[0].LoadedSeq = true, 99
+	both := operation("mset", fsm.PlainKey("n"), "1", sessionKey(5), "x")
+	both.Db, both.InScript, both.Hints = 3, true, []*fsmpb.OwnerHint{{Arg: 2}}
+	return []*fsmpb.Transaction{
+		transaction(75, setText(1, "cart", "people/42"), operation("hset", sessionKey(2), "user", "7"), both),
+		transaction(76, operation("rename", sessionKey(1), sessionKey(4)), operation(fsm.OpWatch, fsm.PlainKey("w"))),
+		transaction(77, operation("sadd", fsm.PlainKey("s"), "a", "b", "c"), operation("spop", fsm.PlainKey("s"))),
+		{Operations: []*fsmpb.Operation{stale, operation("hgetall", sessionKey(2))}, Imported: true},
+		{Watches: []*fsmpb.Watch{{Db: 3, Key: []byte(fsm.PlainKey("n")), Token: 1, Existed: true}}},
+		{Operations: []*fsmpb.Operation{both}, Digest: []byte("other"), NowMs: start},
 	}
 }
 

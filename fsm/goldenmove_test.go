@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // firstFilling is the number of the filling that begins first in a cluster.
@@ -59,12 +58,12 @@ func goldenMove() []goldenStep {
 		Methods: []fsmpb.Method{fsmpb.Method_METHOD_DIRECTORY},
 	}
 	ofShop := &fsmpb.MovedSession{
-		KeyHash: bytesOf(nameOf(1).Hash), Id: bytesOf(idOf(5)), User: "people/42", Policy: "web", Number: 3,
+		KeyHash: bytesOf(hashOf(1)), Id: bytesOf(idOf(5)), User: "people/42", Policy: "web", Number: 3,
 		CreatedMs: start - 1000, LastUseMs: start - 1000, LastActivityMs: start - 1000, AuthMs: start - 1000,
 		IdleMs: ptr(int64(600_000)), WindowMs: 18_750, Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
 		Methods: []fsmpb.Method{fsmpb.Method_METHOD_SERVICE}, AttributesVersion: 430,
 		Value: &fsmpb.MovedValue{
-			Application: "shop", Database: 3, Prefix: "sess:", Kind: uint32(session.HashValue), Fields: fields("user", "42"),
+			Application: "shop", Database: 3, Prefix: "sess:", Value: []byte("\x02\x04user\x0242"),
 		},
 	}
 	first.Label, first.SubjectHash, first.SidHash = "laptop", identityOf(1), identityOf(2)
@@ -115,7 +114,8 @@ func goldenMove() []goldenStep {
 				Account: &fsmpb.MovedAccount{
 					Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}, CreatedMs: start - 100, Version: 451,
 					Application: &fsmpb.MovedApplication{
-						Prefixes: []string{"sess:"}, Policy: "web", UserField: "user.id", People: "people", Salt: bytesOf(keyOf(73)),
+						Settings:  &fsmpb.ApplicationSettings{Policy: "web", UserField: "user.id", People: "people"},
+						Salt:      bytesOf(keyOf(73)),
 						CreatedMs: start - 100,
 					},
 				},
@@ -139,11 +139,20 @@ func goldenMove() []goldenStep {
 				},
 			),
 		},
+		{"import_keys", &fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+			Origin: origin, Filling: 3, Keys: []*fsmpb.StoredKey{goldenListPart(0), goldenListPart(2), goldenListPart(0)}}}}},
 		{"finish_import", finishFilling(3, origin, 3, 5)},
 		{"close_cluster", closeCluster()},
 		{"open_cluster", openClosing(1)},
 		{"close_cluster_again", closeCluster()},
 		{"leave_cluster", leaveCluster(2, "golden-target")},
+	}
+}
+
+func goldenListPart(offset uint64) *fsmpb.StoredKey {
+	return &fsmpb.StoredKey{
+		Application: "shop", Db: 3, Name: []byte("queue"), ExpireAt: start + 600_000, Type: 3, Offset: offset,
+		Elements: [][]byte{[]byte("a"), []byte("b")},
 	}
 }
 

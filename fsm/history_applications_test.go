@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"fmt"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -33,7 +34,7 @@ func (h *history) key() []byte {
 }
 
 func (h *history) name(application int) []byte {
-	return bytesOf(nameOf(h.IntN(historyNames)/2*2 + application).Hash)
+	return bytesOf(hashOf(h.IntN(historyNames)/2*2 + application))
 }
 
 func (h *history) application() *fsmpb.Command {
@@ -50,27 +51,19 @@ func (h *history) application() *fsmpb.Command {
 	if h.chance(4) {
 		by = h.authority()
 	}
-	if h.chance(20) {
-		return noteNoValue(&fsmpb.NoteNoValue{Authority: by, Names: [][]byte{h.name(which), h.name(which)}})
-	}
-	c := &fsmpb.ChangeValues{Authority: by, Database: uint32(h.IntN(2)), MaxValueBytes: 1000}
+	c := &fsmpb.Transact{Authority: by}
 	for range 1 + h.IntN(3) {
-		c.Changes = append(c.Changes, h.valueChange(which))
+		c.Transactions = append(c.Transactions, transaction(h.made, h.operation(which)))
+		h.made++
 	}
-	if h.chance(20) {
-		c.Watches = []*fsmpb.ValueWatch{{Name: h.name(which)}}
-		if h.chance(50) {
-			c.Watches[0].Version = h.last
-		}
-	}
-	return changeValues(c)
+	return transact(c)
 }
 
 func (h *history) putApplication(name string) *fsmpb.Command {
 	c := application(name, h.made)
-	c.Create, c.Policy = h.chance(80), pick(h, append(historyPolicies, "default", "default"))
+	c.Create, c.Settings.Policy = h.chance(80), pick(h, append(historyPolicies, "default", "default"))
 	if name == "desk" {
-		c.People = session.PeopleOfCluster
+		c.Settings.People = session.PeopleOfCluster
 	}
 	if h.chance(20) {
 		c.Authority = h.authority()
@@ -83,32 +76,20 @@ func (h *history) putApplication(name string) *fsmpb.Command {
 	return putApplication(c)
 }
 
-func (h *history) valueChange(which int) *fsmpb.ValueChange {
-	c := &fsmpb.ValueChange{
-		Operation: uint32(h.IntN(int(session.RenameValue) + 1)), Name: h.name(which), Prefix: pick(h, []string{"", "sess:"}),
-		Id: bytesOf(idOf(h.made)), TtlMs: pick(h, []int64{0, 300, 5000, 60_000, 2_000_000}), KeepTtl: h.chance(20),
-		OnlyUse: h.chance(10), NeverAgain: h.chance(10), Replaced: h.chance(20),
-		Text: fmt.Append(nil, h.IntN(3)), Delta: int64(h.IntN(9)) - 4,
-		ToName: h.name(which), ToPrefix: "other:",
+func (h *history) operation(which int) (op *fsmpb.Operation) {
+	key := func() string { return fsm.SessionKey(session.KeyHash(h.name(which)), pick(h, []string{"", "sess:"})) }
+	ttl, value := pick(h, []string{"300", "5000", "60000", "2000000"}), fmt.Sprint(h.IntN(3))
+	op = pick(h, []*fsmpb.Operation{
+		operation("get", key()), operation("get", key()), operation("del", key()), operation("pexpire", key(), ttl),
+		operation("rename", key(), key()), operation("set", key(), value), operation("set", key(), value, "nx"),
+		operation("set", key(), value, "keepttl"), operation("set", key(), value, "px", ttl),
+		operation("set", key(), value, "px", ttl),
+	})
+	if op.Db = uint32(h.IntN(5) / 4); op.Name == "set" {
+		hint := &fsmpb.OwnerHint{Owner: pick(h, append(historyPersons, "", "ann", "bob")), FreshIds: h.chance(10)}
+		if op.Hints = append(op.Hints, hint); h.chance(10) && h.m != nil {
+			hint.LoadedSeq = max(1, h.m.LastSeq()-h.Uint64N(5))
+		}
 	}
-	h.made++
-	if h.chance(40) {
-		c.Operation = uint32(session.SetText)
-	}
-	if h.chance(30) {
-		c.Condition, c.Equal = uint32(h.IntN(7)), fmt.Append(nil, h.IntN(3))
-	}
-	for range h.IntN(3) {
-		c.Fields = append(c.Fields, fields(pick(h, []string{"a", "b", "c"}), pick(h, []string{"1", "-7", "x"}))...)
-	}
-	if h.chance(70) {
-		c.User = ptr(pick(h, append(historyPersons, "ann", "bob")))
-	}
-	if h.chance(10) && h.m != nil {
-		c.Loaded = max(1, h.m.LastSeq()-h.Uint64N(5))
-	}
-	if h.chance(20) && h.m != nil {
-		c.UsedMs = max(0, h.m.ClockMS()+500-int64(h.IntN(5000)))
-	}
-	return c
+	return op
 }

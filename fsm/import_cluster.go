@@ -191,6 +191,7 @@ func (s *state) startImport(c *fsmpb.BeginImport, in importedCluster) {
 // of attempts, goes in its time. Running snapshots keep what they have frozen.
 func (s *state) empty() {
 	s.emptied = true
+	s.listeners.reportGap()
 	last := s.sessions.lastSeq
 	s.sessions = newSessions()
 	s.sessions.lastSeq = last

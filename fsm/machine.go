@@ -48,6 +48,7 @@ type Machine struct {
 	endsPerEntry int
 	awaited      func(term uint64, origin string, incarnation uint64) bool
 	self         func() string
+	listeners    listeners     // guarded by mu
 	events       *recorder     // nil = nobody asks
 	phase        atomic.Uint32 // of state.moving, for those who ask at every request
 }
@@ -71,6 +72,7 @@ func New(o Options) *Machine {
 		m.events = &recorder{}
 		m.state.events = m.events
 	}
-	m.state.removed = o.Removed
+	m.listeners = listeners{}
+	m.state.removed, m.state.listeners = o.Removed, m.listeners
 	return m
 }

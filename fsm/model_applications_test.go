@@ -1,13 +1,14 @@
 package fsm_test
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -24,19 +25,13 @@ type modelValue struct {
 	database uint32
 	prefix   string
 	text     string
-	fields   map[string]string // nil = a text
-}
-
-type modelLock struct {
-	text       string
-	since, end int64
-	version    uint64
 }
 
 // modelEnd is the end of an application's session that nothing may undo.
 type modelEnd struct {
 	user      string
 	until     int64
+	seq       uint64
 	noticed   bool
 	succeeded bool // by a session of another user
 }
@@ -47,14 +42,14 @@ func (s *modelSession) isVisitor() bool { return s.value != nil && s.user.name =
 func (m *model) forgetValue(s *modelSession, cause fsm.Cause) {
 	switch {
 	case s.value == nil, cause == fsm.CauseIdle, cause == fsm.CauseInactive, cause == fsm.CauseAbsolute,
-		cause == fsm.CauseReplaced && s.isVisitor():
+		s.isVisitor():
 		return
 	}
 	m.endName(s)
 }
 
 func (m *model) endName(s *modelSession) {
-	m.endedNames[s.key] = &modelEnd{user: s.user.name, until: m.clock + 600_000}
+	m.endedNames[s.key] = &modelEnd{user: s.user.name, seq: s.seq, until: m.clock + 600_000}
 }
 
 func (m *model) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
@@ -63,7 +58,7 @@ func (m *model) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 		policy = "default"
 	}
 	switch {
-	case m.policies[c.Policy] == nil, c.Key != nil && m.policies[policy] == nil:
+	case m.policies[c.Settings.Policy] == nil, c.Key != nil && m.policies[policy] == nil:
 		set(r, session.CodeNotFound, "policy")
 		return
 	}
@@ -155,36 +150,6 @@ func (m *model) judgeApplication(a *fsmpb.Authority, r *fsmpb.Result) *modelUser
 	return by.user
 }
 
-func (m *model) noteNoValue(c *fsmpb.NoteNoValue, r *fsmpb.Result) {
-	if m.judgeApplication(c.Authority, r) == nil {
-		return
-	}
-	for _, name := range c.Names {
-		m.under(session.KeyHash(name))
-		if end := m.endOf(session.KeyHash(name)); end != nil {
-			end.noticed = true
-		}
-	}
-}
-
-// under finds the session or lock that lives under a name.
-func (m *model) under(name session.KeyHash) (*modelSession, *modelLock) {
-	if s := m.byKey(name[:]); s != nil && s.value != nil {
-		if m.alive(s) {
-			return s, nil
-		}
-		m.endNow(s, m.deathOf(s))
-	}
-	return nil, m.lockOf(name)
-}
-
-func (m *model) lockOf(name session.KeyHash) *modelLock {
-	if l := m.locks[name]; l != nil && l.end > m.clock {
-		return l
-	}
-	return nil
-}
-
 func (m *model) endOf(name session.KeyHash) *modelEnd {
 	if e := m.endedNames[name]; e != nil && e.until > m.clock {
 		return e
@@ -192,181 +157,186 @@ func (m *model) endOf(name session.KeyHash) *modelEnd {
 	return nil
 }
 
-func (m *model) changeValues(c *fsmpb.ChangeValues, r *fsmpb.Result) {
-	if c.Database >= session.MaxDatabases {
-		set(r, session.CodeInvalid, "")
-		return
-	}
+// transact models session keys with strings, one command to a transaction. The commands as such are compared with Redis.
+func (m *model) transact(c *fsmpb.Transact, r *fsmpb.Result) {
 	of := m.judgeApplication(c.Authority, r)
 	if of == nil {
 		return
 	}
-	out := &fsmpb.ValueResults{}
-	r.Payload = &fsmpb.Result_Values{Values: out}
-	for _, w := range c.Watches {
-		if m.readValue(session.KeyHash(w.Name)).Version != w.Version {
-			return
-		}
-	}
-	out.Done = true
-	for _, change := range c.Changes {
-		result := &fsmpb.ValueResult{}
-		out.Results = append(out.Results, result)
-		code, field := m.changeValue(of, c.Database, change, result)
-		if code != "" {
-			result.Done, result.Refusal = false, &fsmpb.Refusal{Code: string(code), Field: field}
+	results := &fsmpb.TransactResult{}
+	r.Payload = &fsmpb.Result_Transact{Transact: results}
+	for _, tx := range c.Transactions {
+		reply, rejection := m.runOperation(of, tx)
+		out := &fsmpb.Outcome{Error: rejection}
+		if results.Outcomes = append(results.Outcomes, out); rejection == "" {
+			out.Replies = []*fsmpb.Reply{{Kind: uint32(reply.Kind), Int: reply.Int, Str: []byte(reply.Str)}}
 		}
 	}
 }
 
-// readValue is what lives under a name.
-func (m *model) readValue(name session.KeyHash) *fsmpb.ValueResult {
-	if s := m.byKey(name[:]); s != nil && s.value != nil && m.alive(s) {
-		end := s.absoluteEnd
-		for _, ms := range []int64{s.idle(), s.inactivity()} {
-			if ms != 0 {
-				end = min(end, s.lastUse+ms)
-			}
-		}
-		v := &fsmpb.ValueResult{
-			Kind: uint32(session.TextValue), Text: []byte(s.value.text), Generation: s.seq, Version: s.version,
-			EndMs: zeroIfNever(end), UsedMs: s.lastUse, WindowMs: s.window(),
-		}
-		if s.own != nil {
-			v.TtlMs = *s.own
-		}
-		if s.value.fields != nil {
-			v.Kind, v.Text = uint32(session.HashValue), nil
-			v.Fields = sortedValueFields(s.value.fields)
-		}
-		return v
-	}
-	if l := m.lockOf(name); l != nil {
-		return &fsmpb.ValueResult{
-			Kind: uint32(session.LockValue), Text: []byte(l.text), Version: l.version, TtlMs: l.end - l.since, EndMs: l.end,
-			UsedMs: l.since,
-		}
-	}
-	return &fsmpb.ValueResult{}
+const malformedOperation = "ERR malformed operation"
+
+// foundKey is a session key with what is recorded under it.
+type foundKey struct {
+	hash       session.KeyHash
+	prefix     string
+	live, dead *modelSession
+	foreign    bool
 }
 
-func sortedValueFields(from map[string]string) (out []*fsmpb.ValueField) {
-	for _, name := range slices.Sorted(maps.Keys(from)) {
-		out = append(out, fields(name, from[name])...)
-	}
-	return out
-}
-
-func (m *model) changeValue(
-	of *modelUser, database uint32, c *fsmpb.ValueChange, r *fsmpb.ValueResult,
-) (code session.Code, field string) {
-	name := session.KeyHash(c.Name)
-	s, lock := m.under(name)
-	there := m.readValue(name)
-	lives, text := s != nil || lock != nil, string(there.Text)
-	isText := lives && there.Kind != uint32(session.HashValue)
-	holds, known := map[session.ValueCondition]bool{
-		session.Always: true, session.IfAbsent: !lives, session.IfPresent: lives,
-		session.IfEqual:            isText && text == string(c.Equal),
-		session.IfNotEqual:         lives && (!isText || text != string(c.Equal)),
-		session.IfAbsentOrPrefixed: !lives || isText && strings.HasPrefix(text, string(c.Equal)),
-	}[session.ValueCondition(c.Condition)]
-	o := session.ValueOperation(c.Operation)
-	switch {
-	case !known:
-		return session.CodeInvalid, "condition"
-	case o == session.GetValue, !holds:
-		*r = fsmpb.ValueResult{Done: holds && lives, Kind: there.Kind, Text: there.Text, Fields: there.Fields}
-		r.TtlMs, r.EndMs, r.Generation, r.Version = there.TtlMs, there.EndMs, there.Generation, there.Version
-		r.UsedMs, r.WindowMs = there.UsedMs, there.WindowMs
-		return "", ""
-	case c.Loaded != 0 && (s == nil || s.seq != c.Loaded) && o != session.DeleteValue && o != session.RenameValue:
-		asIfDone(c, r)
-		return "", ""
-	}
-	keep := c.KeepTtl
-	switch o {
-	case session.SetText:
-		return m.keepValue(of, database, c, keep, s, &modelValue{text: string(c.Text)}, r)
-	case session.SetFields, session.DeleteFields, session.AddToField:
-		if o == session.AddToField && len(c.Fields) != 1 {
-			return session.CodeInvalid, ""
-		}
-		if isText {
-			return session.CodeConflict, "kind"
-		}
-		return m.changeFields(of, database, c, keep || c.TtlMs == 0, s, r)
-	case session.SetLock:
-		if s != nil {
-			m.remove(s)
-		}
-		next := &modelLock{text: string(c.Text), since: m.clock, end: m.clock + lockTime(c), version: m.nextVersion()}
-		if lock != nil && keep {
-			next.since, next.end = lock.since, lock.end
-		}
-		m.locks[name] = next
-		r.Done = true
-	case session.TouchValue, session.SetTTL:
-		r.Done = lives
-		m.renewValue(c, keep, o == session.TouchValue, s, lock)
-	case session.DeleteValue:
-		if r.Done = lives; s != nil {
-			if c.Replaced {
-				m.endNow(s, fsm.CauseReplaced)
-				delete(m.endedNames, name)
-			} else {
-				m.remove(s)
-			}
-		}
-		delete(m.locks, name)
-	case session.RenameValue:
-		return m.renameValue(of, database, c, s, lock, r)
-	default:
-		return session.CodeInvalid, "operation"
-	}
-	return "", ""
-}
-
-func asIfDone(c *fsmpb.ValueChange, r *fsmpb.ValueResult) {
-	r.Done = true
-	switch session.ValueOperation(c.Operation) {
-	case session.SetFields:
-		r.Count = int64(len(c.Fields))
-	case session.AddToField:
-		r.Count = c.Delta
-	}
-}
-
-func lockTime(c *fsmpb.ValueChange) int64 {
-	if c.TtlMs == 0 {
-		return 3_600_000
-	}
-	return min(c.TtlMs, 3_600_000)
-}
-
-func (m *model) renewValue(c *fsmpb.ValueChange, keep, use bool, s *modelSession, lock *modelLock) {
-	switch {
-	case lock != nil:
-		span := lockTime(c)
-		if use {
-			span = lock.end - lock.since
-		}
-		lock.since, lock.end = m.clock, m.clock+span
+func (m *model) lookup(of *modelUser, db uint32, key []byte) (k foundKey) {
+	k.prefix, k.hash, _ = fsm.ParseKey(string(key))
+	k.hash[31] ^= byte(db)
+	switch s := m.byKey(k.hash[:]); {
 	case s == nil:
-	case use:
-		at := m.clock
-		if c.UsedMs > 0 {
-			at = min(at, c.UsedMs)
-		}
-		s.use(at, false)
-	case !keep:
-		s.use(m.clock, false)
-		if s.own == nil && c.TtlMs != 0 || s.own != nil && *s.own != c.TtlMs {
-			s.setTTL(c.TtlMs)
-		}
-	case s.own == nil:
-		s.use(m.clock, false)
+		k.foreign = m.taken(k.hash[:])
+	case s.value == nil || s.value.of != of:
+		k.foreign = true
+	case m.alive(s):
+		k.live = s
+	default:
+		k.dead = s
 	}
+	return k
+}
+
+func (m *model) removeDead(k foundKey) {
+	if k.dead != nil {
+		m.endNow(k.dead, m.deathOf(k.dead))
+	}
+}
+
+func (m *model) tombstoneOf(k foundKey) *modelEnd {
+	if s := k.dead; s != nil && !s.isVisitor() && m.deathOf(s) == fsm.CauseUser {
+		return &modelEnd{user: s.user.name, seq: s.seq}
+	}
+	return m.endOf(k.hash)
+}
+
+func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspace.Reply, rejection string) {
+	op := tx.Operations[0]
+	k := m.lookup(of, op.Db, op.Args[0])
+	switch s := k.live; {
+	case k.foreign:
+		return reply, malformedOperation
+	case op.Name == "set":
+		return m.setValue(of, tx, k)
+	case op.Name == "get":
+		m.removeDead(k)
+		if end := m.endOf(k.hash); end != nil {
+			end.noticed = true
+		}
+		if s != nil {
+			m.renew(s, keepTTL)
+			reply = keyspace.Bulk(s.value.text)
+		}
+		return reply, ""
+	case s == nil:
+		if m.removeDead(k); op.Name == "rename" {
+			return keyspace.Fail(keyspace.Error("ERR no such key")), ""
+		}
+		return keyspace.Int(0), ""
+	case op.Name == "rename":
+		return keyspace.OK(), m.renameValue(s, m.lookup(of, op.Db, op.Args[1]))
+	case op.Name == "del":
+		m.remove(s)
+	default:
+		m.renew(s, m.ttlArgument(s, op))
+	}
+	return keyspace.Int(1), ""
+}
+
+const keepTTL = -1
+
+// ttlArgument returns keepTTL for a command that leaves the expiry as it is, and 0 for none.
+func (m *model) ttlArgument(s *modelSession, op *fsmpb.Operation) int64 {
+	last := string(op.Args[len(op.Args)-1])
+	ttl, _ := strconv.ParseInt(last, 10, 64)
+	switch {
+	case op.Name == "set" && len(op.Args) == 2:
+		return 0
+	case last == "keepttl", ttl != 0 && s != nil && s.own != nil && s.lastUse+*s.own == m.clock+ttl:
+		return keepTTL
+	}
+	return ttl
+}
+
+func (m *model) renew(s *modelSession, ttl int64) {
+	if ttl != keepTTL || s.own == nil {
+		s.use(m.clock, false)
+		s.setTTL(max(ttl, 0))
+	}
+}
+
+// replace ends a session whose key gets another one.
+func (m *model) replace(k foundKey, anonymous bool) {
+	if m.removeDead(k); k.live != nil && anonymous {
+		m.remove(k.live)
+	} else if k.live != nil {
+		m.endNow(k.live, fsm.CauseReplaced)
+	}
+}
+
+func (m *model) renameValue(s *modelSession, to foundKey) (rejection string) {
+	if to.foreign {
+		return malformedOperation
+	}
+	if to.live == s {
+		return ""
+	}
+	if m.replace(to, s.isVisitor()); to.live != nil {
+		to.prefix = to.live.value.prefix
+	}
+	m.forgetValue(s, fsm.CauseReplaced)
+	m.renew(s, keepTTL)
+	s.key, s.value.prefix = to.hash, to.prefix
+	return ""
+}
+
+func (m *model) isStale(k foundKey, hint *fsmpb.OwnerHint) bool {
+	end := m.tombstoneOf(k)
+	return end != nil && end.user == hint.Owner && (hint.LoadedSeq == end.seq ||
+		k.live == nil && (!end.noticed || hint.FreshIds) ||
+		k.live != nil && k.live.user.name != hint.Owner && (!end.noticed || end.succeeded))
+}
+
+func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (reply keyspace.Reply, rejection string) {
+	op, old := tx.Operations[0], k.live
+	owner, ttl, nx := op.Hints[0].Owner, m.ttlArgument(old, op), string(op.Args[len(op.Args)-1]) == "nx"
+	person := cmp.Or(owner, of.name+"/")
+	value := &modelValue{of: of, database: op.Db, prefix: k.prefix, text: string(op.Args[1])}
+	switch u := m.users[owner]; {
+	case nx && old != nil:
+		return reply, ""
+	case !nx && m.isStale(k, op.Hints[0]):
+		m.removeDead(k)
+		return keyspace.OK(), ""
+	case owner == of.name+"/":
+		return reply, malformedOperation
+	case old != nil && old.user.name == person:
+		old.value = value
+		m.renew(old, ttl)
+		return keyspace.OK(), ""
+	case !strings.Contains(person, "/") && of.app.put.Settings.People != "cluster":
+		return reply, malformedOperation
+	case u != nil && u.disabled:
+		return reply, "NOPERM the user of this session is disabled"
+	}
+	m.replace(k, owner == "")
+	if end := m.endOf(k.hash); end != nil {
+		end.succeeded = owner != "" && end.user != owner
+	}
+	s := &modelSession{
+		user: m.users[person], policy: m.policies[of.app.put.Settings.Policy], roles: []fsmpb.Role{plain}, value: value,
+		methods: []fsmpb.Method{fsmpb.Method_METHOD_SERVICE}, lastUse: m.clock, activity: m.clock,
+		key: k.hash, id: firstID(tx),
+	}
+	if s.setTTL(max(ttl, 0)); ttl == keepTTL && old != nil && old.own != nil {
+		s.own, s.ownWindow, s.lastUse, s.activity = old.own, old.ownWindow, old.lastUse, old.lastUse
+	}
+	m.enforceQuotasFor(s, owner == "")
+	m.record(person, s)
+	return keyspace.OK(), ""
 }
 
 func (s *modelSession) setTTL(ttl int64) {
@@ -376,150 +346,18 @@ func (s *modelSession) setTTL(ttl int64) {
 	}
 }
 
-func (m *model) changeFields(
-	of *modelUser, database uint32, c *fsmpb.ValueChange, keep bool, s *modelSession, r *fsmpb.ValueResult,
-) (code session.Code, field string) {
-	next := map[string]string{}
-	if s != nil {
-		next = maps.Clone(s.value.fields)
-	}
-	before := len(next)
-	switch session.ValueOperation(c.Operation) {
-	case session.DeleteFields:
-		if s == nil {
-			return "", ""
-		}
-		for _, f := range c.Fields {
-			delete(next, string(f.Name))
-		}
-		r.Count = int64(before - len(next))
-		switch {
-		case r.Count == 0:
-			r.Done = true
-			return "", ""
-		case len(next) == 0:
-			r.Done = true
-			if c.Replaced {
-				m.endNow(s, fsm.CauseReplaced)
-				delete(m.endedNames, s.key)
-			} else {
-				m.remove(s)
-			}
-			return "", ""
-		}
-	case session.AddToField:
-		name, n := string(c.Fields[0].Name), int64(0)
-		if text, there := next[name]; there {
-			var err error
-			if n, err = strconv.ParseInt(text, 10, 64); err != nil {
-				return session.CodeInvalid, "number"
-			}
-		}
-		next[name], r.Count = strconv.FormatInt(n+c.Delta, 10), n+c.Delta
-	default:
-		if len(c.Fields) == 0 {
-			return session.CodeTooLarge, "fields"
-		}
-		for _, f := range c.Fields {
-			next[string(f.Name)] = string(f.Value)
-		}
-		r.Count = int64(len(next) - before)
-	}
-	n := r.Count
-	code, field = m.keepValue(of, database, c, keep, s, &modelValue{fields: next}, r)
-	if session.ValueOperation(c.Operation) == session.AddToField {
-		r.Count = n
-	}
-	return code, field
-}
-
 // knowsPeople reports whether an application has users with names like this one.
 func (m *model) knowsPeople(person string) bool {
 	people, id, _ := strings.Cut(person, "/")
 	for _, u := range m.users {
-		if u.app != nil && id != "" && (u.app.put.People == people || u.app.put.People == "" && u.name == people) {
+		if u.app != nil && id != "" && (u.app.put.Settings.People == people || u.app.put.Settings.People == "" && u.name == people) {
 			return true
 		}
 	}
 	return false
 }
 
-// keepValue puts a value under a name: into the session there, unless that is another person's, or into a new one.
-func (m *model) keepValue(
-	of *modelUser, database uint32, c *fsmpb.ValueChange, keep bool, s *modelSession, v *modelValue, r *fsmpb.ValueResult,
-) (code session.Code, field string) {
-	visitors := of.name + "/"
-	person := c.GetUser()
-	if person == "" {
-		person = visitors
-	}
-	if s != nil && (c.User == nil || s.user.name == person) {
-		if s.value.text != v.text || (s.value.fields == nil) != (v.fields == nil) || !maps.Equal(s.value.fields, v.fields) {
-			s.value.text, s.value.fields, s.version = v.text, v.fields, m.nextVersion()
-		}
-		m.renewValue(c, keep, false, s, nil)
-		r.Done = true
-		return "", ""
-	}
-	if s == nil && c.OnlyUse {
-		r.Count = 0
-		return "", ""
-	}
-	switch u := m.users[person]; {
-	case !strings.Contains(person, "/") && of.app.put.People != "cluster":
-		return session.CodeInvalid, ""
-	case m.byID(c.Id) != nil:
-		return session.CodeConflict, "id"
-	case u != nil && u.disabled:
-		return session.CodeForbidden, "user"
-	}
-	name := session.KeyHash(c.Name)
-	if end := m.endOf(name); end != nil && (s == nil || end.user == person) &&
-		(!end.noticed || c.NeverAgain && s == nil || s != nil && end.succeeded) {
-		asIfDone(c, r)
-		return "", ""
-	}
-	ttl := c.TtlMs
-	if s != nil {
-		if keep {
-			if ttl = 0; s.own != nil {
-				ttl = *s.own
-			}
-		}
-		if person == visitors {
-			m.remove(s)
-		} else {
-			m.endNow(s, fsm.CauseReplaced)
-		}
-	}
-	delete(m.locks, name)
-	if end := m.endOf(name); end != nil && end.noticed {
-		if end.succeeded = person != visitors && end.user != visitors && end.user != person; !end.succeeded {
-			delete(m.endedNames, name)
-		}
-	}
-	m.beginValue(of, database, c, person, ttl, v)
-	r.Done = true
-	return "", ""
-}
-
-func (m *model) beginValue(
-	of *modelUser, database uint32, c *fsmpb.ValueChange, person string, ttl int64, v *modelValue,
-) {
-	s := &modelSession{
-		user: m.users[person], policy: m.policies[of.app.put.Policy], roles: []fsmpb.Role{plain},
-		methods: []fsmpb.Method{fsmpb.Method_METHOD_SERVICE}, lastUse: m.clock, activity: m.clock, value: v,
-	}
-	copy(s.key[:], c.Name)
-	copy(s.id[:], c.Id)
-	v.of, v.database, v.prefix = of, database, c.Prefix
-	s.setTTL(ttl)
-	m.enforceQuotasFor(s, person == of.name+"/")
-	s.version = m.nextVersion()
-	m.record(person, s)
-}
-
-// enforceQuotasFor lets the oldest go, and visitors of the application before others.
+// enforceQuotasFor evicts sessions of the same application.
 func (m *model) enforceQuotasFor(s *modelSession, visitor bool) {
 	m.pinned = s.user
 	meets := *s
@@ -536,12 +374,7 @@ func (m *model) enforceQuotasFor(s *modelSession, visitor bool) {
 			m.endNow(dead, m.deathOf(dead))
 		}
 		for n := 0; m.count(l) >= l.most && m.spend(n); n++ {
-			victim, cause := m.victim(l), l.cause
-			if visitors := m.of(func(o *modelSession) bool {
-				return !l.owner && l.of(o) && !o.revoked && o.user.name == s.value.of.name+"/"
-			}); len(visitors) > 0 {
-				victim = visitors[0]
-			}
+			victim, cause := m.applicationVictim(l, s, visitor), l.cause
 			if victim == nil {
 				break
 			}
@@ -552,27 +385,4 @@ func (m *model) enforceQuotasFor(s *modelSession, visitor bool) {
 		}
 	}
 	m.pinned = nil
-}
-
-func (m *model) renameValue(
-	of *modelUser, database uint32, c *fsmpb.ValueChange, s *modelSession, lock *modelLock, r *fsmpb.ValueResult,
-) (code session.Code, field string) {
-	to := session.KeyHash(c.ToName)
-	switch {
-	case lock != nil:
-		return session.CodeConflict, "kind"
-	case s == nil:
-		return "", ""
-	}
-	if r.Done = true; to == s.key {
-		return "", ""
-	}
-	if there, _ := m.under(to); there != nil {
-		m.endNow(there, fsm.CauseReplaced)
-	}
-	delete(m.locks, to)
-	m.endName(s)
-	s.key, s.version = to, m.nextVersion()
-	s.value.of, s.value.database, s.value.prefix = of, database, c.ToPrefix
-	return "", ""
 }

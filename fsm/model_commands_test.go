@@ -104,10 +104,8 @@ func (m *model) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 		m.putApplication(k.PutApplication, r)
 	case *fsmpb.Command_DeleteApplication:
 		m.deleteApplication(k.DeleteApplication, r)
-	case *fsmpb.Command_ChangeValues:
-		m.changeValues(k.ChangeValues, r)
-	case *fsmpb.Command_NoteNoValue:
-		m.noteNoValue(k.NoteNoValue, r)
+	case *fsmpb.Command_Transact:
+		m.transact(k.Transact, r)
 	case *fsmpb.Command_DelegateSession:
 		m.delegate(k.DelegateSession, r)
 	case *fsmpb.Command_EndIdentity:

@@ -388,65 +388,50 @@ func compareBackwards(t *testing.T, h *history, got *fsm.Machine, f session.Filt
 func compareValues(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	t.Helper()
 	for name, u := range want.users {
-		a, _, ok := got.Application(name)
-		if ok != (u.app != nil) || ok && a.People != u.app.put.People {
+		a, ok := got.Application(name)
+		if ok != (u.app != nil) || ok && a.People != u.app.put.Settings.People {
 			t.Fatalf("application %q: %+v %v", name, a, ok)
 		}
-		if !ok {
-			continue
+		access := fsm.Access{Key: keyOf(h.keys[name])}
+		if opened := got.ApplicationOf(access.Key); ok && opened != nil && opened.Name == name {
+			compareKeys(t, h, want, u, func(op *fsmpb.Operation) fsm.DryRun { return got.DryRun(access, transaction(0, op)) })
 		}
-		var names []session.ValueName
-		var unnoticed []int
-		for n := range historyNames {
-			names = append(names, nameOf(n))
-			s := want.byKey(bytesOf(nameOf(n).Hash))
-			killed := s != nil && s.value != nil && !want.alive(s) && want.deathOf(s) == fsm.CauseUser && len(want.purges) > 0
-			if end := want.endOf(nameOf(n).Hash); end != nil && !end.noticed || killed {
-				unnoticed = append(unnoticed, n)
-			}
-		}
-		if places := got.UnnoticedEnds(name, names); !slices.Equal(places, unnoticed) {
-			t.Fatalf("unnoticed ends %v, want %v", places, unnoticed)
-		}
-		for n, v := range got.Values(nil, name, names) {
-			w := want.readValue(names[n].Hash)
-			if s := want.byKey(bytesOf(names[n].Hash)); w.Kind != uint32(session.LockValue) && w.Kind != 0 && s.value.of != u {
-				w = &fsmpb.ValueResult{}
-			}
-			if wv := fsm.ValueOf(w); fmt.Sprint(v) != fmt.Sprint(wv) {
-				t.Fatalf("value %d of %s: %+v, want %+v", n, name, v, wv)
-			}
-		}
-		compareValueLists(t, h, got, want, u)
 	}
 }
 
-func compareValueLists(t *testing.T, h *history, got *fsm.Machine, want *model, of *modelUser) {
+// compareKeys compares GET, DBSIZE and SCAN in database 0.
+func compareKeys(t *testing.T, h *history, want *model, of *modelUser, run func(*fsmpb.Operation) fsm.DryRun) {
 	t.Helper()
-	f := session.ValueFilter{Prefix: pick(h, []string{"", "sess:", "other:"}), All: h.chance(30)}
-	database := h.IntN(2)
-	all := want.of(func(s *modelSession) bool {
-		return s.value != nil && s.value.of == of && (f.All || int(s.value.database) == database) &&
-			(f.Prefix == "" || s.value.prefix == f.Prefix)
-	})
-	if n := got.CountValues(of.name, database, f); n != len(all) {
+	for n := range historyNames {
+		k, got, text := want.lookup(of, 0, []byte(sessionKey(n))), run(operation("get", sessionKey(n))), ""
+		if k.live != nil {
+			text = k.live.value.text
+		}
+		if end := want.tombstoneOf(k); k.foreign != (got.Err != nil) ||
+			!k.foreign && (got.Replies[0].Str != text || got.NeedsLog != (end != nil && !end.noticed)) {
+			t.Fatalf("key %d of %s: %+v, want %q and the tombstone %+v", n, of.name, got, text, end)
+		}
+	}
+	all := want.of(func(s *modelSession) bool { return s.value != nil && s.value.of == of && s.value.database == 0 })
+	if n := run(operation("dbsize")).Replies[0].Int; int(n) != len(all) {
 		t.Fatalf("%d sessions of %s, want %d", n, of.name, len(all))
 	}
-	var ids, listed []session.ID
+	prefix := pick(h, []string{"", "sess:", "other:"})
+	var keys, listed []string
 	for _, s := range all {
-		if want.alive(s) {
-			ids = append(ids, s.id)
+		if want.alive(s) && (prefix == "" || s.value.prefix == prefix) {
+			keys = append(keys, fsm.SessionKey(s.key, s.value.prefix))
 		}
 	}
-	for after, done := uint64(0), false; !done; {
-		var page []session.ListedValue
-		page, after, done = got.ListValues(of.name, database, f, after, 0, 1+h.IntN(4))
-		for _, v := range page {
-			listed = append(listed, v.ID)
+	for cursor, more := "0", true; more; more = cursor != "0" {
+		page := run(operation("scan", cursor, "match", prefix+"*", "count", fmt.Sprint(1+h.IntN(4)))).Replies[0]
+		for _, key := range page.Elems[1].Elems {
+			listed = append(listed, key.Str)
 		}
+		cursor = page.Elems[0].Str
 	}
-	if !slices.Equal(listed, ids) {
-		t.Fatalf("%s lists %v, want %v", of.name, listed, ids)
+	if !slices.Equal(listed, keys) {
+		t.Fatalf("%s lists %q, want %q", of.name, listed, keys)
 	}
 }
 
@@ -496,10 +481,8 @@ func compareUsers(t *testing.T, got *fsm.Machine, m *model) {
 
 // withoutMessages is a result without what a refusal says to people, which the model does not know.
 func withoutMessages(r *fsmpb.Result) *fsmpb.Result {
-	for _, v := range r.GetValues().GetResults() {
-		if v.Refusal != nil {
-			v.Refusal.Message = ""
-		}
+	for _, out := range r.GetTransact().GetOutcomes() {
+		out.Loaded = nil
 	}
 	if f := r.Refusal; f != nil {
 		f.Message, f.Outdated = "", fsmpb.Outdated_OUTDATED_UNSPECIFIED

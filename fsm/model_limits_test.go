@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -92,7 +93,11 @@ type modelLimit struct {
 // has chosen, or answers why not.
 func (m *model) enforceQuotas(s, old, chosen *modelSession, r *fsmpb.Result) bool {
 	m.pinned = s.user
-	code, field := m.judgeLimits(s, func(o *modelSession) bool { return o == old || o == chosen })
+	limits, leaves := m.limitsOf(s), func(o *modelSession) bool { return o == old || o == chosen }
+	if slices.Contains(s.roles, fsmpb.Role_ROLE_ADMIN) && !s.permanent {
+		limits = slices.DeleteFunc(limits, func(l modelLimit) bool { return m.rejects(l, leaves) })
+	}
+	code, field := m.judgeLimits(s, limits, leaves)
 	if code == "" {
 		if old != nil {
 			m.endNow(old, fsm.CauseReplaced)
@@ -100,9 +105,12 @@ func (m *model) enforceQuotas(s, old, chosen *modelSession, r *fsmpb.Result) boo
 		if chosen != nil {
 			m.endNow(chosen, fsm.CauseReplaced)
 		}
-		for _, l := range m.limitsOf(s) {
+		for _, l := range limits {
 			for n := 0; m.count(l) >= l.most && m.spend(n); n++ {
 				victim, cause := m.victim(l), l.cause
+				if anonymous := m.anonymous(l); len(anonymous) > 0 {
+					victim = anonymous[0]
+				}
 				if !m.alive(victim) {
 					cause = m.deathOf(victim)
 				}
@@ -178,8 +186,7 @@ func (m *model) count(l modelLimit) int {
 	return len(m.of(func(s *modelSession) bool { return l.of(s) && (l.owner || !s.revoked) }))
 }
 
-func (m *model) judgeLimits(s *modelSession, leaves func(*modelSession) bool) (session.Code, string) {
-	limits := m.limitsOf(s)
+func (m *model) judgeLimits(s *modelSession, limits []modelLimit, leaves func(*modelSession) bool) (session.Code, string) {
 	countOf := func(l modelLimit) int {
 		return m.count(l) - len(m.of(func(o *modelSession) bool { return leaves(o) && l.of(o) }))
 	}
@@ -195,7 +202,7 @@ func (m *model) judgeLimits(s *modelSession, leaves func(*modelSession) bool) (s
 			m.endNow(dead, m.deathOf(dead))
 		}
 	}
-	freed := 0
+	freed, freedAnonymous := 0, 0
 	for _, l := range limits {
 		over := countOf(l) - l.most + 1
 		if l.field != "max_sessions_per_address" {
@@ -206,15 +213,50 @@ func (m *model) judgeLimits(s *modelSession, leaves func(*modelSession) bool) (s
 					s.address)
 			}))
 		}
-		permanent := len(
-			m.of(func(o *modelSession) bool { return !leaves(o) && l.of(o) && o.permanent && (l.owner || !o.revoked) }),
-		)
-		if over > 0 && (l.onLimit == refuse || permanent >= l.most) {
+		anonymous := len(m.anonymous(l))
+		if over > max(0, anonymous-freedAnonymous) && m.rejects(l, leaves) {
 			return session.CodeSessionLimit, l.field
 		}
-		freed = max(freed, min(over, 1+m.spare))
+		freed, freedAnonymous = max(freed, min(over, 1+m.spare)), max(0, min(over, anonymous))
 	}
 	return "", ""
+}
+
+// anonymous lists the anonymous sessions of applications under a limit of a policy or the cluster, oldest first.
+func (m *model) anonymous(l modelLimit) []*modelSession {
+	return m.of(func(o *modelSession) bool {
+		name, anonymous := strings.CutSuffix(o.user.name, "/")
+		return anonymous && m.users[name] != nil && m.users[name].app != nil &&
+			!l.owner && l.of(o) && !o.revoked && !o.permanent
+	})
+}
+
+func (m *model) applicationVictim(l modelLimit, s *modelSession, visitor bool) *modelSession {
+	if l.owner {
+		return m.victim(l)
+	}
+	anonymous := m.anonymous(l)
+	for _, o := range anonymous {
+		if o.user.name == s.value.of.name+"/" {
+			return o
+		}
+	}
+	if visitor || m.count(l)-len(anonymous) < l.most {
+		return nil
+	}
+	for _, o := range m.of(l.of) {
+		if o.value != nil && o.value.of == s.value.of {
+			return o
+		}
+	}
+	return nil
+}
+
+func (m *model) rejects(l modelLimit, leaves func(*modelSession) bool) bool {
+	permanent := m.of(func(o *modelSession) bool {
+		return !leaves(o) && l.of(o) && o.permanent && (l.owner || !o.revoked)
+	})
+	return l.onLimit == refuse || len(permanent) >= l.most
 }
 
 // dead finds what has to go first. An owner's sessions are looked at in the order of their last use.

@@ -84,7 +84,6 @@ func (m *model) openCluster(c *fsmpb.OpenCluster, r *fsmpb.Result) {
 func (m *model) dropFilling() {
 	m.sealKeys = slices.DeleteFunc(slices.Clone(m.sealKeys), m.isMoved)
 	m.users, m.sessions, m.purges, m.orphans, m.gracesUntil = map[string]*modelUser{}, nil, nil, nil, 0
-	clear(m.locks)
 	clear(m.endedNames)
 	fresh := newModel(0)
 	m.policies, m.limits, m.version2 = fresh.policies, fresh.limits, fresh.version2
@@ -145,7 +144,6 @@ func (m *model) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
 	}
 	m.policies, m.limits, m.version2 = policies, limits, c.Limits.GetVersion()
 	m.users, m.sessions, m.purges, m.orphans, m.gracesUntil = map[string]*modelUser{}, nil, nil, nil, 0
-	clear(m.locks)
 	clear(m.endedNames)
 	m.history++
 	m.moving = fsm.Moving{

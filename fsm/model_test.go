@@ -54,7 +54,6 @@ type model struct {
 
 	logouts map[string]int64 // tokens that have logged somebody out, and until when they count
 
-	locks      map[session.KeyHash]*modelLock // of applications
 	endedNames map[session.KeyHash]*modelEnd
 }
 
@@ -150,9 +149,9 @@ func newModel(ends int) *model {
 				limits: modelLimits{onLimit: refuse}},
 		},
 		limits: modelLimits{onLimit: refuse}, history: 1, networks: map[string]int64{}, origin: historyNodes[0],
-		logouts: map[string]int64{},
-		leases:  map[string]fsm.Lease{},
-		locks:   map[session.KeyHash]*modelLock{}, endedNames: map[session.KeyHash]*modelEnd{},
+		logouts:    map[string]int64{},
+		leases:     map[string]fsm.Lease{},
+		endedNames: map[session.KeyHash]*modelEnd{},
 	}
 }
 

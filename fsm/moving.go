@@ -99,9 +99,9 @@ func (s *state) closedTo(c *fsmpb.Command) bool {
 	switch c.Kind.(type) {
 	case *fsmpb.Command_BeginImport, *fsmpb.Command_ImportRevisions,
 		*fsmpb.Command_ImportUsers, *fsmpb.Command_ImportSessions,
-		*fsmpb.Command_FinishImport,
+		*fsmpb.Command_ImportKeys, *fsmpb.Command_FinishImport,
 		*fsmpb.Command_CloseCluster, *fsmpb.Command_LeaveCluster, *fsmpb.Command_OpenCluster, *fsmpb.Command_SetFormatLevel,
-		*fsmpb.Command_NoOp,
+		*fsmpb.Command_NoOp, *fsmpb.Command_ReportMemory,
 		*fsmpb.Command_PutSealKey, *fsmpb.Command_HoldSealKeys,
 		*fsmpb.Command_AskSealKeys, *fsmpb.Command_AnswerSealKeys, nil:
 		return false

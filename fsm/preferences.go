@@ -27,7 +27,7 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) {
 // prefer merges changes into a user's preferences, if they stay within the limits.
 func (s *state) prefer(user uint32, changes []*fsmpb.AttributeChange, most int, r *fsmpb.Result) bool {
 	old := s.arena.get(s.users.recs.at(user).preferences)
-	blob, err := mergeAttributes(old, changes, most)
+	blob, err := s.mergeWithinBudget(old, changes, most)
 	if err != nil {
 		refuse(r, about("preferences", err))
 		return false

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -55,6 +57,9 @@ func (l sessionLimit) over() int { return l.counts.count() - l.leaving - l.most 
 // stuck tells whether permanent sessions alone leave no room. Nothing evicts those.
 func (l sessionLimit) stuck() bool { return l.counts.permanentCount()-l.freed >= l.most }
 
+// rejects reports whether a login fails when the limit is reached.
+func (l sessionLimit) rejects() bool { return !l.onLimit.Evicts() || l.stuck() }
+
 // counted is a set of sessions that a limit counts: an owner's under one policy, or all of some policies.
 type counted interface {
 	has(r *sessionRec) bool
@@ -71,6 +76,9 @@ type counted interface {
 // refuses, after having ended nothing but dead sessions. Rules and proofs are in DESIGN.md.
 func (s *state) enforceQuotas(c *fsmpb.CreateSession, l *login) *session.Error {
 	limits := s.limitsOf(l)
+	if l.byAdmin() {
+		limits = slices.DeleteFunc(limits, sessionLimit.rejects)
+	}
 	if len(limits) == 0 && l.old == 0 && l.ends == 0 {
 		return nil
 	}
@@ -122,9 +130,9 @@ func (s *state) limitsOf(l *login) (limits []sessionLimit) {
 		add("max_sessions_per_address", p.MaxSessionsPerAddress, p.OnLimit, CauseEvicted, address)
 	}
 	all := policySessions{s: s, policy: l.policy, countPermanent: p.PermanentCounted}
-	add("max_sessions", p.MaxSessions, p.OnLimit, CauseEvicted, all)
+	add("max_sessions", p.MaxSessions, p.OnLimit, CauseEvicted, anonymousFirst{all, s})
 	if !permanent {
-		add("cluster", s.limits.MaxSessions, s.limits.OnLimit, CauseEvicted, allSessions{s: s})
+		add("cluster", s.limits.MaxSessions, s.limits.OnLimit, CauseEvicted, anonymousFirst{allSessions{s: s}, s})
 	}
 	return limits
 }
@@ -150,6 +158,7 @@ func (s *state) judgeLimits(limits []sessionLimit, l *login) *session.Error {
 		}
 	}
 	freed := 0 // what is certain to be evicted, and is counted by the limits that follow
+	freedAnonymous := 0
 	for _, limit := range limits {
 		over := limit.over() - freed
 		if o, ok := limit.counts.(ownerSessions); ok && o.kind == ofAddress {
@@ -158,10 +167,11 @@ func (s *state) judgeLimits(limits []sessionLimit, l *login) *session.Error {
 		if over <= 0 {
 			continue
 		}
-		if !limit.onLimit.Evicts() || limit.stuck() {
+		if limit.rejects() && over > limit.anonymousCount()-freedAnonymous {
 			return session.ErrSessionLimit(limit.field)
 		}
 		freed = max(freed, min(over, 1+s.quota.spare))
+		freedAnonymous = min(over, limit.anonymousCount())
 	}
 	return nil
 }

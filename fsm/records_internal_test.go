@@ -69,7 +69,7 @@ func TestRecordsFollowAMap(t *testing.T) {
 // It runs alone, because it counts allocations.
 func TestABlobThatComesAndGoesCostsNoMemoryEachTime(t *testing.T) {
 	var a arena
-	large := make([]byte, maxBlobBytes)
+	large := make([]byte, blobSizes[largeClass-1]-blobHeader)
 	var kept []blobRef
 	for range 100 {
 		kept = append(kept, a.put(large))

@@ -56,6 +56,8 @@ const (
 	OutdatedCarried = Outdated(fsmpb.Outdated_OUTDATED_CARRIED)
 	// OutdatedPlace: the session's attributes are the nodes' own.
 	OutdatedPlace = Outdated(fsmpb.Outdated_OUTDATED_PLACE)
+	// OutdatedStaging: the staging area is full, or no longer holds the earlier chunks of a large command.
+	OutdatedStaging = Outdated(fsmpb.Outdated_OUTDATED_STAGING)
 )
 
 // Error says what the node did not know.

@@ -65,8 +65,8 @@ func TestEverySessionThatGoesIsTold(t *testing.T) {
 // one may go by the same command. Whoever has applied it looks which are there.
 func madeOtherwise(command *fsmpb.Command, recorded map[session.ID]bool) (made []session.ID) {
 	ids := [][]byte{command.GetPutApplication().GetKey().GetId(), command.GetDelegateSession().GetId()}
-	for _, c := range command.GetChangeValues().GetChanges() {
-		ids = append(ids, c.Id)
+	for _, tx := range command.GetTransact().GetTransactions() {
+		ids = append(ids, bytesOf(firstID(tx)))
 	}
 	for _, b := range ids {
 		if len(b) == len(session.ID{}) && !recorded[session.ID(b)] {

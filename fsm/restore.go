@@ -20,11 +20,12 @@ func (m *Machine) Restore(r io.Reader) error {
 	if err := b.read(r); err != nil {
 		return fmt.Errorf("restore state: %w", err)
 	}
-	b.s.events, b.s.removed = m.events, m.state.removed
+	b.s.events, b.s.removed, b.s.listeners = m.events, m.state.removed, m.listeners
 	m.locked(func() {
 		m.state = b.s
 		m.phase.Store(uint32(b.s.moving.phase))
 		m.restores++
+		m.listeners.reportGap()
 	})
 	return nil
 }
@@ -77,6 +78,10 @@ func (b *builder) record(kind blockKind, f *fields) bool {
 		return b.sealKey(f)
 	case blockSealHolders:
 		return b.sealHolder(f)
+	case blockMemory:
+		return b.memory(f)
+	case blockChunks:
+		return b.chunk(f)
 	case blockPolicies:
 		return b.policy(f)
 	case blockUsers:
@@ -93,10 +98,10 @@ func (b *builder) record(kind blockKind, f *fields) bool {
 		return b.challengeSecret(f)
 	case blockUsedChallenges:
 		return b.usedChallenge(f)
-	case blockLocks:
-		return b.lock(f)
-	case blockEndedNames:
-		return b.endedName(f)
+	case blockKeys:
+		return b.key(f)
+	case blockTombstones:
+		return b.tombstone(f)
 	case blockLogouts:
 		return b.logout(f)
 	}

@@ -51,8 +51,7 @@ type sessions struct {
 	nodes            nodes // that own sessions
 	spaces           []*space
 	spacePlaces      map[spaceKey]uint32
-	locks            timedNames          // of applications
-	ended            timedNames          // sessions of applications
+	tombstones       timedNames
 	programs         map[uint32][]uint32 // the sessions of programs that a session has, in the order of creation
 	identities       *btree.BTreeG[identified]
 	logouts          timedNames // tokens that have logged somebody out
@@ -67,7 +66,7 @@ type sessions struct {
 func newSessions() sessions {
 	return sessions{
 		graces: newGraces(), identities: newIdentities(),
-		locks: newTimedNames(), ended: newTimedNames(), logouts: newTimedNames(),
+		spacePlaces: map[spaceKey]uint32{}, tombstones: newTimedNames(), logouts: newTimedNames(),
 	}
 }
 
@@ -145,9 +144,10 @@ func (s *state) removeSession(slot uint32, cause Cause) {
 	if s.removed != nil {
 		s.removed(rec.id, cause)
 	}
-	if s.isFinal(&rec, cause) {
-		s.rememberEnd(&rec)
+	if s.leavesTombstone(&rec, cause) {
+		s.putTombstone(&rec)
 	}
+	s.notifySessionRemoval(&rec, cause)
 	s.unrelate(slot)
 	s.removeFromSpace(&rec)
 	s.dropDevice(slot)

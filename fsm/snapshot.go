@@ -15,6 +15,8 @@ import (
 // bytes are the same on every node.
 type Snapshot struct {
 	meta     meta
+	smallest NodeMemory
+	staging  staging
 	policies []frozenPolicy // in the order of their names
 	users    frozen[userRec]
 	sessions frozen[sessionRec]
@@ -27,7 +29,7 @@ type Snapshot struct {
 	secrets  []challengeSecret
 	used     frozen[usedChallenge]
 	spaces   []*space
-	locks    frozen[timedName]
+	tables   []frozenTable
 	ended    frozen[timedName]
 	arena    frozenArena
 
@@ -73,11 +75,12 @@ func (m *Machine) Snapshot() *Snapshot {
 			onLimit:     uint64(onLimitByte(s.limits.OnLimit)), limitsVersion: s.limits.Version,
 			moving: s.moving, leases: slices.Clone(s.leases), activity: s.activity.clone(),
 		},
+		smallest: s.smallest, staging: slices.Clone(s.staging),
 		users: s.users.recs.freeze(), sessions: s.sessions.recs.freeze(), owners: s.sessions.nodes.all,
 		idem: s.idem.recs.freeze(), attempts: s.attempts.recs.freeze(), arena: s.arena.freeze(),
 		networks: s.knownNetworks.recs.freeze(),
 		logouts:  s.sessions.logouts.recs.freeze(),
-		spaces:   s.sessions.spaces, locks: s.sessions.locks.recs.freeze(), ended: s.sessions.ended.recs.freeze(),
+		spaces:   s.sessions.spaces, tables: s.freezeTables(), ended: s.sessions.tombstones.recs.freeze(),
 		seals:   seals{keys: slices.Clone(s.seals.keys), holders: s.seals.holders},
 		secrets: s.challenges.secrets, used: s.challenges.used.freeze(),
 		accounts: s.users.accounts.Len(), recorded: s.sessions.n,
@@ -118,6 +121,8 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	b := newBlockWriter(w)
 	b.record(blockMeta, s.meta.append)
 	s.writeSeals(b)
+	s.smallest.write(b)
+	s.staging.write(b)
 	var ordinals [session.MaxPolicies]uint8
 	for i, p := range s.policies {
 		ordinals[p.index] = uint8(i)
@@ -129,6 +134,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	s.writeAttempts(b)
 	s.writeKnownNetworks(b)
 	s.writeChallenges(b)
+	s.writeKeys(b)
 	s.writeTimedNames(b)
 	return b.trailer()
 }
@@ -198,20 +204,11 @@ func (s *Snapshot) appendRelations(out []byte, r *sessionRec) []byte {
 // writeTimedNames writes no serials: a restore numbers the names anew, in this order.
 func (s *Snapshot) writeTimedNames(b *blockWriter) {
 	serial := func(r *timedName) uint64 { return r.serial }
-	for _, p := range inOrder(s.locks, serial) {
-		r := s.locks.at(p.slot)
-		if !b.record(blockLocks, func(out []byte) []byte {
-			out = appendUints(append(out, r.name[:]...), r.number, uint64(r.sinceMS), uint64(r.endMS))
-			return appendShort(out, s.arena.get(r.value))
-		}) {
-			return
-		}
-	}
 	for _, p := range inOrder(s.ended, serial) {
 		r := s.ended.at(p.slot)
-		if !b.record(blockEndedNames, func(out []byte) []byte {
+		if !b.record(blockTombstones, func(out []byte) []byte {
 			out = appendUints(append(append(out, r.name[:]...), r.person[:]...), r.number, uint64(r.endMS))
-			return append(out, bit(r.noticed)+bit(r.succeeded)) // who was succeeded was noticed
+			return append(out, bit(r.observed)|bit(r.superseded)<<1)
 		}) {
 			return
 		}

@@ -137,14 +137,15 @@ func oneOfEach(l *log) {
 		create(known), delegate(program(first+20, first+21)), endIdentity(&fsmpb.EndIdentity{
 			SubjectHash: identityOf(3), TokenHash: bytesOf(idOf(first)), TokenEndMs: l.clock + 60_000, Authority: system(),
 		}),
+		reportMemory(1<<30, ""), chunk(&fsmpb.Chunk{Id: 1, Total: 9, Data: []byte("first")}),
 		putSecret(&fsmpb.PutChallengeSecret{HourMs: hour, Secret: []byte("sealed")}),
 		useChallenge(&fsmpb.UseChallenge{Hash: bytesOf(idOf(1000)), HourMs: hour, EndMs: l.clock + 60_000}),
 		revokeUser(&fsmpb.RevokeUserSessions{User: "sampled", Authority: system()}),
-		putApplication(application("sample-shop", first+10)), changeValues(&fsmpb.ChangeValues{
-			Authority: authority(first + 10), Changes: []*fsmpb.ValueChange{
-				withID(setText(first, "ends", "shop/ann"), first+11), valueChange(session.DeleteValue, first),
-				withID(setText(first+1, "stays", "shop/ann"), first+12), withID(setFields(first+2, "a", "b"), first+13),
-				{Operation: uint32(session.SetLock), Name: bytesOf(nameOf(first + 3).Hash), Text: []byte("mine"), TtlMs: 5000},
+		putApplication(application("sample-shop", first+10)), transact(&fsmpb.Transact{
+			Authority: authority(first + 10), Transactions: []*fsmpb.Transaction{
+				transaction(first+11, setText(first, "ends", "shop/ann")), transaction(0, operation("del", sessionKey(first))),
+				transaction(first+12, setText(first+1, "stays", "shop/ann"), operation("hset", sessionKey(first+2), "a", "b"),
+					operation("psetex", fsm.PlainKey("lock"), "5000", "mine"), operation("zadd", fsm.PlainKey("z"), "1.5", "a")),
 			}}),
 	} {
 		l.must(c)
@@ -179,7 +180,7 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 	for name, damage := range map[string][]byte{
 		"nothing":       nil,
 		"another file":  []byte("SQLite format 3\x00 and so on, for a while"),
-		"later version": append([]byte("HYDRAFSM\x05\x00\x00\x00"), data[12:]...),
+		"later version": append([]byte("HYDRAFSM\x06\x00\x00\x00"), data[12:]...),
 		"huge block":    append(bytes.Clone(data[:13]), 0xff, 0xff, 0xff, 0xff),
 		"empty block":   append(bytes.Clone(data[:13]), 0, 0, 0, 0),
 		"no trailer":    data[:len(data)-trailerBytes],

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -24,17 +25,22 @@ type state struct {
 	challenges    challenges
 	arena         arena
 
-	sharing sharing
-	shared  uint64 // the newest snapshot that ran when the present entry began
-	hasher  hasher
-	roles   roleSets
-	methods methodSets
-	by      authorized
-	events  *recorder // nil = nobody asks
-	removed func(session.ID, Cause)
-	origin  string // the node whose batch is applied
-	awaited bool   // somebody waits for the results of that
-	shown   uint32 // the session that the present command's result is about; 0 = none
+	sharing   sharing
+	shared    uint64 // the newest snapshot that ran when the present entry began
+	hasher    hasher
+	roles     roleSets
+	methods   methodSets
+	by        authorized
+	events    *recorder // nil = nobody asks
+	removed   func(session.ID, Cause)
+	listeners listeners
+	origin    string // the node whose batch is applied
+	awaited   bool   // somebody waits for the results of that
+	shown     uint32 // the session that the present command's result is about; 0 = none
+
+	smallest  NodeMemory
+	staging   staging
+	assembled map[*fsmpb.Chunk]*fsmpb.Command // the large commands that the present entry completes
 
 	leases   []lease // in the order of their names
 	activity activity

@@ -213,8 +213,8 @@ func TestArenaKeepsBlobsWhileASnapshotMayReadThem(t *testing.T) {
 		a.reclaim(0)
 	}
 	occupied := int64(0)
-	for ref := range now {
-		occupied += int64(blobSizes[ref.class()])
+	for _, b := range now {
+		occupied += blobSize(len(b))
 	}
 	if a.bytes != occupied {
 		t.Fatalf("%d bytes are counted, %d are occupied", a.bytes, occupied)

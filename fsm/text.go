@@ -26,6 +26,8 @@ func textIsValid(c *fsmpb.Command) bool {
 		return valid(verifiedUser(k.RevokeSessions.GetAuthority()))
 	case *fsmpb.Command_PatchPreferences:
 		return changesAreValid(k.PatchPreferences.GetChanges())
+	case *fsmpb.Command_ReportMemory:
+		return valid(k.ReportMemory.GetDeparted())
 	case *fsmpb.Command_HoldSealKeys:
 		return valid(k.HoldSealKeys.GetNode())
 	case *fsmpb.Command_AnswerSealKeys:
@@ -74,17 +76,15 @@ func textIsValid(c *fsmpb.Command) bool {
 		return valid(k.FinishImport.GetOrigin())
 	case *fsmpb.Command_PutApplication:
 		p := k.PutApplication
-		return valid(p.GetName(), p.GetPolicy(), p.GetUserField(), p.GetPeople(), verifiedUser(p.GetAuthority())) &&
-			valid(p.GetPrefixes()...) && loginIsValid(p.GetKey())
+		return valid(p.GetName(), verifiedUser(p.GetAuthority())) && settingsAreValid(p.GetSettings()) &&
+			loginIsValid(p.GetKey())
 	case *fsmpb.Command_DeleteApplication:
 		return valid(k.DeleteApplication.GetName(), verifiedUser(k.DeleteApplication.GetAuthority()))
-	case *fsmpb.Command_ChangeValues:
-		return valid(verifiedUser(k.ChangeValues.GetAuthority())) &&
-			!slices.ContainsFunc(k.ChangeValues.GetChanges(), func(c *fsmpb.ValueChange) bool {
-				return !valid(c.GetPrefix(), c.GetToPrefix(), c.GetUser())
-			})
-	case *fsmpb.Command_NoteNoValue:
-		return valid(verifiedUser(k.NoteNoValue.GetAuthority()))
+	case *fsmpb.Command_Transact:
+		return transactIsValid(k.Transact)
+	case *fsmpb.Command_ImportKeys:
+		return valid(k.ImportKeys.GetOrigin()) &&
+			!slices.ContainsFunc(k.ImportKeys.GetKeys(), func(r *fsmpb.StoredKey) bool { return !valid(r.Application) })
 	case *fsmpb.Command_DelegateSession:
 		c := k.DelegateSession
 		return valid(c.GetLabel(), c.GetUserAgent(), verifiedUser(c.GetAuthority()))
@@ -112,9 +112,25 @@ func importIsValid(m *fsmpb.BeginImport) bool {
 
 func movedUserIsValid(m *fsmpb.MovedUser) bool {
 	a := m.GetAccount().GetApplication()
-	return valid(m.GetName(), m.GetAccount().GetPasswordHash(), a.GetPolicy(), a.GetUserField(), a.GetPeople()) &&
-		valid(m.GetAccount().GetPolicies()...) && valid(a.GetPrefixes()...) &&
+	return valid(m.GetName(), m.GetAccount().GetPasswordHash()) &&
+		valid(m.GetAccount().GetPolicies()...) && settingsAreValid(a.GetSettings()) &&
 		attributesAreValid(m.GetPreferences())
+}
+
+func settingsAreValid(m *fsmpb.ApplicationSettings) bool {
+	return valid(m.GetPolicy(), m.GetUserField(), m.GetPeople(), m.GetEviction()) && valid(m.GetSessionPatterns()...)
+}
+
+func transactIsValid(m *fsmpb.Transact) bool {
+	for _, tx := range m.GetTransactions() {
+		for _, op := range tx.Operations {
+			if !valid(op.Name) || slices.ContainsFunc(op.Hints, func(h *fsmpb.OwnerHint) bool { return !valid(h.Owner) }) {
+				return false
+			}
+		}
+	}
+	return valid(verifiedUser(m.GetAuthority())) &&
+		!slices.ContainsFunc(m.GetIncidents(), func(i *fsmpb.Incident) bool { return !valid(i.Kind, i.Detail) })
 }
 
 func movedSessionIsValid(m *fsmpb.MovedSession) bool {

@@ -8,8 +8,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// timedNames are names of applications of which something is remembered for a time: locks, and sessions that have
-// ended. What is over is judged when it is looked for; removing it only gives back memory.
+// timedNames is a table of hashes that expire: tombstones, and used logout tokens. Lookups ignore expired records, so
+// removal only frees memory.
 type timedNames struct {
 	recs   chunked[timedName]
 	free   uint32 // each free record has the next one in number
@@ -19,16 +19,13 @@ type timedNames struct {
 }
 
 type timedName struct {
-	name    session.KeyHash
-	person  personHash // whose session it was
-	serial  uint64     // order of the records' making; 0 = free
-	number  uint64     // a lock's version, a session's generation
-	sinceMS int64      // when a lock was set
-	endMS   int64
-	value   blobRef // of a lock
-	noticed bool    // the application has looked there since the session's end
-	// succeeded: and somebody else has logged in there. While that session lives, the one that ended does not come back.
-	succeeded bool
+	name       session.KeyHash
+	person     personHash // whose session it was
+	serial     uint64     // order of the records' making; 0 = free
+	number     uint64     // the sequence number of the session
+	endMS      int64
+	observed   bool // the application has read the key since the logout
+	superseded bool // another user has logged in under the key
 }
 
 // personHash stands for a user, who may have no record any more.
@@ -93,7 +90,6 @@ func (t *timedNames) drop(s *state, slot uint32) {
 	rec := *t.recs.at(slot)
 	t.ends.Delete(nameEnd{ms: rec.endMS, serial: rec.serial})
 	t.byName.remove(s.hasher.random(rec.name[:]), slot)
-	s.arena.drop(rec.value, s.shared)
 	*t.recs.mut(slot, s.shared) = timedName{number: uint64(t.free)}
 	t.free = slot
 }
@@ -113,29 +109,4 @@ func (t *timedNames) forget(s *state) {
 		}
 		t.dropFirst(s)
 	}
-}
-
-// rememberEnd notes that a session of an application has ended under its name, so that a request which had loaded it
-// does not bring it back.
-func (s *state) rememberEnd(r *sessionRec) {
-	ended := &s.sessions.ended
-	if ended.byName.n >= session.MaxEndedNames && ended.recorded(s, r.key) == 0 {
-		ended.dropFirst(s)
-	}
-	ended.put(s, timedName{
-		name: r.key, person: hashPerson(s.userName(r.user)), number: r.seq,
-		endMS: s.clock + session.LateSavePeriod.Milliseconds(),
-	})
-}
-
-// isFinal reports whether nothing may bring a session back that ends for this cause. After an end by time an
-// application may go on under the name. A visitor's session that is replaced goes on as somebody's.
-func (s *state) isFinal(r *sessionRec, cause Cause) bool {
-	switch cause {
-	case CauseIdle, CauseAbsolute, CauseInactive:
-		return false
-	case CauseReplaced:
-		return r.ofApplication() && !s.isVisitor(r)
-	}
-	return r.ofApplication()
 }

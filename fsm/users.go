@@ -74,7 +74,8 @@ type users struct {
 
 	orphans *btree.BTreeG[orphanUser]
 
-	applications map[uint32]*application // by the slots of their accounts
+	applications map[uint32]*application    // by the slots of their accounts
+	expiries     *btree.BTreeG[tableExpiry] // of their plain keys
 
 	// floor is where the session numbers of new records begin: no less than any number of a user that is gone.
 	floor uint64
@@ -93,6 +94,7 @@ type accountKey struct {
 const accountsDegree = 32
 
 func (s *state) initUsers() {
+	s.users.expiries = btree.NewG(accountsDegree, tableExpiry.less)
 	name := func(k accountKey) []byte {
 		if k.slot == 0 {
 			return k.probe

@@ -51,7 +51,7 @@ var (
 var commandTable = indexByName(
 	serverCommands(), genericCommands(), expiryCommands(), stringCommands(), counterCommands(), bitmapCommands(),
 	hashCommands(), listCommands(), popCommands(), setCommands(), sortedSetCommands(), rangeCommands(),
-	algebraCommands(),
+	algebraCommands(), pubsubCommands(),
 )
 
 func indexByName(groups ...[]Command) map[string]*Command {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -185,6 +186,18 @@ func checkEffects(t *testing.T, command, keys []string, reply keyspace.Reply, e 
 	for _, key := range e.accessed {
 		if !slices.Contains(keys, key) {
 			t.Fatalf("%q accessed %q, but declares %q", command, key, keys)
+		}
+	}
+}
+
+func TestCommands_AreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../docs/protocols/redis.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range keyspace.Commands() {
+		if !strings.Contains(string(page), "`"+strings.ToUpper(c.Name)+"`") {
+			t.Errorf("docs/protocols/redis.md lacks %s", c.Name)
 		}
 	}
 }

@@ -3,6 +3,13 @@ package keyspace
 // Databases is the number of databases that clients can select, as in the default configuration of Redis.
 const Databases = 16
 
+// SystemDatabase holds the server's own replicated data about an application, such as subscriptions. Clients cannot
+// select it, FLUSHALL omits it, and it emits no notifications. Its keys are not opaque.
+const SystemDatabase = Databases
+
+// NotifySetting is the key in SystemDatabase whose string is the value of the Redis setting of the same name.
+const NotifySetting = "notify-keyspace-events"
+
 // Entry is the content of a key. The zero Entry stands for a missing key.
 type Entry struct {
 	Value    Value

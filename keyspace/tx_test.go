@@ -14,7 +14,7 @@ const errBudget keyspace.Error = keyspace.CodeTooLarge + " over budget"
 
 // mapStore keeps databases in maps and records what the last command did.
 type mapStore struct {
-	dbs    [keyspace.Databases]map[string]keyspace.Entry
+	dbs    [keyspace.SystemDatabase + 1]map[string]keyspace.Entry
 	now    int64
 	budget int // for each command
 	random *rand.Rand
@@ -82,7 +82,9 @@ func (tx mapTx) Charge(bytes int) error {
 }
 
 func (tx mapTx) Get(key string) keyspace.Entry {
-	tx.accessed = append(tx.accessed, key)
+	if tx.db != keyspace.SystemDatabase {
+		tx.accessed = append(tx.accessed, key)
+	}
 	if e := tx.dbs[tx.db][key]; e.ExpireAt == 0 || e.ExpireAt >= tx.now {
 		return e
 	}

@@ -61,6 +61,10 @@ type Config struct {
 	// some six times in nine minutes. Default 5 min.
 	DeviceCookie time.Duration
 
+	// MemoryBytes is the memory that this node may use. The smallest node determines the cluster's budget. Default 0:
+	// this node does not limit the budget.
+	MemoryBytes int64
+
 	// Limits of queues and batches.
 	Limits Limits
 
@@ -69,7 +73,7 @@ type Config struct {
 	Attributes session.AttributeLimits
 
 	// ApplicationValueBytes bounds what an application saves of one session in a form of its own. All nodes should say the
-	// same. Default 64 KiB.
+	// same. Default 4 MiB.
 	ApplicationValueBytes int
 
 	// Policies are the first values of policies that the cluster does not have yet. "default" is always among them.
@@ -160,7 +164,8 @@ func (c Config) service(node string, hasher *auth.Hasher, logger *slog.Logger) s
 	}
 	return service.Config{
 		RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, DeviceCookie: c.DeviceCookie,
-		CommandBytes: c.Limits.BatchBytes / 2, AsyncTouches: c.Limits.AsyncTouches,
+		CommandBytes:        batching.Limits{BatchBytes: c.Limits.BatchBytes}.MaxCommandBytes(),
+		AsyncTouches:        c.Limits.AsyncTouches,
 		LocalAttributeBytes: c.Limits.LocalAttributeBytes, EventBytes: c.Limits.EventBytes, Followers: c.Limits.Followers,
 		Attributes: c.Attributes, ApplicationValueBytes: c.ApplicationValueBytes,
 		Policies: c.Policies, AdminPassword: c.AdminPassword, Socket: c.Socket,

@@ -122,6 +122,9 @@ func (n *Node) Start(ctx context.Context) error {
 	n.cancel = cancel
 	n.work.Go(func() { n.sealing.Run(running) })
 	n.work.Go(func() { n.watchTerms(running) })
+	if bytes := n.config.MemoryBytes; bytes > 0 {
+		n.work.Go(func() { n.service.ReportMemory(running, fsm.NodeMemory{Node: n.NodeID(), Bytes: bytes}) })
+	}
 	if n.webhook != nil {
 		sending, stop := context.WithCancel(running)
 		n.stopWebhook = stop

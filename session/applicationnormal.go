@@ -26,13 +26,12 @@ func (a Application) Normal() (Application, error) {
 	if err := ValidatePolicyName(a.Policy); err != nil {
 		return a, err
 	}
-	a.Prefixes = slices.Clone(a.Prefixes)
-	slices.Sort(a.Prefixes)
-	a.Prefixes = slices.Compact(a.Prefixes)
-	for field, texts := range map[string][]string{"prefixes": a.Prefixes, "user_field": {a.UserField}} {
-		if slices.ContainsFunc(texts, func(text string) bool { return !utf8.ValidString(text) }) {
-			return a, Invalid(field, "must be valid UTF-8")
-		}
+	if a.Eviction == "" {
+		a.Eviction = EvictAnonymous
+	}
+	a.SessionPatterns = slices.Compact(slices.Sorted(slices.Values(a.SessionPatterns)))
+	if !utf8.ValidString(a.UserField) {
+		return a, Invalid("user_field", "must be valid UTF-8")
 	}
 	return a, ValidateApplication(a)
 }

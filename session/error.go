@@ -41,6 +41,8 @@ const (
 	// CodeSessionLimit: as many sessions live as a policy or the cluster allows, and its rule is to refuse. The field
 	// names the limit.
 	CodeSessionLimit Code = "session_limit"
+	// CodeOutOfMemory: the write would exceed the cluster's memory budget; certainly not done.
+	CodeOutOfMemory Code = "out_of_memory"
 	// CodeOverloaded: a queue is full, or ended sessions are in the way of a log-in; certainly not done.
 	CodeOverloaded Code = "overloaded"
 	// CodeNoQuorum: no majority could be reached in time; certainly not done.

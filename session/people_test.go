@@ -67,14 +67,16 @@ func TestAPrefixKeepsItsSpace(t *testing.T) {
 
 func TestNormalApplication(t *testing.T) {
 	t.Parallel()
-	a, err := session.Application{Name: " Shop ", People: "SHOP", Prefixes: []string{"sess:", "a:", "sess:"}}.Normal()
+	a, err := session.Application{
+		Name: " Shop ", People: "SHOP", SessionPatterns: []string{"s:{id}", "a:{id}", "s:{id}"},
+	}.Normal()
 	if err != nil || a.Name != "shop" || a.People != "" || a.Policy != session.PresetApplication ||
-		strings.Join(a.Prefixes, " ") != "a: sess:" {
+		strings.Join(a.SessionPatterns, " ") != "a:{id} s:{id}" {
 		t.Errorf("got %+v, %v", a, err)
 	}
 	for field, wrong := range map[string]session.Application{
 		"name": {Name: "a/b"}, "people": {Name: "a", People: "b/"}, "policy": {Name: "a", Policy: "no name"},
-		"prefixes": {Name: "a", Prefixes: []string{""}}, "user_field": {Name: "a", UserField: strings.Repeat("a", 257)},
+		"session_patterns": {Name: "a", SessionPatterns: []string{""}}, "user_field": {Name: "a", UserField: strings.Repeat("a", 257)},
 	} {
 		var e *session.Error
 		if _, err := wrong.Normal(); !errors.As(err, &e) || e.Field != field {

@@ -187,6 +187,12 @@ func ErrRequestElsewhere() *Error {
 	}
 }
 
+// ErrOutOfMemory rejects a write beyond the cluster's memory budget.
+func ErrOutOfMemory() *Error {
+	return Errorf(CodeOutOfMemory, "the cluster's memory budget is exhausted; an admin can revoke sessions, "+
+		"or give the smallest node more memory (limits.memory)")
+}
+
 // ErrSessionLimit says which limit refuses a log-in, and what helps.
 func ErrSessionLimit(field string) *Error {
 	const again = "; end one of them, or wait until one ends"
@@ -301,23 +307,6 @@ func ErrNoSuchApplication() *Error {
 // ErrApplicationInUse refuses to delete an application that has sessions.
 func ErrApplicationInUse() *Error {
 	return &Error{Code: CodeConflict, Field: "sessions", Message: "the application has sessions; end them first"}
-}
-
-// ErrValueTooLarge refuses what an application wants to keep under one name.
-func ErrValueTooLarge(most int) *Error {
-	return TooLarge(
-		"application_value", "a session's value has at most %d bytes here; limits.application_value says so", most,
-	)
-}
-
-// ErrValueKind refuses an operation on another kind of value than it is for.
-func ErrValueKind() *Error {
-	return &Error{Code: CodeConflict, Field: "kind", Message: "another kind of value lives under this name"}
-}
-
-// ErrNoNumber refuses to add to what is no number, or would be none afterwards.
-func ErrNoNumber() *Error {
-	return Invalid("number", "the field is not an integer of 64 bits, or would not be one")
 }
 
 // ErrOfApplication refuses to delete or rename the service account of an application by itself.

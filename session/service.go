@@ -440,6 +440,8 @@ type ClusterStatus struct {
 	Phase      MovePhase
 	PhaseSince time.Time
 	Members    []Member
+	// MemoryBytes are the accounted bytes of the replicated data. MemoryBudgetBytes is their limit; 0 = none yet.
+	MemoryBytes, MemoryBudgetBytes int64
 }
 
 // NonVoter is the Role of a Member that has no vote: losing it costs no majority.

@@ -28,13 +28,3 @@ func transfer(number uintptr, fd int, b []byte) (int, error) {
 		}
 	}
 }
-
-// Poll returns how many sockets of an epoll are ready now, and writes down which.
-func Poll(epoll int, ready []syscall.EpollEvent) (int, error) {
-	n, _, errno := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, uintptr(epoll),
-		uintptr(unsafe.Pointer(unsafe.SliceData(ready))), uintptr(len(ready)), 0, 0, 0)
-	if errno != 0 {
-		return 0, errno
-	}
-	return int(n), nil
-}

@@ -22,8 +22,3 @@ func transfer(call func(int, []byte) (int, error), fd int, b []byte) (int, error
 		}
 	}
 }
-
-// Poll is as without the race detector.
-func Poll(epoll int, ready []syscall.EpollEvent) (int, error) {
-	return syscall.EpollWait(epoll, ready, 0)
-}

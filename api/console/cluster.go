@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -143,7 +145,7 @@ func (c *console) showCluster(ctx context.Context, v *visit) (any, error) {
 			s.Contact = contactText(m.LastContact)
 		}
 		if m.DiskFree != nil {
-			s.Disk, s.Full = sizeText(*m.DiskFree), *m.DiskFree < diskAlarm
+			s.Disk, s.Full = humanize.IBytes(*m.DiskFree), *m.DiskFree < diskAlarm
 		}
 		shown.Servers = append(shown.Servers, s)
 		if !s.Alive() {
@@ -158,21 +160,6 @@ func (c *console) showCluster(ctx context.Context, v *visit) (any, error) {
 	})
 	shown.Picture = draw(shown.Servers, shown.Shared())
 	return shown, nil
-}
-
-// sizeText tells bytes as tools for disks do.
-func sizeText(bytes uint64) string {
-	size, unit := float64(bytes)/(1<<20), "MiB"
-	for _, next := range []string{"GiB", "TiB"} {
-		if size >= 1<<10 {
-			size, unit = size/(1<<10), next
-		}
-	}
-	const precise = 10
-	if size < precise {
-		return fmt.Sprintf("%.1f %s", size, unit)
-	}
-	return fmt.Sprintf("%.0f %s", size, unit)
 }
 
 // contactText tells short times as they are: a follower that is well answers ten times a second.

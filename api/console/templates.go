@@ -8,6 +8,8 @@ import (
 	"html/template"
 	"net/http"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -36,6 +38,7 @@ func parseTemplates(names []string) (*templates, error) {
 		"style":  func() template.CSS { return template.CSS(style) },
 		"script": func() template.JS { return template.JS(script) },
 		"count":  number[int], "number": number[uint64], "timeout": exactly, "span": spanText, "pieces": pieces,
+		"size": func(bytes int64) string { return humanize.IBytes(uint64(bytes)) },
 	}).ParseFS(files, "templates/frame.html", "templates/parts.html")
 	if err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -199,17 +200,8 @@ func TestApplications(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shop, err := h.service.OpenApplication(t.Context(), session.Call{Key: made.Key}, "shop")
-	if err != nil {
-		t.Fatal(err)
-	}
-	person, nobody := "42", ""
-	if _, _, err := h.service.ChangeValues(t.Context(), shop, []session.ValueChange{
-		{Operation: session.SetText, Name: shop.Name([]byte("a"), ""), Text: []byte("x"), User: &person},
-		{Operation: session.SetText, Name: shop.Name([]byte("b"), ""), Text: []byte("x"), User: &nobody},
-	}, nil); err != nil {
-		t.Fatal(err)
-	}
+	nodetest.SaveSession(t, h.service, made.Key, "a", "42")
+	nodetest.SaveSession(t, h.service, made.Key, "b", "")
 	b.get("/applications").want(
 		t, http.StatusOK, `<a href="/console?application=shop">shop</a>`, `<td class="figure">2</td>`,
 	)
@@ -285,4 +277,20 @@ func TestActivity(t *testing.T) {
 	b.get("/activity").want(t, http.StatusOK, "<b>3</b> log-ins", "1 wrong password<", "<b>2</b> sessions now",
 		"<b>1</b> session ended", "</span> logged out", "03:00 UTC, log-ins: 3, wrong passwords: 1", `viewBox="0 0 144 100"`)
 	b.get("").want(t, http.StatusOK, "<b>2</b> sessions</p>")
+}
+
+func TestApplications_ShowMemoryAndIncidents(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, nodetest.Options{})
+	b := h.admin()
+	made, err := h.service.CreateApplication(t.Context(), session.Call{Operator: true},
+		session.Application{Name: "shop", MaxMemoryBytes: 64 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.get("/applications").want(t, http.StatusOK, "0 B of 64 KiB", "No unsupported commands")
+	for i := range 200 {
+		nodetest.SaveSession(t, h.service, made.Key, fmt.Sprint(i), "")
+	}
+	b.get("/applications").want(t, http.StatusOK, "64 KiB of 64 KiB", "Evicted at the memory quota")
 }

@@ -111,6 +111,7 @@ func faultOf(f protocol.Failure) fault {
 	case session.CodeNoQuorum,
 		session.CodeUnavailable,
 		session.CodeOverloaded,
+		session.CodeOutOfMemory,
 		session.CodeTooStale,
 		session.CodeIndexTimeout:
 		return newFault(codeUnavailable, "")

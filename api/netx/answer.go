@@ -112,7 +112,7 @@ func codeOf(f protocol.Failure) int {
 		return codeKey
 	case session.CodeForbidden:
 		return codeForbidden
-	case session.CodeTooLarge, session.CodeSessionLimit, session.CodeThrottled:
+	case session.CodeTooLarge, session.CodeSessionLimit, session.CodeOutOfMemory, session.CodeThrottled:
 		return codeLimit
 	case session.CodeNoQuorum, session.CodeOverloaded, session.CodeUnavailable, session.CodeTooStale:
 		return codeUnavailable

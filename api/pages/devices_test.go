@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -32,16 +33,7 @@ func (h *house) inShop(user string) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	shop, err := h.service.OpenApplication(h.t.Context(), session.Call{Key: made.Key}, "shop")
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	change := session.ValueChange{
-		Operation: session.SetText, Name: shop.Name([]byte("a"), ""), Text: []byte("x"), User: &user,
-	}
-	if _, _, err := h.service.ChangeValues(h.t.Context(), shop, []session.ValueChange{change}, nil); err != nil {
-		h.t.Fatal(err)
-	}
+	nodetest.SaveSession(h.t, h.service, made.Key, "a", user)
 }
 
 func TestDevices(t *testing.T) {

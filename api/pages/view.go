@@ -58,7 +58,8 @@ func problemOf(shown *session.Error) *problem {
 	switch shown.Code {
 	case session.CodeUnauthenticated:
 		p.Code = problemWrong
-	case session.CodeNoQuorum, session.CodeUnavailable, session.CodeOverloaded, session.CodeTooStale:
+	case session.CodeNoQuorum, session.CodeUnavailable, session.CodeOverloaded, session.CodeTooStale,
+		session.CodeOutOfMemory:
 		p.Code = problemUnavailable
 	case session.CodeOutcomeUnknown, session.CodeIndexTimeout, session.CodeInternal:
 		p.Code = problemUnknown

@@ -2,75 +2,120 @@ package resp
 
 import (
 	"fmt"
+	"strings"
+	"time"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// clientCommands are those by which clients introduce themselves and find out whom they speak to. Most libraries do not
-// work without an answer to some of them.
 func clientCommands() []command {
 	return []command{
-		{name: "CLIENT", least: 1, most: -1, run: (*conn).client},
-		{name: "INFO", most: -1, run: (*conn).info},
-		{name: "COMMAND", most: -1, run: (*conn).commandInfo},
+		{name: "client", arity: -2},
+		{name: "client|getname", arity: 2, run: (*conn).clientGetName},
+		{name: "client|id", arity: 2, run: (*conn).clientID},
+		{name: "client|info", arity: 2, run: (*conn).clientInfo},
+		{name: "client|list", arity: -2, run: (*conn).clientList},
+		{name: "client|no-evict", arity: 3, run: (*conn).clientSwitch},
+		{name: "client|no-touch", arity: 3, run: (*conn).clientSwitch},
+		{name: "client|setinfo", arity: 4, run: (*conn).clientSetInfo},
+		{name: "client|setname", arity: 3, run: (*conn).clientSetName},
 	}
 }
 
-// maxClientName of CLIENT SETNAME.
-const maxClientName = 128
-
-func (c *conn) client(args [][]byte) {
-	switch word, rest := args[0], args[1:]; {
-	case is(word, "SETNAME") && len(rest) == 1:
-		if len(rest[0]) > maxClientName {
-			c.fail(refusal("ERR Client names are too long here"))
-			return
-		}
-		c.clientName = string(rest[0])
-		c.out.ok()
-	case is(word, "GETNAME"):
-		if c.clientName == "" {
-			c.out.null()
-			return
-		}
-		c.out.text(c.clientName)
-	case is(word, "ID"):
-		c.out.integer(c.id)
-	case is(word, "INFO"), is(word, "LIST"): // of this connection: others are nobody's business
-		c.out.lines(fmt.Sprintf("id=%d addr=%s name=%s db=%d resp=%d\n",
-			c.id, c.net.RemoteAddr(), oneLine(c.clientName), c.database, c.proto()))
-	case is(word, "SETINFO"), is(word, "NO-EVICT"), is(word, "NO-TOUCH"):
-		c.out.ok()
-	default: // MAINT_NOTIFICATIONS and TRACKING, too: an OK would promise messages that never come
-		c.fail(refusal("ERR unknown subcommand '" + oneLine(string(word[:min(len(word), 40)])) + "'. Try CLIENT HELP."))
-	}
+// clientInfo is the state of a connection that CLIENT LIST shows.
+type clientInfo struct {
+	name, library, libraryVersion string
+	protocol                      int64
+	db, channels, patterns        int
+	blocked                       bool
 }
 
-func (c *conn) proto() int {
-	if c.out.resp3 {
-		return 3
-	}
-	return 2
+func (c *conn) updateClient(update func(*clientInfo)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	update(&c.client)
+	c.out.resp3 = c.client.protocol == 3
 }
 
-// info answers the same whatever section is asked for. ioredis reads "loading", valkey-glide "role".
-func (c *conn) info([][]byte) {
-	text := "# Server\r\nredis_version:" + redisVersion + "\r\nredis_mode:standalone\r\n" +
-		"# Persistence\r\nloading:0\r\n# Replication\r\nrole:master\r\nconnected_slaves:0\r\n"
-	if n, err := c.server.service.CountValues(c.ctx, c.app, session.ValueFilter{}); err == nil && n > 0 {
-		text += fmt.Sprintf("# Keyspace\r\ndb%d:keys=%d,expires=%d,avg_ttl=0\r\n", c.database, n, n)
+const maxLabelBytes = 512
+
+func validateLabel(subject, label string) error {
+	if len(label) > maxLabelBytes {
+		return keyspace.Error(fmt.Sprintf("%s %s cannot exceed %d bytes", keyspace.CodeTooLarge, subject, maxLabelBytes))
 	}
-	c.out.lines(text)
+	if strings.ContainsFunc(label, func(r rune) bool { return r < '!' || r > '~' }) {
+		return keyspace.Error("ERR " + subject + " cannot contain spaces, newlines or special characters.")
+	}
+	return nil
 }
 
-// commandInfo answers COMMAND and what follows it with nothing: redis-cli asks for its help texts.
-func (c *conn) commandInfo(args [][]byte) {
-	switch {
-	case len(args) > 0 && is(args[0], "COUNT"):
-		c.out.integer(int64(len(c.server.commands)))
-	case len(args) > 0 && is(args[0], "DOCS"):
-		c.out.pairs(0)
-	default:
-		c.out.array(0)
+func (c *conn) setLabel(field *string, subject, label string) (keyspace.Reply, error) {
+	err := validateLabel(subject, label)
+	if err == nil {
+		c.updateClient(func(*clientInfo) { *field = label })
 	}
+	return keyspace.OK(), err
+}
+
+func (c *conn) clientSetName(r request) (keyspace.Reply, error) {
+	return c.setLabel(&c.client.name, "Client names", r.args[0])
+}
+
+func (c *conn) clientSetInfo(r request) (keyspace.Reply, error) {
+	switch keyword(r.args[0]) {
+	case "lib-name":
+		return c.setLabel(&c.client.library, r.args[0], r.args[1])
+	case "lib-ver":
+		return c.setLabel(&c.client.libraryVersion, r.args[0], r.args[1])
+	}
+	return keyspace.Reply{}, keyspace.Error("ERR Unrecognized option '" + truncate(r.args[0], maxEchoBytes) + "'")
+}
+
+func (c *conn) clientGetName(request) (keyspace.Reply, error) {
+	if c.client.name == "" {
+		return keyspace.Reply{}, nil
+	}
+	return keyspace.Bulk(c.client.name), nil
+}
+
+func (c *conn) clientID(request) (keyspace.Reply, error) { return keyspace.Int(c.id), nil }
+
+// clientSwitch accepts exemptions from mechanisms that do not exist here: maxmemory-clients and LRU statistics.
+func (c *conn) clientSwitch(r request) (keyspace.Reply, error) {
+	if value := keyword(r.args[0]); value != "on" && value != "off" {
+		return keyspace.Reply{}, keyspace.ErrSyntax
+	}
+	return keyspace.OK(), nil
+}
+
+func (c *conn) clientInfo(request) (keyspace.Reply, error) {
+	return verbatim(c.describe(c.app.name)), nil
+}
+
+// clientList lists the connections of the same application to this node.
+func (c *conn) clientList(r request) (keyspace.Reply, error) {
+	if len(r.args) > 0 {
+		return keyspace.Reply{}, unsupportedError("CLIENT LIST with a filter")
+	}
+	var list strings.Builder
+	for _, other := range c.app.connections() {
+		list.WriteString(other.describe(c.app.name))
+	}
+	return verbatim(list.String()), nil
+}
+
+// describe may be called by any goroutine.
+func (c *conn) describe(user string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i, state := c.client, "N"
+	if i.blocked {
+		state = "b"
+	} else if i.channels+i.patterns > 0 {
+		state = "P"
+	}
+	return fmt.Sprintf(
+		"id=%d addr=%s laddr=%s name=%s age=%d flags=%s db=%d sub=%d psub=%d user=%s resp=%d lib-name=%s lib-ver=%s\n",
+		c.id, c.transport.raw.RemoteAddr(), c.transport.raw.LocalAddr(), i.name, time.Since(c.createdAt)/time.Second,
+		state, i.db, i.channels, i.patterns, user, i.protocol, i.library, i.libraryVersion)
 }

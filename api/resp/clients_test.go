@@ -13,7 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (h *house) goRedis(protocol int) *goredis.Client {
+func (h *fixture) goRedis(protocol int) *goredis.Client {
 	c := goredis.NewClient(&goredis.Options{
 		Addr: h.address, Username: "shop", Password: h.secret.Reveal(), Protocol: protocol, ClientName: "test", DB: 2,
 	})
@@ -31,11 +31,10 @@ func must[T any](t *testing.T) func(T, error) T {
 	}
 }
 
-// TestGoRedis is a client of others' making, in both protocols.
-func TestGoRedis(t *testing.T) {
+func TestGoRedis_Works(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []int{2, 3} {
-		ctx, c := t.Context(), newHouse(t).goRedis(protocol)
+		ctx, c := t.Context(), start(t).goRedis(protocol)
 		must[string](t)(c.Ping(ctx).Result())
 		must[string](t)(c.Set(ctx, "scs:session:a", "\x00\xff\r\n", 1799999*time.Millisecond).Result())
 		if got := must[string](t)(c.Get(ctx, "scs:session:a").Result()); got != "\x00\xff\r\n" {
@@ -52,6 +51,12 @@ func TestGoRedis(t *testing.T) {
 			t.Errorf("got %v", got)
 		}
 		must[bool](t)(c.SetIFEQ(ctx, "scs:session:a", "new", "\x00\xff\r\n", time.Hour).Val() == "OK", nil)
+		if got, err := c.Command(ctx).Result(); err != nil || !got["get"].ReadOnly || got["mset"].StepCount != 2 {
+			t.Errorf("COMMAND: got %v, %v", got, err)
+		}
+		if got, err := c.ClientInfo(ctx).Result(); err != nil || got.Name != "test" || got.DB != 2 {
+			t.Errorf("CLIENT INFO: got %v, %v", got, err)
+		}
 		commands, err := c.TxPipelined(ctx, func(p goredis.Pipeliner) error {
 			p.HIncrBy(ctx, "h", "a", 4)
 			p.Expire(ctx, "h", time.Minute)
@@ -73,10 +78,10 @@ func TestGoRedis(t *testing.T) {
 	}
 }
 
-// TestListsWorkWithoutNames: what SCAN and KEYS answer works as a name, for this application alone.
-func TestListsWorkWithoutNames(t *testing.T) {
+// What SCAN and KEYS answer works as a name, for this application alone.
+func TestScan_ReturnsHandles(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := start(t)
 	ctx, c := t.Context(), h.goRedis(3)
 	for i := range 25 {
 		must[string](t)(c.Set(ctx, "sess:secret"+string(rune('a'+i)), i, time.Hour).Result())
@@ -86,7 +91,7 @@ func TestListsWorkWithoutNames(t *testing.T) {
 	for i := c.Scan(ctx, 0, "sess:*", 10).Iterator(); i.Next(ctx); {
 		listed = append(listed, i.Val())
 	}
-	if len(listed) != 25 || !strings.HasPrefix(listed[0], "sess:~listed~") ||
+	if len(listed) != 25 || !strings.HasPrefix(listed[0], "sess:handle") ||
 		strings.Contains(strings.Join(listed, ""), "secret") {
 		t.Fatalf("got %d names: %.200q", len(listed), listed)
 	}
@@ -113,8 +118,8 @@ func TestListsWorkWithoutNames(t *testing.T) {
 	if got := must[int64](t)(c.Exists(ctx, "sess:secreta", listed[0], "sess:secretz"[:11]+"y").Result()); got != 1 {
 		t.Errorf("EXISTS: got %d", got)
 	}
-	for _, e := range h.values {
-		if n := c.Exists(ctx, "sess:"+e.id.String(), e.id.String()).Val(); n != 0 {
+	for _, s := range h.sessionsOf("") {
+		if n := c.Exists(ctx, "sess:"+s.ID.String(), s.ID.String()).Val(); n != 0 {
 			t.Error("a session's public id works as a name")
 		}
 	}
@@ -124,11 +129,10 @@ func TestListsWorkWithoutNames(t *testing.T) {
 	}
 }
 
-// TestRedigo sends what scs and gorilla send.
-func TestRedigo(t *testing.T) {
+func TestRedigo_Works(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	c, err := redis.Dial("tcp", h.address, redis.DialUsername("shop"), redis.DialPassword(h.key.Reveal()),
+	h := start(t)
+	c, err := redis.Dial("tcp", h.address, redis.DialUsername("shop"), redis.DialPassword(h.secret.Reveal()),
 		redis.DialDatabase(1), redis.DialClientName("test"))
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +140,7 @@ func TestRedigo(t *testing.T) {
 	defer c.Close()
 	c.Send("MULTI")
 	c.Send("SET", "scs:session:a", []byte{0, 1})
-	c.Send("PEXPIREAT", "scs:session:a", time.Now().Add(time.Hour).UnixMilli())
+	c.Send("PEXPIREAT", "scs:session:a", h.node.Now().Add(time.Hour).UnixMilli())
 	if got, err := redis.Values(c.Do("EXEC")); err != nil || len(got) != 2 || got[0] != "OK" || got[1] != int64(1) {
 		t.Errorf("got %v, %v", got, err)
 	}
@@ -152,73 +156,38 @@ func TestRedigo(t *testing.T) {
 	}
 }
 
-// TestClientsTryAgain: go-redis repeats what was answered with LOADING.
-func TestClientsTryAgain(t *testing.T) {
+// Go-redis repeats what was answered with LOADING.
+func TestGoRedis_RetriesSafely(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := start(t)
 	ctx, c := t.Context(), h.goRedis(3)
 	must[string](t)(c.Set(ctx, "k", "v", 0).Result())
-	h.setFailure(session.ErrNoQuorum())
-	h.mu.Lock()
-	h.calls = nil
-	h.mu.Unlock()
+	h.fail(session.ErrNoQuorum())
+	h.execs.Store(0)
 	if err := c.Get(ctx, "k").Err(); err == nil || !strings.HasPrefix(err.Error(), "LOADING ") {
 		t.Errorf("got %v", err)
 	}
-	if calls, _ := h.taken(); len(calls) < 2 {
-		t.Errorf("asked %d times, want some", len(calls))
+	if n := h.execs.Swap(0); n < 2 {
+		t.Errorf("%d attempts, want several", n)
+	}
+	h.fail(session.ErrOutcomeUnknown())
+	if err := c.Incr(ctx, "n").Err(); err == nil || h.execs.Load() != 1 {
+		t.Errorf("unknown outcome: got %v after %d attempts, want one", err, h.execs.Load())
 	}
 }
 
-// TestScripts are those of the usual libraries, with the texts' SHA-1 and with the texts.
-func TestScripts(t *testing.T) {
+func TestGoRedis_LoadsScriptsOnDemand(t *testing.T) {
 	t.Parallel()
-	const redisPyRelease = `
-        local token = redis.call('get', KEYS[1])
-        if not token or token ~= ARGV[1] then
-            return 0
-        end
-        redis.call('del', KEYS[1])
-        return 1
-    `
-	h := newHouse(t)
-	w := h.open()
-	for _, step := range []struct{ line, want string }{
-		{"SET a_LOCK host|1 NX PX 30000", "+OK"},
-		{"SET a_LOCK host|2 NX PX 30000", "null"},
-		{"EVALSHA b70c2384248f88e6b75b9f89241a180f856ad852 1 a_LOCK host|2", ":0"},
-		{"EVALSHA b70c2384248f88e6b75b9f89241a180f856ad852 1 a_LOCK host|1", ":1"},
-		{"evalsha eb0c00d98f6f33b4262419a509002884540f30be 1 k.lock token1-x 6 2000", "+OK"},
-		{"evalsha eb0c00d98f6f33b4262419a509002884540f30be 1 k.lock token2-x 6 2000", "null"},
-		{"evalsha eb0c00d98f6f33b4262419a509002884540f30be 1 k.lock token1-y 6 2000", "+OK"},
-		{"evalsha 5a22d7e8431313862816d4416b5e46dd70fc340d 1 k.lock token1-y 90000", "+OK"},
-		{"evalsha 5a22d7e8431313862816d4416b5e46dd70fc340d 1 k.lock token1-x 90000", "null"},
-		{"TTL k.lock", ":90"},
-		{"evalsha 66e1084c2d842a7e8c271925aae90219fac4e129 1 k.lock token1-x", "null"},
-		{"evalsha 9470c810040e272ee6c579d8d4331aaf6332a7b1 1 k.lock token1-x", "null"},
-		{"evalsha 9470c810040e272ee6c579d8d4331aaf6332a7b1 1 k.lock token1-y", "+OK"},
-		{"SET lock:x t NX PX 30000", "+OK"},
-		{"EVALSHA f335028e570b0f7f958d558097d9857b8dd9b09b 1 lock:x t 30000 0", ":1"},
-		{"TTL lock:x", ":60"},
-		{"EVALSHA f335028e570b0f7f958d558097d9857b8dd9b09b 1 lock:x t 30000 1", ":1"},
-		{"TTL lock:x", ":30"},
-		{"EVALSHA 86adac77e1e4eac7090cbbe12386ad98a2b4124c 1 lock:x t 10000", ":1"},
-		{"TTL lock:x", ":10"},
-		{"EVALSHA 0000000000000000000000000000000000000000 1 k t", "-NOSCRIPT No matching script. Please use EVAL."},
-		{"SCRIPT EXISTS c3f8721cbb97f72bc19e972846bd7aaf91901658 x", "[:1 :0]"},
-		{"DBSIZE", ":0"},
-	} {
-		if got := w.line(step.line); got != step.want {
-			t.Errorf("%s: got %s, want %s", step.line, got, step.want)
+	ctx, c := t.Context(), start(t).goRedis(3)
+	release := goredis.NewScript(`return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0`)
+	for range 2 {
+		if !c.SetNX(ctx, "lock", "mine", time.Minute).Val() || c.SetNX(ctx, "lock", "other", time.Minute).Val() {
+			t.Error("the lock is not exclusive")
 		}
-	}
-	if got := w.do("SCRIPT", "LOAD", redisPyRelease); got != `"c3f8721cbb97f72bc19e972846bd7aaf91901658"` {
-		t.Errorf("SCRIPT LOAD: got %s", got)
-	}
-	if got := w.do("EVAL", redisPyRelease, "1", "lock:x", "t"); got != ":1" {
-		t.Errorf("EVAL: got %s", got)
-	}
-	if got := w.do("EVAL", "return 1", "0"); !strings.Contains(got, "unknown command") {
-		t.Errorf("another script: got %s", got)
+		for want, token := range []string{"other", "mine"} {
+			if got, err := release.Run(ctx, c, []string{"lock"}, token).Int(); got != want || err != nil {
+				t.Errorf("release by %s: got %d, %v", token, got, err)
+			}
+		}
 	}
 }

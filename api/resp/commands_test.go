@@ -3,23 +3,21 @@ package resp_test
 import (
 	"strings"
 	"testing"
-
-	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestForms has every form of every command that libraries were seen to send, and those of Redis' own guide for
+// TestCommands_Reply has every form of every command that libraries were seen to send, and those of Redis' own guide for
 // sessions.
 //
-// It is 2026-01-02 there (nodetest.Start). A session without a TTL of its own has that of its policy.
-func TestForms(t *testing.T) {
+// It is 2026-01-02 there (nodetest.Start).
+func TestCommands_Reply(t *testing.T) {
 	t.Parallel()
 	for name, script := range map[string]string{
-		"texts": `
+		"strings": `
 			GET k → null
 			SET k v → +OK
 			GET k → "v"
 			get k → "v"
-			TTL k → :1800
+			TTL k → :-1
 			SET k v EX 1800 → +OK
 			TTL k → :1800
 			SET k w PX 1800000 → +OK
@@ -43,7 +41,7 @@ func TestForms(t *testing.T) {
 			GETEX k EX 100 → "c"
 			TTL k → :100
 			GETEX k PERSIST → "c"
-			TTL k → :1800
+			TTL k → :-1
 			GETEX none EX 100 → null
 			GETDEL k → "c"
 			GETDEL k → null
@@ -65,7 +63,7 @@ func TestForms(t *testing.T) {
 			SET k y IFEQ x GET → "x"
 			SET k z IFEQ x GET → "y"
 			GET k → "y"
-			SET k z IFDEQ 0 → -ERR this option is not spoken here
+			SET k z IFDEQ 0 ~ -UNSUPPORTED
 			DELEX k IFEQ x → :0
 			DELEX k IFNE y → :0
 			DELIFEQ k x → :0
@@ -74,7 +72,7 @@ func TestForms(t *testing.T) {
 			SET k v → +OK
 			DELEX k IFNE x → :1
 			DELEX k → :0
-			DELEX k IFEQ → -ERR syntax error`,
+			DELEX k IFEQ ~ -ERR wrong number`,
 		"names": `
 			SET a 1 → +OK
 			SET b 1 → +OK
@@ -162,7 +160,7 @@ func TestForms(t *testing.T) {
 			EXEC → -ERR EXEC without MULTI
 			DISCARD → -ERR DISCARD without MULTI
 			MULTI → +OK
-			LPUSH k v ~ -ERR unknown command
+			XADD k v → -UNSUPPORTED XADD is not supported by Hydrastore
 			SET k w → +QUEUED
 			EXEC → -EXECABORT Transaction discarded because of previous errors.
 			GET k → "v"
@@ -182,7 +180,17 @@ func TestForms(t *testing.T) {
 			GET k → +QUEUED
 			EXEC → ["z"]
 			MULTI → +OK
-			EXEC → []`,
+			EXEC → []
+			MULTI → +OK
+			SELECT 1 → +QUEUED
+			INCR k → +QUEUED
+			INFO nothing → +QUEUED
+			EVAL return(redis.call('incr','k')) 0 → +QUEUED
+			EXEC → [+OK :1 "" :2]
+			GET k → "2"
+			MULTI → +OK
+			SUBSCRIBE c ~ -UNSUPPORTED
+			EXEC ~ -EXECABORT`,
 		"the connection": `
 			PING → +PONG
 			PING x → "x"
@@ -192,7 +200,7 @@ func TestForms(t *testing.T) {
 			SELECT 0 → +OK
 			GET k → null
 			SELECT 16 → -ERR DB index is out of range
-			SELECT x → -ERR invalid DB index
+			SELECT x → -ERR value is not an integer or out of range
 			CLIENT SETNAME n → +OK
 			CLIENT GETNAME → "n"
 			client SETINFO LIB-NAME ioredis → +OK
@@ -200,7 +208,13 @@ func TestForms(t *testing.T) {
 			INFO REPLICATION ~ role:master
 			info ~ loading:0
 			COMMAND DOCS → []
-			COMMAND → []
+			COMMAND INFO get nope → [["get" :2 [+readonly] :1 :1 :1 [] [] [] []] null]
+			COMMAND GETKEYS EVAL x 2 a b c → ["a" "b"]
+			INFO keyspace ~ db2:keys=1,expires=0,
+			CONFIG GET maxmemory-p* DATABASES → ["databases" "16" "maxmemory-policy" "noeviction"]
+			CONFIG SET maxmemory 1 ~ -UNSUPPORTED
+			CLIENT TRACKING ON ~ -UNSUPPORTED CLIENT TRACKING
+			WAIT 1 0 → :0
 			HELLO 4 → -NOPROTO unsupported protocol version
 			HELLO ~ "proto" :2
 			HELLO 3 ~ "proto" :3
@@ -208,13 +222,14 @@ func TestForms(t *testing.T) {
 			HSET h a 1 → :1
 			HGETALL h → {"a" "1"}
 			MGET k → [null3]
-			SUBSCRIBE x ~ -ERR unknown command 'SUBSCRIBE', with args beginning with: 'x'
+			RESET → +RESET
+			GET k ~ -NOAUTH
 			QUIT → +OK
-			PING → (EOF)`,
+			PING → (closed)`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newNode(t, session.Application{}).open()
+			w := start(t).open()
 			for line := range strings.Lines(script) {
 				line = strings.TrimSpace(line)
 				if line == "" {

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api/certfile"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // Config is copied by New and not changed afterwards. Start from DefaultConfig.
@@ -27,13 +26,12 @@ type Config struct {
 	MaxConnections int
 	// MaxConnectionsPerNetwork of them may come from one IPv4 /24 or IPv6 /48. Default 4,096; 0 = no such limit.
 	MaxConnectionsPerNetwork int
-	// MaxCommandBytes of one command with all its arguments; a longer one costs the connection. Libraries delete all their
-	// sessions by one command that names each. Default 8 MiB.
+	// MaxCommandBytes bounds one command, counting 16 more bytes for each argument. A longer one is skipped and gets the
+	// error TOOLARGE. Default 8 MiB.
 	MaxCommandBytes int
-	// MaxValueBytes of one session, as the service has it: what alone is longer does not go to the log. Default 64 KiB.
-	MaxValueBytes int
-	// MaxHeldBytes of all commands at once that are longer than 4 KiB. Where they are spent, such commands are refused.
-	// Default 64 MiB.
+	// MaxHeldBytes bounds the memory of all connections beyond 8 KiB each: commands, MULTI queues, watches, subscriptions,
+	// read-ahead, and unsent replies and messages. One application gets at most half. At the limit, commands get the error
+	// OOM and clients that do not read are disconnected. At least twice MaxCommandBytes; default 64 MiB.
 	MaxHeldBytes int64
 
 	// LoginTimeout bounds the time from the connection to its AUTH, ReadTimeout that from a command's first byte to its
@@ -51,15 +49,13 @@ type Config struct {
 	Logger *slog.Logger
 	// Registerer takes the metrics of this package. Default: a registry that nobody reads.
 	Registerer prometheus.Registerer
-	// Now is the clock by which sessions end. Default time.Now.
-	Now func() time.Time
 }
 
 // DefaultConfig returns the defaults that the fields tell of.
 func DefaultConfig() Config {
 	return Config{
 		MaxConnections: 16384, MaxConnectionsPerNetwork: 4096,
-		MaxCommandBytes: 8 << 20, MaxValueBytes: session.DefaultApplicationValueBytes, MaxHeldBytes: 64 << 20,
+		MaxCommandBytes: 8 << 20, MaxHeldBytes: 64 << 20,
 		LoginTimeout: 10 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: 30 * time.Second,
 		RequestTimeout: 5 * time.Second, DrainDelay: 2 * time.Second,
 	}
@@ -71,8 +67,7 @@ func (c Config) Validate() error {
 		atLeast("max connections", int64(c.MaxConnections), 1),
 		atLeast("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
 		atLeast("max command bytes", int64(c.MaxCommandBytes), smallBuffer),
-		atLeast("max value bytes", int64(c.MaxValueBytes), 1),
-		atLeast("max held bytes", c.MaxHeldBytes, int64(c.MaxCommandBytes)),
+		atLeast("max held bytes", c.MaxHeldBytes, 2*int64(c.MaxCommandBytes)),
 		atLeast("login timeout", int64(c.LoginTimeout), 1),
 		atLeast("read timeout", int64(c.ReadTimeout), 1),
 		atLeast("write timeout", int64(c.WriteTimeout), 1),
@@ -100,9 +95,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Registerer == nil {
 		c.Registerer = prometheus.NewRegistry()
-	}
-	if c.Now == nil {
-		c.Now = time.Now
 	}
 	return c
 }

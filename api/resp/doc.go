@@ -1,26 +1,22 @@
-// Package resp speaks the part of the Redis protocol that session libraries use. Applications keep their sessions here
-// by changing the address of their Redis. The sessions themselves, and all rules about them, are behind
-// [session.Applications].
+// Package resp is the connection layer of the Redis protocol (RESP2 and RESP3). It implements the commands that concern
+// a connection, and passes data commands and scripts to a [session.Keyspace].
 //
-// # From a packet to its answer
+// # Request flow
 //
-//  1. [reader] splits what has arrived into commands. Nothing is copied.
-//  2. A command's parse function says which values it reads and which changes it makes (an [operation]).
-//  3. Once all that has arrived is parsed, consecutive reads are one ReadValues, and consecutive changes are one
-//     ChangeValues. So a pipeline costs one round through the cluster, not one for each command.
-//  4. Each operation writes its answer, in order. All answers leave in one write.
+// Each connection has one goroutine, which alone writes to the socket. A slow client therefore delays only itself.
 //
-// A connection has a goroutine of its own, until it has done nothing but read for a while. Then a [poller] waits for
-// its next command, and answers the reads of many connections after one confirmation.
+//  1. The reader parses a command and charges it to the connection's memory account.
+//  2. A data command, or a whole MULTI block, joins the current batch as one transaction.
+//  3. The batch is executed when the input runs dry, when it is full, or before a connection command. A pipeline thus
+//     shares its round trips through the cluster.
+//  4. The replies are written in order. While a write stalls, a temporary goroutine reads ahead, because many clients
+//     send a whole pipeline before they read.
 //
-// # Why an own reader
-//
-// github.com/tidwall/redcon reads commands without a limit on their size, before a client has authenticated, too. It
-// copies each command, and parses unfinished ones anew with every packet. It cannot write RESP3. What would be left of
-// it is a loop that accepts connections.
+// Subscribers and blocked clients also wait in a read of their socket, so they notice a disconnect. The hub of their
+// application receives the events of the state machine, and wakes them by expiring the read deadline.
 //
 // # Limits
 //
-// Every command, pipeline, buffer and wait has a limit: see [Config]. Before AUTH a connection has one small buffer, a
-// few seconds and a few attempts.
+// Every command, buffer and wait has a limit: see [Config]. Before AUTH a connection has one small buffer, a few
+// seconds and a few attempts. github.com/tidwall/redcon is not used because it has no such limits and lacks RESP3.
 package resp

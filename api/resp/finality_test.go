@@ -1,6 +1,7 @@
 package resp_test
 
 import (
+	"encoding/gob"
 	"strings"
 	"testing"
 
@@ -13,158 +14,125 @@ const (
 	loggedOut = `{"cookie":{"originalMaxAge":1800000}}`
 )
 
-// play sends each line as a command, and compares the last answer. {in} and {out} stand for values.
-func (w *wire) play(want string, lines ...string) {
-	w.t.Helper()
-	got := ""
-	for _, line := range lines {
-		words := strings.Fields(line)
-		for i, word := range words {
-			words[i] = strings.NewReplacer("{in}", loggedIn, "{out}", loggedOut).Replace(word)
-		}
-		got = w.do(words...)
-	}
-	if want = strings.NewReplacer("{in}", loggedIn, "{out}", loggedOut).Replace(want); got != want {
-		w.t.Errorf("%s: got %s, want %s", strings.Join(lines, "; "), got, want)
-	}
-}
-
-// TestUsersLogInAgainInASessionThatGoesOn: applications that log out by taking the user out of the session keep its
+// Applications that log out by taking the user out of the session keep its
 // name, whatever their library does when a session has ended.
-func TestUsersLogInAgainInASessionThatGoesOn(t *testing.T) {
+func TestLogin_ReusesAnonymousSession(t *testing.T) {
 	t.Parallel()
-	w := newNode(t, session.Application{}).open()
+	w := start(t).open()
 	w.play(`"{out}"`, "SET sess:a {in} EX 1800", "SET sess:a {out} EX 1800", "SET sess:a {in} EX 1800", "GET sess:a")
 	w.play(`"{in}"`, "SET sess:a {in} EX 1800", "GET sess:a")
 }
 
-// TestATransactionReplacesASession: DEL and HSET between MULTI and EXEC are one change, and no log-out.
-func TestATransactionReplacesASession(t *testing.T) {
+// DEL and HSET between MULTI and EXEC are one change, and no log-out.
+func TestMulti_ReplacesSession(t *testing.T) {
 	t.Parallel()
-	w := newNode(t, session.Application{}).open()
+	w := startWith(t, session.Application{UserField: "user"}).open()
 	replace := []string{"MULTI", "DEL session:a", "HSET session:a user 42 n 2", "EXPIRE session:a 1800", "EXEC"}
 	w.play("[:1 :2 :1]", append([]string{"HSET session:a user 42 old 1"}, replace...)...)
-	w.play(`["n" "2" "user" "42"]`, "HGETALL session:a")
-	w.play("[:1 :1]", "MULTI", "DEL session:a", "HINCRBY session:a n 1", "EXEC")
-	w.play("[:1 :1]", "MULTI", "HDEL session:a n", "HSET session:a n 2", "EXEC")
+	w.play(`["user" "42" "n" "2"]`, "HGETALL session:a")
 	w.play("[:0 :2 :0]", append([]string{"DEL session:a"}, replace...)...)
 	w.play("[]", "HGETALL session:a")
 }
 
-// TestCommandsThatReadFirstBringNoSessionBack: what they read themselves tells the application nothing before the
-// change.
-func TestCommandsThatReadFirstBringNoSessionBack(t *testing.T) {
+func TestTombstone_SuppressesOnlyUnconditionalWritesOfTheUser(t *testing.T) {
 	t.Parallel()
-	for _, late := range []string{
-		"GETSET a {in}", "GETSET a x", "SET a x GET", "SET a {in} GET", "SET a {in} EX 100 NX GET", "HSETNX a user 42",
-		"HINCRBY a user 42", "SETNX a {in}",
-		"WATCH a; MULTI; SET a {in}; EXEC", "WATCH a; MULTI; HSET a user 42; EXEC", "MULTI; GET a; SET a {in}; EXEC",
-		"SET a {in} IFNE x", "HMSET a user 42", "EXPIRE a 100 NX; SET a {in}", "RENAME b a; DEL a; SET a {in}",
+	for exists, writes := range map[string][]string{
+		":0": {
+			"SET @ {in}", "MSET @ {in}", "HMSET @ data {in} expiry 1797560333044", "MULTI; GET @; SET @ {in}; EXEC",
+			"EXPIRE @ 100 NX; SET @ {in}", "RENAME sess:b @; DEL @; SET @ {in}",
+			"CLIENT SETNAME " + resp.ImportName + "; GET @; SET @ {in} NX",
+		},
+		":1": {
+			"SET @ {out}", "GETSET @ {in}", "SET @ {in} GET", "SET @ {in} EX 100 NX", "SETNX @ {in}", "SET @ {in} IFNE x",
+			"HSETNX @ user 42", "HINCRBY @ user 42", "WATCH @; MULTI; SET @ {in}; EXEC",
+		},
 	} {
-		t.Run(late, func(t *testing.T) {
-			t.Parallel()
-			w := newNode(t, session.Application{}).open()
-			w.play(":1", "SET b {in}", "SET a {in}", "DEL a")
-			w.play(":0", append(strings.Split(late, "; "), "EXISTS a")...)
-		})
+		for _, lines := range writes {
+			w := start(t).open()
+			w.play(":1", "SET sess:b {in}", "SET sess:a {in}", "DEL sess:a")
+			w.play(exists, strings.Split(strings.ReplaceAll(lines+"; EXISTS @", "@", "sess:a"), "; ")...)
+		}
 	}
 }
 
-// TestPHPSavesTwiceInARequest: its own log-in is none that has ended meanwhile.
-func TestPHPSavesTwiceInARequest(t *testing.T) {
+// After a read has found no session, a write is the next login, unless the library would have chosen a new id for that.
+func TestTombstone_OutlastsAReadIfIDsAreNotReused(t *testing.T) {
 	t.Parallel()
-	w := newNode(t, session.Application{UserField: "user_id"}).open()
+	var encoded strings.Builder
+	if err := gob.NewEncoder(&encoded).Encode(map[any]any{"uid": 42}); err != nil {
+		t.Fatal(err)
+	}
+	id := func(n int) string { return strings.Repeat("a", n) }
+	for library, test := range map[string]struct{ key, value, exists string }{
+		"express":                     {"sess:a", `{"cookie":{"path":"/"},"uid":42}`, ":0"},
+		"koa-session":                 {"sess:a", `{"uid":42,"_expire":1797560333044,"_maxAge":1800000}`, ":0"},
+		"Django":                      {":1:django.contrib.sessions.cache" + id(32), `{"uid":42}`, ":0"},
+		"Flask-Session 0.7":           {"session:a", "\x82\xaa_permanent\xc3\xa3uid\x2a", ":0"},
+		"Flask-Session 0.7 with JSON": {"session:a", `{"_permanent":true,"uid":42}`, ":0"},
+		"Flask-Session 0.6":           {"session:a", "\x80\x04}\x8c\n_permanent\x88s\x8c\x03uidK*s.", ":1"},
+		"fiber":                       {"session:" + id(43), encoded.String(), ":0"},
+		"gorilla":                     {"session:" + id(103), encoded.String(), ":1"},
+		"PHP":                         {"PHPREDIS_SESSION:a", "uid|i:42;", ":1"},
+	} {
+		w := startWith(t, session.Application{UserField: "uid"}).open()
+		w.do("SET", test.key, test.value)
+		w.play(":1", "DEL "+test.key)
+		for _, want := range []string{":0", test.exists} {
+			if w.do("SET", test.key, test.value); w.do("EXISTS", test.key) != want {
+				t.Errorf("%s: EXISTS is not %s", library, want)
+			}
+		}
+	}
+}
+
+func TestTombstone_SuppressesTheRequestThatLoadedAPHPSession(t *testing.T) {
+	t.Parallel()
+	for _, value := range []string{"uid|i:42;", `a:1:{s:3:"uid";i:42;}`} {
+		h := startWith(t, session.Application{UserField: "uid"})
+		slow := h.open()
+		slow.play("null", "SET sess:a "+value, "GET sess:a", "GET b")
+		h.open().play("null", "DEL sess:a", "GET sess:a")
+		slow.play("null", "SET sess:a "+value, "GET sess:a")
+	}
+}
+
+// Its own log-in is none that has ended meanwhile.
+func TestPHP_SavesTwice(t *testing.T) {
+	t.Parallel()
+	w := startWith(t, session.Application{UserField: "user_id"}).open()
 	w.play("+OK", "SETEX PHPREDIS_SESSION:a 1800 cart|i:1;", "GET PHPREDIS_SESSION:a",
 		"SETEX PHPREDIS_SESSION:a 1800 user_id|i:42;", "SETEX PHPREDIS_SESSION:a 1800 user_id|i:42;n|i:5;")
 	w.play(`"user_id|i:42;n|i:5;"`, "GET PHPREDIS_SESSION:a")
 }
 
-// TestReadsInAPipelineCount as much as single ones: PHP saves the next session after them.
-func TestReadsInAPipelineCount(t *testing.T) {
+func TestMGet_ObservesTombstone(t *testing.T) {
 	t.Parallel()
-	h := newNode(t, session.Application{})
+	h := startWith(t, session.Application{UserField: "user_id"})
 	w, other := h.open(), h.open()
-	w.play(`"user_id|i:42;"`, "SETEX a 1800 user_id|i:42;", "GET a")
-	other.play(":1", "DEL a")
-	w.play("[null null]", "MGET a b")
-	w.play(`"user_id|i:43;"`, "SETEX a 1800 user_id|i:43;", "GET a")
+	w.play(`"user_id|i:42;"`, "SETEX sess:a 1800 user_id|i:42;", "GET sess:a")
+	other.play(":1", "DEL sess:a")
+	w.play("[null null]", "MGET sess:a b")
+	w.play(`"user_id|i:42;"`, "SETEX sess:a 1800 user_id|i:42;", "GET sess:a")
 }
 
-// TestOnlyWhatIsAskedForAsALockIsOne: some libraries take the session's id from the browser.
-func TestOnlyWhatIsAskedForAsALockIsOne(t *testing.T) {
+// A second more or less matters to what lives for seconds.
+func TestShortTTL_IsExact(t *testing.T) {
 	t.Parallel()
-	h := newNode(t, session.Application{})
+	w := start(t).open()
+	w.play(":1900", "SET sess:a x PX 1000", "PEXPIRE sess:a 1900", "PTTL sess:a")
+	w.play(":100", "SET sess:a x PX 100", "PTTL sess:a")
+}
+
+// Every command behind it is refused.
+func TestPipeline_StopsAtRevokedKey(t *testing.T) {
+	t.Parallel()
+	h := start(t)
 	w := h.open()
-	w.play("+OK", "SETEX session:x.lock 1800 {in}")
-	if got := h.sessionsOf("shop/42"); len(got) != 1 {
-		t.Errorf("got %+v, want one session", got)
-	}
-}
-
-// TestShortTimesAreExact: a second more or less matters to what lives for seconds.
-func TestShortTimesAreExact(t *testing.T) {
-	t.Parallel()
-	w := newNode(t, session.Application{}).open()
-	w.play(":1900", "SET a x PX 1000", "PEXPIRE a 1900", "PTTL a")
-	w.play(":100", "SET a x PX 100", "PTTL a")
-}
-
-// TestARevokedKeyInAPipeline: every command behind it is refused.
-func TestARevokedKeyInAPipeline(t *testing.T) {
-	t.Parallel()
-	h := newNode(t, session.Application{})
-	w := h.open()
-	if _, err := h.node.DeleteApplication(t.Context(), session.Call{Operator: true}, "shop"); err != nil {
-		t.Fatal(err)
-	}
+	h.deleteApplication()
 	w.send(encode("GET", "a") + encode("SET", "a", "x") + encode("GETSET", "a", "x") + encode("GET", "a"))
 	for range 4 {
-		if got := w.answer(); got != "-NOAUTH Authentication required." {
+		if got := w.receive(); got != "-NOAUTH Authentication required." {
 			t.Errorf("got %s", got)
 		}
-	}
-	if log := h.log.String(); strings.Contains(log, "panic") {
-		t.Errorf("the log has %s", log)
-	}
-}
-
-// behind is a node that has not applied the latest entries yet: it still knows the session that lived there.
-type behind struct {
-	session.Applications
-	knows session.Value
-}
-
-func (b *behind) PeekValue(*session.OpenedApplication, session.ValueName) session.Value {
-	return b.knows
-}
-
-// TestALateSaveOverANodeThatIsBehind: the node compares what is saved with what it knows.
-func TestALateSaveOverANodeThatIsBehind(t *testing.T) {
-	t.Parallel()
-	h := newNode(t, session.Application{})
-	a, err := h.node.OpenApplication(t.Context(), session.Call{Key: h.secret}, "shop")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := h.open()
-	w.play("+OK", `SETEX session:a 1800 {"_user_id":"42"}`)
-	slow := &behind{Applications: h.node, knows: h.node.PeekValue(a, a.Name([]byte("session:a"), "session:"))}
-	other := &house{t: t, log: &logBuffer{}, node: h.node, secret: h.secret}
-	other.serve(slow, func(c *resp.Config) { c.Now = h.node.Now })
-	w.play(":1", "DEL session:a")
-	other.open().play("+OK", `SETEX session:a 1800 {"_user_id":"42"}`)
-	w.play("null", "GET session:a")
-}
-
-// TestAFieldOverANodeThatIsBehind: a user who has just logged in over another node stays logged in.
-func TestAFieldOverANodeThatIsBehind(t *testing.T) {
-	t.Parallel()
-	h := newNode(t, session.Application{UserField: "user_id"})
-	other := &house{t: t, log: &logBuffer{}, node: h.node, secret: h.secret}
-	other.serve(&behind{Applications: h.node}, func(c *resp.Config) { c.Now = h.node.Now })
-	h.open().play(":1", "HSET session:a user_id 42")
-	other.open().play(":1", "HSET session:a cart x")
-	if got := h.sessionsOf("shop/42"); len(got) != 1 {
-		t.Errorf("got %+v, want one session", got)
 	}
 }

@@ -4,29 +4,39 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api/resp"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// house is a server on a port of its own.
-type house struct {
-	*fake   // nil over the real service
+// waitLimit bounds every wait.
+const waitLimit = time.Minute
+
+var operator = session.Call{Operator: true}
+
+// fixture is a server over the real service, with the application "shop".
+type fixture struct {
+	*faults
 	t       testing.TB
 	secret  session.Key
-	node    *nodetest.Server // nil over a fake
 	server  *resp.Server
 	address string
 	log     *logBuffer
+	metrics *prometheus.Registry
 }
 
 type logBuffer struct {
@@ -46,40 +56,101 @@ func (b *logBuffer) String() string {
 	return b.all.String()
 }
 
-// newHouse is over a fake, which shows what the protocol asks for.
-func newHouse(t testing.TB, change ...func(*resp.Config)) *house {
+func start(t testing.TB, change ...func(*resp.Config)) *fixture {
 	t.Helper()
-	h := &house{fake: newFake(), t: t, log: &logBuffer{}}
-	h.secret = h.fake.key
-	h.serve(h.fake, change...)
-	return h
+	return startWith(t, session.Application{}, change...)
 }
 
-// newNode is over the real service, with an application.
-func newNode(t testing.TB, a session.Application) *house {
+// startWith adds patterns for session keys with short ids.
+func startWith(t testing.TB, a session.Application, change ...func(*resp.Config)) *fixture {
 	t.Helper()
-	h := &house{t: t, log: &logBuffer{}, node: nodetest.New(t, nodetest.Options{})}
+	h := fixture{t: t, faults: &faults{node: nodetest.New(t, nodetest.Options{})}}
 	a.Name = "shop"
-	made, err := h.node.CreateApplication(t.Context(), session.Call{Operator: true}, a)
-	if err != nil {
-		t.Fatal(err)
-	}
-	h.secret = made.Key
-	h.serve(h.node, func(c *resp.Config) { c.Now = h.node.Now })
-	return h
+	a.SessionPatterns = append(a.SessionPatterns, "sess:{id}", "session:{id}", "scs:session:{id}", "PHPREDIS_SESSION:{id}")
+	return h.withApplication(a).peer(change...)
 }
 
-func (h *house) serve(service session.Applications, change ...func(*resp.Config)) {
+func (h *fixture) withApplication(a session.Application) *fixture {
+	created, err := h.node.CreateApplication(h.t.Context(), operator, a)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	other := *h
+	other.secret = created.Key
+	return &other
+}
+
+func (h *fixture) otherApplication() *fixture {
+	return h.withApplication(session.Application{Name: "blog"})
+}
+
+func (h *fixture) deleteApplication() {
+	if _, err := h.node.DeleteApplication(h.t.Context(), operator, "shop"); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func (h *fixture) advance(d time.Duration) {
+	if err := h.node.Log.Advance(d); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func (h *fixture) incidents() []session.Incident {
+	a, _, err := h.node.GetApplication(h.t.Context(), operator, "shop")
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	return a.Usage.Incidents
+}
+
+func (h *fixture) awaitIncident(kind session.IncidentKind, detail string) {
+	h.t.Helper()
+	eventually(h.t, "the incident "+detail, func() bool {
+		return slices.ContainsFunc(h.incidents(), func(i session.Incident) bool { return i.Kind == kind && i.Detail == detail })
+	})
+}
+
+// held returns the bytes that are charged to Config.MaxHeldBytes.
+func (h *fixture) held() float64 {
+	families, _ := h.metrics.Gather()
+	for _, f := range families {
+		if f.GetName() == "hydrastore_redis_buffer_bytes" {
+			return f.Metric[0].Gauge.GetValue()
+		}
+	}
+	return -1
+}
+
+func eventually(t testing.TB, what string, condition func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(waitLimit); !condition(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting for: %.200s", what)
+		}
+	}
+}
+
+// peer starts another server over the same state.
+func (h *fixture) peer(change ...func(*resp.Config)) *fixture {
+	peer := &fixture{
+		faults: &faults{node: h.node}, t: h.t, secret: h.secret, log: &logBuffer{}, metrics: prometheus.NewRegistry(),
+	}
+	peer.serve(change...)
+	return peer
+}
+
+func (h *fixture) serve(change ...func(*resp.Config)) {
 	t := h.t
 	t.Helper()
 	config := resp.DefaultConfig()
-	config.DrainDelay = 0
+	config.DrainDelay, config.Registerer, config.RequestTimeout = 0, h.metrics, waitLimit
 	config.Logger = slog.New(slog.NewTextHandler(h.log, nil))
 	for _, f := range change {
 		f(&config)
 	}
 	var err error
-	if h.server, err = resp.New(config, service); err != nil {
+	if h.server, err = resp.New(config, h.faults); err != nil {
 		t.Fatal(err)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -90,13 +161,16 @@ func (h *house) serve(service session.Applications, change ...func(*resp.Config)
 	served := make(chan error, 1)
 	go func() { served <- h.server.Serve(l) }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		if err := h.server.Shutdown(ctx); err != nil {
 			t.Error(err)
 		}
 		if err := <-served; err != nil {
 			t.Error(err)
+		}
+		if held, log := h.held(), h.log.String(); held != 0 || strings.Contains(log, "panic") {
+			t.Errorf("%v bytes are still charged; log:\n%s", held, log)
 		}
 	})
 }
@@ -105,26 +179,26 @@ func (h *house) serve(service session.Applications, change ...func(*resp.Config)
 type wire struct {
 	t testing.TB
 	net.Conn
-	answers *bufio.Reader
+	replies *bufio.Reader
 }
 
 // dial connects without AUTH.
-func (h *house) dial() *wire {
+func (h *fixture) dial() *wire {
 	h.t.Helper()
 	c, err := net.Dial("tcp", h.address)
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	h.t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(time.Minute))
+	c.SetDeadline(time.Now().Add(waitLimit))
 	return &wire{h.t, c, bufio.NewReader(c)}
 }
 
 // open connects and authenticates.
-func (h *house) open() *wire {
+func (h *fixture) open() *wire {
 	h.t.Helper()
 	w := h.dial()
-	if got := w.do("AUTH", "shop", h.secret.Reveal()); got != "+OK" {
+	if got := w.do("AUTH", h.secret.Reveal()); got != "+OK" {
 		h.t.Fatalf("AUTH: got %s", got)
 	}
 	return w
@@ -141,14 +215,14 @@ func encode(args ...string) string {
 
 func (w *wire) send(text string) {
 	w.t.Helper()
-	_, _ = io.WriteString(w, text) // answer tells that the connection is closed
+	_, _ = io.WriteString(w, text) // receive reports that the connection is closed
 }
 
-// do sends one command and returns its answer.
+// do sends one command and returns its reply.
 func (w *wire) do(args ...string) string {
 	w.t.Helper()
 	w.send(encode(args...))
-	return w.answer()
+	return w.receive()
 }
 
 // line is a command in words.
@@ -157,12 +231,50 @@ func (w *wire) line(text string) string {
 	return w.do(strings.Fields(text)...)
 }
 
-// answer reads one answer: +OK, -ERR …, :1, "text", null, [a b] and {a b}.
-func (w *wire) answer() string {
+// play sends each line as a command, and compares the last reply. {in} and {out} stand for session values.
+func (w *wire) play(want string, lines ...string) {
 	w.t.Helper()
-	line, err := w.answers.ReadString('\n')
-	if err != nil {
-		return "(" + err.Error() + ")"
+	values, got := strings.NewReplacer("{in}", loggedIn, "{out}", loggedOut), ""
+	for _, line := range lines {
+		got = w.line(values.Replace(line))
+	}
+	if !matches(got, values.Replace(want)) {
+		w.t.Errorf("%.200s: got %.200s, want %.200s", strings.Join(lines, "; "), got, want)
+	}
+}
+
+// await repeats a command until it has the wanted reply.
+func (w *wire) await(want, line string) {
+	w.t.Helper()
+	eventually(w.t, want+" from "+line, func() bool { return matches(w.line(line), want) })
+}
+
+func (w *wire) expect(replies ...string) {
+	w.t.Helper()
+	for _, want := range replies {
+		if got := w.receive(); !matches(got, want) {
+			w.t.Errorf("got %.200s, want %.200s", got, want)
+		}
+	}
+}
+
+// matches compares with "text", "prefix…" or "…part…".
+func matches(got, want string) bool {
+	want, prefix := strings.CutSuffix(want, "…")
+	want, part := strings.CutPrefix(want, "…")
+	return got == want || prefix && strings.HasPrefix(got, want) || part && strings.Contains(got, want)
+}
+
+const closed = "(closed)"
+
+// receive reads one reply: +OK, -ERR …, :1, "text", null, [a b], >[a b], {a b} or closed.
+func (w *wire) receive() string {
+	w.t.Helper()
+	line, err := w.replies.ReadString('\n')
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return "timeout"
+	} else if err != nil {
+		return closed
 	}
 	line = strings.TrimSuffix(line, "\r\n")
 	var n int
@@ -177,24 +289,26 @@ func (w *wire) answer() string {
 			return "null"
 		}
 		text := make([]byte, n+2)
-		if _, err := io.ReadFull(w.answers, text); err != nil {
+		if _, err := io.ReadFull(w.replies, text); err != nil {
 			w.t.Fatal(err)
 		}
 		return `"` + string(text[:n]) + `"`
-	case '*', '%':
+	case '*', '%', '>':
 		if n < 0 {
 			return "null array"
 		}
 		begin, end := "[", "]"
 		if line[0] == '%' {
 			n, begin, end = 2*n, "{", "}"
+		} else if line[0] == '>' {
+			begin = ">["
 		}
 		parts := make([]string, n)
 		for i := range parts {
-			parts[i] = w.answer()
+			parts[i] = w.receive()
 		}
 		return begin + strings.Join(parts, " ") + end
 	}
-	w.t.Fatalf("answer begins with %q", line)
+	w.t.Fatalf("reply begins with %q", line)
 	return ""
 }

@@ -3,7 +3,9 @@ package resp_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -12,10 +14,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestBeforeAuth: who has no key is told nothing and holds little.
-func TestBeforeAuth(t *testing.T) {
+// Who has no key is told nothing and holds little.
+func TestUnauthenticated_IsLimited(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := start(t)
 	const refused = "-NOAUTH Authentication required."
 	w := h.dial()
 	for _, line := range []string{"PING", "GET k", "NOPE", "SELECT 1", "CLIENT SETNAME x", "MULTI", "EXEC"} {
@@ -27,9 +29,9 @@ func TestBeforeAuth(t *testing.T) {
 		t.Errorf("HELLO 3: got %s", got)
 	}
 	const wrong = "-WRONGPASS invalid username-password pair or user is disabled."
-	other := "hs_" + strings.Repeat("A", len(h.key.Reveal())-3)
+	other := "hs_" + strings.Repeat("A", len(h.secret.Reveal())-3)
 	for _, args := range [][]string{
-		{"AUTH", other}, {"AUTH", "shop", "x"}, {"HELLO", "3", "AUTH", "other", h.key.Reveal()},
+		{"AUTH", other}, {"AUTH", "shop", "x"}, {"HELLO", "3", "AUTH", "other", h.secret.Reveal()},
 	} {
 		if got := w.do(args...); got != wrong {
 			t.Errorf("%.2q: got %s", args, got)
@@ -38,8 +40,8 @@ func TestBeforeAuth(t *testing.T) {
 	if got := w.line("PING"); !strings.HasPrefix(got, "(") {
 		t.Errorf("after three wrong keys: got %s, want a closed connection", got)
 	}
-	if calls, _ := h.taken(); len(calls) != 1 {
-		t.Errorf("the service was asked %q, want one question: what has no key's shape costs none", calls)
+	if n := h.opens.Load(); n != 1 {
+		t.Errorf("%d calls of the service, want 1: a malformed key needs none", n)
 	}
 	for name, text := range map[string]string{
 		"a long command":       "*2\r\n$4\r\nAUTH\r\n$5000\r\n",
@@ -53,19 +55,19 @@ func TestBeforeAuth(t *testing.T) {
 	} {
 		w := h.dial()
 		w.send(text)
-		if got := w.answer(); !strings.HasPrefix(got, "-ERR Protocol error: ") {
+		if got := w.receive(); !strings.HasPrefix(got, "-ERR Protocol error: ") {
 			t.Errorf("%s: got %s", name, got)
 		}
-		if got := w.answer(); !strings.HasPrefix(got, "(") {
+		if got := w.receive(); !strings.HasPrefix(got, "(") {
 			t.Errorf("%s: got %s, want a closed connection", name, got)
 		}
 	}
 }
 
-func TestWaysToAuthenticate(t *testing.T) {
+func TestAuth_AcceptsAllForms(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	key := h.key.Reveal()
+	h := start(t)
+	key := h.secret.Reveal()
 	for _, args := range [][]string{{"AUTH", key}, {"auth", "shop", key}, {"AUTH", "default", key},
 		{"HELLO", "3", "AUTH", "shop", key, "SETNAME", "n"}, {"HELLO", "2", "AUTH", "default", key}} {
 		w := h.dial()
@@ -75,24 +77,24 @@ func TestWaysToAuthenticate(t *testing.T) {
 		if got := w.line("PING"); got != "+PONG" {
 			t.Errorf("%.2q: PING: got %s", args, got)
 		}
-		h.taken()
+		h.opens.Store(0)
 		w.do(args...) // as phpredis does before every command
-		if calls, _ := h.taken(); len(calls) != 0 {
-			t.Errorf("%.2q: the same key again asked %q", args, calls)
+		if h.opens.Load() != 0 {
+			t.Errorf("%.2q: the same key again called the service", args)
 		}
 	}
 }
 
-// TestStrangersHaveToHurry: a connection without AUTH ends by itself, one with AUTH does not.
-func TestStrangersHaveToHurry(t *testing.T) {
+// A connection without AUTH ends by itself, one with AUTH does not.
+func TestLoginTimeout_ClosesConnection(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *resp.Config) { c.LoginTimeout = 50 * time.Millisecond })
+	h := start(t, func(c *resp.Config) { c.LoginTimeout = 50 * time.Millisecond })
 	known := h.dial()
 	for known.do("AUTH", h.secret.Reveal()) != "+OK" { // on a busy machine, this can be late, too
 		known = h.dial()
 	}
 	stranger := h.dial()
-	if got := stranger.answer(); !strings.HasPrefix(got, "(") {
+	if got := stranger.receive(); !strings.HasPrefix(got, "(") {
 		t.Errorf("stranger: got %s, want a closed connection", got)
 	}
 	if got := known.line("PING"); got != "+PONG" {
@@ -100,54 +102,62 @@ func TestStrangersHaveToHurry(t *testing.T) {
 	}
 }
 
-// TestUnfinishedCommandsEnd: a client that stops in the middle of a command does not keep its memory.
-func TestUnfinishedCommandsEnd(t *testing.T) {
+// A client that stops in the middle of a command does not keep its memory.
+func TestReadTimeout_ClosesConnection(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *resp.Config) { c.ReadTimeout = 50 * time.Millisecond })
+	h := start(t, func(c *resp.Config) { c.ReadTimeout = 50 * time.Millisecond })
 	w := h.open()
 	w.send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100000\r\nx")
-	if got := w.answer(); !strings.HasPrefix(got, "(") {
+	if got := w.receive(); !strings.HasPrefix(got, "(") {
 		t.Errorf("got %s, want a closed connection", got)
 	}
 }
 
-func TestLongCommands(t *testing.T) {
+func TestIdleTimeout_SparesSubscribersAndBlockedClients(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *resp.Config) { c.MaxCommandBytes, c.MaxHeldBytes = 64<<10, 64<<10 })
-	w := h.open()
-	if got := w.do("SET", "k", strings.Repeat("x", 60_000)); got != "+OK" {
-		t.Errorf("got %s", got)
+	h := start(t)
+	strict := h.peer(func(c *resp.Config) { c.IdleTimeout = 50 * time.Millisecond })
+	connect := func(line string) *wire {
+		w := strict.dial()
+		w.send(encode("AUTH", h.secret.Reveal()) + line + "\r\n")
+		w.expect("+OK")
+		return w
 	}
-	if got := w.do("STRLEN", "k"); got != ":60000" {
-		t.Errorf("got %s", got)
-	}
-	half := "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$60000\r\n" + strings.Repeat("x", 50_000)
-	w.send(half)
-	second := h.open()
-	for { // until the first command has arrived, this one fits
-		second.send(encode("SET", "k", strings.Repeat("y", 60_000)))
-		got := second.answer()
-		if strings.HasPrefix(got, "-ERR long commands of others") {
-			break
-		}
-		if got != "+OK" {
-			t.Fatalf("got %s", got)
-		}
-	}
-	w.send(strings.Repeat("x", 10_000) + "\r\n")
-	if got := w.answer(); got != "+OK" {
-		t.Errorf("the first long command: got %s", got)
-	}
-	w.send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$70000\r\n")
-	if got := w.answer(); got != "-ERR Protocol error: the command is too long" {
-		t.Errorf("got %s", got)
-	}
+	subscriber, waiter := connect("SUBSCRIBE news"), connect("BLPOP q 0")
+	subscriber.expect(`["subscribe" "news" :1]`)
+	connect("PING").expect("+PONG", closed)
+	h.open().play(":1", "RPUSH q job", "PUBLISH news x")
+	subscriber.expect(`["message" "news" "x"]`)
+	waiter.expect(`["q" "job"]`)
 }
 
-// TestFailuresOfTheCluster are told in words that libraries understand.
-func TestFailuresOfTheCluster(t *testing.T) {
+func TestHealthChecks_NeedNoQuorum(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := start(t)
+	stalled, w := h.open(), h.open()
+	entered, release := h.hold()
+	stalled.send("GET k\r\n")
+	<-entered
+	w.play("+PONG", "PING")
+	w.play("…loading:0…", "INFO")
+	close(release)
+	stalled.expect("null")
+}
+
+func TestExec_AbortsAfterAFailedWatch(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	w := h.open()
+	h.fail(session.ErrNoQuorum())
+	w.play("-LOADING …", "WATCH k")
+	h.fail(nil)
+	w.play("-EXECABORT …", "MULTI", "INCR k", "EXEC")
+	w.play("[:1]", "MULTI", "INCR k", "EXEC")
+}
+
+func TestServiceErrors_HaveCodes(t *testing.T) {
+	t.Parallel()
+	h := start(t)
 	w := h.open()
 	other := h.open()
 	w.line("SET k v")
@@ -157,74 +167,78 @@ func TestFailuresOfTheCluster(t *testing.T) {
 	}{
 		{session.ErrNoQuorum(), "-LOADING "},
 		{&session.Error{Code: session.CodeOverloaded}, "-LOADING "},
-		{session.ErrOutcomeUnknown(), "-ERR the change was sent"},
-		{session.TooLarge("application_value", "at most 5"), "-ERR application_value: at most 5"},
-		{errors.New("secret cause"), "-ERR an internal error"},
+		{session.ErrOutcomeUnknown(), "-OUTCOMEUNKNOWN "},
+		{session.TooLarge("application_value", "at most 5"), "-TOOLARGE application_value: at most 5"},
+		{errors.New("secret cause"), "-ERR internal error"},
 	} {
-		h.setFailure(test.err)
-		for _, line := range []string{"GET k", "SET k w", "SCAN 0", "KEYS *", "DBSIZE", "FLUSHDB", "WATCH k", "GETDEL k"} {
+		h.fail(test.err)
+		for _, line := range []string{"GET k", "SET k w", "WATCH k", "BLPOP q 0", "SUBSCRIBE c", "CONFIG GET *"} {
 			if got := w.line(line); !strings.HasPrefix(got, test.want) {
 				t.Errorf("%s: %s: got %s, want %s", test.err, line, got, test.want)
 			}
 		}
 	}
-	h.setFailure(session.ErrStopping()) // another node may know better
-	if got := other.pipeline("PING", "GET k", "PING"); got[0] != "+PONG" || got[1] != "(EOF)" {
+	h.fail(session.ErrStopping()) // another node may know better
+	if got := other.pipeline("PING", "GET k", "PING"); got[0] != "+PONG" || got[1] != closed {
 		t.Errorf("stopping: got %q", got)
 	}
-	h.setFailure(session.ErrUnauthenticated()) // the key was revoked
+	h.fail(session.ErrUnauthenticated()) // the key was revoked
 	if got := w.line("GET k"); got != "-NOAUTH Authentication required." {
 		t.Errorf("revoked: got %s", got)
 	}
-	h.setFailure(nil)
+	h.fail(nil)
 	if got := w.line("GET k"); got != "-NOAUTH Authentication required." {
 		t.Errorf("after that: got %s", got)
 	}
 }
 
-// TestNothingSecretIsLogged, although clients put keys and names where they do not belong.
-func TestNothingSecretIsLogged(t *testing.T) {
+func TestLogAndIncidents_HaveNoSecrets(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := start(t)
 	const name = "sess:Zm9vYmFyYmF6cXV4"
 	w := h.open()
-	w.do(h.key.Reveal(), name)
-	w.do(name, h.key.Reveal())
+	w.do(h.secret.Reveal(), name)
+	w.do(name, h.secret.Reveal())
 	for range 2 {
-		w.do("LPUSH", name, "v")
+		w.do("CLIENT", name)
+		w.do("CONFIG", "SET", name, name)
+		w.do("JSON." + name)
+		w.do("XADD", name, "v")
 		w.do("EVAL", "return '"+name+"'", "0")
 	}
-	h.setFailure(errors.New("it is so"))
+	h.fail(errors.New("it is so"))
 	w.do("GET", name)
 	h.dial().do("AUTH", "shop", "wrong-"+name)
-	log := h.log.String()
-	for _, secret := range []string{h.key.Reveal(), name, name[5:]} {
-		if strings.Contains(log, secret) {
+	h.awaitIncident(session.IncidentUnsupported, "XADD")
+	log := h.log.String() + fmt.Sprint(h.incidents())
+	for _, secret := range []string{h.secret.Reveal(), name, name[5:]} {
+		if strings.Contains(strings.ToLower(log), strings.ToLower(secret)) {
 			t.Errorf("the log holds %.8s…:\n%s", secret, log)
 		}
 	}
-	for _, want := range []string{"command=LPUSH", "command=EVAL", "key that is not valid"} {
+	for _, want := range []string{"command=XADD", "command=JSON.*", "key that is not valid"} {
 		if strings.Count(log, want) != 1 {
 			t.Errorf("the log has %q %d times, want once:\n%s", want, strings.Count(log, want), log)
 		}
 	}
 }
 
-// TestShutdownLosesNoAnswer: what has arrived is answered, then the connection ends.
-func TestShutdownLosesNoAnswer(t *testing.T) {
+// What has arrived is answered, then the connection ends.
+func TestShutdown_FinishesCommands(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	idle, busy := h.open(), h.open()
+	h := start(t)
+	idle, busy, blocked := h.open(), h.open(), h.block("BLPOP q 0")
 	entered, release := h.hold()
 	busy.send(encode("SET", "k", "v") + encode("GET", "k"))
 	<-entered
 	stopped := make(chan error, 1)
 	go func() { stopped <- h.server.Shutdown(context.Background()) }()
-	if got := idle.answer(); got != "(EOF)" {
+	if got := idle.receive(); got != closed {
 		t.Errorf("idle: got %s", got)
 	}
 	close(release)
-	if got := busy.answer() + busy.answer() + busy.answer(); got != `+OK"v"(EOF)` {
+	blocked.expect(closed)
+	if got := busy.receive() + busy.receive() + busy.receive(); got != `+OK"v"(closed)` {
 		t.Errorf("busy: got %s", got)
 	}
 	busy.Close()
@@ -234,10 +248,9 @@ func TestShutdownLosesNoAnswer(t *testing.T) {
 	}
 }
 
-// TestShutdownGivesUp when its context ends.
-func TestShutdownGivesUp(t *testing.T) {
+func TestShutdown_Aborts(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := start(t)
 	w := h.open()
 	entered, _ := h.hold()
 	w.send(encode("SET", "k", "v"))
@@ -247,7 +260,7 @@ func TestShutdownGivesUp(t *testing.T) {
 	if err := h.server.Shutdown(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
-	if _, err := io.ReadAll(w); err == nil {
-		t.Log("closed politely")
+	if _, err := io.ReadAll(w); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Error("the connection is still open")
 	}
 }

@@ -1,28 +1,22 @@
 package resp
 
 import (
-	"strings"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/connlimit"
 )
 
-// metrics of one server. Labels have the names of spoken commands only.
+// metrics of one server. Labels have the names of supported commands only.
 type metrics struct {
 	commands  *prometheus.CounterVec
 	duration  prometheus.Histogram
 	unknown   prometheus.Counter
 	wrongKeys prometheus.Counter
+
+	closedSubscribers *prometheus.CounterVec
 }
 
-// commandCounts are one command's, looked up once.
-type commandCounts struct{ good, bad prometheus.Counter }
-
-func (c *commandCounts) done()   { c.good.Inc() }
-func (c *commandCounts) failed() { c.bad.Inc() }
-
-func newMetrics(r prometheus.Registerer, connections *connlimit.Set) (*metrics, error) {
+func newMetrics(r prometheus.Registerer, connections *connlimit.Set, b *budget) (*metrics, error) {
 	m := &metrics{
 		commands: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hydrastore_redis_commands_total", Help: "Commands of the Redis protocol, by name and result (ok or error).",
@@ -35,14 +29,28 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Set) (*metrics, 
 			},
 		}),
 		unknown: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "hydrastore_redis_unknown_commands_total", Help: "Commands of Redis that are not spoken here.",
+			Name: "hydrastore_redis_unknown_commands_total", Help: "Commands that are unknown or not supported.",
 		}),
 		wrongKeys: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "hydrastore_redis_wrong_keys_total", Help: "AUTH and HELLO with a key that opens no application.",
 		}),
+		closedSubscribers: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "hydrastore_redis_subscribers_closed_total",
+			Help: "Subscribers that were disconnected, by reason: overflow, gap (snapshot or restore), no_quorum, revoked.",
+		}, []string{"reason"}),
+	}
+	for _, result := range []string{"ok", "error"} { // other commands get their series when they are first used
+		m.commands.WithLabelValues("get", result)
+	}
+	for _, reason := range []string{closedOverflow, closedGap, closedNoQuorum, closedRevoked} {
+		m.closedSubscribers.WithLabelValues(reason)
 	}
 	for _, c := range []prometheus.Collector{
-		m.commands, m.duration, m.unknown, m.wrongKeys,
+		m.commands, m.duration, m.unknown, m.wrongKeys, m.closedSubscribers,
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "hydrastore_redis_buffer_bytes",
+			Help: "Memory that connections hold for commands, transactions, subscriptions and unsent replies.",
+		}, func() float64 { return float64(b.used()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_redis_connections", Help: "Open connections of the Redis protocol.",
 		}, func() float64 { return float64(connections.Stats().Open) }),
@@ -56,9 +64,4 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Set) (*metrics, 
 		}
 	}
 	return m, nil
-}
-
-func (m *metrics) of(command string) *commandCounts {
-	name := strings.ToLower(command)
-	return &commandCounts{m.commands.WithLabelValues(name, "ok"), m.commands.WithLabelValues(name, "error")}
 }

@@ -3,15 +3,16 @@ package resp_test
 import (
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 )
 
-// pipeline sends commands in one packet and returns their answers.
+// pipeline sends commands in one packet and returns their replies.
 func (w *wire) pipeline(lines ...string) []string {
 	w.t.Helper()
 	var all strings.Builder
@@ -19,55 +20,76 @@ func (w *wire) pipeline(lines ...string) []string {
 		all.WriteString(encode(strings.Fields(line)...))
 	}
 	w.send(all.String())
-	answers := make([]string, len(lines))
-	for i := range answers {
-		answers[i] = w.answer()
+	replies := make([]string, len(lines))
+	for i := range replies {
+		replies[i] = w.receive()
 	}
-	return answers
+	return replies
 }
 
-// TestPipelinesAskOnce: what comes together goes to the cluster together, and is answered in order.
-func TestPipelinesAskOnce(t *testing.T) {
+// What comes together goes to the cluster together, and is answered in order.
+func TestPipeline_IsOneBatch(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := start(t)
 	w := h.open()
-	h.taken()
-	for _, test := range []struct {
-		lines, answers, calls []string
-	}{
-		{[]string{"GET a", "GET b", "EXISTS a b", "TTL a"}, []string{"null", "null", ":0", ":-2"}, []string{"read 5"}},
-		{[]string{"SET a 1 EX 1800", "SET b 2"}, []string{"+OK", "+OK"}, []string{"change 2"}},
-		{[]string{"HSET h data x", "EXPIRE h 1800"}, []string{":1", ":1"}, []string{"change 2"}},
-		{[]string{"MULTI", "SET c 1", "PEXPIREAT c 4102444800000", "EXEC"},
-			[]string{"+OK", "+QUEUED", "+QUEUED", "[+OK :1]"}, []string{"change 2"}},
-		{[]string{"GET a", "SET a 3", "GET a", "PING", "GET b", "GET b"},
-			[]string{`"1"`, "+OK", `"3"`, "+PONG", `"2"`, `"2"`}, []string{"read 1", "change 1", "read 1", "read 2"}},
-		{[]string{"GET a", "GET", "NOPE", "GET b"},
-			[]string{`"3"`, "-ERR wrong number of arguments for 'get' command",
-				"-ERR unknown command 'NOPE', with args beginning with: ", `"2"`}, []string{"read 1", "read 1"}},
-		{[]string{"GET a", "SET a x EX x", "GET b"},
-			[]string{`"3"`, "-ERR value is not an integer or out of range", `"2"`}, []string{"read 1", "read 1"}},
-	} {
-		if got := w.pipeline(test.lines...); !slices.Equal(got, test.answers) {
-			t.Errorf("%q:\n got %q\nwant %q", test.lines, got, test.answers)
-		}
-		if calls, _ := h.taken(); !slices.Equal(calls, test.calls) {
-			t.Errorf("%q asked %q, want %q", test.lines, calls, test.calls)
-		}
+	want := []string{
+		"+OK", `"1"`, "-ERR wrong number of arguments for 'get' command", "-ERR unknown command 'NOPE'",
+		"+OK", "+QUEUED", "+QUEUED", "[:2 :1]", "-ERR syntax error", `"2"`,
+	}
+	applied := h.node.Log.Applied()
+	got := w.pipeline("SET a 1", "GET a", "GET", "NOPE", "MULTI", "INCR a", "EXPIRE a 9", "EXEC", "SET a x y", "GET a")
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if calls, entries := h.execs.Load(), h.node.Log.Applied()-applied; calls != 1 || entries != 1 {
+		t.Errorf("%d calls and %d log entries, want one of each", calls, entries)
 	}
 }
 
-// TestLongPipelines have more commands than go to the cluster at once, and more answers than are kept.
-func TestLongPipelines(t *testing.T) {
+// Requests and replies both exceed the socket buffers.
+func TestPipeline_MayBeWrittenBeforeReading(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	const n = 2000
+	w := start(t).open()
+	w.Conn.(*net.TCPConn).SetWriteBuffer(64 << 10)
+	want := w.requestHugeReply()
+	for i := range n {
+		w.send(encode("ECHO", fmt.Sprintf("%01000d", i)))
+	}
+	w.expect(want)
+	for i := 0; i < n && !t.Failed(); i++ {
+		w.expect(fmt.Sprintf(`"%01000d"`, i))
+	}
+}
+
+func TestPipeline_MayExceedTheLargestLogCommand(t *testing.T) {
+	t.Parallel()
+	lines := make([]string, 800)
+	for i := range lines {
+		lines[i] = fmt.Sprintf("SET sess:%d %015000d", i, i)
+	}
+	if got := slices.Compact(start(t).open().pipeline(lines...)); !slices.Equal(got, []string{"+OK"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestMGet_HasABoundedReply(t *testing.T) {
+	t.Parallel()
+	w := start(t).open()
+	w.play(`["x"`+strings.Repeat(" null", 5000)+"]", "SET sess:a x", "MGET sess:a"+strings.Repeat(" sess:b", 5000))
+	w.play("-TOOLARGE …", "SET sess:a "+strings.Repeat("x", 60_000), "MGET"+strings.Repeat(" sess:a", 5000))
+}
+
+func TestPipeline_SpansBatches(t *testing.T) {
+	t.Parallel()
+	h := start(t)
 	w := h.open()
 	big := strings.Repeat("x", 10_000)
 	w.do("SET", "k", big)
 	const n = 5000
 	go func() { _, _ = io.WriteString(w, strings.Repeat(encode("GET", "k"), n)) }()
 	for i := range n {
-		if got := w.answer(); len(got) != len(big)+2 {
+		if got := w.receive(); len(got) != len(big)+2 {
 			t.Fatalf("answer %d has %d bytes", i, len(got))
 		}
 	}
@@ -76,31 +98,17 @@ func TestLongPipelines(t *testing.T) {
 		names = append(names, fmt.Sprintf("k%d", i))
 		w.do("SET", names[i+1], "v")
 	}
-	h.taken()
 	if got := w.do(names...); got != ":3000" {
 		t.Errorf("DEL of many: got %s", got)
 	}
-	if calls, _ := h.taken(); !slices.Equal(calls, []string{"change 1024", "change 1024", "change 952"}) {
-		t.Errorf("DEL of many asked %q", calls)
-	}
 }
 
-// written are the operations that the log would hold.
-func written(changes []session.ValueChange) (operations []session.ValueOperation) {
-	for _, c := range changes {
-		if c.Operation != session.GetValue && c.Operation != session.TouchValue {
-			operations = append(operations, c.Operation)
-		}
-	}
-	return operations
-}
-
-// TestUnchangedWritesAreUses: libraries write the same value, or the same TTL, in every request.
-func TestUnchangedWritesAreUses(t *testing.T) {
+// Libraries write the same value, or the same TTL, in every request.
+func TestUnchangedWrite_IsATouch(t *testing.T) {
 	t.Parallel()
 	const express = `{"cookie":{"originalMaxAge":1800000,"expires":"2026-12-18T02:18:%02d.104Z","httpOnly":true,"path":"/"},"n":%d}`
 	scs := func(value string, ttl time.Duration) [][]string {
-		end := fmt.Sprint(time.Now().Add(ttl).UnixMilli())
+		end := fmt.Sprint(nodetest.Start().Add(ttl).UnixMilli())
 		return [][]string{{"MULTI"}, {"SET", "scs:session:a", value}, {"PEXPIREAT", "scs:session:a", end}, {"EXEC"}}
 	}
 	for name, test := range map[string]struct {
@@ -108,8 +116,8 @@ func TestUnchangedWritesAreUses(t *testing.T) {
 	}{
 		"connect-redis": {
 			[][]string{{"SET", "sess:a", fmt.Sprintf(express, 1, 1), "EX", "1800"}},
-			[][]string{{"SET", "sess:a", fmt.Sprintf(express, 9, 1), "EX", "1800"}, {"EXPIRE", "sess:a", "1800"}},
-			[][]string{{"SET", "sess:a", fmt.Sprintf(express, 9, 2), "EX", "1800"}},
+			[][]string{{"SET", "sess:a", fmt.Sprintf(express, 1, 1), "EX", "1800"}, {"EXPIRE", "sess:a", "1800"}},
+			[][]string{{"SET", "sess:a", fmt.Sprintf(express, 9, 1), "EX", "1800"}},
 		},
 		"phpredis": {
 			[][]string{{"SETEX", "PHPREDIS_SESSION:a", "1800", ""}},
@@ -128,21 +136,21 @@ func TestUnchangedWritesAreUses(t *testing.T) {
 		},
 		"@mgcrea/fastify-session": {
 			[][]string{{"HSET", "sess:a", "data", "{}", "expiry", "1797560333044"}, {"EXPIRE", "sess:a", "1800"}},
+			[][]string{{"HSET", "sess:a", "expiry", "1797560333044"}, {"EXPIRE", "sess:a", "1800"}},
 			[][]string{{"HSET", "sess:a", "expiry", "1797560334044"}, {"EXPIRE", "sess:a", "1799"}},
-			[][]string{{"HSET", "sess:a", "data", "{1}", "expiry", "1797560334044"}, {"EXPIRE", "sess:a", "1799"}},
 		},
 		"by hand, after Redis' guide": {
 			[][]string{{"HSET", "session:a", "user", "ann", "last_accessed_at", "1"}, {"EXPIRE", "session:a", "1800"}},
 			[][]string{
-				{"MULTI"}, {"HSET", "session:a", "last_accessed_at", "2"}, {"EXPIRE", "session:a", "1800"},
+				{"MULTI"}, {"HSET", "session:a", "last_accessed_at", "1"}, {"EXPIRE", "session:a", "1800"},
 				{"HGETALL", "session:a"}, {"EXEC"},
 			},
 			[][]string{{"HSET", "session:a", "user", "bob"}},
 		},
 		"GETEX": {
-			[][]string{{"SET", "k", "v", "EX", "100"}},
-			[][]string{{"GETEX", "k", "EX", "100"}},
-			[][]string{{"GETEX", "k", "EX", "300"}},
+			[][]string{{"SET", "sess:a", "v", "EX", "100"}},
+			[][]string{{"GETEX", "sess:a", "EX", "100"}},
+			[][]string{{"GETEX", "sess:a", "EX", "300"}},
 		},
 		"what is not there": {
 			nil,
@@ -152,45 +160,28 @@ func TestUnchangedWritesAreUses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newHouse(t)
+			h := start(t)
 			w := h.open()
-			send := func(commands [][]string) []session.ValueOperation {
-				h.taken()
+			send := func(commands [][]string) (entries uint64) {
+				before := h.node.Log.Applied()
 				for _, c := range commands {
 					if got := w.do(c...); strings.HasPrefix(got, "-") {
 						t.Fatalf("%q: got %s", c, got)
 					}
 				}
-				_, changes := h.taken()
-				return written(changes)
+				return h.node.Log.Applied() - before
 			}
-			if got := send(test.first); len(got) == 0 && len(test.first) > 0 {
+			if got := send(test.first); got == 0 && len(test.first) > 0 {
 				t.Error("the first write was not sent")
 			}
 			for range 2 {
-				if got := send(test.same); len(got) != 0 {
-					t.Errorf("the same again wrote %v, want nothing", got)
+				if got := send(test.same); got != 0 {
+					t.Errorf("the same again wrote %d entries, want nothing", got)
 				}
 			}
-			if got := send(test.other); len(got) == 0 {
+			if got := send(test.other); got == 0 {
 				t.Error("the change was not sent")
 			}
 		})
-	}
-}
-
-// TestAUseOfWhatHasChangedIsAWrite: this node may not have seen yet what another one has written.
-func TestAUseOfWhatHasChangedIsAWrite(t *testing.T) {
-	t.Parallel()
-	h := newHouse(t)
-	w := h.open()
-	w.do("SET", "k", "old", "EX", "100")
-	h.setStale()
-	w.do("SET", "k", "new", "EX", "100")
-	if got := w.do("SET", "k", "old", "EX", "100"); got != "+OK" {
-		t.Errorf("got %s", got)
-	}
-	if got := w.do("GET", "k"); got != `"old"` {
-		t.Errorf("the last write was lost: got %s", got)
 	}
 }

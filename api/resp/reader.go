@@ -1,289 +1,224 @@
 package resp
 
 import (
+	"bufio"
 	"bytes"
-	"errors"
-	"io"
-	"sync/atomic"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 const (
-	// smallBuffer is what each connection has for commands, and all that it has before AUTH.
-	smallBuffer = 4 << 10
-	// maxArguments of a command; before AUTH, maxLoginArguments.
-	maxArguments      = 1 << 16
+	// smallBuffer is the size of a connection's read buffer. It bounds inline commands, and all commands before AUTH.
+	smallBuffer       = 4 << 10
 	maxLoginArguments = 16
-	// maxLengthDigits of the numbers that say how long something is.
-	maxLengthDigits = 10
+	// maxBulkBytes is the default of proto-max-bulk-len in Redis. A longer argument is a protocol error.
+	maxBulkBytes    = 512 << 20
+	maxHeaderBytes  = 32
+	argumentCost    = 16  // a string header
+	commandOverhead = 192 // a command's entries in a batch
 )
 
-var (
-	errLength    = errors.New("invalid length")
-	errBulk      = errors.New("expected '$'")
-	errTooLong   = errors.New("the command is too long")
-	errNoRoom    = errors.New("long commands of others take all the memory that there is for them; try again")
-	errInline    = errors.New("quotes are not taken in commands of one line")
-	errOtherType = errors.New("this is no Redis client")
-)
+// protocolError is malformed input, after which the connection closes.
+type protocolError string
 
-// budget bounds the bytes that all connections hold beyond their small buffers.
-type budget struct{ left atomic.Int64 }
+func (e protocolError) Error() string { return "ERR Protocol error: " + string(e) }
 
-func (b *budget) take(n int) bool {
-	if b.left.Add(-int64(n)) >= 0 {
-		return true
-	}
-	b.left.Add(int64(n))
-	return false
+// frame is a parsed command.
+type frame struct {
+	words    []string // the name and the arguments; incomplete if rejected
+	held     int      // reserved bytes, which the receiver releases
+	rejected error    // the command was skipped because of its size
 }
 
-func (b *budget) giveBack(n int) { b.left.Add(int64(n)) }
-
-// reader splits what a client sends into commands. Their arguments are parts of its buffer, and stay valid until fill.
+// reader parses commands.
 type reader struct {
-	from   io.Reader
-	budget *budget
-	// maxBytes and maxArgs of one command.
-	maxBytes, maxArgs int
-
-	buffer     []byte
-	start, end int // buffer[start:end] belongs to no complete command yet
-	first      int // start after the last fill
-
-	// What is known of the command that begins at start.
-	read    int    // bytes that were understood
-	missing int    // arguments that are to come; 0 = it has not begun
-	size    int    // of the next argument; -1 = not known yet
-	parts   []part // the arguments, counted from start
-
-	args [][]byte // of the commands since the last fill
+	in            *bufio.Reader
+	reserve       func(bytes int) bool
+	maxBytes      int // of a command after AUTH
+	authenticated bool
+	inCommand     bool // a part of a command has been read
 }
 
-type part struct{ from, to int }
-
-func newReader(from io.Reader, b *budget) *reader {
-	return &reader{
-		from: from, budget: b, maxBytes: smallBuffer, maxArgs: maxLoginArguments,
-		buffer: make([]byte, smallBuffer), size: -1,
+// next blocks until a command has arrived. Its error is a protocolError or comes from the source.
+func (r *reader) next() (f frame, err error) {
+	for len(f.words) == 0 && f.rejected == nil && err == nil {
+		r.inCommand = false
+		var first []byte
+		if first, err = r.in.Peek(1); err != nil {
+			break
+		}
+		if r.inCommand = true; first[0] == '*' {
+			err = r.multibulk(&f)
+		} else {
+			err = r.inline(&f)
+		}
 	}
+	return f, err
 }
 
-// next returns the next command that has arrived completely: its name and arguments. nil = there is none. After an
-// error nothing that follows can be understood.
-func (r *reader) next() ([][]byte, error) {
-	for r.missing == 0 {
-		line, found, err := r.line(r.maxBytes)
-		if !found || err != nil {
-			return nil, err
-		}
-		if len(bytes.TrimSpace(line)) > 0 && line[0] != '*' {
-			return r.inline(line)
-		}
-		if len(line) > 0 && line[0] == '*' {
-			n, ok := length(line[1:])
-			switch {
-			case !ok:
-				return nil, errLength
-			case n > r.maxArgs:
-				return nil, errTooLong
-			}
-			r.missing = max(n, 0)
-		}
-		if r.missing == 0 { // an empty line, or a command of nothing: as Redis, go on with the next
-			r.skip()
-		}
+func (r *reader) multibulk(f *frame) error {
+	count, err := r.header('*', "invalid multibulk length")
+	if err != nil {
+		return err
 	}
-	for r.missing > 0 {
-		if found, err := r.argument(); !found || err != nil {
-			return nil, err
-		}
+	if !r.authenticated && count > maxLoginArguments {
+		return protocolError("unauthenticated multibulk length")
 	}
-	return r.command(), nil
-}
-
-// argument reads one argument. found false: it has not arrived yet.
-func (r *reader) argument() (found bool, err error) {
-	if r.size < 0 {
-		line, found, err := r.line(maxLengthDigits + 3)
-		if !found || err != nil {
-			return false, err
-		}
-		if len(line) == 0 || line[0] != '$' {
-			return false, errBulk
-		}
-		n, ok := length(line[1:])
-		if !ok || n < 0 {
-			return false, errLength
-		}
-		if r.read+n+2 > r.maxBytes {
-			return false, errTooLong
-		}
-		r.size = n
-	}
-	from := r.start + r.read
-	if r.end-from < r.size+2 {
-		return false, nil
-	}
-	if r.buffer[from+r.size] != '\r' || r.buffer[from+r.size+1] != '\n' {
-		return false, errLength
-	}
-	r.parts = append(r.parts, part{r.read, r.read + r.size})
-	r.read += r.size + 2
-	r.missing--
-	r.size = -1
-	return true, nil
-}
-
-// command gives the arguments that were read, and goes on to the next command.
-func (r *reader) command() [][]byte {
-	first := len(r.args)
-	for _, p := range r.parts {
-		r.args = append(r.args, r.buffer[r.start+p.from:r.start+p.to:r.start+p.to])
-	}
-	r.skip()
-	return r.args[first:len(r.args):len(r.args)]
-}
-
-func (r *reader) skip() {
-	r.start += r.read
-	r.read, r.parts = 0, r.parts[:0]
-}
-
-// line reads up to the end of a line, which has at most most bytes.
-func (r *reader) line(most int) (line []byte, found bool, err error) {
-	unread := r.buffer[r.start+r.read : r.end]
-	i := bytes.IndexByte(unread[:min(len(unread), most)], '\n')
-	if i < 0 {
-		if len(unread) >= most {
-			return nil, false, errTooLong
-		}
-		return nil, false, nil
-	}
-	r.read += i + 1
-	return bytes.TrimSuffix(unread[:i], []byte("\r")), true, nil
-}
-
-// inline reads a command that is a line of words, as people and health checks type it. A browser that was lured into
-// sending a form here is none of them.
-func (r *reader) inline(line []byte) ([][]byte, error) {
-	words := bytes.Fields(line)
-	switch {
-	case len(words) > r.maxArgs:
-		return nil, errTooLong
-	case bytes.ContainsAny(line, `"'`):
-		return nil, errInline
-	case is(words[0], "POST"), is(words[0], "HOST:"):
-		return nil, errOtherType
-	}
-	r.skip()
-	first := len(r.args)
-	r.args = append(r.args, words...)
-	return r.args[first:len(r.args):len(r.args)], nil
-}
-
-// fill reads once. Commands that next has returned are gone then.
-func (r *reader) fill() error { return r.fillFrom(r.from) }
-
-func (r *reader) fillFrom(from io.Reader) error {
-	r.forget()
-	if r.end == len(r.buffer) {
-		if err := r.grow(); err != nil {
-			return err
-		}
-	}
-	r.first = r.start
-	n, err := from.Read(r.buffer[r.end:])
-	r.end += n
-	if n > 0 {
-		return nil
+	f.words = make([]string, 0, min(max(count, 0), maxLoginArguments))
+	for i := 0; i < count && err == nil; i++ {
+		err = r.bulk(f)
 	}
 	return err
 }
 
-// forget lets go of the commands that next has returned, and of their memory.
-func (r *reader) forget() {
-	clear(r.args)
-	r.args = r.args[:0]
-	if r.start == r.end {
-		r.start, r.end = 0, 0
-		r.shrink()
+func (r *reader) bulk(f *frame) error {
+	const invalid protocolError = "invalid bulk length"
+	size, err := r.header('$', invalid)
+	switch {
+	case err != nil:
+		return err
+	case size < 0 || size > maxBulkBytes:
+		return invalid
+	case !r.authenticated && f.held+size > smallBuffer:
+		return protocolError("unauthenticated bulk length")
+	case r.admit(f, size):
+		var word string
+		word, err = r.read(size)
+		f.words = append(f.words, word)
+	default:
+		_, err = r.in.Discard(size)
 	}
+	if err != nil {
+		return err
+	}
+	excess, err := r.line(len("\r\n"), invalid)
+	if len(excess) > 0 {
+		return invalid
+	}
+	return err
 }
 
-// rewind lets next return all commands since the last fill again.
-func (r *reader) rewind() {
-	r.start, r.read, r.missing, r.size = r.first, 0, 0, -1
-	r.parts, r.args = r.parts[:0], r.args[:0]
+// admit reserves memory for the next word, or rejects the frame.
+func (r *reader) admit(f *frame, size int) bool {
+	if size += argumentCost; f.held == 0 {
+		size += commandOverhead
+	}
+	switch {
+	case f.rejected != nil:
+	case f.held+size > r.maxBytes:
+		f.rejected = keyspace.Error(fmt.Sprintf("%s the command exceeds %d bytes", keyspace.CodeTooLarge, r.maxBytes))
+	case len(f.words) == 0 && size <= commandOverhead+argumentCost+maxCommandName:
+		// The name is always read, so that EXEC, DISCARD and UNSUBSCRIBE can free an exhausted account.
+		if r.reserve(size) {
+			f.held = size
+		}
+	case r.reserve(size):
+		f.held += size
+	default:
+		f.rejected = errBuffersFull
+	}
+	return f.rejected == nil
 }
 
-// grow makes room behind what is unread.
-func (r *reader) grow() error {
-	unread := r.buffer[r.start:r.end]
-	buffer := r.buffer
-	if r.start < len(buffer)/2 { // moving alone would make little room
-		size := min(2*len(buffer), max(r.maxBytes, smallBuffer))
-		if size <= len(unread) {
-			return errTooLong
+func (r *reader) read(size int) (string, error) {
+	var word strings.Builder
+	word.Grow(size)
+	for word.Len() < size {
+		part, err := r.in.Peek(min(size-word.Len(), max(r.in.Buffered(), 1)))
+		if err != nil {
+			return "", err
 		}
-		if size > len(buffer) {
-			if !r.budget.take(size - len(buffer)) {
-				return errNoRoom
-			}
-			buffer = make([]byte, size)
+		word.Write(part)
+		_, _ = r.in.Discard(len(part))
+	}
+	return word.String(), nil
+}
+
+// header reads a line such as "$5".
+func (r *reader) header(kind byte, invalid protocolError) (int, error) {
+	line, err := r.line(maxHeaderBytes, invalid)
+	if err != nil {
+		return 0, err
+	}
+	if len(line) == 0 || line[0] != kind {
+		return 0, protocolError(fmt.Sprintf("expected '%c', got '%.1s'", kind, line))
+	}
+	n, err := strconv.Atoi(string(line[1:]))
+	if err != nil || n > math.MaxInt32 {
+		return 0, invalid
+	}
+	return n, nil
+}
+
+// line reads a line of at most limit bytes including its end. The result is valid until the next read.
+func (r *reader) line(limit int, tooLong error) ([]byte, error) {
+	for searched := 0; searched < limit; {
+		data, err := r.in.Peek(min(max(r.in.Buffered(), searched+1), limit))
+		if err != nil {
+			return nil, err
+		}
+		if i := bytes.IndexByte(data[searched:], '\n'); i >= 0 {
+			_, _ = r.in.Discard(searched + i + 1)
+			return bytes.TrimSuffix(data[:searched+i], []byte("\r")), nil
+		}
+		searched = len(data)
+	}
+	return nil, tooLong
+}
+
+// inline reads a line of words, as health checks send it. It rejects HTTP, which a web page could make a browser send.
+func (r *reader) inline(f *frame) error {
+	line, err := r.line(smallBuffer, protocolError("too big inline request"))
+	if err != nil {
+		return err
+	}
+	for rest := strings.TrimLeft(string(line), spaces); rest != ""; rest = strings.TrimLeft(rest, spaces) {
+		var word string
+		if word, rest, err = cutWord(rest); err != nil {
+			return err
+		}
+		if len(f.words) == 0 && (strings.EqualFold(word, "post") || strings.EqualFold(word, "host:")) {
+			return protocolError("this port does not serve HTTP")
+		}
+		if r.admit(f, len(word)) {
+			f.words = append(f.words, strings.Clone(word))
 		}
 	}
-	r.end = copy(buffer, unread)
-	r.start, r.buffer = 0, buffer
 	return nil
 }
 
-// shrink gives a long command's memory back.
-func (r *reader) shrink() {
-	if len(r.buffer) == smallBuffer {
-		return
+const spaces = " \t\r\v\f"
+
+// cutWord splits off the first word of an inline command, with the quoting rules of redis-cli.
+func cutWord(line string) (word, rest string, err error) {
+	i := strings.IndexAny(line, spaces+`"'`)
+	if i < 0 {
+		return line, "", nil
 	}
-	r.budget.giveBack(len(r.buffer) - smallBuffer)
-	r.buffer = make([]byte, smallBuffer)
-	if cap(r.args) > maxLoginArguments*16 {
-		r.args, r.parts = nil, nil
+	if strings.Contains(spaces, line[i:i+1]) {
+		return line[:i], line[i:], nil
 	}
+	text, quote := []byte(line[:i]), line[i]
+	for rest = line[i+1:]; rest != "" && rest[0] != quote; {
+		b, width := rest[0], 1
+		if b == '\\' && len(rest) > 1 && (quote == '"' || rest[1] == quote) {
+			b, width = unescape(rest)
+		}
+		text, rest = append(text, b), rest[width:]
+	}
+	if rest == "" || len(rest) > 1 && !strings.Contains(spaces, rest[1:2]) {
+		return "", "", protocolError("unbalanced quotes in request")
+	}
+	return string(text), rest[1:], nil
 }
 
-// began reports whether a part of a command has arrived.
-func (r *reader) began() bool { return r.start < r.end }
-
-func (r *reader) close() { r.budget.giveBack(len(r.buffer) - smallBuffer) }
-
-// length reads a number of a few digits, which may be -1.
-func length(text []byte) (n int, ok bool) {
-	if string(text) == "-1" {
-		return -1, true
+func unescape(s string) (b byte, width int) {
+	if r, _, tail, err := strconv.UnquoteChar(s, '"'); err == nil && strings.Contains("xnrtba", s[1:2]) {
+		return byte(r), len(s) - len(tail)
 	}
-	if len(text) == 0 || len(text) > maxLengthDigits {
-		return 0, false
-	}
-	for _, c := range text {
-		if c < '0' || c > '9' {
-			return 0, false
-		}
-		n = n*10 + int(c-'0')
-	}
-	return n, true
-}
-
-// is reports whether an argument is a word, which is in upper case.
-func is(argument []byte, word string) bool {
-	if len(argument) != len(word) {
-		return false
-	}
-	for i := range len(word) {
-		c := argument[i]
-		if c >= 'a' && c <= 'z' {
-			c -= 'a' - 'A'
-		}
-		if c != word[i] {
-			return false
-		}
-	}
-	return true
+	return s[1], 2
 }

@@ -1,40 +1,34 @@
 package resp
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
 )
 
 // readAll returns the commands that a reader finds, and the error that ended it.
-func readAll(r *reader) (all []string, err error) {
+func readAll(t *testing.T, from io.Reader) (all []string, err error) {
+	reserved := 0
+	r := reader{in: bufio.NewReaderSize(from, smallBuffer), maxBytes: 64 << 10, authenticated: true}
+	r.reserve = func(n int) bool { reserved += n; return true }
 	for {
-		args, err := r.next()
-		if err != nil {
+		f, err := r.next()
+		if f.held != reserved || reserved > r.maxBytes || len(strings.Join(f.words, "")) > reserved {
+			t.Errorf("%.100q holds %d bytes of %d reserved", f.words, f.held, reserved)
+		}
+		if reserved = 0; err != nil {
 			return all, err
 		}
-		if args != nil {
-			all = append(all, fmt.Sprintf("%q", args))
-			continue
-		}
-		if err := r.fill(); err != nil {
-			return all, err
-		}
+		all = append(all, fmt.Sprintf("%q", f.words))
 	}
 }
 
-func testReader(from io.Reader, room int64) *reader {
-	b := &budget{}
-	b.left.Store(room)
-	r := newReader(from, b)
-	r.maxBytes, r.maxArgs = 64<<10, 1000
-	return r
-}
-
-// FuzzReader: however a text is cut into packets, it is the same commands, and all memory comes back.
+// FuzzReader checks that packet boundaries do not matter, and that all memory is accounted for.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{
 		"*1\r\n$4\r\nPING\r\n", "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n*1\r\n$4\r\nPING\r\n",
@@ -46,33 +40,32 @@ func FuzzReader(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		const room = 1 << 20
-		whole := testReader(bytes.NewReader(text), room)
-		byByte := testReader(iotest.OneByteReader(bytes.NewReader(text)), room)
-		got, err := readAll(whole)
-		want, wantErr := readAll(byByte)
+		got, err := readAll(t, bytes.NewReader(text))
+		want, wantErr := readAll(t, iotest.OneByteReader(bytes.NewReader(text)))
 		if strings.Join(got, "\n") != strings.Join(want, "\n") || err.Error() != wantErr.Error() {
 			t.Errorf("at once: %.200q, %v\nin bytes: %.200q, %v", got, err, want, wantErr)
-		}
-		for _, r := range []*reader{whole, byByte} {
-			if len(r.buffer) > r.maxBytes {
-				t.Errorf("the buffer has %d bytes", len(r.buffer))
-			}
-			r.close()
-			if left := r.budget.left.Load(); left != room {
-				t.Errorf("%d bytes were not given back", room-left)
-			}
 		}
 	})
 }
 
-// TestBlankLines: a reader that called itself for each would need more stack than a process may have.
-func TestBlankLines(t *testing.T) {
+// A reader that called itself for each would need more stack than a process may have.
+func TestReader_SkipsBlankLines(t *testing.T) {
 	t.Parallel()
 	text := append(bytes.Repeat([]byte(" \n"), 8<<20), "PING\n"...)
-	r := testReader(bytes.NewReader(nil), 0)
-	r.buffer, r.end = text, len(text)
-	if args, err := r.next(); err != nil || len(args) != 1 || string(args[0]) != "PING" {
-		t.Errorf("got %q, %v", args, err)
+	if got, err := readAll(t, bytes.NewReader(text)); !slices.Equal(got, []string{`["PING"]`}) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestReader_UnquotesInlineCommands(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		`SET  "a b" ''`: `["SET" "a b" ""]`, `x"\x41\xff\n\"\q" 'it\'s\n'`: `["xA\xff\n\"q" "it's\\n"]`,
+		`GET "a`: "", `GET "a"b`: "", `GET "a\`: "",
+	} {
+		got, err := readAll(t, strings.NewReader(line+"\r\n"))
+		if strings.Join(got, "") != want || (err == io.EOF) != (want != "") {
+			t.Errorf("%s: got %s, %v, want %s", line, got, err, want)
+		}
 	}
 }

@@ -12,22 +12,25 @@ import (
 
 	"github.com/hydrastore/hydrastore/connlimit"
 	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/socket"
 )
 
-// Server speaks the Redis protocol for one node. Its methods are safe for concurrent use.
+// Service is the part of [session.Applications] that a Server needs.
+type Service interface {
+	OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error)
+}
+
+// Server serves the Redis protocol for one node. Its methods are safe for concurrent use.
 type Server struct {
 	config      Config
-	service     session.Applications
+	service     Service
 	tls         *tls.Config // nil = none
-	commands    map[string]*command
-	scripts     map[string]script
+	commands    commandTable
 	metrics     *metrics
 	connections *connlimit.Set
 	budget      budget
-	buffers     sync.Pool // of answers
-	values      valuePool
-	missed      missed
-	wrongKeys   seldom
+	wrongKeys   logLimiter
+	startedAt   time.Time
 	lastID      atomic.Int64
 
 	ctx      context.Context // of all calls; it ends when Shutdown gives up
@@ -35,23 +38,21 @@ type Server struct {
 	draining atomic.Bool
 	running  sync.WaitGroup
 
-	mu        sync.Mutex
-	listeners []net.Listener
-	conns     map[*conn]struct{}
-	pollers   []*poller
+	mu           sync.Mutex
+	listeners    []net.Listener
+	conns        map[*conn]struct{}
+	applications map[string]*application
 }
 
-// New makes a server that asks service. It neither listens nor starts anything.
-func New(config Config, service session.Applications) (*Server, error) {
+// New returns a server. It neither listens nor starts anything.
+func New(config Config, service Service) (*Server, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}
 	s := &Server{
-		config: config.withDefaults(), service: service, commands: commands(), scripts: knownScripts(),
-		conns: map[*conn]struct{}{},
+		config: config.withDefaults(), service: service, commands: newCommandTable(), startedAt: time.Now(),
+		conns: map[*conn]struct{}{}, applications: map[string]*application{}, budget: budget{max: config.MaxHeldBytes},
 	}
-	s.missed = missed{logger: s.config.Logger, seen: map[string]bool{}}
-	s.budget.left.Store(s.config.MaxHeldBytes)
 	s.ctx, s.cut = context.WithCancel(context.Background())
 	var err error
 	if s.tls, err = s.config.tls(); err != nil {
@@ -60,11 +61,8 @@ func New(config Config, service session.Applications) (*Server, error) {
 	s.connections = connlimit.New(connlimit.Limits{
 		Total: s.config.MaxConnections, PerSite: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrusted,
 	})
-	if s.metrics, err = newMetrics(s.config.Registerer, s.connections); err != nil {
+	if s.metrics, err = newMetrics(s.config.Registerer, s.connections, &s.budget); err != nil {
 		return nil, fmt.Errorf("register the metrics of the Redis protocol: %w", err)
-	}
-	for name, c := range s.commands {
-		c.counts = s.metrics.of(name)
 	}
 	return s, nil
 }
@@ -82,7 +80,7 @@ func (s *Server) Serve(l net.Listener) error {
 		raw, err := l.Accept()
 		switch {
 		case err == nil:
-			if limited := s.connections.Add(raw); limited != nil {
+			if limited := s.connections.Add(socket.New(raw)); limited != nil {
 				s.start(limited)
 			}
 		case s.draining.Load():
@@ -107,24 +105,17 @@ func (s *Server) start(limited *connlimit.Conn) {
 		return
 	}
 	s.conns[c] = struct{}{}
-	s.running.Add(1) // until it is forgotten
-	go s.run(c)
+	s.running.Go(func() {
+		c.serve()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.conns, c)
+	})
 }
 
-// run serves a connection until it ends or rests.
-func (s *Server) run(c *conn) {
-	if c.serve() {
-		return
-	}
-	s.mu.Lock()
-	delete(s.conns, c)
-	s.mu.Unlock()
-	s.running.Done()
-}
-
-// Shutdown goes on serving for DrainDelay, so that load balancers send nobody new. Then it takes no more connections,
-// finishes the commands that have arrived, and closes each connection behind its last answer. Libraries send what had
-// no answer again, or report a broken connection. When ctx ends first, the rest is cut off and the error says so.
+// Shutdown keeps serving for DrainDelay, so that load balancers can react. Then it stops accepting connections,
+// finishes the commands that have arrived, and closes each connection after its last reply. Blocked commands get no
+// reply. If ctx ends first, Shutdown aborts the remaining connections and returns an error.
 func (s *Server) Shutdown(ctx context.Context) error {
 	delay := time.NewTimer(s.config.DrainDelay)
 	defer delay.Stop()
@@ -147,7 +138,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.cut()
 	s.mu.Lock()
 	for c := range s.conns {
-		_ = c.limited.Close()
+		c.transport.abort()
 	}
 	s.mu.Unlock()
 	<-finished
@@ -163,9 +154,6 @@ func (s *Server) stop() {
 		_ = l.Close()
 	}
 	for c := range s.conns {
-		c.limited.SetReadDeadline(time.Now())
-	}
-	for _, p := range s.pollers {
-		p.epoll.stop()
+		c.transport.wake()
 	}
 }

@@ -53,23 +53,26 @@ func certificate(t *testing.T) (certFile, keyFile string, pool *x509.CertPool) {
 	return certFile, keyFile, pool
 }
 
-func TestTLS(t *testing.T) {
+func TestTLS_IsRequired(t *testing.T) {
 	t.Parallel()
 	certFile, keyFile, pool := certificate(t)
-	h := newHouse(t, func(c *resp.Config) { c.TLSCertFile, c.TLSKeyFile = certFile, keyFile })
+	h := start(t, func(c *resp.Config) { c.TLSCertFile, c.TLSKeyFile = certFile, keyFile })
 	c := goredis.NewClient(&goredis.Options{
-		Addr: h.address, Username: "shop", Password: h.key.Reveal(), TLSConfig: &tls.Config{RootCAs: pool},
+		Addr: h.address, Username: "shop", Password: h.secret.Reveal(), TLSConfig: &tls.Config{RootCAs: pool},
 	})
 	defer c.Close()
 	if err := c.Set(t.Context(), "k", "v", 0).Err(); err != nil {
 		t.Error(err)
+	}
+	if err := c.Do(t.Context(), "BLPOP", "q", "0.01").Err(); err != goredis.Nil { // interrupts a TLS read
+		t.Errorf("BLPOP: got %v", err)
 	}
 	if got := h.dial().line("PING"); got[0] != '(' {
 		t.Errorf("without TLS: got %s, want a closed connection", got)
 	}
 }
 
-func TestConfigIsChecked(t *testing.T) {
+func TestConfig_IsValidated(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*resp.Config){
 		"no connections":    func(c *resp.Config) { c.MaxConnections = 0 },
@@ -80,7 +83,7 @@ func TestConfigIsChecked(t *testing.T) {
 	} {
 		config := resp.DefaultConfig()
 		change(&config)
-		if _, err := resp.New(config, newFake()); err == nil {
+		if _, err := resp.New(config, nil); err == nil {
 			t.Errorf("%s: got no error", name)
 		}
 	}

@@ -1,225 +1,141 @@
 package resp
 
 import (
+	"strings"
+
+	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// transactionCommands make several commands one entry of the log.
 func transactionCommands() []command {
 	return []command{
-		{name: "MULTI", run: (*conn).multi},
-		{name: "EXEC", run: (*conn).exec},
-		{name: "DISCARD", run: (*conn).discard},
-		{name: "WATCH", least: 1, most: -1, run: (*conn).watch},
-		{name: "UNWATCH", run: (*conn).unwatch},
+		{name: "multi", arity: 1, flags: notQueued | batched, handle: (*conn).beginMulti},
+		{name: "exec", arity: 1, flags: notQueued | batched, handle: (*conn).exec},
+		{name: "discard", arity: 1, flags: notQueued, run: (*conn).discard},
+		{name: "watch", arity: -2, flags: notQueued, run: (*conn).watch},
+		{name: "unwatch", arity: 1, run: (*conn).unwatch},
 	}
 }
 
-// transaction is what came between MULTI and EXEC.
-type transaction struct {
-	queued []queuedCommand
-	bytes  int
-	broken bool // a command was refused: nothing will be done
+// multi is an open MULTI block.
+type multi struct {
+	queued []request
+	held   int
+	failed bool // a command was rejected
 }
 
-// queuedCommand has copies of its arguments: EXEC may come much later.
-type queuedCommand struct {
-	command *command
-	args    [][]byte
+// watches are the conditions of the next EXEC.
+type watches struct {
+	keys   []session.Watch
+	held   int
+	failed bool // EXEC must not run without a condition that the client requested
 }
 
-const (
-	errNested    refusal = "ERR MULTI calls can not be nested"
-	errNoMulti   refusal = "ERR EXEC without MULTI"
-	errNoDiscard refusal = "ERR DISCARD without MULTI"
-	errAborted   refusal = "EXECABORT Transaction discarded because of previous errors."
-	errLateWatch refusal = "ERR WATCH inside MULTI is not allowed"
-	errManyKeys  refusal = "ERR too many keys or commands at once"
-)
+// watchOverhead covers a session.Watch with a hashed key.
+const watchOverhead = 128
 
-func (c *conn) multi([][]byte) {
-	if c.transaction != nil {
-		c.fail(errNested)
+func (c *conn) beginMulti(r request) {
+	if c.multi != nil {
+		c.respond(r, keyspace.Reply{}, keyspace.Error("ERR MULTI calls can not be nested"))
 		return
 	}
-	c.transaction = &transaction{}
-	c.out.ok()
+	c.multi = &multi{}
+	c.respond(r, keyspace.OK(), nil)
 }
 
-// enqueue takes a command into the open transaction. It reports whether the command belongs there: EXEC does not.
-func (c *conn) enqueue(cmd *command, args [][]byte) bool {
-	t := c.transaction
-	switch cmd.name {
-	case "MULTI", "EXEC", "DISCARD", "WATCH", "QUIT", "RESET":
-		return false
-	}
-	for _, a := range args {
-		t.bytes += len(a)
-	}
+func (c *conn) queue(r request) {
 	switch {
-	case cmd.parse == nil:
-		t.broken = true
-		c.fail(errInMulti)
-	case len(t.queued) >= maxBatch || t.bytes > c.in.maxBytes:
-		t.broken = true
-		c.fail(errManyKeys)
+	case c.multi.failed:
+		c.account.release(r.held)
+	case r.held == 0: // see reader.admit
+		c.reject(r, errBuffersFull)
+		return
 	default:
-		copied := make([][]byte, len(args))
-		for i, a := range args {
-			copied[i] = append([]byte(nil), a...)
-		}
-		t.queued = append(t.queued, queuedCommand{cmd, copied})
-		c.out.simple("QUEUED")
+		c.multi.queued = append(c.multi.queued, r)
+		c.multi.held += r.held
 	}
-	return true
+	c.respond(request{}, keyspace.Status("QUEUED"), nil)
 }
 
-func (c *conn) discard([][]byte) {
-	if c.transaction == nil {
-		c.fail(errNoDiscard)
-		return
-	}
-	c.transaction, c.watches = nil, nil
-	c.out.ok()
-}
-
-func (c *conn) watch(args [][]byte) {
-	if c.transaction != nil {
-		c.fail(errLateWatch)
-		return
-	}
-	if len(args)+len(c.watches) > maxBatch {
-		c.fail(errManyKeys)
-		return
-	}
-	for _, name := range args {
-		c.read(name)
-	}
-	defer c.batch.reset()
-	if err := c.findHandles(); err != nil {
-		c.fail(err)
-		return
-	}
-	values, err := c.readUnseen(c.batch.names)
-	if err != nil {
-		c.fail(err)
-		return
-	}
-	for i := range values {
-		c.watches = append(c.watches, session.ValueWatch{Name: c.batch.names[i], Version: values[i].Version})
-	}
-	c.out.ok()
-}
-
-func (c *conn) unwatch([][]byte) {
-	c.watches = nil
-	c.out.ok()
-}
-
-// exec does the transaction as one change. Its reads see what its writes before them have done.
-func (c *conn) exec([][]byte) {
-	t, watches := c.transaction, c.watches
-	c.transaction, c.watches = nil, nil
+// reject responds to a command that was neither executed nor queued, and fails the transaction that it belongs to.
+func (c *conn) reject(r request, err error) {
 	switch {
-	case t == nil:
-		c.fail(errNoMulti)
-		return
-	case t.broken:
-		c.fail(errAborted)
-		return
+	case c.keyspace == nil:
+	case r.command != nil && r.command.name == "exec":
+		c.endTransaction()
+		err = keyspace.Error("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(err.Error(), "ERR "))
+	case c.multi != nil:
+		c.account.release(c.multi.held)
+		c.multi = &multi{failed: true}
+	case r.command != nil && r.command.name == "watch" && !strings.HasPrefix(err.Error(), "ERR "):
+		c.watches.failed = true
 	}
-	for _, q := range t.queued {
-		c.add(q.command, q.args)
-	}
-	defer c.batch.reset()
-	if err := c.findHandles(); err != nil {
-		c.fail(err)
-		return
-	}
-	changes := c.together()
-	if len(changes) > session.MaxApplicationChanges {
-		c.fail(errManyKeys)
-		return
-	}
-	results, done, err := c.changeTogether(changes, watches)
-	switch {
-	case err != nil:
-		c.fail(err)
-	case !done:
-		c.out.nullArray()
-	default:
-		c.answerTogether(results)
-	}
+	c.respond(r, keyspace.Reply{}, err)
 }
 
-// together lists what all operations read and change, in their order.
-func (c *conn) together() []session.ValueChange {
-	b := &c.batch
-	changes := make([]session.ValueChange, 0, len(b.names)+len(b.changes))
-	for i := range b.operations {
-		o := &b.operations[i]
-		switch o.kind {
-		case deciding:
-			o.kind, o.err = refused, errInMulti
-		case reading:
-			for _, name := range b.names[o.names.from:o.names.to] {
-				changes = append(changes, session.ValueChange{Operation: session.GetValue, Name: name})
+func (c *conn) exec(r request) {
+	if c.multi == nil {
+		c.respond(r, keyspace.Reply{}, keyspace.Error("ERR EXEC without MULTI"))
+		return
+	}
+	if c.multi.failed || c.watches.failed {
+		c.endTransaction()
+		c.respond(r, keyspace.Reply{}, keyspace.Error("EXECABORT Transaction discarded because of previous errors."))
+		return
+	}
+	queued, t := c.multi.queued, session.Transaction{Watches: c.watches.keys}
+	r.held += c.multi.held + c.watches.held
+	c.multi, c.watches = nil, watches{}
+	db, local := c.client.db, false
+	for i := range queued {
+		q := &queued[i]
+		t.Commands = q.appendCommands(t.Commands, db)
+		local = local || q.command.run != nil
+		if q.command.name == "select" {
+			if selected, err := parseDatabase(q.args[0]); err == nil {
+				db = selected
 			}
-		case writing:
-			changes = append(changes, b.changes[o.changes.from:o.changes.to]...)
 		}
 	}
-	markReplaced(changes)
-	return changes
-}
-
-// markReplaced finds ends behind which the transaction makes the session anew, as programs do to replace a hash.
-func markReplaced(changes []session.ValueChange) {
-	made := map[session.KeyHash]bool{}
-	for i := len(changes) - 1; i >= 0; i-- {
-		switch change := &changes[i]; change.Operation {
-		case session.SetText, session.SetFields, session.AddToField:
-			made[change.Name.Hash] = made[change.Name.Hash] || change.Condition == session.Always
-		case session.DeleteValue, session.DeleteFields: // which may delete the last one
-			change.Replaced = made[change.Name.Hash]
-		}
+	c.addJob(job{request: r, kind: jobExec, queued: queued}, t)
+	if local {
+		c.executeBatch()
 	}
 }
 
-func (c *conn) changeTogether(
-	changes []session.ValueChange, watches []session.ValueWatch,
-) (results []session.ValueResult, done bool, err error) {
-	if len(changes) == 0 && len(watches) == 0 {
-		return nil, true, nil
+func (c *conn) discard(request) (keyspace.Reply, error) {
+	if c.multi == nil {
+		return keyspace.Reply{}, keyspace.Error("ERR DISCARD without MULTI")
 	}
-	if len(watches) == 0 && !c.renewOnly(changes) {
-		if results, done, err = c.useOnly(changes); done || err != nil {
-			return results, done, err
-		}
-	}
-	c.prepare(changes)
-	return c.server.service.ChangeValues(c.ctx, c.app, changes, watches)
+	c.endTransaction()
+	return keyspace.OK(), nil
 }
 
-func (c *conn) answerTogether(results []session.ValueResult) {
-	operations := c.batch.operations
-	c.out.array(len(operations))
-	for i := range operations {
-		o := &operations[i]
-		switch o.kind {
-		case refused:
-			c.refuse(o, o.err)
-		case reading:
-			values := make([]session.Value, o.names.len())
-			for i := range values {
-				values[i] = results[i].Value
-			}
-			results = results[len(values):]
-			o.answer(c, o, values, nil)
-			o.command.counts.done()
-		case writing:
-			c.answerWrite(o, nil, results[:o.changes.len()])
-			results = results[o.changes.len():]
-		}
+func (c *conn) endTransaction() {
+	if c.multi != nil {
+		c.account.release(c.multi.held)
 	}
+	c.account.release(c.watches.held)
+	c.multi, c.watches = nil, watches{}
+}
+
+func (c *conn) watch(r request) (keyspace.Reply, error) {
+	if c.multi != nil {
+		return keyspace.Reply{}, keyspace.Error("ERR WATCH inside MULTI is not allowed")
+	}
+	size := r.held + len(r.args)*watchOverhead
+	if !c.account.reserve(size, essential) {
+		c.watches.failed = true
+		return keyspace.Reply{}, errBuffersFull
+	}
+	c.watches.held += size
+	keys, err := c.keyspace.Watch(c.requestContext(), c.client.db, r.args)
+	c.watches.keys = append(c.watches.keys, keys...)
+	c.watches.failed = c.watches.failed || err != nil
+	return keyspace.OK(), err
+}
+
+func (c *conn) unwatch(request) (keyspace.Reply, error) {
+	c.endTransaction()
+	return keyspace.OK(), nil
 }

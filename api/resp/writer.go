@@ -1,140 +1,135 @@
 package resp
 
 import (
+	"bufio"
 	"io"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
+
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// flushAt is how many bytes of answers are kept before they are sent although more is to come.
-const flushAt = 64 << 10
+const writeBuffer = 16 << 10
 
-// writer collects answers in the protocol that the client has chosen. Its first error stays.
+var (
+	writeBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, writeBuffer) }}
+	lineBreaks   = strings.NewReplacer("\r", " ", "\n", " ")
+)
+
+// writer encodes replies. It has a buffer only between a reply and the next flush. The destination keeps write errors.
 type writer struct {
 	to     io.Writer
 	resp3  bool
-	buffer []byte
-	err    error
-	silent bool // nothing more is sent
-
-	pool *sync.Pool // of *[]byte, which connections share: one that waits for its client needs none
-	lent *[]byte
+	buffer *bufio.Writer
 }
 
-// begin gets the buffer that end gives back.
-func (w *writer) begin() {
-	w.lent, _ = w.pool.Get().(*[]byte)
-	if w.lent == nil {
-		w.lent = new([]byte)
-	}
-	w.buffer = (*w.lent)[:0]
-}
-
-func (w *writer) end() error {
-	err := w.flush()
-	if cap(w.buffer) <= 2*flushAt {
-		*w.lent = w.buffer
-		w.pool.Put(w.lent)
-	}
-	w.buffer, w.lent = nil, nil
-	return err
-}
-
-func (w *writer) flush() error {
-	if len(w.buffer) > 0 && w.err == nil && !w.silent {
-		_, w.err = w.to.Write(w.buffer)
-	}
-	w.buffer = w.buffer[:0]
-	return w.err
-}
-
-func (w *writer) full() {
-	if len(w.buffer) >= flushAt {
-		_ = w.flush()
+func (w *writer) flush() {
+	if w.buffer != nil {
+		_ = w.buffer.Flush()
+		w.buffer.Reset(nil)
+		writeBuffers.Put(w.buffer)
+		w.buffer = nil
 	}
 }
 
-func (w *writer) header(kind byte, n int64) {
-	w.buffer = append(w.buffer, kind)
-	w.buffer = strconv.AppendInt(w.buffer, n, 10)
-	w.buffer = append(w.buffer, '\r', '\n')
-}
-
-func (w *writer) simple(text string) {
-	w.buffer = append(w.buffer, '+')
-	w.buffer = append(w.buffer, text...)
-	w.buffer = append(w.buffer, '\r', '\n')
-}
-
-func (w *writer) ok() { w.simple("OK") }
-
-// fail answers with an error. Its text must have one line, and begins with a code such as ERR.
-func (w *writer) fail(text string) {
-	w.buffer = append(w.buffer, '-')
-	w.buffer = append(w.buffer, text...)
-	w.buffer = append(w.buffer, '\r', '\n')
-}
-
-func (w *writer) integer(n int64) { w.header(':', n) }
-
-func (w *writer) yes(is bool) {
-	n := int64(0)
-	if is {
-		n = 1
+func (w *writer) write(s string) {
+	if w.buffer == nil {
+		w.buffer = writeBuffers.Get().(*bufio.Writer)
+		w.buffer.Reset(w.to)
 	}
-	w.integer(n)
+	_, _ = w.buffer.WriteString(s)
 }
 
-func (w *writer) bulk(value []byte) {
-	w.header('$', int64(len(value)))
-	w.buffer = append(w.buffer, value...)
-	w.buffer = append(w.buffer, '\r', '\n')
-	w.full()
+func (w *writer) line(prefix, s string) {
+	w.write(prefix)
+	w.write(s)
+	w.write("\r\n")
 }
 
-func (w *writer) text(value string) {
-	w.header('$', int64(len(value)))
-	w.buffer = append(w.buffer, value...)
-	w.buffer = append(w.buffer, '\r', '\n')
-	w.full()
+func (w *writer) number(prefix string, n int64) {
+	w.write(prefix)
+	_, _ = w.buffer.Write(append(strconv.AppendInt(w.buffer.AvailableBuffer(), n, 10), '\r', '\n'))
 }
 
-func (w *writer) null() {
+func (w *writer) bulk(prefix, s string) {
+	w.number(prefix, int64(len(s)))
+	w.line("", s)
+}
+
+func (w *writer) aggregate(prefix string, n int, elems []keyspace.Reply) {
+	w.number(prefix, int64(n))
+	for _, e := range elems {
+		w.reply(e)
+	}
+}
+
+func (w *writer) reply(r keyspace.Reply) {
 	if w.resp3 {
-		w.buffer = append(w.buffer, "_\r\n"...)
+		w.replyRESP3(r)
 	} else {
-		w.buffer = append(w.buffer, "$-1\r\n"...)
+		w.replyRESP2(r)
 	}
 }
 
-// nullArray is what EXEC answers when a watched key has changed.
-func (w *writer) nullArray() {
-	if w.resp3 {
-		w.null()
-	} else {
-		w.buffer = append(w.buffer, "*-1\r\n"...)
+func (w *writer) replyRESP2(r keyspace.Reply) {
+	switch r.Kind {
+	case keyspace.KindNull:
+		w.number("$", -1)
+	case keyspace.KindNullArray:
+		w.number("*", -1)
+	case keyspace.KindStatus:
+		w.line("+", lineBreaks.Replace(r.Str))
+	case keyspace.KindError:
+		w.line("-", lineBreaks.Replace(r.Str))
+	case keyspace.KindInt, keyspace.KindBool:
+		w.number(":", r.Int)
+	case keyspace.KindBulk, keyspace.KindKey, keyspace.KindDouble, keyspace.KindBigNumber:
+		w.bulk("$", r.Str)
+	case keyspace.KindVerbatim:
+		w.bulk("$", r.Str[len("txt:"):])
+	default:
+		w.aggregate("*", len(r.Elems), r.Elems)
 	}
 }
 
-func (w *writer) array(n int) { w.header('*', int64(n)) }
-
-// pairs begins a map of n names with their values: in RESP2, a list of both.
-func (w *writer) pairs(n int) {
-	if w.resp3 {
-		w.header('%', int64(n))
-	} else {
-		w.array(2 * n)
+func (w *writer) replyRESP3(r keyspace.Reply) {
+	switch r.Kind {
+	case keyspace.KindNull, keyspace.KindNullArray:
+		w.line("_", "")
+	case keyspace.KindDouble:
+		w.line(",", r.Str)
+	case keyspace.KindBool:
+		w.line("#", strconv.FormatBool(r.Int != 0)[:1])
+	case keyspace.KindBigNumber:
+		w.line("(", lineBreaks.Replace(r.Str))
+	case keyspace.KindVerbatim:
+		w.bulk("=", r.Str)
+	case keyspace.KindSet:
+		w.aggregate("~", len(r.Elems), r.Elems)
+	case keyspace.KindPush:
+		w.aggregate(">", len(r.Elems), r.Elems)
+	case keyspace.KindMap:
+		w.aggregate("%", len(r.Elems)/2, r.Elems)
+	case keyspace.KindPairs:
+		w.number("*", int64(len(r.Elems)/2))
+		for pair := range slices.Chunk(r.Elems, 2) {
+			w.aggregate("*", len(pair), pair)
+		}
+	default:
+		w.replyRESP2(r)
 	}
 }
 
-// lines is a text for people: in RESP3 it says so.
-func (w *writer) lines(text string) {
-	if !w.resp3 {
-		w.text(text)
-		return
+func verbatim(text string) keyspace.Reply {
+	return keyspace.Reply{Kind: keyspace.KindVerbatim, Str: "txt:" + text}
+}
+
+func bulks(words ...string) []keyspace.Reply {
+	elems := make([]keyspace.Reply, len(words))
+	for i, word := range words {
+		elems[i] = keyspace.Bulk(word)
 	}
-	w.header('=', int64(len("txt:")+len(text)))
-	w.buffer = append(w.buffer, "txt:"...)
-	w.buffer = append(w.buffer, text...)
-	w.buffer = append(w.buffer, '\r', '\n')
+	return elems
 }

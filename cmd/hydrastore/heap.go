@@ -45,6 +45,14 @@ func keepHeapSmall(ctx context.Context) {
 	}
 }
 
+// limitHeap makes Go collect garbage and release free pages before the process reaches the memory of the node. The last
+// eighth is for the program's code and for socket buffers. It does nothing when GOMEMLIMIT is set.
+func limitHeap(nodeBytes int64) {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(nodeBytes - nodeBytes/8)
+	}
+}
+
 // heap remembers the most bytes that were alive since memory was last given back.
 type heap struct{ most uint64 }
 

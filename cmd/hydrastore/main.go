@@ -25,7 +25,7 @@ func run() int {
 	go keepHeapSmall(ctx)
 	program := cli.Program{
 		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Version: version,
-		Commit: commit, Notify: notify,
+		Commit: commit, Notify: notify, LimitMemory: limitHeap,
 	}
 	return program.Run(ctx)
 }

@@ -73,6 +73,33 @@ groups:
           summary: "{{ $value | humanizePercentage }} of a limit on sessions is used. At 100% log-ins are refused."
           description: Raise the limit of the policy or the cluster, or end sessions that nobody needs.
 
+      - alert: HydrastoreMemoryBudget
+        expr: max by (job) (hydrastore_memory_used_bytes / (hydrastore_memory_budget_bytes > 0)) > 0.9
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the memory budget is used. At 100% logins are rejected."
+          description: Give the smallest node more memory, or revoke sessions.
+
+      - alert: HydrastoreApplicationMemory
+        expr: |
+          max by (job, application) (hydrastore_application_memory_bytes / (hydrastore_application_quota_bytes > 0)) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.application }} uses {{ $value | humanizePercentage }} of its memory quota."
+          description: At 100% it loses anonymous sessions, and then its writes fail. Raise its quota, or store less.
+
+      # Not increase(): the counters are replicated, so a restarted node counts old incidents again as it replays the log.
+      - alert: HydrastoreApplicationErrors
+        expr: |
+          max by (job, application, kind) (hydrastore_application_incidents_total{kind!~"evicted|stale_write"})
+            > max by (job, application, kind) (max_over_time(hydrastore_application_incidents_total[5m] offset 15m))
+        labels: {severity: warning}
+        annotations:
+          summary: Commands of {{ $labels.application }} fail ({{ $labels.kind }}). Its library may hide that.
+          description: Run hydrastore app show {{ $labels.application }} for details.
+
       - alert: HydrastorePasswordGuessing
         expr: |
           sum by (job) (rate(hydrastore_password_attempts_total{outcome=~"wrong|throttled"}[5m]))

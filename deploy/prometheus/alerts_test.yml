@@ -96,3 +96,25 @@ tests:
       - expr: *firing
         eval_time: 37h
         exp_samples: [{labels: '{alertname="HydrastoreNoBackup"}', value: 1}]
+
+  - name: an application reaches its quota after 30 minutes, and the budget is exhausted after 60
+    interval: 1m
+    input_series:
+      - {series: 'hydrastore_memory_budget_bytes{job="hydrastore"}', values: "0x10 1000x80"}
+      - {series: 'hydrastore_memory_used_bytes{job="hydrastore"}', values: "800x60 950x30"}
+      - {series: 'hydrastore_application_quota_bytes{job="hydrastore", application="shop"}', values: "0x10 750x80"}
+      - {series: 'hydrastore_application_memory_bytes{job="hydrastore", application="shop"}', values: "600x30 750x30 9x30"}
+      - {series: 'hydrastore_application_incidents_total{job="hydrastore", application="shop", kind="evicted"}', values: "0+9x90"}
+      - series: 'hydrastore_application_incidents_total{job="hydrastore", application="shop", kind="out_of_memory"}'
+        values: "5x20 2 5x10 6x60" # the dip is a restart
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m}
+      - {expr: *firing, eval_time: 29m}
+      - expr: *firing
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="HydrastoreApplicationMemory"}', value: 1}
+          - {labels: '{alertname="HydrastoreApplicationErrors"}', value: 1}
+      - expr: *firing
+        eval_time: 80m
+        exp_samples: [{labels: '{alertname="HydrastoreMemoryBudget"}', value: 1}]

@@ -18,7 +18,9 @@ type client struct {
 	command func(t *testing.T, folder string) (*exec.Cmd, error)
 	// userField is where the application keeps its user, if Hydrastore does not find that by itself.
 	userField string
-	advice    string // what else to set, for the page docs/session-libraries.md
+	// sessionPattern matches its session keys, if no built-in pattern does.
+	sessionPattern string
+	advice         string // what else to set, for the page docs/session-libraries.md
 	// breaks has the promises that the library breaks over every store, with the reason.
 	breaks map[promise]string
 	// breaksOverRedis has those that it breaks in addition when the store is plain Redis.

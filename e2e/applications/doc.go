@@ -16,6 +16,9 @@
 //	GET /list              {"sessions": 2}; 404 where the library has no list
 //	POST /clear            ends all sessions; 404 where the library cannot
 //
+// The applications of TestFrameworks also keep their caches, rate limits, locks and queues at REDIS_URL. Each has its
+// own routes and a scenario, which runs with the same expectations over Redis and over Hydrastore.
+//
 // scripts/ci-deps installs the libraries in pinned versions outside of the tree. A test without its runtime or
 // libraries is skipped, and fails with HYDRASTORE_E2E=require.
 //

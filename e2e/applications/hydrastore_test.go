@@ -24,17 +24,22 @@ func TestClientsOverHydrastore(t *testing.T) {
 			s := c.startOver(t, nodes)
 			s.usersOf = &application{nodes, c.id()}
 			c.test(t, s, c.breaks)
+			for _, got := range s.usersOf.incidents(t, s.urls) {
+				if got.Kind != "stale_write" {
+					t.Errorf("unexpected incident: %+v", got)
+				}
+			}
 		})
 	}
 }
 
 // TestViewsOfAnUnchangedSession: page views cost no entry of the log, although each of these libraries sends a write in
-// each request.
+// each request. That does not hold for libraries that store a timestamp in the value, such as @fastify/session.
 func TestViewsOfAnUnchangedSession(t *testing.T) {
 	t.Parallel()
 	const views = 40
 	nodes := startCluster(t, 1)
-	for _, folder := range []string{"node/express", "php/phpredis", "node/fastify", "python/flask-session"} {
+	for _, folder := range []string{"node/express", "php/phpredis", "python/flask-session"} {
 		t.Run(folder, func(t *testing.T) { // one after the other: they count the same entries
 			c := clientOf(t, folder)
 			b := c.startOver(t, nodes).browser(t)
@@ -157,7 +162,18 @@ func (c client) id() string { return strings.ReplaceAll(path.Join(c.folder, c.va
 // startOver runs the application once for each node of a cluster.
 func (c client) startOver(t *testing.T, nodes *cluster) *site {
 	t.Helper()
-	return c.start(t, nodes.add(t, c.id(), "--user-field", c.userField))
+	return c.start(t, nodes.add(t, c.id(), c.flags()...))
+}
+
+// flags are those that "app add" needs for the application.
+func (c client) flags() (flags []string) {
+	if c.sessionPattern != "" {
+		flags = append(flags, "--session-pattern", c.sessionPattern)
+	}
+	if c.userField != "" {
+		flags = append(flags, "--user-field", c.userField)
+	}
+	return flags
 }
 
 // start runs the application once for each address of its store.

@@ -15,7 +15,7 @@ func javaClients() []client {
 	}}
 }
 
-// java starts the Shop of a folder with the packages that scripts/ci-deps has installed for it.
+// java starts the Shop of a folder with the packages that scripts/ci-deps has installed for all of them.
 func java(t *testing.T, folder string) (*exec.Cmd, error) {
 	t.Helper()
 	for _, program := range []string{"java", "javac"} {
@@ -23,7 +23,7 @@ func java(t *testing.T, folder string) (*exec.Cmd, error) {
 			return nil, fmt.Errorf("%w: scripts/ci-deps installs it", err)
 		}
 	}
-	packages, err := installed(folder, "pom.xml")
+	packages, err := installed("java/spring", "pom.xml")
 	if err != nil {
 		return nil, err
 	}

@@ -70,6 +70,9 @@ func (c client) lateSaves() string {
 // settings are those that the application needs in addition to its address.
 func (c client) settings() string {
 	var all []string
+	if c.sessionPattern != "" {
+		all = append(all, fmt.Sprintf("`app add --session-pattern '%s'`", c.sessionPattern))
+	}
 	if c.userField != "" {
 		all = append(all, fmt.Sprintf("`app add --user-field %s`", c.userField))
 	}

@@ -3,6 +3,7 @@ package applications_test
 import (
 	"bufio"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,13 +18,15 @@ const patience = 3 * time.Minute
 // site is one application, with a process for each node of its store.
 type site struct {
 	addresses []string
+	urls      []string     // the REDIS_URL of each process
 	usersOf   *application // nil = the store does not know users
+	header    http.Header  // added to the requests of browser.send
 }
 
 // startSite starts the application once for each address of the store, side by side, and waits until all listen.
 func startSite(t *testing.T, command *exec.Cmd, stores []string) *site {
 	t.Helper()
-	s := &site{}
+	s := &site{urls: stores}
 	var ready []func()
 	for _, store := range stores {
 		address, await := startApplication(t, command, store)

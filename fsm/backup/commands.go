@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 // Options say what becomes of the sessions of a backup.
 type Options struct {
 	Origin string // names the backup in the log; at most fsm.MaxOriginBytes
-	// DropSessions leaves all sessions out.
+	// DropSessions leaves all sessions out, and the plain keys, which may be unrecognised sessions.
 	DropSessions bool
 	// Restart lets the cluster forget what it holds. Otherwise it must be empty.
 	Restart bool
@@ -30,7 +31,7 @@ type Options struct {
 // Content brings the state of a backup into a cluster, by commands of the log:
 //
 //  1. Begin. The cluster forgets what it holds and serves nobody.
-//  2. Fill: policies' history, users, sessions.
+//  2. Fill: policies' history, users, sessions, plain keys.
 //  3. Finish. The cluster serves again.
 //
 // Content is for one goroutine.
@@ -106,10 +107,39 @@ func (c *Content) Fill(into fsm.Moving, maxBytes int, send func(*fsmpb.Command) 
 	if err := history.flush(); err != nil {
 		return err
 	}
-	if err := c.fillUsers(maxBytes, send); err != nil || c.options.DropSessions {
+	if err := c.fillUsers(maxBytes, send); err != nil {
 		return err
 	}
-	return c.fillSessions(maxBytes, send)
+	if !c.options.DropSessions {
+		if err := c.fillSessions(maxBytes, send); err != nil {
+			return err
+		}
+	}
+	return c.fillKeys(maxBytes, send)
+}
+
+// fillKeys omits what belongs to the connections of the old cluster. Scripts and the notification setting stay, because
+// applications send them only when they start.
+func (c *Content) fillKeys(maxBytes int, send func(*fsmpb.Command) error) error {
+	keys := newParcel(maxBytes, func(some []*fsmpb.StoredKey) error {
+		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+			Origin: c.options.Origin, Filling: c.into.Filling, Keys: some,
+		}}})
+	})
+	snapshot := c.from.Snapshot()
+	defer snapshot.Release()
+	for k := range snapshot.Keys() {
+		if k.ExpireAt != 0 && k.ExpireAt < fsm.MaxClockMS {
+			k.ExpireAt += c.laterMS
+		}
+		if k.Db < keyspace.Databases && !c.options.DropSessions || k.Db == fsm.ScriptDatabase ||
+			k.Db == keyspace.SystemDatabase && string(k.Name) == keyspace.NotifySetting {
+			if err := keys.add(k); err != nil {
+				return err
+			}
+		}
+	}
+	return keys.flush()
 }
 
 func (c *Content) fillUsers(maxBytes int, send func(*fsmpb.Command) error) error {

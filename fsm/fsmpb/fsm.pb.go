@@ -354,21 +354,24 @@ const (
 	Outdated_OUTDATED_POLICY      Outdated = 1 // the key format of a log-in's policy, or where it keeps attributes
 	Outdated_OUTDATED_CARRIED     Outdated = 2 // the attributes that a log-in takes along from the session before
 	Outdated_OUTDATED_PLACE       Outdated = 3 // that the session's attributes are the nodes' own
+	Outdated_OUTDATED_STAGING     Outdated = 16
 )
 
 // Enum value maps for Outdated.
 var (
 	Outdated_name = map[int32]string{
-		0: "OUTDATED_UNSPECIFIED",
-		1: "OUTDATED_POLICY",
-		2: "OUTDATED_CARRIED",
-		3: "OUTDATED_PLACE",
+		0:  "OUTDATED_UNSPECIFIED",
+		1:  "OUTDATED_POLICY",
+		2:  "OUTDATED_CARRIED",
+		3:  "OUTDATED_PLACE",
+		16: "OUTDATED_STAGING",
 	}
 	Outdated_value = map[string]int32{
 		"OUTDATED_UNSPECIFIED": 0,
 		"OUTDATED_POLICY":      1,
 		"OUTDATED_CARRIED":     2,
 		"OUTDATED_PLACE":       3,
+		"OUTDATED_STAGING":     16,
 	}
 )
 
@@ -504,7 +507,7 @@ func (x PutUser_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutUser_Mode.Descriptor instead.
 func (PutUser_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{25, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{27, 0}
 }
 
 type PutPolicy_Mode int32
@@ -556,7 +559,7 @@ func (x PutPolicy_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutPolicy_Mode.Descriptor instead.
 func (PutPolicy_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{28, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{30, 0}
 }
 
 type LoginFailed_Reason int32
@@ -626,7 +629,7 @@ func (x LoginFailed_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LoginFailed_Reason.Descriptor instead.
 func (LoginFailed_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{76, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{84, 0}
 }
 
 // Entry is the payload of one log entry. Without batches it is a tick: it only carries time.
@@ -817,13 +820,15 @@ type Command struct {
 	//	*Command_LeaveCluster
 	//	*Command_PutApplication
 	//	*Command_DeleteApplication
-	//	*Command_ChangeValues
-	//	*Command_NoteNoValue
+	//	*Command_Transact
+	//	*Command_ImportKeys
 	//	*Command_DelegateSession
 	//	*Command_EndIdentity
 	//	*Command_BindDevice
 	//	*Command_RotateByDevice
 	//	*Command_HoldLease
+	//	*Command_Chunk
+	//	*Command_ReportMemory
 	Kind isCommand_Kind `protobuf_oneof:"kind"`
 	// A command of an unknown kind stops the node, unless this is set: then it does nothing.
 	Ignorable     bool `protobuf:"varint,100,opt,name=ignorable,proto3" json:"ignorable,omitempty"`
@@ -1210,19 +1215,19 @@ func (x *Command) GetDeleteApplication() *DeleteApplication {
 	return nil
 }
 
-func (x *Command) GetChangeValues() *ChangeValues {
+func (x *Command) GetTransact() *Transact {
 	if x != nil {
-		if x, ok := x.Kind.(*Command_ChangeValues); ok {
-			return x.ChangeValues
+		if x, ok := x.Kind.(*Command_Transact); ok {
+			return x.Transact
 		}
 	}
 	return nil
 }
 
-func (x *Command) GetNoteNoValue() *NoteNoValue {
+func (x *Command) GetImportKeys() *ImportKeys {
 	if x != nil {
-		if x, ok := x.Kind.(*Command_NoteNoValue); ok {
-			return x.NoteNoValue
+		if x, ok := x.Kind.(*Command_ImportKeys); ok {
+			return x.ImportKeys
 		}
 	}
 	return nil
@@ -1268,6 +1273,24 @@ func (x *Command) GetHoldLease() *HoldLease {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_HoldLease); ok {
 			return x.HoldLease
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetChunk() *Chunk {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Chunk); ok {
+			return x.Chunk
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetReportMemory() *ReportMemory {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ReportMemory); ok {
+			return x.ReportMemory
 		}
 	}
 	return nil
@@ -1436,12 +1459,12 @@ type Command_DeleteApplication struct {
 	DeleteApplication *DeleteApplication `protobuf:"bytes,121,opt,name=delete_application,json=deleteApplication,proto3,oneof"`
 }
 
-type Command_ChangeValues struct {
-	ChangeValues *ChangeValues `protobuf:"bytes,122,opt,name=change_values,json=changeValues,proto3,oneof"`
+type Command_Transact struct {
+	Transact *Transact `protobuf:"bytes,124,opt,name=transact,proto3,oneof"`
 }
 
-type Command_NoteNoValue struct {
-	NoteNoValue *NoteNoValue `protobuf:"bytes,123,opt,name=note_no_value,json=noteNoValue,proto3,oneof"`
+type Command_ImportKeys struct {
+	ImportKeys *ImportKeys `protobuf:"bytes,125,opt,name=import_keys,json=importKeys,proto3,oneof"`
 }
 
 type Command_DelegateSession struct {
@@ -1462,6 +1485,14 @@ type Command_RotateByDevice struct {
 
 type Command_HoldLease struct {
 	HoldLease *HoldLease `protobuf:"bytes,150,opt,name=hold_lease,json=holdLease,proto3,oneof"`
+}
+
+type Command_Chunk struct {
+	Chunk *Chunk `protobuf:"bytes,160,opt,name=chunk,proto3,oneof"`
+}
+
+type Command_ReportMemory struct {
+	ReportMemory *ReportMemory `protobuf:"bytes,161,opt,name=report_memory,json=reportMemory,proto3,oneof"`
 }
 
 func (*Command_CreateSession) isCommand_Kind() {}
@@ -1540,9 +1571,9 @@ func (*Command_PutApplication) isCommand_Kind() {}
 
 func (*Command_DeleteApplication) isCommand_Kind() {}
 
-func (*Command_ChangeValues) isCommand_Kind() {}
+func (*Command_Transact) isCommand_Kind() {}
 
-func (*Command_NoteNoValue) isCommand_Kind() {}
+func (*Command_ImportKeys) isCommand_Kind() {}
 
 func (*Command_DelegateSession) isCommand_Kind() {}
 
@@ -1553,6 +1584,141 @@ func (*Command_BindDevice) isCommand_Kind() {}
 func (*Command_RotateByDevice) isCommand_Kind() {}
 
 func (*Command_HoldLease) isCommand_Kind() {}
+
+func (*Command_Chunk) isCommand_Kind() {}
+
+func (*Command_ReportMemory) isCommand_Kind() {}
+
+// Chunk is a part of an encoded Command that is too large for one entry. A node sends one such command at a time, and each chunk after
+// the result of the previous one. The last chunk applies the command and has its result.
+type Chunk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`         // the same in all chunks of one attempt
+	Offset        uint32                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"` // 0 replaces the chunks that the node has staged
+	Total         uint32                 `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`   // bytes of the whole command
+	Owner         []byte                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`    // at most 32 bytes that identify the client; no owner can take all of the staging area
+	Data          []byte                 `protobuf:"bytes,5,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Chunk) Reset() {
+	*x = Chunk{}
+	mi := &file_fsm_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Chunk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Chunk) ProtoMessage() {}
+
+func (x *Chunk) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
+func (*Chunk) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Chunk) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Chunk) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Chunk) GetTotal() uint32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *Chunk) GetOwner() []byte {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
+}
+
+func (x *Chunk) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+// ReportMemory reports the memory of the origin node. The state keeps the smallest node, and derives the budget from it.
+type ReportMemory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bytes         int64                  `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Departed      string                 `protobuf:"bytes,2,opt,name=departed,proto3" json:"departed,omitempty"` // a node that is no member any more, so that its report does not count
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportMemory) Reset() {
+	*x = ReportMemory{}
+	mi := &file_fsm_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportMemory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportMemory) ProtoMessage() {}
+
+func (x *ReportMemory) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportMemory.ProtoReflect.Descriptor instead.
+func (*ReportMemory) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ReportMemory) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ReportMemory) GetDeparted() string {
+	if x != nil {
+		return x.Departed
+	}
+	return ""
+}
 
 // Authority is the key with which a command was made. Apply judges it again at the entry's clock: the key's session
 // lives and its user is enabled (else unauthenticated) and has one of the roles (else forbidden).
@@ -1573,7 +1739,7 @@ type Authority struct {
 
 func (x *Authority) Reset() {
 	*x = Authority{}
-	mi := &file_fsm_proto_msgTypes[3]
+	mi := &file_fsm_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1585,7 +1751,7 @@ func (x *Authority) String() string {
 func (*Authority) ProtoMessage() {}
 
 func (x *Authority) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[3]
+	mi := &file_fsm_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1598,7 +1764,7 @@ func (x *Authority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authority.ProtoReflect.Descriptor instead.
 func (*Authority) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{3}
+	return file_fsm_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Authority) GetKeyHash() []byte {
@@ -1663,7 +1829,7 @@ type VerifiedUser struct {
 
 func (x *VerifiedUser) Reset() {
 	*x = VerifiedUser{}
-	mi := &file_fsm_proto_msgTypes[4]
+	mi := &file_fsm_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1841,7 @@ func (x *VerifiedUser) String() string {
 func (*VerifiedUser) ProtoMessage() {}
 
 func (x *VerifiedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[4]
+	mi := &file_fsm_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1854,7 @@ func (x *VerifiedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifiedUser.ProtoReflect.Descriptor instead.
 func (*VerifiedUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{4}
+	return file_fsm_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *VerifiedUser) GetUser() string {
@@ -1722,7 +1888,7 @@ type Attribute struct {
 
 func (x *Attribute) Reset() {
 	*x = Attribute{}
-	mi := &file_fsm_proto_msgTypes[5]
+	mi := &file_fsm_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1734,7 +1900,7 @@ func (x *Attribute) String() string {
 func (*Attribute) ProtoMessage() {}
 
 func (x *Attribute) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[5]
+	mi := &file_fsm_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1747,7 +1913,7 @@ func (x *Attribute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attribute.ProtoReflect.Descriptor instead.
 func (*Attribute) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{5}
+	return file_fsm_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Attribute) GetName() string {
@@ -1774,7 +1940,7 @@ type Idempotency struct {
 
 func (x *Idempotency) Reset() {
 	*x = Idempotency{}
-	mi := &file_fsm_proto_msgTypes[6]
+	mi := &file_fsm_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +1952,7 @@ func (x *Idempotency) String() string {
 func (*Idempotency) ProtoMessage() {}
 
 func (x *Idempotency) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[6]
+	mi := &file_fsm_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1799,7 +1965,7 @@ func (x *Idempotency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Idempotency.ProtoReflect.Descriptor instead.
 func (*Idempotency) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{6}
+	return file_fsm_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Idempotency) GetScopeHash() []byte {
@@ -1871,7 +2037,7 @@ type CreateSession struct {
 
 func (x *CreateSession) Reset() {
 	*x = CreateSession{}
-	mi := &file_fsm_proto_msgTypes[7]
+	mi := &file_fsm_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1883,7 +2049,7 @@ func (x *CreateSession) String() string {
 func (*CreateSession) ProtoMessage() {}
 
 func (x *CreateSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[7]
+	mi := &file_fsm_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1896,7 +2062,7 @@ func (x *CreateSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSession.ProtoReflect.Descriptor instead.
 func (*CreateSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{7}
+	return file_fsm_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CreateSession) GetKeyHash() []byte {
@@ -2122,7 +2288,7 @@ type DelegateSession struct {
 
 func (x *DelegateSession) Reset() {
 	*x = DelegateSession{}
-	mi := &file_fsm_proto_msgTypes[8]
+	mi := &file_fsm_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2134,7 +2300,7 @@ func (x *DelegateSession) String() string {
 func (*DelegateSession) ProtoMessage() {}
 
 func (x *DelegateSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[8]
+	mi := &file_fsm_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2147,7 +2313,7 @@ func (x *DelegateSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DelegateSession.ProtoReflect.Descriptor instead.
 func (*DelegateSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{8}
+	return file_fsm_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DelegateSession) GetKeyHash() []byte {
@@ -2232,7 +2398,7 @@ type EndIdentity struct {
 
 func (x *EndIdentity) Reset() {
 	*x = EndIdentity{}
-	mi := &file_fsm_proto_msgTypes[9]
+	mi := &file_fsm_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2410,7 @@ func (x *EndIdentity) String() string {
 func (*EndIdentity) ProtoMessage() {}
 
 func (x *EndIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[9]
+	mi := &file_fsm_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2423,7 @@ func (x *EndIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndIdentity.ProtoReflect.Descriptor instead.
 func (*EndIdentity) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{9}
+	return file_fsm_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *EndIdentity) GetAuthority() *Authority {
@@ -2314,7 +2480,7 @@ type OutsideLogin struct {
 
 func (x *OutsideLogin) Reset() {
 	*x = OutsideLogin{}
-	mi := &file_fsm_proto_msgTypes[10]
+	mi := &file_fsm_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2492,7 @@ func (x *OutsideLogin) String() string {
 func (*OutsideLogin) ProtoMessage() {}
 
 func (x *OutsideLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[10]
+	mi := &file_fsm_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2505,7 @@ func (x *OutsideLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutsideLogin.ProtoReflect.Descriptor instead.
 func (*OutsideLogin) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{10}
+	return file_fsm_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *OutsideLogin) GetGrantsPolicy() bool {
@@ -2374,7 +2540,7 @@ type TouchSession struct {
 
 func (x *TouchSession) Reset() {
 	*x = TouchSession{}
-	mi := &file_fsm_proto_msgTypes[11]
+	mi := &file_fsm_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2552,7 @@ func (x *TouchSession) String() string {
 func (*TouchSession) ProtoMessage() {}
 
 func (x *TouchSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[11]
+	mi := &file_fsm_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2565,7 @@ func (x *TouchSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchSession.ProtoReflect.Descriptor instead.
 func (*TouchSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{11}
+	return file_fsm_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TouchSession) GetKeyHash() []byte {
@@ -2455,7 +2621,7 @@ type AttributeChange struct {
 
 func (x *AttributeChange) Reset() {
 	*x = AttributeChange{}
-	mi := &file_fsm_proto_msgTypes[12]
+	mi := &file_fsm_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2633,7 @@ func (x *AttributeChange) String() string {
 func (*AttributeChange) ProtoMessage() {}
 
 func (x *AttributeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[12]
+	mi := &file_fsm_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2646,7 @@ func (x *AttributeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttributeChange.ProtoReflect.Descriptor instead.
 func (*AttributeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{12}
+	return file_fsm_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AttributeChange) GetName() string {
@@ -2522,7 +2688,7 @@ type PatchAttributes struct {
 
 func (x *PatchAttributes) Reset() {
 	*x = PatchAttributes{}
-	mi := &file_fsm_proto_msgTypes[13]
+	mi := &file_fsm_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2534,7 +2700,7 @@ func (x *PatchAttributes) String() string {
 func (*PatchAttributes) ProtoMessage() {}
 
 func (x *PatchAttributes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[13]
+	mi := &file_fsm_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2547,7 +2713,7 @@ func (x *PatchAttributes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchAttributes.ProtoReflect.Descriptor instead.
 func (*PatchAttributes) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{13}
+	return file_fsm_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PatchAttributes) GetKeyHash() []byte {
@@ -2617,7 +2783,7 @@ type AlterSession struct {
 
 func (x *AlterSession) Reset() {
 	*x = AlterSession{}
-	mi := &file_fsm_proto_msgTypes[14]
+	mi := &file_fsm_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2629,7 +2795,7 @@ func (x *AlterSession) String() string {
 func (*AlterSession) ProtoMessage() {}
 
 func (x *AlterSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[14]
+	mi := &file_fsm_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2642,7 +2808,7 @@ func (x *AlterSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSession.ProtoReflect.Descriptor instead.
 func (*AlterSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{14}
+	return file_fsm_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AlterSession) GetKeyHash() []byte {
@@ -2709,7 +2875,7 @@ type PatchPreferences struct {
 
 func (x *PatchPreferences) Reset() {
 	*x = PatchPreferences{}
-	mi := &file_fsm_proto_msgTypes[15]
+	mi := &file_fsm_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2887,7 @@ func (x *PatchPreferences) String() string {
 func (*PatchPreferences) ProtoMessage() {}
 
 func (x *PatchPreferences) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[15]
+	mi := &file_fsm_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2900,7 @@ func (x *PatchPreferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchPreferences.ProtoReflect.Descriptor instead.
 func (*PatchPreferences) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{15}
+	return file_fsm_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PatchPreferences) GetKeyHash() []byte {
@@ -2789,7 +2955,7 @@ type RotateSession struct {
 
 func (x *RotateSession) Reset() {
 	*x = RotateSession{}
-	mi := &file_fsm_proto_msgTypes[16]
+	mi := &file_fsm_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +2967,7 @@ func (x *RotateSession) String() string {
 func (*RotateSession) ProtoMessage() {}
 
 func (x *RotateSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[16]
+	mi := &file_fsm_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +2980,7 @@ func (x *RotateSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSession.ProtoReflect.Descriptor instead.
 func (*RotateSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{16}
+	return file_fsm_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RotateSession) GetKeyHash() []byte {
@@ -2880,7 +3046,7 @@ type Reauthentication struct {
 
 func (x *Reauthentication) Reset() {
 	*x = Reauthentication{}
-	mi := &file_fsm_proto_msgTypes[17]
+	mi := &file_fsm_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +3058,7 @@ func (x *Reauthentication) String() string {
 func (*Reauthentication) ProtoMessage() {}
 
 func (x *Reauthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[17]
+	mi := &file_fsm_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +3071,7 @@ func (x *Reauthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reauthentication.ProtoReflect.Descriptor instead.
 func (*Reauthentication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{17}
+	return file_fsm_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Reauthentication) GetVouched() bool {
@@ -2950,7 +3116,7 @@ type RevokeSession struct {
 
 func (x *RevokeSession) Reset() {
 	*x = RevokeSession{}
-	mi := &file_fsm_proto_msgTypes[18]
+	mi := &file_fsm_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2962,7 +3128,7 @@ func (x *RevokeSession) String() string {
 func (*RevokeSession) ProtoMessage() {}
 
 func (x *RevokeSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[18]
+	mi := &file_fsm_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2975,7 +3141,7 @@ func (x *RevokeSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSession.ProtoReflect.Descriptor instead.
 func (*RevokeSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{18}
+	return file_fsm_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RevokeSession) GetKeyHash() []byte {
@@ -3017,7 +3183,7 @@ type RevokeSessions struct {
 
 func (x *RevokeSessions) Reset() {
 	*x = RevokeSessions{}
-	mi := &file_fsm_proto_msgTypes[19]
+	mi := &file_fsm_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3029,7 +3195,7 @@ func (x *RevokeSessions) String() string {
 func (*RevokeSessions) ProtoMessage() {}
 
 func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[19]
+	mi := &file_fsm_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3042,7 +3208,7 @@ func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSessions.ProtoReflect.Descriptor instead.
 func (*RevokeSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{19}
+	return file_fsm_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RevokeSessions) GetIds() [][]byte {
@@ -3072,7 +3238,7 @@ type RevokeUserSessions struct {
 
 func (x *RevokeUserSessions) Reset() {
 	*x = RevokeUserSessions{}
-	mi := &file_fsm_proto_msgTypes[20]
+	mi := &file_fsm_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3084,7 +3250,7 @@ func (x *RevokeUserSessions) String() string {
 func (*RevokeUserSessions) ProtoMessage() {}
 
 func (x *RevokeUserSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[20]
+	mi := &file_fsm_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3097,7 +3263,7 @@ func (x *RevokeUserSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeUserSessions.ProtoReflect.Descriptor instead.
 func (*RevokeUserSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{20}
+	return file_fsm_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RevokeUserSessions) GetUser() string {
@@ -3145,7 +3311,7 @@ type BindDevice struct {
 
 func (x *BindDevice) Reset() {
 	*x = BindDevice{}
-	mi := &file_fsm_proto_msgTypes[21]
+	mi := &file_fsm_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3323,7 @@ func (x *BindDevice) String() string {
 func (*BindDevice) ProtoMessage() {}
 
 func (x *BindDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[21]
+	mi := &file_fsm_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3336,7 @@ func (x *BindDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BindDevice.ProtoReflect.Descriptor instead.
 func (*BindDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{21}
+	return file_fsm_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *BindDevice) GetKeyHash() []byte {
@@ -3230,7 +3396,7 @@ type RotateByDevice struct {
 
 func (x *RotateByDevice) Reset() {
 	*x = RotateByDevice{}
-	mi := &file_fsm_proto_msgTypes[22]
+	mi := &file_fsm_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3242,7 +3408,7 @@ func (x *RotateByDevice) String() string {
 func (*RotateByDevice) ProtoMessage() {}
 
 func (x *RotateByDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[22]
+	mi := &file_fsm_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3255,7 +3421,7 @@ func (x *RotateByDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateByDevice.ProtoReflect.Descriptor instead.
 func (*RotateByDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{22}
+	return file_fsm_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RotateByDevice) GetId() []byte {
@@ -3302,7 +3468,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_fsm_proto_msgTypes[23]
+	mi := &file_fsm_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3314,7 +3480,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[23]
+	mi := &file_fsm_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3327,7 +3493,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{23}
+	return file_fsm_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RoleList) GetRoles() []Role {
@@ -3346,7 +3512,7 @@ type NameList struct {
 
 func (x *NameList) Reset() {
 	*x = NameList{}
-	mi := &file_fsm_proto_msgTypes[24]
+	mi := &file_fsm_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3358,7 +3524,7 @@ func (x *NameList) String() string {
 func (*NameList) ProtoMessage() {}
 
 func (x *NameList) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[24]
+	mi := &file_fsm_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3371,7 +3537,7 @@ func (x *NameList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameList.ProtoReflect.Descriptor instead.
 func (*NameList) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{24}
+	return file_fsm_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NameList) GetNames() []string {
@@ -3412,7 +3578,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_fsm_proto_msgTypes[25]
+	mi := &file_fsm_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3424,7 +3590,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[25]
+	mi := &file_fsm_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3437,7 +3603,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{25}
+	return file_fsm_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PutUser) GetName() string {
@@ -3552,7 +3718,7 @@ type UpgradePassword struct {
 
 func (x *UpgradePassword) Reset() {
 	*x = UpgradePassword{}
-	mi := &file_fsm_proto_msgTypes[26]
+	mi := &file_fsm_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3564,7 +3730,7 @@ func (x *UpgradePassword) String() string {
 func (*UpgradePassword) ProtoMessage() {}
 
 func (x *UpgradePassword) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[26]
+	mi := &file_fsm_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3577,7 +3743,7 @@ func (x *UpgradePassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradePassword.ProtoReflect.Descriptor instead.
 func (*UpgradePassword) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{26}
+	return file_fsm_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UpgradePassword) GetUser() string {
@@ -3620,7 +3786,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_fsm_proto_msgTypes[27]
+	mi := &file_fsm_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3632,7 +3798,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[27]
+	mi := &file_fsm_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3645,7 +3811,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{27}
+	return file_fsm_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -3703,7 +3869,7 @@ type PutPolicy struct {
 
 func (x *PutPolicy) Reset() {
 	*x = PutPolicy{}
-	mi := &file_fsm_proto_msgTypes[28]
+	mi := &file_fsm_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3715,7 +3881,7 @@ func (x *PutPolicy) String() string {
 func (*PutPolicy) ProtoMessage() {}
 
 func (x *PutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[28]
+	mi := &file_fsm_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3728,7 +3894,7 @@ func (x *PutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicy.ProtoReflect.Descriptor instead.
 func (*PutPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{28}
+	return file_fsm_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PutPolicy) GetName() string {
@@ -3905,7 +4071,7 @@ type PutLimits struct {
 
 func (x *PutLimits) Reset() {
 	*x = PutLimits{}
-	mi := &file_fsm_proto_msgTypes[29]
+	mi := &file_fsm_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3917,7 +4083,7 @@ func (x *PutLimits) String() string {
 func (*PutLimits) ProtoMessage() {}
 
 func (x *PutLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[29]
+	mi := &file_fsm_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3930,7 +4096,7 @@ func (x *PutLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutLimits.ProtoReflect.Descriptor instead.
 func (*PutLimits) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{29}
+	return file_fsm_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PutLimits) GetMaxSessions() uint32 {
@@ -3973,7 +4139,7 @@ type DeletePolicy struct {
 
 func (x *DeletePolicy) Reset() {
 	*x = DeletePolicy{}
-	mi := &file_fsm_proto_msgTypes[30]
+	mi := &file_fsm_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3985,7 +4151,7 @@ func (x *DeletePolicy) String() string {
 func (*DeletePolicy) ProtoMessage() {}
 
 func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[30]
+	mi := &file_fsm_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3998,7 +4164,7 @@ func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicy.ProtoReflect.Descriptor instead.
 func (*DeletePolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{30}
+	return file_fsm_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DeletePolicy) GetName() string {
@@ -4033,7 +4199,7 @@ type AttemptLimit struct {
 
 func (x *AttemptLimit) Reset() {
 	*x = AttemptLimit{}
-	mi := &file_fsm_proto_msgTypes[31]
+	mi := &file_fsm_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4045,7 +4211,7 @@ func (x *AttemptLimit) String() string {
 func (*AttemptLimit) ProtoMessage() {}
 
 func (x *AttemptLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[31]
+	mi := &file_fsm_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4058,7 +4224,7 @@ func (x *AttemptLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttemptLimit.ProtoReflect.Descriptor instead.
 func (*AttemptLimit) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{31}
+	return file_fsm_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AttemptLimit) GetAttempts() uint32 {
@@ -4090,7 +4256,7 @@ type TakeAttempt struct {
 
 func (x *TakeAttempt) Reset() {
 	*x = TakeAttempt{}
-	mi := &file_fsm_proto_msgTypes[32]
+	mi := &file_fsm_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4102,7 +4268,7 @@ func (x *TakeAttempt) String() string {
 func (*TakeAttempt) ProtoMessage() {}
 
 func (x *TakeAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[32]
+	mi := &file_fsm_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4115,7 +4281,7 @@ func (x *TakeAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeAttempt.ProtoReflect.Descriptor instead.
 func (*TakeAttempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{32}
+	return file_fsm_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TakeAttempt) GetAddress() []byte {
@@ -4163,7 +4329,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_proto_msgTypes[33]
+	mi := &file_fsm_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4341,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[33]
+	mi := &file_fsm_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4354,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{33}
+	return file_fsm_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Attempt) GetAddress() []byte {
@@ -4258,7 +4424,7 @@ type GiveBackAttempt struct {
 
 func (x *GiveBackAttempt) Reset() {
 	*x = GiveBackAttempt{}
-	mi := &file_fsm_proto_msgTypes[34]
+	mi := &file_fsm_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4270,7 +4436,7 @@ func (x *GiveBackAttempt) String() string {
 func (*GiveBackAttempt) ProtoMessage() {}
 
 func (x *GiveBackAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[34]
+	mi := &file_fsm_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4283,7 +4449,7 @@ func (x *GiveBackAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveBackAttempt.ProtoReflect.Descriptor instead.
 func (*GiveBackAttempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{34}
+	return file_fsm_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GiveBackAttempt) GetAttempt() *Attempt {
@@ -4314,7 +4480,7 @@ type ForgetAttempts struct {
 
 func (x *ForgetAttempts) Reset() {
 	*x = ForgetAttempts{}
-	mi := &file_fsm_proto_msgTypes[35]
+	mi := &file_fsm_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4326,7 +4492,7 @@ func (x *ForgetAttempts) String() string {
 func (*ForgetAttempts) ProtoMessage() {}
 
 func (x *ForgetAttempts) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[35]
+	mi := &file_fsm_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4339,7 +4505,7 @@ func (x *ForgetAttempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetAttempts.ProtoReflect.Descriptor instead.
 func (*ForgetAttempts) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{35}
+	return file_fsm_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ForgetAttempts) GetUser() string {
@@ -4386,7 +4552,7 @@ type PutSealKey struct {
 
 func (x *PutSealKey) Reset() {
 	*x = PutSealKey{}
-	mi := &file_fsm_proto_msgTypes[36]
+	mi := &file_fsm_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4398,7 +4564,7 @@ func (x *PutSealKey) String() string {
 func (*PutSealKey) ProtoMessage() {}
 
 func (x *PutSealKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[36]
+	mi := &file_fsm_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4411,7 +4577,7 @@ func (x *PutSealKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSealKey.ProtoReflect.Descriptor instead.
 func (*PutSealKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{36}
+	return file_fsm_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PutSealKey) GetAfter() uint32 {
@@ -4467,7 +4633,7 @@ type HoldSealKeys struct {
 
 func (x *HoldSealKeys) Reset() {
 	*x = HoldSealKeys{}
-	mi := &file_fsm_proto_msgTypes[37]
+	mi := &file_fsm_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4479,7 +4645,7 @@ func (x *HoldSealKeys) String() string {
 func (*HoldSealKeys) ProtoMessage() {}
 
 func (x *HoldSealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[37]
+	mi := &file_fsm_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4492,7 +4658,7 @@ func (x *HoldSealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSealKeys.ProtoReflect.Descriptor instead.
 func (*HoldSealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{37}
+	return file_fsm_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HoldSealKeys) GetNode() string {
@@ -4521,7 +4687,7 @@ type AskSealKeys struct {
 
 func (x *AskSealKeys) Reset() {
 	*x = AskSealKeys{}
-	mi := &file_fsm_proto_msgTypes[38]
+	mi := &file_fsm_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4533,7 +4699,7 @@ func (x *AskSealKeys) String() string {
 func (*AskSealKeys) ProtoMessage() {}
 
 func (x *AskSealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[38]
+	mi := &file_fsm_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4546,7 +4712,7 @@ func (x *AskSealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskSealKeys.ProtoReflect.Descriptor instead.
 func (*AskSealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{38}
+	return file_fsm_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AskSealKeys) GetQuestion() uint64 {
@@ -4575,7 +4741,7 @@ type AnswerSealKeys struct {
 
 func (x *AnswerSealKeys) Reset() {
 	*x = AnswerSealKeys{}
-	mi := &file_fsm_proto_msgTypes[39]
+	mi := &file_fsm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4587,7 +4753,7 @@ func (x *AnswerSealKeys) String() string {
 func (*AnswerSealKeys) ProtoMessage() {}
 
 func (x *AnswerSealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[39]
+	mi := &file_fsm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4600,7 +4766,7 @@ func (x *AnswerSealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerSealKeys.ProtoReflect.Descriptor instead.
 func (*AnswerSealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{39}
+	return file_fsm_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AnswerSealKeys) GetQuestion() uint64 {
@@ -4635,7 +4801,7 @@ type SealedChange struct {
 
 func (x *SealedChange) Reset() {
 	*x = SealedChange{}
-	mi := &file_fsm_proto_msgTypes[40]
+	mi := &file_fsm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4647,7 +4813,7 @@ func (x *SealedChange) String() string {
 func (*SealedChange) ProtoMessage() {}
 
 func (x *SealedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[40]
+	mi := &file_fsm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4660,7 +4826,7 @@ func (x *SealedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedChange.ProtoReflect.Descriptor instead.
 func (*SealedChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{40}
+	return file_fsm_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SealedChange) GetName() string {
@@ -4697,7 +4863,7 @@ type ReplaceSealed struct {
 
 func (x *ReplaceSealed) Reset() {
 	*x = ReplaceSealed{}
-	mi := &file_fsm_proto_msgTypes[41]
+	mi := &file_fsm_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4709,7 +4875,7 @@ func (x *ReplaceSealed) String() string {
 func (*ReplaceSealed) ProtoMessage() {}
 
 func (x *ReplaceSealed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[41]
+	mi := &file_fsm_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4722,7 +4888,7 @@ func (x *ReplaceSealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceSealed.ProtoReflect.Descriptor instead.
 func (*ReplaceSealed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{41}
+	return file_fsm_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReplaceSealed) GetId() []byte {
@@ -4759,7 +4925,7 @@ type PutChallengeSecret struct {
 
 func (x *PutChallengeSecret) Reset() {
 	*x = PutChallengeSecret{}
-	mi := &file_fsm_proto_msgTypes[42]
+	mi := &file_fsm_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4771,7 +4937,7 @@ func (x *PutChallengeSecret) String() string {
 func (*PutChallengeSecret) ProtoMessage() {}
 
 func (x *PutChallengeSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[42]
+	mi := &file_fsm_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4784,7 +4950,7 @@ func (x *PutChallengeSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChallengeSecret.ProtoReflect.Descriptor instead.
 func (*PutChallengeSecret) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{42}
+	return file_fsm_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PutChallengeSecret) GetHourMs() int64 {
@@ -4815,7 +4981,7 @@ type UseChallenge struct {
 
 func (x *UseChallenge) Reset() {
 	*x = UseChallenge{}
-	mi := &file_fsm_proto_msgTypes[43]
+	mi := &file_fsm_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4827,7 +4993,7 @@ func (x *UseChallenge) String() string {
 func (*UseChallenge) ProtoMessage() {}
 
 func (x *UseChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[43]
+	mi := &file_fsm_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4840,7 +5006,7 @@ func (x *UseChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseChallenge.ProtoReflect.Descriptor instead.
 func (*UseChallenge) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{43}
+	return file_fsm_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *UseChallenge) GetHash() []byte {
@@ -4877,7 +5043,7 @@ type HoldLease struct {
 
 func (x *HoldLease) Reset() {
 	*x = HoldLease{}
-	mi := &file_fsm_proto_msgTypes[44]
+	mi := &file_fsm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4889,7 +5055,7 @@ func (x *HoldLease) String() string {
 func (*HoldLease) ProtoMessage() {}
 
 func (x *HoldLease) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[44]
+	mi := &file_fsm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4902,7 +5068,7 @@ func (x *HoldLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldLease.ProtoReflect.Descriptor instead.
 func (*HoldLease) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{44}
+	return file_fsm_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *HoldLease) GetName() string {
@@ -4953,7 +5119,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_fsm_proto_msgTypes[45]
+	mi := &file_fsm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4965,7 +5131,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[45]
+	mi := &file_fsm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4978,7 +5144,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{45}
+	return file_fsm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *BeginImport) GetOrigin() string {
@@ -5055,7 +5221,7 @@ type MovedPolicy struct {
 
 func (x *MovedPolicy) Reset() {
 	*x = MovedPolicy{}
-	mi := &file_fsm_proto_msgTypes[46]
+	mi := &file_fsm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5067,7 +5233,7 @@ func (x *MovedPolicy) String() string {
 func (*MovedPolicy) ProtoMessage() {}
 
 func (x *MovedPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[46]
+	mi := &file_fsm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5080,7 +5246,7 @@ func (x *MovedPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedPolicy.ProtoReflect.Descriptor instead.
 func (*MovedPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{46}
+	return file_fsm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *MovedPolicy) GetPolicy() *PutPolicy {
@@ -5112,7 +5278,7 @@ type ImportRevisions struct {
 
 func (x *ImportRevisions) Reset() {
 	*x = ImportRevisions{}
-	mi := &file_fsm_proto_msgTypes[47]
+	mi := &file_fsm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5124,7 +5290,7 @@ func (x *ImportRevisions) String() string {
 func (*ImportRevisions) ProtoMessage() {}
 
 func (x *ImportRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[47]
+	mi := &file_fsm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5137,7 +5303,7 @@ func (x *ImportRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRevisions.ProtoReflect.Descriptor instead.
 func (*ImportRevisions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{47}
+	return file_fsm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ImportRevisions) GetOrigin() string {
@@ -5172,7 +5338,7 @@ type MovedRevisions struct {
 
 func (x *MovedRevisions) Reset() {
 	*x = MovedRevisions{}
-	mi := &file_fsm_proto_msgTypes[48]
+	mi := &file_fsm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5184,7 +5350,7 @@ func (x *MovedRevisions) String() string {
 func (*MovedRevisions) ProtoMessage() {}
 
 func (x *MovedRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[48]
+	mi := &file_fsm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5197,7 +5363,7 @@ func (x *MovedRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedRevisions.ProtoReflect.Descriptor instead.
 func (*MovedRevisions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{48}
+	return file_fsm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MovedRevisions) GetPolicy() string {
@@ -5225,7 +5391,7 @@ type MovedLifetime struct {
 
 func (x *MovedLifetime) Reset() {
 	*x = MovedLifetime{}
-	mi := &file_fsm_proto_msgTypes[49]
+	mi := &file_fsm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5237,7 +5403,7 @@ func (x *MovedLifetime) String() string {
 func (*MovedLifetime) ProtoMessage() {}
 
 func (x *MovedLifetime) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[49]
+	mi := &file_fsm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5250,7 +5416,7 @@ func (x *MovedLifetime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedLifetime.ProtoReflect.Descriptor instead.
 func (*MovedLifetime) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{49}
+	return file_fsm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MovedLifetime) GetUntilMs() int64 {
@@ -5281,7 +5447,7 @@ type MovedSealKey struct {
 
 func (x *MovedSealKey) Reset() {
 	*x = MovedSealKey{}
-	mi := &file_fsm_proto_msgTypes[50]
+	mi := &file_fsm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5459,7 @@ func (x *MovedSealKey) String() string {
 func (*MovedSealKey) ProtoMessage() {}
 
 func (x *MovedSealKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[50]
+	mi := &file_fsm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5472,7 @@ func (x *MovedSealKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedSealKey.ProtoReflect.Descriptor instead.
 func (*MovedSealKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{50}
+	return file_fsm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MovedSealKey) GetId() uint32 {
@@ -5362,7 +5528,7 @@ type MovedLimits struct {
 
 func (x *MovedLimits) Reset() {
 	*x = MovedLimits{}
-	mi := &file_fsm_proto_msgTypes[51]
+	mi := &file_fsm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5374,7 +5540,7 @@ func (x *MovedLimits) String() string {
 func (*MovedLimits) ProtoMessage() {}
 
 func (x *MovedLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[51]
+	mi := &file_fsm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5387,7 +5553,7 @@ func (x *MovedLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedLimits.ProtoReflect.Descriptor instead.
 func (*MovedLimits) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{51}
+	return file_fsm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *MovedLimits) GetMaxSessions() uint32 {
@@ -5424,7 +5590,7 @@ type ImportUsers struct {
 
 func (x *ImportUsers) Reset() {
 	*x = ImportUsers{}
-	mi := &file_fsm_proto_msgTypes[52]
+	mi := &file_fsm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5436,7 +5602,7 @@ func (x *ImportUsers) String() string {
 func (*ImportUsers) ProtoMessage() {}
 
 func (x *ImportUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[52]
+	mi := &file_fsm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5449,7 +5615,7 @@ func (x *ImportUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsers.ProtoReflect.Descriptor instead.
 func (*ImportUsers) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{52}
+	return file_fsm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ImportUsers) GetOrigin() string {
@@ -5486,7 +5652,7 @@ type MovedUser struct {
 
 func (x *MovedUser) Reset() {
 	*x = MovedUser{}
-	mi := &file_fsm_proto_msgTypes[53]
+	mi := &file_fsm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5498,7 +5664,7 @@ func (x *MovedUser) String() string {
 func (*MovedUser) ProtoMessage() {}
 
 func (x *MovedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[53]
+	mi := &file_fsm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5511,7 +5677,7 @@ func (x *MovedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedUser.ProtoReflect.Descriptor instead.
 func (*MovedUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{53}
+	return file_fsm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *MovedUser) GetName() string {
@@ -5559,7 +5725,7 @@ type MovedAccount struct {
 
 func (x *MovedAccount) Reset() {
 	*x = MovedAccount{}
-	mi := &file_fsm_proto_msgTypes[54]
+	mi := &file_fsm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5571,7 +5737,7 @@ func (x *MovedAccount) String() string {
 func (*MovedAccount) ProtoMessage() {}
 
 func (x *MovedAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[54]
+	mi := &file_fsm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5584,7 +5750,7 @@ func (x *MovedAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedAccount.ProtoReflect.Descriptor instead.
 func (*MovedAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{54}
+	return file_fsm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MovedAccount) GetPasswordHash() string {
@@ -5653,10 +5819,7 @@ func (x *MovedAccount) GetApplication() *MovedApplication {
 // MovedApplication is an application. Its fields are those of PutApplication.
 type MovedApplication struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefixes      []string               `protobuf:"bytes,1,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
-	Policy        string                 `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
-	UserField     string                 `protobuf:"bytes,3,opt,name=user_field,json=userField,proto3" json:"user_field,omitempty"`
-	People        string                 `protobuf:"bytes,4,opt,name=people,proto3" json:"people,omitempty"`
+	Settings      *ApplicationSettings   `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
 	Salt          []byte                 `protobuf:"bytes,5,opt,name=salt,proto3" json:"salt,omitempty"`
 	CreatedMs     int64                  `protobuf:"varint,6,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5665,7 +5828,7 @@ type MovedApplication struct {
 
 func (x *MovedApplication) Reset() {
 	*x = MovedApplication{}
-	mi := &file_fsm_proto_msgTypes[55]
+	mi := &file_fsm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5677,7 +5840,7 @@ func (x *MovedApplication) String() string {
 func (*MovedApplication) ProtoMessage() {}
 
 func (x *MovedApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[55]
+	mi := &file_fsm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5690,35 +5853,14 @@ func (x *MovedApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedApplication.ProtoReflect.Descriptor instead.
 func (*MovedApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{55}
+	return file_fsm_proto_rawDescGZIP(), []int{57}
 }
 
-func (x *MovedApplication) GetPrefixes() []string {
+func (x *MovedApplication) GetSettings() *ApplicationSettings {
 	if x != nil {
-		return x.Prefixes
+		return x.Settings
 	}
 	return nil
-}
-
-func (x *MovedApplication) GetPolicy() string {
-	if x != nil {
-		return x.Policy
-	}
-	return ""
-}
-
-func (x *MovedApplication) GetUserField() string {
-	if x != nil {
-		return x.UserField
-	}
-	return ""
-}
-
-func (x *MovedApplication) GetPeople() string {
-	if x != nil {
-		return x.People
-	}
-	return ""
 }
 
 func (x *MovedApplication) GetSalt() []byte {
@@ -5733,6 +5875,99 @@ func (x *MovedApplication) GetCreatedMs() int64 {
 		return x.CreatedMs
 	}
 	return 0
+}
+
+// ApplicationSettings: see session.Application.
+type ApplicationSettings struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Policy          string                 `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"` // it exists
+	UserField       string                 `protobuf:"bytes,2,opt,name=user_field,json=userField,proto3" json:"user_field,omitempty"`
+	People          string                 `protobuf:"bytes,3,opt,name=people,proto3" json:"people,omitempty"`
+	SessionPatterns []string               `protobuf:"bytes,4,rep,name=session_patterns,json=sessionPatterns,proto3" json:"session_patterns,omitempty"`
+	MaxMemoryBytes  int64                  `protobuf:"varint,5,opt,name=max_memory_bytes,json=maxMemoryBytes,proto3" json:"max_memory_bytes,omitempty"`
+	Eviction        string                 `protobuf:"bytes,6,opt,name=eviction,proto3" json:"eviction,omitempty"`
+	ScriptsDisabled bool                   `protobuf:"varint,7,opt,name=scripts_disabled,json=scriptsDisabled,proto3" json:"scripts_disabled,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ApplicationSettings) Reset() {
+	*x = ApplicationSettings{}
+	mi := &file_fsm_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApplicationSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApplicationSettings) ProtoMessage() {}
+
+func (x *ApplicationSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApplicationSettings.ProtoReflect.Descriptor instead.
+func (*ApplicationSettings) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *ApplicationSettings) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *ApplicationSettings) GetUserField() string {
+	if x != nil {
+		return x.UserField
+	}
+	return ""
+}
+
+func (x *ApplicationSettings) GetPeople() string {
+	if x != nil {
+		return x.People
+	}
+	return ""
+}
+
+func (x *ApplicationSettings) GetSessionPatterns() []string {
+	if x != nil {
+		return x.SessionPatterns
+	}
+	return nil
+}
+
+func (x *ApplicationSettings) GetMaxMemoryBytes() int64 {
+	if x != nil {
+		return x.MaxMemoryBytes
+	}
+	return 0
+}
+
+func (x *ApplicationSettings) GetEviction() string {
+	if x != nil {
+		return x.Eviction
+	}
+	return ""
+}
+
+func (x *ApplicationSettings) GetScriptsDisabled() bool {
+	if x != nil {
+		return x.ScriptsDisabled
+	}
+	return false
 }
 
 // ImportSessions records sessions of the origin, all of them or none. They come in the order of their creation, after their users; of a user in the
@@ -5750,7 +5985,7 @@ type ImportSessions struct {
 
 func (x *ImportSessions) Reset() {
 	*x = ImportSessions{}
-	mi := &file_fsm_proto_msgTypes[56]
+	mi := &file_fsm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5762,7 +5997,7 @@ func (x *ImportSessions) String() string {
 func (*ImportSessions) ProtoMessage() {}
 
 func (x *ImportSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[56]
+	mi := &file_fsm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5775,7 +6010,7 @@ func (x *ImportSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSessions.ProtoReflect.Descriptor instead.
 func (*ImportSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{56}
+	return file_fsm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ImportSessions) GetOrigin() string {
@@ -5835,7 +6070,7 @@ type MovedSession struct {
 
 func (x *MovedSession) Reset() {
 	*x = MovedSession{}
-	mi := &file_fsm_proto_msgTypes[57]
+	mi := &file_fsm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5847,7 +6082,7 @@ func (x *MovedSession) String() string {
 func (*MovedSession) ProtoMessage() {}
 
 func (x *MovedSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[57]
+	mi := &file_fsm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5860,7 +6095,7 @@ func (x *MovedSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedSession.ProtoReflect.Descriptor instead.
 func (*MovedSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{57}
+	return file_fsm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MovedSession) GetKeyHash() []byte {
@@ -6066,7 +6301,7 @@ type MovedDevice struct {
 
 func (x *MovedDevice) Reset() {
 	*x = MovedDevice{}
-	mi := &file_fsm_proto_msgTypes[58]
+	mi := &file_fsm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6078,7 +6313,7 @@ func (x *MovedDevice) String() string {
 func (*MovedDevice) ProtoMessage() {}
 
 func (x *MovedDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[58]
+	mi := &file_fsm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6091,7 +6326,7 @@ func (x *MovedDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedDevice.ProtoReflect.Descriptor instead.
 func (*MovedDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{58}
+	return file_fsm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *MovedDevice) GetPublicKey() []byte {
@@ -6129,22 +6364,20 @@ func (x *MovedDevice) GetReported() bool {
 	return false
 }
 
-// MovedValue is what an application keeps in a session. Its version is the session's attributes_version.
+// MovedValue is what an application keeps in a session.
 type MovedValue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Application   string                 `protobuf:"bytes,1,opt,name=application,proto3" json:"application,omitempty"`
 	Database      uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
 	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Kind          uint32                 `protobuf:"varint,4,opt,name=kind,proto3" json:"kind,omitempty"` // session.TextValue or HashValue
-	Text          []byte                 `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"`
-	Fields        []*ValueField          `protobuf:"bytes,6,rep,name=fields,proto3" json:"fields,omitempty"` // in the order of their names
+	Value         []byte                 `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"` // a keyspace.Type, then the string, or the elements, each after its length as a varint
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MovedValue) Reset() {
 	*x = MovedValue{}
-	mi := &file_fsm_proto_msgTypes[59]
+	mi := &file_fsm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6156,7 +6389,7 @@ func (x *MovedValue) String() string {
 func (*MovedValue) ProtoMessage() {}
 
 func (x *MovedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[59]
+	mi := &file_fsm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6169,7 +6402,7 @@ func (x *MovedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedValue.ProtoReflect.Descriptor instead.
 func (*MovedValue) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{59}
+	return file_fsm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *MovedValue) GetApplication() string {
@@ -6193,23 +6426,9 @@ func (x *MovedValue) GetPrefix() string {
 	return ""
 }
 
-func (x *MovedValue) GetKind() uint32 {
+func (x *MovedValue) GetValue() []byte {
 	if x != nil {
-		return x.Kind
-	}
-	return 0
-}
-
-func (x *MovedValue) GetText() []byte {
-	if x != nil {
-		return x.Text
-	}
-	return nil
-}
-
-func (x *MovedValue) GetFields() []*ValueField {
-	if x != nil {
-		return x.Fields
+		return x.Value
 	}
 	return nil
 }
@@ -6226,7 +6445,7 @@ type MovedKey struct {
 
 func (x *MovedKey) Reset() {
 	*x = MovedKey{}
-	mi := &file_fsm_proto_msgTypes[60]
+	mi := &file_fsm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6238,7 +6457,7 @@ func (x *MovedKey) String() string {
 func (*MovedKey) ProtoMessage() {}
 
 func (x *MovedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[60]
+	mi := &file_fsm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6251,7 +6470,7 @@ func (x *MovedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedKey.ProtoReflect.Descriptor instead.
 func (*MovedKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{60}
+	return file_fsm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *MovedKey) GetHash() []byte {
@@ -6290,7 +6509,7 @@ type FinishImport struct {
 
 func (x *FinishImport) Reset() {
 	*x = FinishImport{}
-	mi := &file_fsm_proto_msgTypes[61]
+	mi := &file_fsm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6302,7 +6521,7 @@ func (x *FinishImport) String() string {
 func (*FinishImport) ProtoMessage() {}
 
 func (x *FinishImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[61]
+	mi := &file_fsm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6315,7 +6534,7 @@ func (x *FinishImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishImport.ProtoReflect.Descriptor instead.
 func (*FinishImport) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{61}
+	return file_fsm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *FinishImport) GetOrigin() string {
@@ -6357,7 +6576,7 @@ type CloseCluster struct {
 
 func (x *CloseCluster) Reset() {
 	*x = CloseCluster{}
-	mi := &file_fsm_proto_msgTypes[62]
+	mi := &file_fsm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6369,7 +6588,7 @@ func (x *CloseCluster) String() string {
 func (*CloseCluster) ProtoMessage() {}
 
 func (x *CloseCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[62]
+	mi := &file_fsm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6382,7 +6601,7 @@ func (x *CloseCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseCluster.ProtoReflect.Descriptor instead.
 func (*CloseCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{62}
+	return file_fsm_proto_rawDescGZIP(), []int{65}
 }
 
 // LeaveCluster records that the target serves the sessions of a closed cluster from now on. Repeated, it changes nothing.
@@ -6398,7 +6617,7 @@ type LeaveCluster struct {
 
 func (x *LeaveCluster) Reset() {
 	*x = LeaveCluster{}
-	mi := &file_fsm_proto_msgTypes[63]
+	mi := &file_fsm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6410,7 +6629,7 @@ func (x *LeaveCluster) String() string {
 func (*LeaveCluster) ProtoMessage() {}
 
 func (x *LeaveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[63]
+	mi := &file_fsm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6423,7 +6642,7 @@ func (x *LeaveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCluster.ProtoReflect.Descriptor instead.
 func (*LeaveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{63}
+	return file_fsm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *LeaveCluster) GetClosing() uint64 {
@@ -6453,7 +6672,7 @@ type OpenCluster struct {
 
 func (x *OpenCluster) Reset() {
 	*x = OpenCluster{}
-	mi := &file_fsm_proto_msgTypes[64]
+	mi := &file_fsm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6465,7 +6684,7 @@ func (x *OpenCluster) String() string {
 func (*OpenCluster) ProtoMessage() {}
 
 func (x *OpenCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[64]
+	mi := &file_fsm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6478,7 +6697,7 @@ func (x *OpenCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenCluster.ProtoReflect.Descriptor instead.
 func (*OpenCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{64}
+	return file_fsm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *OpenCluster) GetClosing() uint64 {
@@ -6502,12 +6721,9 @@ type PutApplication struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // of its account; folded, without "/"
 	// The application is new, and so is its account, with role service and no password: already_exists when there is an account of the name. Otherwise not_found when
 	// there is no such application.
-	Create    bool     `protobuf:"varint,2,opt,name=create,proto3" json:"create,omitempty"`
-	Prefixes  []string `protobuf:"bytes,3,rep,name=prefixes,proto3" json:"prefixes,omitempty"`                    // at most 64, each of 1 to 64 bytes
-	Policy    string   `protobuf:"bytes,4,opt,name=policy,proto3" json:"policy,omitempty"`                        // of its sessions; it exists
-	UserField string   `protobuf:"bytes,5,opt,name=user_field,json=userField,proto3" json:"user_field,omitempty"` // at most 256 bytes
-	People    string   `protobuf:"bytes,6,opt,name=people,proto3" json:"people,omitempty"`                        // "" = the application's own; a name without "/"
-	Salt      []byte   `protobuf:"bytes,7,opt,name=salt,proto3" json:"salt,omitempty"`                            // 32 bytes; with create
+	Create   bool                 `protobuf:"varint,2,opt,name=create,proto3" json:"create,omitempty"`
+	Settings *ApplicationSettings `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
+	Salt     []byte               `protobuf:"bytes,7,opt,name=salt,proto3" json:"salt,omitempty"` // 32 bytes; with create
 	// Makes a permanent session whose key opens the space: needed with create, otherwise another key beside those that there are. Of the
 	// message only key_hash, id and policy count; the policy need not allow permanent sessions.
 	Key           *CreateSession `protobuf:"bytes,8,opt,name=key,proto3" json:"key,omitempty"`
@@ -6518,7 +6734,7 @@ type PutApplication struct {
 
 func (x *PutApplication) Reset() {
 	*x = PutApplication{}
-	mi := &file_fsm_proto_msgTypes[65]
+	mi := &file_fsm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6530,7 +6746,7 @@ func (x *PutApplication) String() string {
 func (*PutApplication) ProtoMessage() {}
 
 func (x *PutApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[65]
+	mi := &file_fsm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6543,7 +6759,7 @@ func (x *PutApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutApplication.ProtoReflect.Descriptor instead.
 func (*PutApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{65}
+	return file_fsm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PutApplication) GetName() string {
@@ -6560,32 +6776,11 @@ func (x *PutApplication) GetCreate() bool {
 	return false
 }
 
-func (x *PutApplication) GetPrefixes() []string {
+func (x *PutApplication) GetSettings() *ApplicationSettings {
 	if x != nil {
-		return x.Prefixes
+		return x.Settings
 	}
 	return nil
-}
-
-func (x *PutApplication) GetPolicy() string {
-	if x != nil {
-		return x.Policy
-	}
-	return ""
-}
-
-func (x *PutApplication) GetUserField() string {
-	if x != nil {
-		return x.UserField
-	}
-	return ""
-}
-
-func (x *PutApplication) GetPeople() string {
-	if x != nil {
-		return x.People
-	}
-	return ""
 }
 
 func (x *PutApplication) GetSalt() []byte {
@@ -6620,7 +6815,7 @@ type DeleteApplication struct {
 
 func (x *DeleteApplication) Reset() {
 	*x = DeleteApplication{}
-	mi := &file_fsm_proto_msgTypes[66]
+	mi := &file_fsm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6632,7 +6827,7 @@ func (x *DeleteApplication) String() string {
 func (*DeleteApplication) ProtoMessage() {}
 
 func (x *DeleteApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[66]
+	mi := &file_fsm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6645,7 +6840,7 @@ func (x *DeleteApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteApplication.ProtoReflect.Descriptor instead.
 func (*DeleteApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{66}
+	return file_fsm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DeleteApplication) GetName() string {
@@ -6662,34 +6857,34 @@ func (x *DeleteApplication) GetAuthority() *Authority {
 	return nil
 }
 
-// ChangeValues does an application's changes in their order. Each has a result of its own. The authority's user is the application
-// (else forbidden).
-type ChangeValues struct {
+// Transact runs transactions of the application that the authority's key opens, in order and each atomically. It stops
+// at a conflict, and after MaxPipelineWork.
+type Transact struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Authority     *Authority             `protobuf:"bytes,1,opt,name=authority,proto3" json:"authority,omitempty"`
-	Database      uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`                                  // below 16
-	Changes       []*ValueChange         `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`                                     // at most 1,024
-	Watches       []*ValueWatch          `protobuf:"bytes,4,rep,name=watches,proto3" json:"watches,omitempty"`                                     // all hold, or nothing is done and there are no results; at most 1,024
-	MaxValueBytes uint32                 `protobuf:"varint,5,opt,name=max_value_bytes,json=maxValueBytes,proto3" json:"max_value_bytes,omitempty"` // as the node is set; 0 = 64 KiB
+	Transactions  []*Transaction         `protobuf:"bytes,2,rep,name=transactions,proto3" json:"transactions,omitempty"`
+	MaxValueBytes uint32                 `protobuf:"varint,3,opt,name=max_value_bytes,json=maxValueBytes,proto3" json:"max_value_bytes,omitempty"` // the node's setting; 0 = the highest
+	Ticket        uint64                 `protobuf:"varint,4,opt,name=ticket,proto3" json:"ticket,omitempty"`                                      // from an earlier conflict; its reservation is released
+	Incidents     []*Incident            `protobuf:"bytes,5,rep,name=incidents,proto3" json:"incidents,omitempty"`                                 // that the node has counted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ChangeValues) Reset() {
-	*x = ChangeValues{}
-	mi := &file_fsm_proto_msgTypes[67]
+func (x *Transact) Reset() {
+	*x = Transact{}
+	mi := &file_fsm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ChangeValues) String() string {
+func (x *Transact) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ChangeValues) ProtoMessage() {}
+func (*Transact) ProtoMessage() {}
 
-func (x *ChangeValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[67]
+func (x *Transact) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6700,364 +6895,73 @@ func (x *ChangeValues) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ChangeValues.ProtoReflect.Descriptor instead.
-func (*ChangeValues) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{67}
+// Deprecated: Use Transact.ProtoReflect.Descriptor instead.
+func (*Transact) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{70}
 }
 
-func (x *ChangeValues) GetAuthority() *Authority {
+func (x *Transact) GetAuthority() *Authority {
 	if x != nil {
 		return x.Authority
 	}
 	return nil
 }
 
-func (x *ChangeValues) GetDatabase() uint32 {
+func (x *Transact) GetTransactions() []*Transaction {
 	if x != nil {
-		return x.Database
-	}
-	return 0
-}
-
-func (x *ChangeValues) GetChanges() []*ValueChange {
-	if x != nil {
-		return x.Changes
+		return x.Transactions
 	}
 	return nil
 }
 
-func (x *ChangeValues) GetWatches() []*ValueWatch {
-	if x != nil {
-		return x.Watches
-	}
-	return nil
-}
-
-func (x *ChangeValues) GetMaxValueBytes() uint32 {
+func (x *Transact) GetMaxValueBytes() uint32 {
 	if x != nil {
 		return x.MaxValueBytes
 	}
 	return 0
 }
 
-type ValueWatch struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // 0 = nothing lives there
+func (x *Transact) GetTicket() uint64 {
+	if x != nil {
+		return x.Ticket
+	}
+	return 0
+}
+
+func (x *Transact) GetIncidents() []*Incident {
+	if x != nil {
+		return x.Incidents
+	}
+	return nil
+}
+
+type Transaction struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Operations []*Operation           `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
+	Watches    []*Watch               `protobuf:"bytes,2,rep,name=watches,proto3" json:"watches,omitempty"`
+	Seed       []byte                 `protobuf:"bytes,3,opt,name=seed,proto3" json:"seed,omitempty"`          // of random choices and the ids of new sessions
+	Imported   bool                   `protobuf:"varint,4,opt,name=imported,proto3" json:"imported,omitempty"` // see session.Transaction
+	// A transaction with scripts has the commands that they called. It conflicts unless these give the same replies again.
+	Digest        []byte `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
+	NowMs         int64  `protobuf:"varint,6,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"` // the time that the scripts saw
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ValueWatch) Reset() {
-	*x = ValueWatch{}
-	mi := &file_fsm_proto_msgTypes[68]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ValueWatch) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ValueWatch) ProtoMessage() {}
-
-func (x *ValueWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[68]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ValueWatch.ProtoReflect.Descriptor instead.
-func (*ValueWatch) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{68}
-}
-
-func (x *ValueWatch) GetName() []byte {
-	if x != nil {
-		return x.Name
-	}
-	return nil
-}
-
-func (x *ValueWatch) GetVersion() uint64 {
-	if x != nil {
-		return x.Version
-	}
-	return 0
-}
-
-// ValueChange: see session.ValueChange, also for the numbers of operation and condition.
-type ValueChange struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Operation uint32                 `protobuf:"varint,1,opt,name=operation,proto3" json:"operation,omitempty"`
-	Name      []byte                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // 32 bytes: the hash
-	Prefix    string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Condition uint32                 `protobuf:"varint,4,opt,name=condition,proto3" json:"condition,omitempty"`
-	Equal     []byte                 `protobuf:"bytes,5,opt,name=equal,proto3" json:"equal,omitempty"`
-	Text      []byte                 `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
-	Fields    []*ValueField          `protobuf:"bytes,7,rep,name=fields,proto3" json:"fields,omitempty"` // names without repeats
-	Delta     int64                  `protobuf:"zigzag64,8,opt,name=delta,proto3" json:"delta,omitempty"`
-	ToName    []byte                 `protobuf:"bytes,9,opt,name=to_name,json=toName,proto3" json:"to_name,omitempty"`
-	ToPrefix  string                 `protobuf:"bytes,10,opt,name=to_prefix,json=toPrefix,proto3" json:"to_prefix,omitempty"`
-	TtlMs     int64                  `protobuf:"varint,11,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`       // 0 = none: the policy's timers hold
-	KeepTtl   bool                   `protobuf:"varint,12,opt,name=keep_ttl,json=keepTtl,proto3" json:"keep_ttl,omitempty"` // of a session that lives; a new one has ttl_ms
-	// The person that the session belongs to from now on, as users are named in the log: "people/id", or an account of the cluster. "" = nobody: a visitor. Absent = as before.
-	User          *string `protobuf:"bytes,13,opt,name=user,proto3,oneof" json:"user,omitempty"`
-	Loaded        uint64  `protobuf:"varint,14,opt,name=loaded,proto3" json:"loaded,omitempty"`
-	NeverAgain    bool    `protobuf:"varint,15,opt,name=never_again,json=neverAgain,proto3" json:"never_again,omitempty"`
-	OnlyUse       bool    `protobuf:"varint,16,opt,name=only_use,json=onlyUse,proto3" json:"only_use,omitempty"`
-	Id            []byte  `protobuf:"bytes,17,opt,name=id,proto3" json:"id,omitempty"`                        // 16 bytes, for the session that it may make: needed by all that set a text or fields
-	UsedMs        int64   `protobuf:"varint,18,opt,name=used_ms,json=usedMs,proto3" json:"used_ms,omitempty"` // of a use: as in TouchSession
-	Replaced      bool    `protobuf:"varint,19,opt,name=replaced,proto3" json:"replaced,omitempty"`           // of an end: a later change of the same command makes a session under the name again
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ValueChange) Reset() {
-	*x = ValueChange{}
-	mi := &file_fsm_proto_msgTypes[69]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ValueChange) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ValueChange) ProtoMessage() {}
-
-func (x *ValueChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[69]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ValueChange.ProtoReflect.Descriptor instead.
-func (*ValueChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{69}
-}
-
-func (x *ValueChange) GetOperation() uint32 {
-	if x != nil {
-		return x.Operation
-	}
-	return 0
-}
-
-func (x *ValueChange) GetName() []byte {
-	if x != nil {
-		return x.Name
-	}
-	return nil
-}
-
-func (x *ValueChange) GetPrefix() string {
-	if x != nil {
-		return x.Prefix
-	}
-	return ""
-}
-
-func (x *ValueChange) GetCondition() uint32 {
-	if x != nil {
-		return x.Condition
-	}
-	return 0
-}
-
-func (x *ValueChange) GetEqual() []byte {
-	if x != nil {
-		return x.Equal
-	}
-	return nil
-}
-
-func (x *ValueChange) GetText() []byte {
-	if x != nil {
-		return x.Text
-	}
-	return nil
-}
-
-func (x *ValueChange) GetFields() []*ValueField {
-	if x != nil {
-		return x.Fields
-	}
-	return nil
-}
-
-func (x *ValueChange) GetDelta() int64 {
-	if x != nil {
-		return x.Delta
-	}
-	return 0
-}
-
-func (x *ValueChange) GetToName() []byte {
-	if x != nil {
-		return x.ToName
-	}
-	return nil
-}
-
-func (x *ValueChange) GetToPrefix() string {
-	if x != nil {
-		return x.ToPrefix
-	}
-	return ""
-}
-
-func (x *ValueChange) GetTtlMs() int64 {
-	if x != nil {
-		return x.TtlMs
-	}
-	return 0
-}
-
-func (x *ValueChange) GetKeepTtl() bool {
-	if x != nil {
-		return x.KeepTtl
-	}
-	return false
-}
-
-func (x *ValueChange) GetUser() string {
-	if x != nil && x.User != nil {
-		return *x.User
-	}
-	return ""
-}
-
-func (x *ValueChange) GetLoaded() uint64 {
-	if x != nil {
-		return x.Loaded
-	}
-	return 0
-}
-
-func (x *ValueChange) GetNeverAgain() bool {
-	if x != nil {
-		return x.NeverAgain
-	}
-	return false
-}
-
-func (x *ValueChange) GetOnlyUse() bool {
-	if x != nil {
-		return x.OnlyUse
-	}
-	return false
-}
-
-func (x *ValueChange) GetId() []byte {
-	if x != nil {
-		return x.Id
-	}
-	return nil
-}
-
-func (x *ValueChange) GetUsedMs() int64 {
-	if x != nil {
-		return x.UsedMs
-	}
-	return 0
-}
-
-func (x *ValueChange) GetReplaced() bool {
-	if x != nil {
-		return x.Replaced
-	}
-	return false
-}
-
-type ValueField struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ValueField) Reset() {
-	*x = ValueField{}
-	mi := &file_fsm_proto_msgTypes[70]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ValueField) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ValueField) ProtoMessage() {}
-
-func (x *ValueField) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[70]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ValueField.ProtoReflect.Descriptor instead.
-func (*ValueField) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{70}
-}
-
-func (x *ValueField) GetName() []byte {
-	if x != nil {
-		return x.Name
-	}
-	return nil
-}
-
-func (x *ValueField) GetValue() []byte {
-	if x != nil {
-		return x.Value
-	}
-	return nil
-}
-
-// NoteNoValue says that an application has looked under names whose sessions had ended, and found nothing. What it saves there from now on
-// is new.
-type NoteNoValue struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Authority     *Authority             `protobuf:"bytes,1,opt,name=authority,proto3" json:"authority,omitempty"`
-	Names         [][]byte               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"` // at most 1,024
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *NoteNoValue) Reset() {
-	*x = NoteNoValue{}
+func (x *Transaction) Reset() {
+	*x = Transaction{}
 	mi := &file_fsm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *NoteNoValue) String() string {
+func (x *Transaction) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*NoteNoValue) ProtoMessage() {}
+func (*Transaction) ProtoMessage() {}
 
-func (x *NoteNoValue) ProtoReflect() protoreflect.Message {
+func (x *Transaction) ProtoReflect() protoreflect.Message {
 	mi := &file_fsm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -7069,58 +6973,79 @@ func (x *NoteNoValue) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use NoteNoValue.ProtoReflect.Descriptor instead.
-func (*NoteNoValue) Descriptor() ([]byte, []int) {
+// Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
+func (*Transaction) Descriptor() ([]byte, []int) {
 	return file_fsm_proto_rawDescGZIP(), []int{71}
 }
 
-func (x *NoteNoValue) GetAuthority() *Authority {
+func (x *Transaction) GetOperations() []*Operation {
 	if x != nil {
-		return x.Authority
+		return x.Operations
 	}
 	return nil
 }
 
-func (x *NoteNoValue) GetNames() [][]byte {
+func (x *Transaction) GetWatches() []*Watch {
 	if x != nil {
-		return x.Names
+		return x.Watches
 	}
 	return nil
 }
 
-// ValueResult: see session.ValueResult.
-type ValueResult struct {
+func (x *Transaction) GetSeed() []byte {
+	if x != nil {
+		return x.Seed
+	}
+	return nil
+}
+
+func (x *Transaction) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
+}
+
+func (x *Transaction) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *Transaction) GetNowMs() int64 {
+	if x != nil {
+		return x.NowMs
+	}
+	return 0
+}
+
+// Operation is a command of package keyspace, or an Op of package fsm. Keys are encoded: see PlainKey and SessionKey.
+type Operation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Done          bool                   `protobuf:"varint,1,opt,name=done,proto3" json:"done,omitempty"`
-	Count         int64                  `protobuf:"zigzag64,2,opt,name=count,proto3" json:"count,omitempty"`
-	Kind          uint32                 `protobuf:"varint,3,opt,name=kind,proto3" json:"kind,omitempty"` // of what lived there; the rest describes it
-	Text          []byte                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
-	Fields        []*ValueField          `protobuf:"bytes,5,rep,name=fields,proto3" json:"fields,omitempty"`
-	TtlMs         int64                  `protobuf:"varint,6,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
-	EndMs         int64                  `protobuf:"varint,7,opt,name=end_ms,json=endMs,proto3" json:"end_ms,omitempty"`
-	Generation    uint64                 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
-	Version       uint64                 `protobuf:"varint,9,opt,name=version,proto3" json:"version,omitempty"`
-	Refusal       *Refusal               `protobuf:"bytes,10,opt,name=refusal,proto3" json:"refusal,omitempty"` // of this change alone
-	UsedMs        int64                  `protobuf:"varint,11,opt,name=used_ms,json=usedMs,proto3" json:"used_ms,omitempty"`
-	WindowMs      int64                  `protobuf:"varint,12,opt,name=window_ms,json=windowMs,proto3" json:"window_ms,omitempty"`
+	Db            uint32                 `protobuf:"varint,1,opt,name=db,proto3" json:"db,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Args          [][]byte               `protobuf:"bytes,3,rep,name=args,proto3" json:"args,omitempty"`
+	Hints         []*OwnerHint           `protobuf:"bytes,4,rep,name=hints,proto3" json:"hints,omitempty"`                        // in the order of their keys
+	InScript      bool                   `protobuf:"varint,5,opt,name=in_script,json=inScript,proto3" json:"in_script,omitempty"` // which makes it conditional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ValueResult) Reset() {
-	*x = ValueResult{}
+func (x *Operation) Reset() {
+	*x = Operation{}
 	mi := &file_fsm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ValueResult) String() string {
+func (x *Operation) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ValueResult) ProtoMessage() {}
+func (*Operation) ProtoMessage() {}
 
-func (x *ValueResult) ProtoReflect() protoreflect.Message {
+func (x *Operation) ProtoReflect() protoreflect.Message {
 	mi := &file_fsm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -7132,118 +7057,267 @@ func (x *ValueResult) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ValueResult.ProtoReflect.Descriptor instead.
-func (*ValueResult) Descriptor() ([]byte, []int) {
+// Deprecated: Use Operation.ProtoReflect.Descriptor instead.
+func (*Operation) Descriptor() ([]byte, []int) {
 	return file_fsm_proto_rawDescGZIP(), []int{72}
 }
 
-func (x *ValueResult) GetDone() bool {
+func (x *Operation) GetDb() uint32 {
 	if x != nil {
-		return x.Done
+		return x.Db
+	}
+	return 0
+}
+
+func (x *Operation) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Operation) GetArgs() [][]byte {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *Operation) GetHints() []*OwnerHint {
+	if x != nil {
+		return x.Hints
+	}
+	return nil
+}
+
+func (x *Operation) GetInScript() bool {
+	if x != nil {
+		return x.InScript
 	}
 	return false
 }
 
-func (x *ValueResult) GetCount() int64 {
+// OwnerHint is what the receiving node has found in the value for a session key. Without one the owner stays.
+type OwnerHint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Arg           uint32                 `protobuf:"varint,1,opt,name=arg,proto3" json:"arg,omitempty"`                              // the index of the key
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`                           // "" = anonymous
+	FreshIds      bool                   `protobuf:"varint,3,opt,name=fresh_ids,json=freshIds,proto3" json:"fresh_ids,omitempty"`    // the library never reuses the id of an ended session
+	LoadedSeq     uint64                 `protobuf:"varint,4,opt,name=loaded_seq,json=loadedSeq,proto3" json:"loaded_seq,omitempty"` // the session that the writing request has read, if that is known
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwnerHint) Reset() {
+	*x = OwnerHint{}
+	mi := &file_fsm_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwnerHint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwnerHint) ProtoMessage() {}
+
+func (x *OwnerHint) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwnerHint.ProtoReflect.Descriptor instead.
+func (*OwnerHint) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *OwnerHint) GetArg() uint32 {
+	if x != nil {
+		return x.Arg
+	}
+	return 0
+}
+
+func (x *OwnerHint) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *OwnerHint) GetFreshIds() bool {
+	if x != nil {
+		return x.FreshIds
+	}
+	return false
+}
+
+func (x *OwnerHint) GetLoadedSeq() uint64 {
+	if x != nil {
+		return x.LoadedSeq
+	}
+	return 0
+}
+
+type Watch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Db            uint32                 `protobuf:"varint,1,opt,name=db,proto3" json:"db,omitempty"`
+	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Token         uint64                 `protobuf:"fixed64,3,opt,name=token,proto3" json:"token,omitempty"`
+	Existed       bool                   `protobuf:"varint,4,opt,name=existed,proto3" json:"existed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Watch) Reset() {
+	*x = Watch{}
+	mi := &file_fsm_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Watch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Watch) ProtoMessage() {}
+
+func (x *Watch) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Watch.ProtoReflect.Descriptor instead.
+func (*Watch) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{74}
+}
+
+func (x *Watch) GetDb() uint32 {
+	if x != nil {
+		return x.Db
+	}
+	return 0
+}
+
+func (x *Watch) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Watch) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *Watch) GetExisted() bool {
+	if x != nil {
+		return x.Existed
+	}
+	return false
+}
+
+// Incident: see session.Incident.
+type Incident struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Detail        string                 `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
+	Count         int64                  `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Incident) Reset() {
+	*x = Incident{}
+	mi := &file_fsm_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Incident) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Incident) ProtoMessage() {}
+
+func (x *Incident) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Incident.ProtoReflect.Descriptor instead.
+func (*Incident) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *Incident) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Incident) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *Incident) GetCount() int64 {
 	if x != nil {
 		return x.Count
 	}
 	return 0
 }
 
-func (x *ValueResult) GetKind() uint32 {
-	if x != nil {
-		return x.Kind
-	}
-	return 0
-}
-
-func (x *ValueResult) GetText() []byte {
-	if x != nil {
-		return x.Text
-	}
-	return nil
-}
-
-func (x *ValueResult) GetFields() []*ValueField {
-	if x != nil {
-		return x.Fields
-	}
-	return nil
-}
-
-func (x *ValueResult) GetTtlMs() int64 {
-	if x != nil {
-		return x.TtlMs
-	}
-	return 0
-}
-
-func (x *ValueResult) GetEndMs() int64 {
-	if x != nil {
-		return x.EndMs
-	}
-	return 0
-}
-
-func (x *ValueResult) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
-func (x *ValueResult) GetVersion() uint64 {
-	if x != nil {
-		return x.Version
-	}
-	return 0
-}
-
-func (x *ValueResult) GetRefusal() *Refusal {
-	if x != nil {
-		return x.Refusal
-	}
-	return nil
-}
-
-func (x *ValueResult) GetUsedMs() int64 {
-	if x != nil {
-		return x.UsedMs
-	}
-	return 0
-}
-
-func (x *ValueResult) GetWindowMs() int64 {
-	if x != nil {
-		return x.WindowMs
-	}
-	return 0
-}
-
-type ValueResults struct {
+type TransactResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Done          bool                   `protobuf:"varint,1,opt,name=done,proto3" json:"done,omitempty"` // the watches held
-	Results       []*ValueResult         `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
+	Outcomes      []*Outcome             `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"` // of the first transactions; the others were not run
+	Ticket        uint64                 `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`    // if the next one has a conflict, and its keys were reserved
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ValueResults) Reset() {
-	*x = ValueResults{}
-	mi := &file_fsm_proto_msgTypes[73]
+func (x *TransactResult) Reset() {
+	*x = TransactResult{}
+	mi := &file_fsm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ValueResults) String() string {
+func (x *TransactResult) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ValueResults) ProtoMessage() {}
+func (*TransactResult) ProtoMessage() {}
 
-func (x *ValueResults) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[73]
+func (x *TransactResult) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7254,23 +7328,384 @@ func (x *ValueResults) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ValueResults.ProtoReflect.Descriptor instead.
-func (*ValueResults) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{73}
+// Deprecated: Use TransactResult.ProtoReflect.Descriptor instead.
+func (*TransactResult) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{76}
 }
 
-func (x *ValueResults) GetDone() bool {
+func (x *TransactResult) GetOutcomes() []*Outcome {
 	if x != nil {
-		return x.Done
+		return x.Outcomes
+	}
+	return nil
+}
+
+func (x *TransactResult) GetTicket() uint64 {
+	if x != nil {
+		return x.Ticket
+	}
+	return 0
+}
+
+// Outcome: see fsm.Outcome.
+type Outcome struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replies       []*Reply               `protobuf:"bytes,1,rep,name=replies,proto3" json:"replies,omitempty"` // none for a transaction with a digest
+	Aborted       bool                   `protobuf:"varint,2,opt,name=aborted,proto3" json:"aborted,omitempty"`
+	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	HiddenPattern bool                   `protobuf:"varint,4,opt,name=hidden_pattern,json=hiddenPattern,proto3" json:"hidden_pattern,omitempty"`
+	Loaded        []*LoadedSession       `protobuf:"bytes,5,rep,name=loaded,proto3" json:"loaded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outcome) Reset() {
+	*x = Outcome{}
+	mi := &file_fsm_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outcome) ProtoMessage() {}
+
+func (x *Outcome) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
+func (*Outcome) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{77}
+}
+
+func (x *Outcome) GetReplies() []*Reply {
+	if x != nil {
+		return x.Replies
+	}
+	return nil
+}
+
+func (x *Outcome) GetAborted() bool {
+	if x != nil {
+		return x.Aborted
 	}
 	return false
 }
 
-func (x *ValueResults) GetResults() []*ValueResult {
+func (x *Outcome) GetError() string {
 	if x != nil {
-		return x.Results
+		return x.Error
+	}
+	return ""
+}
+
+func (x *Outcome) GetHiddenPattern() bool {
+	if x != nil {
+		return x.HiddenPattern
+	}
+	return false
+}
+
+func (x *Outcome) GetLoaded() []*LoadedSession {
+	if x != nil {
+		return x.Loaded
 	}
 	return nil
+}
+
+// LoadedSession is a session key that was read.
+type LoadedSession struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Db            uint32                 `protobuf:"varint,1,opt,name=db,proto3" json:"db,omitempty"`
+	Fingerprint   uint64                 `protobuf:"fixed64,2,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"` // 0 = it was missing
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoadedSession) Reset() {
+	*x = LoadedSession{}
+	mi := &file_fsm_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoadedSession) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoadedSession) ProtoMessage() {}
+
+func (x *LoadedSession) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoadedSession.ProtoReflect.Descriptor instead.
+func (*LoadedSession) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{78}
+}
+
+func (x *LoadedSession) GetDb() uint32 {
+	if x != nil {
+		return x.Db
+	}
+	return 0
+}
+
+func (x *LoadedSession) GetFingerprint() uint64 {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return 0
+}
+
+func (x *LoadedSession) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+// Reply: see keyspace.Reply.
+type Reply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Int           int64                  `protobuf:"zigzag64,2,opt,name=int,proto3" json:"int,omitempty"`
+	Str           []byte                 `protobuf:"bytes,3,opt,name=str,proto3" json:"str,omitempty"`
+	Elems         []*Reply               `protobuf:"bytes,4,rep,name=elems,proto3" json:"elems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reply) Reset() {
+	*x = Reply{}
+	mi := &file_fsm_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reply) ProtoMessage() {}
+
+func (x *Reply) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reply.ProtoReflect.Descriptor instead.
+func (*Reply) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *Reply) GetKind() uint32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
+func (x *Reply) GetInt() int64 {
+	if x != nil {
+		return x.Int
+	}
+	return 0
+}
+
+func (x *Reply) GetStr() []byte {
+	if x != nil {
+		return x.Str
+	}
+	return nil
+}
+
+func (x *Reply) GetElems() []*Reply {
+	if x != nil {
+		return x.Elems
+	}
+	return nil
+}
+
+// ImportKeys adds plain keys during a restore, after the sessions. It skips records that were imported before.
+type ImportKeys struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Origin        string                 `protobuf:"bytes,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	Keys          []*StoredKey           `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	Filling       uint64                 `protobuf:"varint,3,opt,name=filling,proto3" json:"filling,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportKeys) Reset() {
+	*x = ImportKeys{}
+	mi := &file_fsm_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportKeys) ProtoMessage() {}
+
+func (x *ImportKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportKeys.ProtoReflect.Descriptor instead.
+func (*ImportKeys) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *ImportKeys) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+func (x *ImportKeys) GetKeys() []*StoredKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *ImportKeys) GetFilling() uint64 {
+	if x != nil {
+		return x.Filling
+	}
+	return 0
+}
+
+// StoredKey is a plain key, or a part of a large one, in snapshots and restores.
+type StoredKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Application   string                 `protobuf:"bytes,1,opt,name=application,proto3" json:"application,omitempty"`
+	Db            uint32                 `protobuf:"varint,2,opt,name=db,proto3" json:"db,omitempty"`
+	Name          []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	ExpireAt      int64                  `protobuf:"varint,4,opt,name=expire_at,json=expireAt,proto3" json:"expire_at,omitempty"`
+	Type          uint32                 `protobuf:"varint,5,opt,name=type,proto3" json:"type,omitempty"`        // a keyspace.Type
+	Elements      [][]byte               `protobuf:"bytes,6,rep,name=elements,proto3" json:"elements,omitempty"` // see keyspace.Value
+	Offset        uint64                 `protobuf:"varint,7,opt,name=offset,proto3" json:"offset,omitempty"`    // the number of elements in earlier records
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredKey) Reset() {
+	*x = StoredKey{}
+	mi := &file_fsm_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredKey) ProtoMessage() {}
+
+func (x *StoredKey) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
+func (*StoredKey) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{81}
+}
+
+func (x *StoredKey) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
+func (x *StoredKey) GetDb() uint32 {
+	if x != nil {
+		return x.Db
+	}
+	return 0
+}
+
+func (x *StoredKey) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *StoredKey) GetExpireAt() int64 {
+	if x != nil {
+		return x.ExpireAt
+	}
+	return 0
+}
+
+func (x *StoredKey) GetType() uint32 {
+	if x != nil {
+		return x.Type
+	}
+	return 0
+}
+
+func (x *StoredKey) GetElements() [][]byte {
+	if x != nil {
+		return x.Elements
+	}
+	return nil
+}
+
+func (x *StoredKey) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
 }
 
 // SetFormatLevel raises the format level; a lower or equal one does nothing.
@@ -7283,7 +7718,7 @@ type SetFormatLevel struct {
 
 func (x *SetFormatLevel) Reset() {
 	*x = SetFormatLevel{}
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7295,7 +7730,7 @@ func (x *SetFormatLevel) String() string {
 func (*SetFormatLevel) ProtoMessage() {}
 
 func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7308,7 +7743,7 @@ func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFormatLevel.ProtoReflect.Descriptor instead.
 func (*SetFormatLevel) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{74}
+	return file_fsm_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SetFormatLevel) GetLevel() uint32 {
@@ -7326,7 +7761,7 @@ type NoOp struct {
 
 func (x *NoOp) Reset() {
 	*x = NoOp{}
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7338,7 +7773,7 @@ func (x *NoOp) String() string {
 func (*NoOp) ProtoMessage() {}
 
 func (x *NoOp) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7351,7 +7786,7 @@ func (x *NoOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoOp.ProtoReflect.Descriptor instead.
 func (*NoOp) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{75}
+	return file_fsm_proto_rawDescGZIP(), []int{83}
 }
 
 // LoginFailed reports log-ins that were refused before there was anything to write. It changes nothing.
@@ -7367,7 +7802,7 @@ type LoginFailed struct {
 
 func (x *LoginFailed) Reset() {
 	*x = LoginFailed{}
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7379,7 +7814,7 @@ func (x *LoginFailed) String() string {
 func (*LoginFailed) ProtoMessage() {}
 
 func (x *LoginFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7392,7 +7827,7 @@ func (x *LoginFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginFailed.ProtoReflect.Descriptor instead.
 func (*LoginFailed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{76}
+	return file_fsm_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *LoginFailed) GetUser() string {
@@ -7437,7 +7872,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7449,7 +7884,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7462,7 +7897,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{77}
+	return file_fsm_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Refusal) GetCode() string {
@@ -7511,7 +7946,7 @@ type Successor struct {
 
 func (x *Successor) Reset() {
 	*x = Successor{}
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7523,7 +7958,7 @@ func (x *Successor) String() string {
 func (*Successor) ProtoMessage() {}
 
 func (x *Successor) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7536,7 +7971,7 @@ func (x *Successor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Successor.ProtoReflect.Descriptor instead.
 func (*Successor) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{78}
+	return file_fsm_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Successor) GetHash() []byte {
@@ -7566,7 +8001,7 @@ type Result struct {
 	//	*Result_Attempt
 	//	*Result_Filling
 	//	*Result_Closing
-	//	*Result_Values
+	//	*Result_Transact
 	Payload       isResult_Payload `protobuf_oneof:"payload"`
 	Successors    []*Successor     `protobuf:"bytes,40,rep,name=successors,proto3" json:"successors,omitempty"` // of a key that had been rotated before, up to the present key
 	More          bool             `protobuf:"varint,130,opt,name=more,proto3" json:"more,omitempty"`           // of an identity: it has more sessions than one command ends
@@ -7576,7 +8011,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7588,7 +8023,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7601,7 +8036,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{79}
+	return file_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Result) GetRefusal() *Refusal {
@@ -7679,10 +8114,10 @@ func (x *Result) GetClosing() uint64 {
 	return 0
 }
 
-func (x *Result) GetValues() *ValueResults {
+func (x *Result) GetTransact() *TransactResult {
 	if x != nil {
-		if x, ok := x.Payload.(*Result_Values); ok {
-			return x.Values
+		if x, ok := x.Payload.(*Result_Transact); ok {
+			return x.Transact
 		}
 	}
 	return nil
@@ -7730,8 +8165,8 @@ type Result_Closing struct {
 	Closing uint64 `protobuf:"varint,112,opt,name=closing,proto3,oneof"` // close: which one it is
 }
 
-type Result_Values struct {
-	Values *ValueResults `protobuf:"bytes,122,opt,name=values,proto3,oneof"`
+type Result_Transact struct {
+	Transact *TransactResult `protobuf:"bytes,124,opt,name=transact,proto3,oneof"`
 }
 
 func (*Result_Session) isResult_Payload() {}
@@ -7746,7 +8181,7 @@ func (*Result_Filling) isResult_Payload() {}
 
 func (*Result_Closing) isResult_Payload() {}
 
-func (*Result_Values) isResult_Payload() {}
+func (*Result_Transact) isResult_Payload() {}
 
 // SessionState is a session right after a command.
 type SessionState struct {
@@ -7787,7 +8222,7 @@ type SessionState struct {
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7799,7 +8234,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7812,7 +8247,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{80}
+	return file_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SessionState) GetId() []byte {
@@ -8041,7 +8476,7 @@ const file_fsm_proto_rawDesc = "" +
 	"originNode\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x126\n" +
-	"\bcommands\x18\x04 \x03(\v2\x1a.hydrastore.fsm.v1.CommandR\bcommands\"\x9c\x1a\n" +
+	"\bcommands\x18\x04 \x03(\v2\x1a.hydrastore.fsm.v1.CommandR\bcommands\"\x87\x1b\n" +
 	"\aCommand\x12I\n" +
 	"\x0ecreate_session\x18\x01 \x01(\v2 .hydrastore.fsm.v1.CreateSessionH\x00R\rcreateSession\x12F\n" +
 	"\rtouch_session\x18\x02 \x01(\v2\x1f.hydrastore.fsm.v1.TouchSessionH\x00R\ftouchSession\x12O\n" +
@@ -8085,18 +8520,30 @@ const file_fsm_proto_rawDesc = "" +
 	"\x10import_revisions\x18t \x01(\v2\".hydrastore.fsm.v1.ImportRevisionsH\x00R\x0fimportRevisions\x12F\n" +
 	"\rleave_cluster\x18u \x01(\v2\x1f.hydrastore.fsm.v1.LeaveClusterH\x00R\fleaveCluster\x12L\n" +
 	"\x0fput_application\x18x \x01(\v2!.hydrastore.fsm.v1.PutApplicationH\x00R\x0eputApplication\x12U\n" +
-	"\x12delete_application\x18y \x01(\v2$.hydrastore.fsm.v1.DeleteApplicationH\x00R\x11deleteApplication\x12F\n" +
-	"\rchange_values\x18z \x01(\v2\x1f.hydrastore.fsm.v1.ChangeValuesH\x00R\fchangeValues\x12D\n" +
-	"\rnote_no_value\x18{ \x01(\v2\x1e.hydrastore.fsm.v1.NoteNoValueH\x00R\vnoteNoValue\x12P\n" +
+	"\x12delete_application\x18y \x01(\v2$.hydrastore.fsm.v1.DeleteApplicationH\x00R\x11deleteApplication\x129\n" +
+	"\btransact\x18| \x01(\v2\x1b.hydrastore.fsm.v1.TransactH\x00R\btransact\x12@\n" +
+	"\vimport_keys\x18} \x01(\v2\x1d.hydrastore.fsm.v1.ImportKeysH\x00R\n" +
+	"importKeys\x12P\n" +
 	"\x10delegate_session\x18\x82\x01 \x01(\v2\".hydrastore.fsm.v1.DelegateSessionH\x00R\x0fdelegateSession\x12D\n" +
 	"\fend_identity\x18\x83\x01 \x01(\v2\x1e.hydrastore.fsm.v1.EndIdentityH\x00R\vendIdentity\x12A\n" +
 	"\vbind_device\x18\x8c\x01 \x01(\v2\x1d.hydrastore.fsm.v1.BindDeviceH\x00R\n" +
 	"bindDevice\x12N\n" +
 	"\x10rotate_by_device\x18\x8d\x01 \x01(\v2!.hydrastore.fsm.v1.RotateByDeviceH\x00R\x0erotateByDevice\x12>\n" +
 	"\n" +
-	"hold_lease\x18\x96\x01 \x01(\v2\x1c.hydrastore.fsm.v1.HoldLeaseH\x00R\tholdLease\x12\x1c\n" +
+	"hold_lease\x18\x96\x01 \x01(\v2\x1c.hydrastore.fsm.v1.HoldLeaseH\x00R\tholdLease\x121\n" +
+	"\x05chunk\x18\xa0\x01 \x01(\v2\x18.hydrastore.fsm.v1.ChunkH\x00R\x05chunk\x12G\n" +
+	"\rreport_memory\x18\xa1\x01 \x01(\v2\x1f.hydrastore.fsm.v1.ReportMemoryH\x00R\freportMemory\x12\x1c\n" +
 	"\tignorable\x18d \x01(\bR\tignorableB\x06\n" +
-	"\x04kind\"\xf8\x01\n" +
+	"\x04kind\"o\n" +
+	"\x05Chunk\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x14\n" +
+	"\x05total\x18\x03 \x01(\rR\x05total\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\fR\x05owner\x12\x12\n" +
+	"\x04data\x18\x05 \x01(\fR\x04data\"@\n" +
+	"\fReportMemory\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12\x1a\n" +
+	"\bdeparted\x18\x02 \x01(\tR\bdeparted\"\xf8\x01\n" +
 	"\tAuthority\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x12.\n" +
@@ -8487,16 +8934,21 @@ const file_fsm_proto_rawDesc = "" +
 	"\n" +
 	"created_ms\x18\a \x01(\x03R\tcreatedMs\x12\x18\n" +
 	"\aversion\x18\b \x01(\x04R\aversion\x12E\n" +
-	"\vapplication\x18\t \x01(\v2#.hydrastore.fsm.v1.MovedApplicationR\vapplication\"\xb0\x01\n" +
-	"\x10MovedApplication\x12\x1a\n" +
-	"\bprefixes\x18\x01 \x03(\tR\bprefixes\x12\x16\n" +
-	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1d\n" +
-	"\n" +
-	"user_field\x18\x03 \x01(\tR\tuserField\x12\x16\n" +
-	"\x06people\x18\x04 \x01(\tR\x06people\x12\x12\n" +
+	"\vapplication\x18\t \x01(\v2#.hydrastore.fsm.v1.MovedApplicationR\vapplication\"\x89\x01\n" +
+	"\x10MovedApplication\x12B\n" +
+	"\bsettings\x18\x01 \x01(\v2&.hydrastore.fsm.v1.ApplicationSettingsR\bsettings\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12\x1d\n" +
 	"\n" +
-	"created_ms\x18\x06 \x01(\x03R\tcreatedMs\"\x7f\n" +
+	"created_ms\x18\x06 \x01(\x03R\tcreatedMs\"\x80\x02\n" +
+	"\x13ApplicationSettings\x12\x16\n" +
+	"\x06policy\x18\x01 \x01(\tR\x06policy\x12\x1d\n" +
+	"\n" +
+	"user_field\x18\x02 \x01(\tR\tuserField\x12\x16\n" +
+	"\x06people\x18\x03 \x01(\tR\x06people\x12)\n" +
+	"\x10session_patterns\x18\x04 \x03(\tR\x0fsessionPatterns\x12(\n" +
+	"\x10max_memory_bytes\x18\x05 \x01(\x03R\x0emaxMemoryBytes\x12\x1a\n" +
+	"\beviction\x18\x06 \x01(\tR\beviction\x12)\n" +
+	"\x10scripts_disabled\x18\a \x01(\bR\x0fscriptsDisabled\"\x7f\n" +
 	"\x0eImportSessions\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12;\n" +
 	"\bsessions\x18\x02 \x03(\v2\x1f.hydrastore.fsm.v1.MovedSessionR\bsessions\x12\x18\n" +
@@ -8543,15 +8995,13 @@ const file_fsm_proto_rawDesc = "" +
 	"\n" +
 	"key_end_ms\x18\x03 \x01(\x03R\bkeyEndMs\x12\x15\n" +
 	"\x06key_ms\x18\x04 \x01(\x03R\x05keyMs\x12\x1a\n" +
-	"\breported\x18\x05 \x01(\bR\breported\"\xc1\x01\n" +
+	"\breported\x18\x05 \x01(\bR\breported\"x\n" +
 	"\n" +
 	"MovedValue\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x16\n" +
-	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x12\n" +
-	"\x04kind\x18\x04 \x01(\rR\x04kind\x12\x12\n" +
-	"\x04text\x18\x05 \x01(\fR\x04text\x125\n" +
-	"\x06fields\x18\x06 \x03(\v2\x1d.hydrastore.fsm.v1.ValueFieldR\x06fields\"Q\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x05value\x18\x05 \x01(\fR\x05value\"Q\n" +
 	"\bMovedKey\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x19\n" +
 	"\bgrace_ms\x18\x02 \x01(\x03R\agraceMs\x12\x16\n" +
@@ -8567,80 +9017,84 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06target\x18\x02 \x01(\tR\x06target\"=\n" +
 	"\vOpenCluster\x12\x18\n" +
 	"\aclosing\x18\x01 \x01(\x04R\aclosing\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\xab\x02\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"\x84\x02\n" +
 	"\x0ePutApplication\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06create\x18\x02 \x01(\bR\x06create\x12\x1a\n" +
-	"\bprefixes\x18\x03 \x03(\tR\bprefixes\x12\x16\n" +
-	"\x06policy\x18\x04 \x01(\tR\x06policy\x12\x1d\n" +
-	"\n" +
-	"user_field\x18\x05 \x01(\tR\tuserField\x12\x16\n" +
-	"\x06people\x18\x06 \x01(\tR\x06people\x12\x12\n" +
+	"\x06create\x18\x02 \x01(\bR\x06create\x12B\n" +
+	"\bsettings\x18\x03 \x01(\v2&.hydrastore.fsm.v1.ApplicationSettingsR\bsettings\x12\x12\n" +
 	"\x04salt\x18\a \x01(\fR\x04salt\x122\n" +
 	"\x03key\x18\b \x01(\v2 .hydrastore.fsm.v1.CreateSessionR\x03key\x12:\n" +
 	"\tauthority\x18\t \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\"c\n" +
 	"\x11DeleteApplication\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12:\n" +
-	"\tauthority\x18\x02 \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\"\x81\x02\n" +
-	"\fChangeValues\x12:\n" +
-	"\tauthority\x18\x01 \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\x12\x1a\n" +
-	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x128\n" +
-	"\achanges\x18\x03 \x03(\v2\x1e.hydrastore.fsm.v1.ValueChangeR\achanges\x127\n" +
-	"\awatches\x18\x04 \x03(\v2\x1d.hydrastore.fsm.v1.ValueWatchR\awatches\x12&\n" +
-	"\x0fmax_value_bytes\x18\x05 \x01(\rR\rmaxValueBytes\":\n" +
+	"\tauthority\x18\x02 \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\"\x85\x02\n" +
+	"\bTransact\x12:\n" +
+	"\tauthority\x18\x01 \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\x12B\n" +
+	"\ftransactions\x18\x02 \x03(\v2\x1e.hydrastore.fsm.v1.TransactionR\ftransactions\x12&\n" +
+	"\x0fmax_value_bytes\x18\x03 \x01(\rR\rmaxValueBytes\x12\x16\n" +
+	"\x06ticket\x18\x04 \x01(\x04R\x06ticket\x129\n" +
+	"\tincidents\x18\x05 \x03(\v2\x1b.hydrastore.fsm.v1.IncidentR\tincidents\"\xde\x01\n" +
+	"\vTransaction\x12<\n" +
 	"\n" +
-	"ValueWatch\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\fR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\x8f\x04\n" +
-	"\vValueChange\x12\x1c\n" +
-	"\toperation\x18\x01 \x01(\rR\toperation\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\fR\x04name\x12\x16\n" +
-	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x1c\n" +
-	"\tcondition\x18\x04 \x01(\rR\tcondition\x12\x14\n" +
-	"\x05equal\x18\x05 \x01(\fR\x05equal\x12\x12\n" +
-	"\x04text\x18\x06 \x01(\fR\x04text\x125\n" +
-	"\x06fields\x18\a \x03(\v2\x1d.hydrastore.fsm.v1.ValueFieldR\x06fields\x12\x14\n" +
-	"\x05delta\x18\b \x01(\x12R\x05delta\x12\x17\n" +
-	"\ato_name\x18\t \x01(\fR\x06toName\x12\x1b\n" +
-	"\tto_prefix\x18\n" +
-	" \x01(\tR\btoPrefix\x12\x15\n" +
-	"\x06ttl_ms\x18\v \x01(\x03R\x05ttlMs\x12\x19\n" +
-	"\bkeep_ttl\x18\f \x01(\bR\akeepTtl\x12\x17\n" +
-	"\x04user\x18\r \x01(\tH\x00R\x04user\x88\x01\x01\x12\x16\n" +
-	"\x06loaded\x18\x0e \x01(\x04R\x06loaded\x12\x1f\n" +
-	"\vnever_again\x18\x0f \x01(\bR\n" +
-	"neverAgain\x12\x19\n" +
-	"\bonly_use\x18\x10 \x01(\bR\aonlyUse\x12\x0e\n" +
-	"\x02id\x18\x11 \x01(\fR\x02id\x12\x17\n" +
-	"\aused_ms\x18\x12 \x01(\x03R\x06usedMs\x12\x1a\n" +
-	"\breplaced\x18\x13 \x01(\bR\breplacedB\a\n" +
-	"\x05_user\"6\n" +
+	"operations\x18\x01 \x03(\v2\x1c.hydrastore.fsm.v1.OperationR\n" +
+	"operations\x122\n" +
+	"\awatches\x18\x02 \x03(\v2\x18.hydrastore.fsm.v1.WatchR\awatches\x12\x12\n" +
+	"\x04seed\x18\x03 \x01(\fR\x04seed\x12\x1a\n" +
+	"\bimported\x18\x04 \x01(\bR\bimported\x12\x16\n" +
+	"\x06digest\x18\x05 \x01(\fR\x06digest\x12\x15\n" +
+	"\x06now_ms\x18\x06 \x01(\x03R\x05nowMs\"\x94\x01\n" +
+	"\tOperation\x12\x0e\n" +
+	"\x02db\x18\x01 \x01(\rR\x02db\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04args\x18\x03 \x03(\fR\x04args\x122\n" +
+	"\x05hints\x18\x04 \x03(\v2\x1c.hydrastore.fsm.v1.OwnerHintR\x05hints\x12\x1b\n" +
+	"\tin_script\x18\x05 \x01(\bR\binScript\"o\n" +
+	"\tOwnerHint\x12\x10\n" +
+	"\x03arg\x18\x01 \x01(\rR\x03arg\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1b\n" +
+	"\tfresh_ids\x18\x03 \x01(\bR\bfreshIds\x12\x1d\n" +
 	"\n" +
-	"ValueField\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"_\n" +
-	"\vNoteNoValue\x12:\n" +
-	"\tauthority\x18\x01 \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\x12\x14\n" +
-	"\x05names\x18\x02 \x03(\fR\x05names\"\xea\x02\n" +
-	"\vValueResult\x12\x12\n" +
-	"\x04done\x18\x01 \x01(\bR\x04done\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x12R\x05count\x12\x12\n" +
-	"\x04kind\x18\x03 \x01(\rR\x04kind\x12\x12\n" +
-	"\x04text\x18\x04 \x01(\fR\x04text\x125\n" +
-	"\x06fields\x18\x05 \x03(\v2\x1d.hydrastore.fsm.v1.ValueFieldR\x06fields\x12\x15\n" +
-	"\x06ttl_ms\x18\x06 \x01(\x03R\x05ttlMs\x12\x15\n" +
-	"\x06end_ms\x18\a \x01(\x03R\x05endMs\x12\x1e\n" +
+	"loaded_seq\x18\x04 \x01(\x04R\tloadedSeq\"Y\n" +
+	"\x05Watch\x12\x0e\n" +
+	"\x02db\x18\x01 \x01(\rR\x02db\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
+	"\x05token\x18\x03 \x01(\x06R\x05token\x12\x18\n" +
+	"\aexisted\x18\x04 \x01(\bR\aexisted\"L\n" +
+	"\bIncident\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"`\n" +
+	"\x0eTransactResult\x126\n" +
+	"\boutcomes\x18\x01 \x03(\v2\x1a.hydrastore.fsm.v1.OutcomeR\boutcomes\x12\x16\n" +
+	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\"\xce\x01\n" +
+	"\aOutcome\x122\n" +
+	"\areplies\x18\x01 \x03(\v2\x18.hydrastore.fsm.v1.ReplyR\areplies\x12\x18\n" +
+	"\aaborted\x18\x02 \x01(\bR\aaborted\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12%\n" +
+	"\x0ehidden_pattern\x18\x04 \x01(\bR\rhiddenPattern\x128\n" +
+	"\x06loaded\x18\x05 \x03(\v2 .hydrastore.fsm.v1.LoadedSessionR\x06loaded\"S\n" +
+	"\rLoadedSession\x12\x0e\n" +
+	"\x02db\x18\x01 \x01(\rR\x02db\x12 \n" +
+	"\vfingerprint\x18\x02 \x01(\x06R\vfingerprint\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\"o\n" +
+	"\x05Reply\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x10\n" +
+	"\x03int\x18\x02 \x01(\x12R\x03int\x12\x10\n" +
+	"\x03str\x18\x03 \x01(\fR\x03str\x12.\n" +
+	"\x05elems\x18\x04 \x03(\v2\x18.hydrastore.fsm.v1.ReplyR\x05elems\"p\n" +
 	"\n" +
-	"generation\x18\b \x01(\x04R\n" +
-	"generation\x12\x18\n" +
-	"\aversion\x18\t \x01(\x04R\aversion\x124\n" +
-	"\arefusal\x18\n" +
-	" \x01(\v2\x1a.hydrastore.fsm.v1.RefusalR\arefusal\x12\x17\n" +
-	"\aused_ms\x18\v \x01(\x03R\x06usedMs\x12\x1b\n" +
-	"\twindow_ms\x18\f \x01(\x03R\bwindowMs\"\\\n" +
-	"\fValueResults\x12\x12\n" +
-	"\x04done\x18\x01 \x01(\bR\x04done\x128\n" +
-	"\aresults\x18\x02 \x03(\v2\x1e.hydrastore.fsm.v1.ValueResultR\aresults\"&\n" +
+	"ImportKeys\x12\x16\n" +
+	"\x06origin\x18\x01 \x01(\tR\x06origin\x120\n" +
+	"\x04keys\x18\x02 \x03(\v2\x1c.hydrastore.fsm.v1.StoredKeyR\x04keys\x12\x18\n" +
+	"\afilling\x18\x03 \x01(\x04R\afilling\"\xb6\x01\n" +
+	"\tStoredKey\x12 \n" +
+	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x0e\n" +
+	"\x02db\x18\x02 \x01(\rR\x02db\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\fR\x04name\x12\x1b\n" +
+	"\texpire_at\x18\x04 \x01(\x03R\bexpireAt\x12\x12\n" +
+	"\x04type\x18\x05 \x01(\rR\x04type\x12\x1a\n" +
+	"\belements\x18\x06 \x03(\fR\belements\x12\x16\n" +
+	"\x06offset\x18\a \x01(\x04R\x06offset\"&\n" +
 	"\x0eSetFormatLevel\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\"\x06\n" +
 	"\x04NoOp\"\xff\x02\n" +
@@ -8668,7 +9122,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\boutdated\x18\x05 \x01(\x0e2\x1b.hydrastore.fsm.v1.OutdatedR\boutdated\"7\n" +
 	"\tSuccessor\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x16\n" +
-	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"\xd4\x03\n" +
+	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"\xda\x03\n" +
 	"\x06Result\x124\n" +
 	"\arefusal\x18\x01 \x01(\v2\x1a.hydrastore.fsm.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brepeated\x18\x03 \x01(\bR\brepeated\x12;\n" +
@@ -8677,8 +9131,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\aversion\x18\x06 \x01(\x04H\x00R\aversion\x126\n" +
 	"\aattempt\x18< \x01(\v2\x1a.hydrastore.fsm.v1.AttemptH\x00R\aattempt\x12\x1a\n" +
 	"\afilling\x18o \x01(\x04H\x00R\afilling\x12\x1a\n" +
-	"\aclosing\x18p \x01(\x04H\x00R\aclosing\x129\n" +
-	"\x06values\x18z \x01(\v2\x1f.hydrastore.fsm.v1.ValueResultsH\x00R\x06values\x12<\n" +
+	"\aclosing\x18p \x01(\x04H\x00R\aclosing\x12?\n" +
+	"\btransact\x18| \x01(\v2!.hydrastore.fsm.v1.TransactResultH\x00R\btransact\x12<\n" +
 	"\n" +
 	"successors\x18( \x03(\v2\x1c.hydrastore.fsm.v1.SuccessorR\n" +
 	"successors\x12\x13\n" +
@@ -8753,12 +9207,13 @@ const file_fsm_proto_rawDesc = "" +
 	"\x14ON_LIMIT_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fON_LIMIT_REFUSE\x10\x01\x12\x19\n" +
 	"\x15ON_LIMIT_EVICT_OLDEST\x10\x02\x12\x17\n" +
-	"\x13ON_LIMIT_EVICT_IDLE\x10\x03*c\n" +
+	"\x13ON_LIMIT_EVICT_IDLE\x10\x03*y\n" +
 	"\bOutdated\x12\x18\n" +
 	"\x14OUTDATED_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOUTDATED_POLICY\x10\x01\x12\x14\n" +
 	"\x10OUTDATED_CARRIED\x10\x02\x12\x12\n" +
-	"\x0eOUTDATED_PLACE\x10\x03*w\n" +
+	"\x0eOUTDATED_PLACE\x10\x03\x12\x14\n" +
+	"\x10OUTDATED_STAGING\x10\x10*w\n" +
 	"\x06Method\x12\x16\n" +
 	"\x12METHOD_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fMETHOD_PASSWORD\x10\x01\x12\x12\n" +
@@ -8779,243 +9234,257 @@ func file_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
+var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
 var file_fsm_proto_goTypes = []any{
-	(Role)(0),                  // 0: hydrastore.fsm.v1.Role
-	(AttributesWriter)(0),      // 1: hydrastore.fsm.v1.AttributesWriter
-	(AddressBinding)(0),        // 2: hydrastore.fsm.v1.AddressBinding
-	(KeyFormat)(0),             // 3: hydrastore.fsm.v1.KeyFormat
-	(DeviceBinding)(0),         // 4: hydrastore.fsm.v1.DeviceBinding
-	(OnLimit)(0),               // 5: hydrastore.fsm.v1.OnLimit
-	(Outdated)(0),              // 6: hydrastore.fsm.v1.Outdated
-	(Method)(0),                // 7: hydrastore.fsm.v1.Method
-	(PutUser_Mode)(0),          // 8: hydrastore.fsm.v1.PutUser.Mode
-	(PutPolicy_Mode)(0),        // 9: hydrastore.fsm.v1.PutPolicy.Mode
-	(LoginFailed_Reason)(0),    // 10: hydrastore.fsm.v1.LoginFailed.Reason
-	(*Entry)(nil),              // 11: hydrastore.fsm.v1.Entry
-	(*Batch)(nil),              // 12: hydrastore.fsm.v1.Batch
-	(*Command)(nil),            // 13: hydrastore.fsm.v1.Command
-	(*Authority)(nil),          // 14: hydrastore.fsm.v1.Authority
-	(*VerifiedUser)(nil),       // 15: hydrastore.fsm.v1.VerifiedUser
-	(*Attribute)(nil),          // 16: hydrastore.fsm.v1.Attribute
-	(*Idempotency)(nil),        // 17: hydrastore.fsm.v1.Idempotency
-	(*CreateSession)(nil),      // 18: hydrastore.fsm.v1.CreateSession
-	(*DelegateSession)(nil),    // 19: hydrastore.fsm.v1.DelegateSession
-	(*EndIdentity)(nil),        // 20: hydrastore.fsm.v1.EndIdentity
-	(*OutsideLogin)(nil),       // 21: hydrastore.fsm.v1.OutsideLogin
-	(*TouchSession)(nil),       // 22: hydrastore.fsm.v1.TouchSession
-	(*AttributeChange)(nil),    // 23: hydrastore.fsm.v1.AttributeChange
-	(*PatchAttributes)(nil),    // 24: hydrastore.fsm.v1.PatchAttributes
-	(*AlterSession)(nil),       // 25: hydrastore.fsm.v1.AlterSession
-	(*PatchPreferences)(nil),   // 26: hydrastore.fsm.v1.PatchPreferences
-	(*RotateSession)(nil),      // 27: hydrastore.fsm.v1.RotateSession
-	(*Reauthentication)(nil),   // 28: hydrastore.fsm.v1.Reauthentication
-	(*RevokeSession)(nil),      // 29: hydrastore.fsm.v1.RevokeSession
-	(*RevokeSessions)(nil),     // 30: hydrastore.fsm.v1.RevokeSessions
-	(*RevokeUserSessions)(nil), // 31: hydrastore.fsm.v1.RevokeUserSessions
-	(*BindDevice)(nil),         // 32: hydrastore.fsm.v1.BindDevice
-	(*RotateByDevice)(nil),     // 33: hydrastore.fsm.v1.RotateByDevice
-	(*RoleList)(nil),           // 34: hydrastore.fsm.v1.RoleList
-	(*NameList)(nil),           // 35: hydrastore.fsm.v1.NameList
-	(*PutUser)(nil),            // 36: hydrastore.fsm.v1.PutUser
-	(*UpgradePassword)(nil),    // 37: hydrastore.fsm.v1.UpgradePassword
-	(*DeleteUser)(nil),         // 38: hydrastore.fsm.v1.DeleteUser
-	(*PutPolicy)(nil),          // 39: hydrastore.fsm.v1.PutPolicy
-	(*PutLimits)(nil),          // 40: hydrastore.fsm.v1.PutLimits
-	(*DeletePolicy)(nil),       // 41: hydrastore.fsm.v1.DeletePolicy
-	(*AttemptLimit)(nil),       // 42: hydrastore.fsm.v1.AttemptLimit
-	(*TakeAttempt)(nil),        // 43: hydrastore.fsm.v1.TakeAttempt
-	(*Attempt)(nil),            // 44: hydrastore.fsm.v1.Attempt
-	(*GiveBackAttempt)(nil),    // 45: hydrastore.fsm.v1.GiveBackAttempt
-	(*ForgetAttempts)(nil),     // 46: hydrastore.fsm.v1.ForgetAttempts
-	(*PutSealKey)(nil),         // 47: hydrastore.fsm.v1.PutSealKey
-	(*HoldSealKeys)(nil),       // 48: hydrastore.fsm.v1.HoldSealKeys
-	(*AskSealKeys)(nil),        // 49: hydrastore.fsm.v1.AskSealKeys
-	(*AnswerSealKeys)(nil),     // 50: hydrastore.fsm.v1.AnswerSealKeys
-	(*SealedChange)(nil),       // 51: hydrastore.fsm.v1.SealedChange
-	(*ReplaceSealed)(nil),      // 52: hydrastore.fsm.v1.ReplaceSealed
-	(*PutChallengeSecret)(nil), // 53: hydrastore.fsm.v1.PutChallengeSecret
-	(*UseChallenge)(nil),       // 54: hydrastore.fsm.v1.UseChallenge
-	(*HoldLease)(nil),          // 55: hydrastore.fsm.v1.HoldLease
-	(*BeginImport)(nil),        // 56: hydrastore.fsm.v1.BeginImport
-	(*MovedPolicy)(nil),        // 57: hydrastore.fsm.v1.MovedPolicy
-	(*ImportRevisions)(nil),    // 58: hydrastore.fsm.v1.ImportRevisions
-	(*MovedRevisions)(nil),     // 59: hydrastore.fsm.v1.MovedRevisions
-	(*MovedLifetime)(nil),      // 60: hydrastore.fsm.v1.MovedLifetime
-	(*MovedSealKey)(nil),       // 61: hydrastore.fsm.v1.MovedSealKey
-	(*MovedLimits)(nil),        // 62: hydrastore.fsm.v1.MovedLimits
-	(*ImportUsers)(nil),        // 63: hydrastore.fsm.v1.ImportUsers
-	(*MovedUser)(nil),          // 64: hydrastore.fsm.v1.MovedUser
-	(*MovedAccount)(nil),       // 65: hydrastore.fsm.v1.MovedAccount
-	(*MovedApplication)(nil),   // 66: hydrastore.fsm.v1.MovedApplication
-	(*ImportSessions)(nil),     // 67: hydrastore.fsm.v1.ImportSessions
-	(*MovedSession)(nil),       // 68: hydrastore.fsm.v1.MovedSession
-	(*MovedDevice)(nil),        // 69: hydrastore.fsm.v1.MovedDevice
-	(*MovedValue)(nil),         // 70: hydrastore.fsm.v1.MovedValue
-	(*MovedKey)(nil),           // 71: hydrastore.fsm.v1.MovedKey
-	(*FinishImport)(nil),       // 72: hydrastore.fsm.v1.FinishImport
-	(*CloseCluster)(nil),       // 73: hydrastore.fsm.v1.CloseCluster
-	(*LeaveCluster)(nil),       // 74: hydrastore.fsm.v1.LeaveCluster
-	(*OpenCluster)(nil),        // 75: hydrastore.fsm.v1.OpenCluster
-	(*PutApplication)(nil),     // 76: hydrastore.fsm.v1.PutApplication
-	(*DeleteApplication)(nil),  // 77: hydrastore.fsm.v1.DeleteApplication
-	(*ChangeValues)(nil),       // 78: hydrastore.fsm.v1.ChangeValues
-	(*ValueWatch)(nil),         // 79: hydrastore.fsm.v1.ValueWatch
-	(*ValueChange)(nil),        // 80: hydrastore.fsm.v1.ValueChange
-	(*ValueField)(nil),         // 81: hydrastore.fsm.v1.ValueField
-	(*NoteNoValue)(nil),        // 82: hydrastore.fsm.v1.NoteNoValue
-	(*ValueResult)(nil),        // 83: hydrastore.fsm.v1.ValueResult
-	(*ValueResults)(nil),       // 84: hydrastore.fsm.v1.ValueResults
-	(*SetFormatLevel)(nil),     // 85: hydrastore.fsm.v1.SetFormatLevel
-	(*NoOp)(nil),               // 86: hydrastore.fsm.v1.NoOp
-	(*LoginFailed)(nil),        // 87: hydrastore.fsm.v1.LoginFailed
-	(*Refusal)(nil),            // 88: hydrastore.fsm.v1.Refusal
-	(*Successor)(nil),          // 89: hydrastore.fsm.v1.Successor
-	(*Result)(nil),             // 90: hydrastore.fsm.v1.Result
-	(*SessionState)(nil),       // 91: hydrastore.fsm.v1.SessionState
+	(Role)(0),                   // 0: hydrastore.fsm.v1.Role
+	(AttributesWriter)(0),       // 1: hydrastore.fsm.v1.AttributesWriter
+	(AddressBinding)(0),         // 2: hydrastore.fsm.v1.AddressBinding
+	(KeyFormat)(0),              // 3: hydrastore.fsm.v1.KeyFormat
+	(DeviceBinding)(0),          // 4: hydrastore.fsm.v1.DeviceBinding
+	(OnLimit)(0),                // 5: hydrastore.fsm.v1.OnLimit
+	(Outdated)(0),               // 6: hydrastore.fsm.v1.Outdated
+	(Method)(0),                 // 7: hydrastore.fsm.v1.Method
+	(PutUser_Mode)(0),           // 8: hydrastore.fsm.v1.PutUser.Mode
+	(PutPolicy_Mode)(0),         // 9: hydrastore.fsm.v1.PutPolicy.Mode
+	(LoginFailed_Reason)(0),     // 10: hydrastore.fsm.v1.LoginFailed.Reason
+	(*Entry)(nil),               // 11: hydrastore.fsm.v1.Entry
+	(*Batch)(nil),               // 12: hydrastore.fsm.v1.Batch
+	(*Command)(nil),             // 13: hydrastore.fsm.v1.Command
+	(*Chunk)(nil),               // 14: hydrastore.fsm.v1.Chunk
+	(*ReportMemory)(nil),        // 15: hydrastore.fsm.v1.ReportMemory
+	(*Authority)(nil),           // 16: hydrastore.fsm.v1.Authority
+	(*VerifiedUser)(nil),        // 17: hydrastore.fsm.v1.VerifiedUser
+	(*Attribute)(nil),           // 18: hydrastore.fsm.v1.Attribute
+	(*Idempotency)(nil),         // 19: hydrastore.fsm.v1.Idempotency
+	(*CreateSession)(nil),       // 20: hydrastore.fsm.v1.CreateSession
+	(*DelegateSession)(nil),     // 21: hydrastore.fsm.v1.DelegateSession
+	(*EndIdentity)(nil),         // 22: hydrastore.fsm.v1.EndIdentity
+	(*OutsideLogin)(nil),        // 23: hydrastore.fsm.v1.OutsideLogin
+	(*TouchSession)(nil),        // 24: hydrastore.fsm.v1.TouchSession
+	(*AttributeChange)(nil),     // 25: hydrastore.fsm.v1.AttributeChange
+	(*PatchAttributes)(nil),     // 26: hydrastore.fsm.v1.PatchAttributes
+	(*AlterSession)(nil),        // 27: hydrastore.fsm.v1.AlterSession
+	(*PatchPreferences)(nil),    // 28: hydrastore.fsm.v1.PatchPreferences
+	(*RotateSession)(nil),       // 29: hydrastore.fsm.v1.RotateSession
+	(*Reauthentication)(nil),    // 30: hydrastore.fsm.v1.Reauthentication
+	(*RevokeSession)(nil),       // 31: hydrastore.fsm.v1.RevokeSession
+	(*RevokeSessions)(nil),      // 32: hydrastore.fsm.v1.RevokeSessions
+	(*RevokeUserSessions)(nil),  // 33: hydrastore.fsm.v1.RevokeUserSessions
+	(*BindDevice)(nil),          // 34: hydrastore.fsm.v1.BindDevice
+	(*RotateByDevice)(nil),      // 35: hydrastore.fsm.v1.RotateByDevice
+	(*RoleList)(nil),            // 36: hydrastore.fsm.v1.RoleList
+	(*NameList)(nil),            // 37: hydrastore.fsm.v1.NameList
+	(*PutUser)(nil),             // 38: hydrastore.fsm.v1.PutUser
+	(*UpgradePassword)(nil),     // 39: hydrastore.fsm.v1.UpgradePassword
+	(*DeleteUser)(nil),          // 40: hydrastore.fsm.v1.DeleteUser
+	(*PutPolicy)(nil),           // 41: hydrastore.fsm.v1.PutPolicy
+	(*PutLimits)(nil),           // 42: hydrastore.fsm.v1.PutLimits
+	(*DeletePolicy)(nil),        // 43: hydrastore.fsm.v1.DeletePolicy
+	(*AttemptLimit)(nil),        // 44: hydrastore.fsm.v1.AttemptLimit
+	(*TakeAttempt)(nil),         // 45: hydrastore.fsm.v1.TakeAttempt
+	(*Attempt)(nil),             // 46: hydrastore.fsm.v1.Attempt
+	(*GiveBackAttempt)(nil),     // 47: hydrastore.fsm.v1.GiveBackAttempt
+	(*ForgetAttempts)(nil),      // 48: hydrastore.fsm.v1.ForgetAttempts
+	(*PutSealKey)(nil),          // 49: hydrastore.fsm.v1.PutSealKey
+	(*HoldSealKeys)(nil),        // 50: hydrastore.fsm.v1.HoldSealKeys
+	(*AskSealKeys)(nil),         // 51: hydrastore.fsm.v1.AskSealKeys
+	(*AnswerSealKeys)(nil),      // 52: hydrastore.fsm.v1.AnswerSealKeys
+	(*SealedChange)(nil),        // 53: hydrastore.fsm.v1.SealedChange
+	(*ReplaceSealed)(nil),       // 54: hydrastore.fsm.v1.ReplaceSealed
+	(*PutChallengeSecret)(nil),  // 55: hydrastore.fsm.v1.PutChallengeSecret
+	(*UseChallenge)(nil),        // 56: hydrastore.fsm.v1.UseChallenge
+	(*HoldLease)(nil),           // 57: hydrastore.fsm.v1.HoldLease
+	(*BeginImport)(nil),         // 58: hydrastore.fsm.v1.BeginImport
+	(*MovedPolicy)(nil),         // 59: hydrastore.fsm.v1.MovedPolicy
+	(*ImportRevisions)(nil),     // 60: hydrastore.fsm.v1.ImportRevisions
+	(*MovedRevisions)(nil),      // 61: hydrastore.fsm.v1.MovedRevisions
+	(*MovedLifetime)(nil),       // 62: hydrastore.fsm.v1.MovedLifetime
+	(*MovedSealKey)(nil),        // 63: hydrastore.fsm.v1.MovedSealKey
+	(*MovedLimits)(nil),         // 64: hydrastore.fsm.v1.MovedLimits
+	(*ImportUsers)(nil),         // 65: hydrastore.fsm.v1.ImportUsers
+	(*MovedUser)(nil),           // 66: hydrastore.fsm.v1.MovedUser
+	(*MovedAccount)(nil),        // 67: hydrastore.fsm.v1.MovedAccount
+	(*MovedApplication)(nil),    // 68: hydrastore.fsm.v1.MovedApplication
+	(*ApplicationSettings)(nil), // 69: hydrastore.fsm.v1.ApplicationSettings
+	(*ImportSessions)(nil),      // 70: hydrastore.fsm.v1.ImportSessions
+	(*MovedSession)(nil),        // 71: hydrastore.fsm.v1.MovedSession
+	(*MovedDevice)(nil),         // 72: hydrastore.fsm.v1.MovedDevice
+	(*MovedValue)(nil),          // 73: hydrastore.fsm.v1.MovedValue
+	(*MovedKey)(nil),            // 74: hydrastore.fsm.v1.MovedKey
+	(*FinishImport)(nil),        // 75: hydrastore.fsm.v1.FinishImport
+	(*CloseCluster)(nil),        // 76: hydrastore.fsm.v1.CloseCluster
+	(*LeaveCluster)(nil),        // 77: hydrastore.fsm.v1.LeaveCluster
+	(*OpenCluster)(nil),         // 78: hydrastore.fsm.v1.OpenCluster
+	(*PutApplication)(nil),      // 79: hydrastore.fsm.v1.PutApplication
+	(*DeleteApplication)(nil),   // 80: hydrastore.fsm.v1.DeleteApplication
+	(*Transact)(nil),            // 81: hydrastore.fsm.v1.Transact
+	(*Transaction)(nil),         // 82: hydrastore.fsm.v1.Transaction
+	(*Operation)(nil),           // 83: hydrastore.fsm.v1.Operation
+	(*OwnerHint)(nil),           // 84: hydrastore.fsm.v1.OwnerHint
+	(*Watch)(nil),               // 85: hydrastore.fsm.v1.Watch
+	(*Incident)(nil),            // 86: hydrastore.fsm.v1.Incident
+	(*TransactResult)(nil),      // 87: hydrastore.fsm.v1.TransactResult
+	(*Outcome)(nil),             // 88: hydrastore.fsm.v1.Outcome
+	(*LoadedSession)(nil),       // 89: hydrastore.fsm.v1.LoadedSession
+	(*Reply)(nil),               // 90: hydrastore.fsm.v1.Reply
+	(*ImportKeys)(nil),          // 91: hydrastore.fsm.v1.ImportKeys
+	(*StoredKey)(nil),           // 92: hydrastore.fsm.v1.StoredKey
+	(*SetFormatLevel)(nil),      // 93: hydrastore.fsm.v1.SetFormatLevel
+	(*NoOp)(nil),                // 94: hydrastore.fsm.v1.NoOp
+	(*LoginFailed)(nil),         // 95: hydrastore.fsm.v1.LoginFailed
+	(*Refusal)(nil),             // 96: hydrastore.fsm.v1.Refusal
+	(*Successor)(nil),           // 97: hydrastore.fsm.v1.Successor
+	(*Result)(nil),              // 98: hydrastore.fsm.v1.Result
+	(*SessionState)(nil),        // 99: hydrastore.fsm.v1.SessionState
 }
 var file_fsm_proto_depIdxs = []int32{
 	12,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
 	13,  // 1: hydrastore.fsm.v1.Batch.commands:type_name -> hydrastore.fsm.v1.Command
-	18,  // 2: hydrastore.fsm.v1.Command.create_session:type_name -> hydrastore.fsm.v1.CreateSession
-	22,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
-	24,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
-	29,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
-	30,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
-	31,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
-	36,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
-	38,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
-	39,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	41,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
-	85,  // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
-	86,  // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
-	27,  // 14: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
-	37,  // 15: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
-	43,  // 16: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
-	45,  // 17: hydrastore.fsm.v1.Command.give_back_attempt:type_name -> hydrastore.fsm.v1.GiveBackAttempt
-	46,  // 18: hydrastore.fsm.v1.Command.forget_attempts:type_name -> hydrastore.fsm.v1.ForgetAttempts
-	47,  // 19: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
-	48,  // 20: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
-	52,  // 21: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
-	49,  // 22: hydrastore.fsm.v1.Command.ask_seal_keys:type_name -> hydrastore.fsm.v1.AskSealKeys
-	50,  // 23: hydrastore.fsm.v1.Command.answer_seal_keys:type_name -> hydrastore.fsm.v1.AnswerSealKeys
-	87,  // 24: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
-	40,  // 25: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
-	53,  // 26: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
-	54,  // 27: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
-	25,  // 28: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
-	26,  // 29: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
-	56,  // 30: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
-	63,  // 31: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
-	67,  // 32: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
-	72,  // 33: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
-	73,  // 34: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
-	75,  // 35: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
-	58,  // 36: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
-	74,  // 37: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
-	76,  // 38: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
-	77,  // 39: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
-	78,  // 40: hydrastore.fsm.v1.Command.change_values:type_name -> hydrastore.fsm.v1.ChangeValues
-	82,  // 41: hydrastore.fsm.v1.Command.note_no_value:type_name -> hydrastore.fsm.v1.NoteNoValue
-	19,  // 42: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
-	20,  // 43: hydrastore.fsm.v1.Command.end_identity:type_name -> hydrastore.fsm.v1.EndIdentity
-	32,  // 44: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
-	33,  // 45: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
-	55,  // 46: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
-	0,   // 47: hydrastore.fsm.v1.Authority.any_of:type_name -> hydrastore.fsm.v1.Role
-	15,  // 48: hydrastore.fsm.v1.Authority.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
-	14,  // 49: hydrastore.fsm.v1.CreateSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 50: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	17,  // 51: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
-	3,   // 52: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	21,  // 53: hydrastore.fsm.v1.CreateSession.outside:type_name -> hydrastore.fsm.v1.OutsideLogin
-	16,  // 54: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
-	44,  // 55: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	14,  // 56: hydrastore.fsm.v1.DelegateSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	14,  // 57: hydrastore.fsm.v1.EndIdentity.authority:type_name -> hydrastore.fsm.v1.Authority
-	34,  // 58: hydrastore.fsm.v1.OutsideLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
-	14,  // 59: hydrastore.fsm.v1.TouchSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	23,  // 60: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	14,  // 61: hydrastore.fsm.v1.PatchAttributes.authority:type_name -> hydrastore.fsm.v1.Authority
-	14,  // 62: hydrastore.fsm.v1.AlterSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	23,  // 63: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	23,  // 64: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	14,  // 65: hydrastore.fsm.v1.RotateSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	28,  // 66: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
-	34,  // 67: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
-	14,  // 68: hydrastore.fsm.v1.RevokeSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	14,  // 69: hydrastore.fsm.v1.RevokeSessions.authority:type_name -> hydrastore.fsm.v1.Authority
-	14,  // 70: hydrastore.fsm.v1.RevokeUserSessions.authority:type_name -> hydrastore.fsm.v1.Authority
-	0,   // 71: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
-	8,   // 72: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
-	34,  // 73: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
-	35,  // 74: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
-	14,  // 75: hydrastore.fsm.v1.PutUser.authority:type_name -> hydrastore.fsm.v1.Authority
-	14,  // 76: hydrastore.fsm.v1.DeleteUser.authority:type_name -> hydrastore.fsm.v1.Authority
-	9,   // 77: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
-	1,   // 78: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	14,  // 79: hydrastore.fsm.v1.PutPolicy.authority:type_name -> hydrastore.fsm.v1.Authority
-	2,   // 80: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	3,   // 81: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	5,   // 82: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	4,   // 83: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
-	5,   // 84: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	14,  // 85: hydrastore.fsm.v1.PutLimits.authority:type_name -> hydrastore.fsm.v1.Authority
-	14,  // 86: hydrastore.fsm.v1.DeletePolicy.authority:type_name -> hydrastore.fsm.v1.Authority
-	42,  // 87: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
-	42,  // 88: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
-	44,  // 89: hydrastore.fsm.v1.GiveBackAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	14,  // 90: hydrastore.fsm.v1.ForgetAttempts.authority:type_name -> hydrastore.fsm.v1.Authority
-	61,  // 91: hydrastore.fsm.v1.AskSealKeys.keys:type_name -> hydrastore.fsm.v1.MovedSealKey
-	51,  // 92: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
-	57,  // 93: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.MovedPolicy
-	61,  // 94: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.MovedSealKey
-	62,  // 95: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.MovedLimits
-	39,  // 96: hydrastore.fsm.v1.MovedPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	59,  // 97: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.MovedRevisions
-	60,  // 98: hydrastore.fsm.v1.MovedRevisions.lifetimes:type_name -> hydrastore.fsm.v1.MovedLifetime
-	5,   // 99: hydrastore.fsm.v1.MovedLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	64,  // 100: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.MovedUser
-	16,  // 101: hydrastore.fsm.v1.MovedUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
-	65,  // 102: hydrastore.fsm.v1.MovedUser.account:type_name -> hydrastore.fsm.v1.MovedAccount
-	0,   // 103: hydrastore.fsm.v1.MovedAccount.roles:type_name -> hydrastore.fsm.v1.Role
-	66,  // 104: hydrastore.fsm.v1.MovedAccount.application:type_name -> hydrastore.fsm.v1.MovedApplication
-	68,  // 105: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.MovedSession
-	0,   // 106: hydrastore.fsm.v1.MovedSession.roles:type_name -> hydrastore.fsm.v1.Role
-	7,   // 107: hydrastore.fsm.v1.MovedSession.methods:type_name -> hydrastore.fsm.v1.Method
-	16,  // 108: hydrastore.fsm.v1.MovedSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	71,  // 109: hydrastore.fsm.v1.MovedSession.retired:type_name -> hydrastore.fsm.v1.MovedKey
-	70,  // 110: hydrastore.fsm.v1.MovedSession.value:type_name -> hydrastore.fsm.v1.MovedValue
-	69,  // 111: hydrastore.fsm.v1.MovedSession.device:type_name -> hydrastore.fsm.v1.MovedDevice
-	81,  // 112: hydrastore.fsm.v1.MovedValue.fields:type_name -> hydrastore.fsm.v1.ValueField
-	18,  // 113: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
-	14,  // 114: hydrastore.fsm.v1.PutApplication.authority:type_name -> hydrastore.fsm.v1.Authority
-	14,  // 115: hydrastore.fsm.v1.DeleteApplication.authority:type_name -> hydrastore.fsm.v1.Authority
-	14,  // 116: hydrastore.fsm.v1.ChangeValues.authority:type_name -> hydrastore.fsm.v1.Authority
-	80,  // 117: hydrastore.fsm.v1.ChangeValues.changes:type_name -> hydrastore.fsm.v1.ValueChange
-	79,  // 118: hydrastore.fsm.v1.ChangeValues.watches:type_name -> hydrastore.fsm.v1.ValueWatch
-	81,  // 119: hydrastore.fsm.v1.ValueChange.fields:type_name -> hydrastore.fsm.v1.ValueField
-	14,  // 120: hydrastore.fsm.v1.NoteNoValue.authority:type_name -> hydrastore.fsm.v1.Authority
-	81,  // 121: hydrastore.fsm.v1.ValueResult.fields:type_name -> hydrastore.fsm.v1.ValueField
-	88,  // 122: hydrastore.fsm.v1.ValueResult.refusal:type_name -> hydrastore.fsm.v1.Refusal
-	83,  // 123: hydrastore.fsm.v1.ValueResults.results:type_name -> hydrastore.fsm.v1.ValueResult
-	10,  // 124: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 125: hydrastore.fsm.v1.Refusal.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	88,  // 126: hydrastore.fsm.v1.Result.refusal:type_name -> hydrastore.fsm.v1.Refusal
-	91,  // 127: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	44,  // 128: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	84,  // 129: hydrastore.fsm.v1.Result.values:type_name -> hydrastore.fsm.v1.ValueResults
-	89,  // 130: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 131: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	16,  // 132: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 133: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 134: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 135: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	136, // [136:136] is the sub-list for method output_type
-	136, // [136:136] is the sub-list for method input_type
-	136, // [136:136] is the sub-list for extension type_name
-	136, // [136:136] is the sub-list for extension extendee
-	0,   // [0:136] is the sub-list for field type_name
+	20,  // 2: hydrastore.fsm.v1.Command.create_session:type_name -> hydrastore.fsm.v1.CreateSession
+	24,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
+	26,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
+	31,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
+	32,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
+	33,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
+	38,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
+	40,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
+	41,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	43,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
+	93,  // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
+	94,  // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
+	29,  // 14: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
+	39,  // 15: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
+	45,  // 16: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
+	47,  // 17: hydrastore.fsm.v1.Command.give_back_attempt:type_name -> hydrastore.fsm.v1.GiveBackAttempt
+	48,  // 18: hydrastore.fsm.v1.Command.forget_attempts:type_name -> hydrastore.fsm.v1.ForgetAttempts
+	49,  // 19: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
+	50,  // 20: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
+	54,  // 21: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
+	51,  // 22: hydrastore.fsm.v1.Command.ask_seal_keys:type_name -> hydrastore.fsm.v1.AskSealKeys
+	52,  // 23: hydrastore.fsm.v1.Command.answer_seal_keys:type_name -> hydrastore.fsm.v1.AnswerSealKeys
+	95,  // 24: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
+	42,  // 25: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
+	55,  // 26: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
+	56,  // 27: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
+	27,  // 28: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
+	28,  // 29: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
+	58,  // 30: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
+	65,  // 31: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
+	70,  // 32: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
+	75,  // 33: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
+	76,  // 34: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
+	78,  // 35: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
+	60,  // 36: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
+	77,  // 37: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
+	79,  // 38: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
+	80,  // 39: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
+	81,  // 40: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
+	91,  // 41: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
+	21,  // 42: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
+	22,  // 43: hydrastore.fsm.v1.Command.end_identity:type_name -> hydrastore.fsm.v1.EndIdentity
+	34,  // 44: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
+	35,  // 45: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
+	57,  // 46: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
+	14,  // 47: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
+	15,  // 48: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
+	0,   // 49: hydrastore.fsm.v1.Authority.any_of:type_name -> hydrastore.fsm.v1.Role
+	17,  // 50: hydrastore.fsm.v1.Authority.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
+	16,  // 51: hydrastore.fsm.v1.CreateSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	18,  // 52: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	19,  // 53: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
+	3,   // 54: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	23,  // 55: hydrastore.fsm.v1.CreateSession.outside:type_name -> hydrastore.fsm.v1.OutsideLogin
+	18,  // 56: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
+	46,  // 57: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	16,  // 58: hydrastore.fsm.v1.DelegateSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 59: hydrastore.fsm.v1.EndIdentity.authority:type_name -> hydrastore.fsm.v1.Authority
+	36,  // 60: hydrastore.fsm.v1.OutsideLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
+	16,  // 61: hydrastore.fsm.v1.TouchSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	25,  // 62: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	16,  // 63: hydrastore.fsm.v1.PatchAttributes.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 64: hydrastore.fsm.v1.AlterSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	25,  // 65: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	25,  // 66: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	16,  // 67: hydrastore.fsm.v1.RotateSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	30,  // 68: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
+	36,  // 69: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
+	16,  // 70: hydrastore.fsm.v1.RevokeSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 71: hydrastore.fsm.v1.RevokeSessions.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 72: hydrastore.fsm.v1.RevokeUserSessions.authority:type_name -> hydrastore.fsm.v1.Authority
+	0,   // 73: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
+	8,   // 74: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
+	36,  // 75: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
+	37,  // 76: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
+	16,  // 77: hydrastore.fsm.v1.PutUser.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 78: hydrastore.fsm.v1.DeleteUser.authority:type_name -> hydrastore.fsm.v1.Authority
+	9,   // 79: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
+	1,   // 80: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	16,  // 81: hydrastore.fsm.v1.PutPolicy.authority:type_name -> hydrastore.fsm.v1.Authority
+	2,   // 82: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	3,   // 83: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	5,   // 84: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	4,   // 85: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
+	5,   // 86: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	16,  // 87: hydrastore.fsm.v1.PutLimits.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 88: hydrastore.fsm.v1.DeletePolicy.authority:type_name -> hydrastore.fsm.v1.Authority
+	44,  // 89: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
+	44,  // 90: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
+	46,  // 91: hydrastore.fsm.v1.GiveBackAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	16,  // 92: hydrastore.fsm.v1.ForgetAttempts.authority:type_name -> hydrastore.fsm.v1.Authority
+	63,  // 93: hydrastore.fsm.v1.AskSealKeys.keys:type_name -> hydrastore.fsm.v1.MovedSealKey
+	53,  // 94: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
+	59,  // 95: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.MovedPolicy
+	63,  // 96: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.MovedSealKey
+	64,  // 97: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.MovedLimits
+	41,  // 98: hydrastore.fsm.v1.MovedPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	61,  // 99: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.MovedRevisions
+	62,  // 100: hydrastore.fsm.v1.MovedRevisions.lifetimes:type_name -> hydrastore.fsm.v1.MovedLifetime
+	5,   // 101: hydrastore.fsm.v1.MovedLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	66,  // 102: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.MovedUser
+	18,  // 103: hydrastore.fsm.v1.MovedUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
+	67,  // 104: hydrastore.fsm.v1.MovedUser.account:type_name -> hydrastore.fsm.v1.MovedAccount
+	0,   // 105: hydrastore.fsm.v1.MovedAccount.roles:type_name -> hydrastore.fsm.v1.Role
+	68,  // 106: hydrastore.fsm.v1.MovedAccount.application:type_name -> hydrastore.fsm.v1.MovedApplication
+	69,  // 107: hydrastore.fsm.v1.MovedApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	71,  // 108: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.MovedSession
+	0,   // 109: hydrastore.fsm.v1.MovedSession.roles:type_name -> hydrastore.fsm.v1.Role
+	7,   // 110: hydrastore.fsm.v1.MovedSession.methods:type_name -> hydrastore.fsm.v1.Method
+	18,  // 111: hydrastore.fsm.v1.MovedSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	74,  // 112: hydrastore.fsm.v1.MovedSession.retired:type_name -> hydrastore.fsm.v1.MovedKey
+	73,  // 113: hydrastore.fsm.v1.MovedSession.value:type_name -> hydrastore.fsm.v1.MovedValue
+	72,  // 114: hydrastore.fsm.v1.MovedSession.device:type_name -> hydrastore.fsm.v1.MovedDevice
+	69,  // 115: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	20,  // 116: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
+	16,  // 117: hydrastore.fsm.v1.PutApplication.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 118: hydrastore.fsm.v1.DeleteApplication.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 119: hydrastore.fsm.v1.Transact.authority:type_name -> hydrastore.fsm.v1.Authority
+	82,  // 120: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
+	86,  // 121: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
+	83,  // 122: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
+	85,  // 123: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
+	84,  // 124: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
+	88,  // 125: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
+	90,  // 126: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	89,  // 127: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	90,  // 128: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	92,  // 129: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
+	10,  // 130: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 131: hydrastore.fsm.v1.Refusal.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	96,  // 132: hydrastore.fsm.v1.Result.refusal:type_name -> hydrastore.fsm.v1.Refusal
+	99,  // 133: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	46,  // 134: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	87,  // 135: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	97,  // 136: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 137: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	18,  // 138: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 139: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 140: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 141: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	142, // [142:142] is the sub-list for method output_type
+	142, // [142:142] is the sub-list for method input_type
+	142, // [142:142] is the sub-list for extension type_name
+	142, // [142:142] is the sub-list for extension extendee
+	0,   // [0:142] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }
@@ -9062,34 +9531,35 @@ func file_fsm_proto_init() {
 		(*Command_LeaveCluster)(nil),
 		(*Command_PutApplication)(nil),
 		(*Command_DeleteApplication)(nil),
-		(*Command_ChangeValues)(nil),
-		(*Command_NoteNoValue)(nil),
+		(*Command_Transact)(nil),
+		(*Command_ImportKeys)(nil),
 		(*Command_DelegateSession)(nil),
 		(*Command_EndIdentity)(nil),
 		(*Command_BindDevice)(nil),
 		(*Command_RotateByDevice)(nil),
 		(*Command_HoldLease)(nil),
+		(*Command_Chunk)(nil),
+		(*Command_ReportMemory)(nil),
 	}
-	file_fsm_proto_msgTypes[7].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[8].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[13].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[14].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[25].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[9].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[10].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[15].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[16].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[27].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[28].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[29].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[30].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[44].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[57].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[69].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[79].OneofWrappers = []any{
+	file_fsm_proto_msgTypes[31].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[32].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[46].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[60].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[87].OneofWrappers = []any{
 		(*Result_Session)(nil),
 		(*Result_Count)(nil),
 		(*Result_Version)(nil),
 		(*Result_Attempt)(nil),
 		(*Result_Filling)(nil),
 		(*Result_Closing)(nil),
-		(*Result_Values)(nil),
+		(*Result_Transact)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -9097,7 +9567,7 @@ func file_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_proto_rawDesc), len(file_fsm_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   81,
+			NumMessages:   89,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

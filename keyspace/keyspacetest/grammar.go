@@ -97,6 +97,7 @@ var commandSyntax = map[string]string{
 	"zintercard":                     "zsets cardlimit?",
 
 	"publish": "channel value",
+	"pubsub":  "CHANNELS pattern? | NUMSUB channel? channel? | NUMPAT",
 }
 
 // rules name the parts of commands. A key usually has the type that its name suggests.

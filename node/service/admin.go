@@ -20,6 +20,7 @@ func (n *Service) ClusterStatus(ctx context.Context, c session.Call) (session.Cl
 	status := n.cluster.Status(ctx)
 	status.FormatLevel, status.Time, status.Sessions = n.fsm.FormatLevel(), instant(n.fsm.ClockMS()),
 		n.fsm.Stats().Sessions
+	status.MemoryBytes, status.MemoryBudgetBytes = n.fsm.MemoryBytes(), n.fsm.SmallestNode().Budget()
 	status.SessionsOf = n.config.Owner
 	status.Phase, status.PhaseSince = phaseOf(n.fsm.Moving())
 	return status, nil

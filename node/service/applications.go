@@ -12,10 +12,8 @@ import (
 // deleteDraws bounds how often the sessions are ended anew that an application makes while it is being deleted.
 const deleteDraws = 5
 
-// OpenApplication implements session.Applications.
-func (n *Service) OpenApplication(
-	ctx context.Context, c session.Call, name string,
-) (*session.OpenedApplication, error) {
+// OpenKeyspace implements session.Applications.
+func (n *Service) OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error) {
 	ctx, cancel := n.limit(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
@@ -25,8 +23,8 @@ func (n *Service) OpenApplication(
 	}
 	p := &principal{call: c, point: point, hash: c.Key.Hash()}
 	p.record, _ = n.fsm.SessionByKey(p.hash)
-	application, salt, ok := n.fsm.ApplicationOf(p.hash)
-	if !ok || !p.record.ApplicationKey || !n.allowsAddress(p.record, c.Address) {
+	application := n.fsm.ApplicationOf(p.hash)
+	if application == nil || !p.record.ApplicationKey || !n.allowsAddress(p.record, c.Address) {
 		return nil, session.ErrNoApplicationKey()
 	}
 	if name != "" {
@@ -37,14 +35,15 @@ func (n *Service) OpenApplication(
 	if err := n.useCaller(ctx, p); err != nil {
 		return nil, err
 	}
-	return &session.OpenedApplication{Application: application, Call: c, Salt: salt}, nil
+	key := &applicationKey{service: n, name: application.Name, salt: application.Salt, call: c, hash: p.hash}
+	return &connection{applicationKey: key}, nil
 }
 
 // CreateApplication implements session.Applications. The account, the application and its key are one log entry.
 func (n *Service) CreateApplication(
 	ctx context.Context, c session.Call, a session.Application,
 ) (made session.NewApplication, err error) {
-	salt := make([]byte, len(session.OpenedApplication{}.Salt))
+	salt := make([]byte, len(fsm.Settings{}.Salt))
 	if _, err := io.ReadFull(n.config.Random, salt); err != nil {
 		return made, session.ErrInternal("make an application", err)
 	}
@@ -111,7 +110,7 @@ func (n *Service) putApplication(
 			return a, session.Meta{}, err
 		}
 	}
-	put.Name, put.Prefixes, put.Policy, put.UserField, put.People = a.Name, a.Prefixes, a.Policy, a.UserField, a.People
+	put.Name, put.Settings = a.Name, fsm.SettingsToProto(a)
 	put.Authority = p.authority(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := n.submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: put}})
 	if err != nil {
@@ -169,7 +168,7 @@ func (n *Service) GetApplication(
 }
 
 func (n *Service) applicationNow(name string) (session.Application, error) {
-	a, _, ok := n.fsm.Application(name)
+	a, ok := n.fsm.Application(name)
 	if !ok {
 		return session.Application{}, session.ErrNoSuchApplication()
 	}

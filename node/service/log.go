@@ -65,8 +65,15 @@ type Cluster interface {
 }
 
 // submit sends a command through the log. A refusal is an error, too: that of the state machine, with the index of its
-// entry.
+// entry. The command may have up to fsm.MaxCommandBytes.
 func (n *Service) submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	if size := c.SizeVT(); size > n.config.CommandBytes {
+		return n.submitLarge(ctx, c, size)
+	}
+	return n.submitDirect(ctx, c)
+}
+
+func (n *Service) submitDirect(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	result, index, err := n.log.Submit(ctx, c)
 	if err == nil {
 		err = fsm.Refused(result)

@@ -90,6 +90,7 @@ func (m *metrics) loggedIn(err error) {
 	case session.CodeNoQuorum,
 		session.CodeUnavailable,
 		session.CodeOverloaded,
+		session.CodeOutOfMemory,
 		session.CodeOutcomeUnknown,
 		session.CodeTooStale,
 		session.CodeIndexTimeout,
@@ -119,6 +120,7 @@ func (n *Service) Collectors() []prometheus.Collector {
 	m := n.metrics
 	all := []prometheus.Collector{
 		m.logins, m.touches, m.expired, m.passwords, m.addressMismatches, m.authenticated, m.refusedKeys, m.backupPause,
+		newMemoryCollector(n.fsm),
 	}
 	gauge := func(name, help string, value func() float64) {
 		all = append(

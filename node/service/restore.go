@@ -110,7 +110,8 @@ func (r *restore) fill(ctx context.Context, into fsm.Moving) error {
 	commands, made := make(chan *fsmpb.Command, commandsAhead), make(chan error, 1)
 	go func() {
 		defer close(commands)
-		made <- r.content.Fill(into, r.service.config.CommandBytes, func(c *fsmpb.Command) error {
+		// The margin keeps commands of small records within one entry.
+		made <- r.content.Fill(into, r.service.config.CommandBytes/3*2, func(c *fsmpb.Command) error {
 			select {
 			case commands <- c:
 				return nil

@@ -3,6 +3,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -70,11 +71,15 @@ type Service struct {
 	reuseDetector     *reuseDetector
 	local             *localAttributes
 	applicationKeys   keyUses
+	incidents         pendingIncidents
+	scriptQueues      scriptQueues
+	compiled          scriptCache
 	failures          *loginFailures // nil = they are not reported
 	addressMismatches addressMismatches
 	backups           chan struct{} // holds one for each that is being written
 	heavy             chan struct{} // holds one for each search, history or preview that runs
 	following         following
+	largeCommands     fairLock
 
 	historyName atomic.Pointer[historyName]
 	lastToken   atomic.Pointer[indexToken]
@@ -88,10 +93,12 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Ring) *
 	if c.DeviceCookie == 0 {
 		c.DeviceCookie = session.DefaultDeviceCookie
 	}
+	c.ApplicationValueBytes = cmp.Or(c.ApplicationValueBytes, session.DefaultApplicationValueBytes)
 	n := &Service{
 		config: c, logger: c.Logger, metrics: newMetrics(c.Authenticators), fsm: m, log: l, cluster: servers, sealing: ring,
 		local: newLocalAttributes(c.LocalAttributeBytes, c.Attributes.AllBytes), backups: make(chan struct{}, maxBackups),
-		heavy: newHeavy(),
+		heavy:        newHeavy(),
+		scriptQueues: scriptQueues{slots: make(chan struct{}, maxRunningScripts), byKey: map[session.KeyHash]*keyQueues{}},
 	}
 	n.following = newFollowing(c, m)
 	n.checks, n.remote = c.Throttle.NewQueues(c.Hasher)

@@ -4,7 +4,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Every call but OpenApplication treats an application's key as unknown, whether it is the caller's or the subject's.
+// Every call but OpenKeyspace treats an application's key as unknown, whether it is the caller's or the subject's.
 // REST, forward auth, the pages, the console and the legacy protocols all authenticate through these calls.
 func applicationKeysAreUnknownElsewhere(e *env) {
 	e.user("ada", session.RoleUser)
@@ -32,7 +32,7 @@ func applicationKeysAreUnknownElsewhere(e *env) {
 		e.ok("log out, which ignores unknown keys", err)
 	}
 	e.loginWith(e.asAdmin(issued), session.Login{User: "ada", Vouched: true}) // would replace a user's session
-	_, err = e.s.OpenApplication(e.Context(), session.Call{Key: created.Key}, "shop")
+	_, err = e.s.OpenKeyspace(e.Context(), session.Call{Key: created.Key}, "shop")
 	e.ok("open the application afterwards", err)
 }
 

@@ -3,19 +3,22 @@ package servicetest_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // application makes one and opens it at each service.
-func (e *env) application(a session.Application) (session.NewApplication, []*session.OpenedApplication) {
+func (e *env) application(a session.Application) (session.NewApplication, []session.Keyspace) {
 	e.Helper()
 	made, err := e.s.CreateApplication(e.Context(), e.admin, a)
 	e.ok("make application "+a.Name, err)
-	opened := make([]*session.OpenedApplication, len(e.services))
+	opened := make([]session.Keyspace, len(e.services))
 	for i, s := range e.services {
-		opened[i], err = s.OpenApplication(e.Context(), session.Call{Key: made.Key, Address: home}, a.Name)
+		opened[i], err = s.OpenKeyspace(e.Context(), session.Call{Key: made.Key, Address: home}, a.Name)
 		e.ok("open application "+a.Name, err)
 	}
 	return made, opened
@@ -24,157 +27,131 @@ func (e *env) application(a session.Application) (session.NewApplication, []*ses
 // keeper is an application at one service, as a session library sees it.
 type keeper struct {
 	*env
-	s session.Service
-	a *session.OpenedApplication
+	conn session.Keyspace
+	key  session.Key
 }
 
 // keepers are an application at two of the services, or twice at the only one.
 func (e *env) keepers(a session.Application) (one, other keeper) {
-	_, opened := e.application(a)
-	return keeper{e, e.s, opened[0]}, keeper{e, e.other, opened[len(opened)-1]}
+	a.SessionPatterns = []string{"sess:{id}"}
+	made, opened := e.application(a)
+	return keeper{e, opened[0], made.Key}, keeper{e, opened[len(opened)-1].Clone(), made.Key}
 }
 
-func (k keeper) name(name string) session.ValueName { return k.a.Name([]byte("sess:"+name), "sess:") }
-
-func (k keeper) get(name string) session.Value {
-	k.Helper()
-	values, err := k.s.ReadValues(k.Context(), k.a, nil, []session.ValueName{k.name(name)})
-	k.ok("read "+name, err)
-	return values[0]
+func (k keeper) try(words ...string) session.TransactionResult {
+	return k.conn.Exec(k.Context(), []session.Transaction{{Commands: []session.Command{{Name: words[0], Args: words[1:]}}}})[0]
 }
 
-func (k keeper) want(what, name, text string) session.Value {
+func (k keeper) do(words ...string) keyspace.Reply {
 	k.Helper()
-	v := k.get(name)
-	if string(v.Text) != text {
-		k.Errorf("%s: got %q, want %q", what, v.Text, text)
+	r := k.try(words...)
+	if r.Err != nil || r.Replies[0].Kind == keyspace.KindError {
+		k.Fatalf("%s: %+v", words[0], r)
 	}
-	return v
+	return r.Replies[0]
 }
 
-func (k keeper) change(changes ...session.ValueChange) []session.ValueResult {
+func (k keeper) expect(want string, words ...string) {
 	k.Helper()
-	results, done, err := k.s.ChangeValues(k.Context(), k.a, changes, nil)
-	if err != nil || !done || len(results) != len(changes) {
-		k.Fatalf("change: %v, done %v, %d results", err, done, len(results))
+	if got := keyspacetest.Format(k.do(words...)); got != want {
+		k.Errorf("%q: got %s, want %s", words, got, want)
 	}
-	return results
 }
 
-// set saves a session for half an hour. user nil = the value does not tell whose it is.
-func (k keeper) set(name, text string, user *string) {
+func (k keeper) want(what, name, text string) {
 	k.Helper()
-	k.change(session.ValueChange{
-		Operation: session.SetText, Name: k.name(name), Text: []byte(text), TTL: 30 * time.Minute, User: user,
-	})
+	got := k.do("get", "sess:"+name)
+	if got.IsNull() != (text == "") || text != "" && !strings.HasPrefix(got.Str, `{"text":"`+text+`"`) {
+		k.Errorf("%s: got %.80q, want %.80q", what, got.Str, text)
+	}
 }
 
-func (k keeper) delete(name string) session.ValueResult {
+func sessionValue(text, user string) string {
+	return fmt.Sprintf(`{"text":%q,"passport":{"user":%q}}`, text, user)
+}
+
+// set saves a session for half an hour.
+func (k keeper) set(name, text, user string) {
 	k.Helper()
-	return k.change(session.ValueChange{Operation: session.DeleteValue, Name: k.name(name)})[0]
+	k.do("set", "sess:"+name, sessionValue(text, user), "ex", "1800")
 }
 
 func applicationsKeepSessions(e *env) {
 	one, other := e.keepers(session.Application{Name: "Shop"})
 	one.want("nothing yet", "a", "")
-	one.set("a", "first", nil)
-	v := other.want("saved", "a", "first")
-	if v.Kind != session.TextValue || v.TTL != 30*time.Minute || v.Generation == 0 {
-		e.Errorf("got %+v", v)
-	}
-	if other.s.PeekValue(other.a, other.name("a")).Kind != session.TextValue {
-		e.Error("a node does not know what it has just read")
-	}
-	watch := []session.ValueWatch{{Name: one.name("a"), Version: v.Version}}
-	set := session.ValueChange{Operation: session.SetText, Name: one.name("a"), Text: []byte("second"), KeepTTL: true}
-	for _, want := range []bool{true, false} {
-		_, done, err := one.s.ChangeValues(e.Context(), one.a, []session.ValueChange{set}, watch)
-		if err != nil || done != want {
-			e.Errorf("a change that watches: done %v, %v; want %v", done, err, want)
+	one.set("a", "first", "")
+	other.want("saved", "a", "first")
+	watches, err := one.conn.Watch(e.Context(), 0, []string{"sess:a"})
+	e.ok("watch", err)
+	set := []session.Command{{Name: "set", Args: []string{"sess:a", sessionValue("second", ""), "keepttl"}}}
+	for _, aborted := range []bool{false, true} {
+		r := one.conn.Exec(e.Context(), []session.Transaction{{Commands: set, Watches: watches}})[0]
+		if r.Err != nil || r.Aborted != aborted {
+			e.Errorf("a transaction with a watch: got %+v, want aborted = %v", r, aborted)
 		}
 	}
 	other.want("changed once", "a", "second")
-	got := other.change(session.ValueChange{Name: one.name("a")}, session.ValueChange{Name: one.name("b")})
-	if !got[0].Done || string(got[0].Value.Text) != "second" || got[1].Done || got[1].Value.Kind != session.NoValue {
-		e.Errorf("reads among changes: %+v", got)
-	}
-	if !other.delete("a").Done || one.delete("a").Done {
-		e.Error("want one end of one session")
-	}
-	one.want("deleted", "a", "")
+	large := strings.Repeat("x", 1<<20)
+	one.set("a", large, "")
+	other.want("larger than a log entry", "a", large)
+	other.expect("1", "del", "sess:a")
+	one.expect("0", "del", "sess:a")
+
+	sha := one.do("script", "load", "return redis.call('incr', KEYS[1])").Str
+	other.expect("1", "evalsha", sha, "1", "n")
+	one.expect("2", "evalsha", sha, "1", "n")
 }
 
-// An application sees its own sessions alone, and nobody else opens them.
+// An application sees its own keys alone.
 func applicationsAreApart(e *env) {
 	shop, _ := e.keepers(session.Application{Name: "shop"})
 	forum, _ := e.keepers(session.Application{Name: "forum"})
-	shop.set("a", "of the shop", nil)
-	forum.want("of another application", "a", "")
-	second := *shop.a
-	second.Database = 1
-	keeper{e, e.s, &second}.want("of another database", "a", "")
+	shop.set("a", "of the shop", "")
+	shop.do("set", "plain", "x")
+	forum.expect("0", "exists", "sess:a", "plain", shop.do("keys", "sess:*").Elems[0].Str)
+	shop.expect("1", "move", "sess:a", "1")
+	shop.want("of another database", "a", "")
 
-	_, err := e.s.OpenApplication(e.Context(), shop.a.Call, "forum")
+	_, err := e.s.OpenKeyspace(e.Context(), session.Call{Key: shop.key}, "forum")
 	e.code("open another application", err, session.CodeUnauthenticated)
-	_, err = e.s.OpenApplication(e.Context(), e.admin, "")
+	_, err = e.s.OpenKeyspace(e.Context(), e.admin, "")
 	e.code("open with an admin's key", err, session.CodeUnauthenticated)
-	_, err = e.s.OpenApplication(e.Context(), session.Call{Key: shop.a.Call.Key}, "")
+	_, err = e.s.OpenKeyspace(e.Context(), session.Call{Key: shop.key}, "")
 	e.ok("open without a name", err)
-
-	taken := *forum.a
-	taken.Application.Name = "shop"
-	_, err = e.s.ReadValues(e.Context(), &taken, nil, []session.ValueName{shop.name("a")})
-	e.code("read with another's key", err, session.CodeUnauthenticated)
 }
 
-// TestUsesOfApplications: what a library writes on every request costs nothing while it changes nothing.
+// What a library sends on every request is not written while it changes nothing.
 func applicationUses(e *env) {
 	one, other := e.keepers(session.Application{Name: "shop"})
-	one.set("a", "text", nil)
-	before := one.get("a")
-	touch := func(k keeper, o session.ValueOperation) session.ValueResult {
-		return k.change(session.ValueChange{Operation: o, Name: k.name("a"), TTL: 30 * time.Minute})[0]
-	}
-	for _, o := range []session.ValueOperation{session.TouchValue, session.SetTTL} {
-		if !touch(one, o).Done {
-			e.Errorf("operation %d on a session that lives", o)
-		}
-	}
-	if after := one.get("a"); !after.UsedAt.Equal(before.UsedAt) {
-		e.Errorf("a use at once was written: %v, %v", before.UsedAt, after.UsedAt)
-	}
-	for range 4 { // two hours of uses, at alternate services
+	one.set("a", "text", "")
+	one.do("set", "lock", "mine", "ex", "3600")
+	before := one.do("pexpiretime", "sess:a").Int
+	e.pass(time.Second)
+	one.expect("1", "expire", "sess:a", "1800")
+	one.set("a", "text", "")
+	one.expect(fmt.Sprint(before), "pexpiretime", "sess:a")
+	for _, locked := range []string{"1", "1", "0", "0"} { // two hours of uses, at alternate services
 		e.pass(29 * time.Minute)
-		if !touch(other, session.TouchValue).Done {
-			e.Fatal("a session ended although it was used")
-		}
+		other.expect(locked, "exists", "lock")
+		other.expect("1", "expire", "sess:a", "1800")
 		one, other = other, one
 	}
 	one.want("used for two hours", "a", "text")
 	e.pass(32 * time.Minute)
-	one.want("not used for longer than its time", "a", "")
-	if touch(one, session.TouchValue).Done {
-		e.Error("what has ended was touched")
-	}
+	one.want("not used for longer than its TTL", "a", "")
+	one.expect("0", "expire", "sess:a", "1800")
 }
 
-// A request that was under way during a log-out brings no session back; the next log-in under the same name works.
+// A request in flight during a logout restores no session; the next login under the same key works.
 func applicationLogOutIsFinal(e *env) {
 	one, other := e.keepers(session.Application{Name: "shop"})
-	one.set("a", "ann", ptr("ann"))
-	one.get("a")
-	other.delete("a")
-	one.set("a", "late", ptr("ann"))
-	other.want("saved by a request that was under way", "a", "")
-	one.set("a", "ann again", ptr("ann")) // it has looked, at another service
-	other.want("the next log-in", "a", "ann again")
-
-	other.delete("a")
-	if got := other.change(session.ValueChange{Name: one.name("a")})[0]; got.Done {
-		e.Errorf("got %+v", got)
-	}
-	one.set("a", "once more", ptr("ann"))
-	other.want("a log-in after a read among changes", "a", "once more")
+	one.set("a", "ann", "ann")
+	one.want("loaded", "a", "ann")
+	other.do("del", "sess:a")
+	one.set("a", "late", "ann")
+	other.want("saved by a request in flight", "a", "")
+	one.set("a", "ann again", "ann") // the application has read the key, at another service
+	other.want("the next login", "a", "ann again")
 }
 
 // A person is listed with its sessions of all applications that share a table of users, and ends with them.
@@ -182,10 +159,10 @@ func personsOfApplications(e *env) {
 	shop, _ := e.keepers(session.Application{Name: "shop", People: "customers"})
 	forum, _ := e.keepers(session.Application{Name: "forum", People: "customers"})
 	other, _ := e.keepers(session.Application{Name: "other"})
-	shop.set("a", "1", ptr("Ann"))
-	forum.set("b", "2", ptr("Ann"))
-	other.set("c", "3", ptr("Ann"))
-	shop.set("v", "4", ptr(""))
+	shop.set("a", "1", "Ann")
+	forum.set("b", "2", "Ann")
+	other.set("c", "3", "Ann")
+	shop.set("v", "4", "")
 	e.wantOwners("the person's", session.Filter{User: "CUSTOMERS/Ann"}, "shop customers/Ann", "forum customers/Ann")
 	e.wantOwners("another spelling", session.Filter{User: "customers/ann"})
 	e.wantOwners("another table's", session.Filter{User: "other/Ann"}, "other other/Ann")
@@ -225,19 +202,20 @@ func (e *env) wantOwners(what string, f session.Filter, want ...string) {
 
 func disabledPersons(e *env) {
 	shop, _ := e.keepers(session.Application{Name: "shop"})
-	shop.set("a", "1", ptr("42"))
+	shop.set("a", "1", "42")
 	_, err := e.s.UpdateUser(e.Context(), e.admin, "shop/42", session.UserChange{Disabled: ptr(true)})
 	e.ok("disable a person", err)
 	shop.want("disabled", "a", "")
-	again := session.ValueChange{Operation: session.SetText, Name: shop.name("b"), Text: []byte("1"), User: ptr("42")}
-	e.code("a log-in of somebody who is disabled", shop.change(again)[0].Err, session.CodeForbidden)
+	if err := shop.try("set", "sess:b", sessionValue("1", "42")).Err; !strings.HasPrefix(fmt.Sprint(err), "NOPERM") {
+		e.Errorf("a login of a disabled user: got %v", err)
+	}
 	got, err := e.s.GetUser(e.Context(), e.admin, "SHOP/42")
 	if err != nil || got.Name != "shop/42" || !got.Disabled {
 		e.Errorf("got %+v, %v", got, err)
 	}
 	_, err = e.s.UpdateUser(e.Context(), e.admin, "shop/42", session.UserChange{Disabled: ptr(false)})
 	e.ok("enable a person", err)
-	e.ok("a log-in after that", shop.change(again)[0].Err)
+	shop.set("b", "1", "42")
 
 	for what, change := range map[string]session.UserChange{
 		"a password": {Password: ptr("a good password")}, "roles": {Roles: &[]session.Role{session.RoleAdmin}},
@@ -258,50 +236,28 @@ func listsOfValues(e *env) {
 	one, other := e.keepers(session.Application{Name: "shop"})
 	const sessions = 25
 	for i := range sessions {
-		one.set(fmt.Sprint(i), fmt.Sprint(i), nil)
+		one.set(fmt.Sprint(i), fmt.Sprint(i), "")
 	}
-	one.change(session.ValueChange{Operation: session.SetText, Name: one.a.Name([]byte("plain"), ""), Text: []byte("p")})
-	one.change(
-		session.ValueChange{Operation: session.SetLock, Name: one.name("lock"), Text: []byte("l"), TTL: time.Minute},
-	)
-	filter := session.ValueFilter{Prefix: "sess:"}
-	var ids []session.ID
-	for cursor := ""; ; {
-		page, next, err := other.s.ListValues(e.Context(), other.a, filter, cursor, 10)
-		e.ok("list", err)
-		for _, v := range page {
-			ids = append(ids, v.ID)
+	one.do("set", "plain", "p")
+	var handles []string
+	for cursor, more := "0", true; more; more = cursor != "0" {
+		page := other.do("scan", cursor, "match", "sess:*")
+		for _, key := range page.Elems[1].Elems {
+			handles = append(handles, key.Str)
 		}
-		if cursor = next; cursor == "" {
-			break
-		}
+		cursor = page.Elems[0].Str
 	}
-	names, err := other.s.NamesOf(e.Context(), other.a, ids)
-	e.ok("names", err)
-	if len(names) != sessions || names[7] != one.name("7") {
-		e.Errorf("got %d names", len(names))
+	if len(handles) != sessions {
+		e.Fatalf("got %d keys", len(handles))
 	}
-	count := func(f session.ValueFilter) int {
-		n, err := other.s.CountValues(e.Context(), other.a, f)
-		e.ok("count", err)
-		return n
-	}
-	if n, all := count(filter), count(session.ValueFilter{}); n != sessions || all != sessions+1 {
-		e.Errorf("counted %d with the prefix, %d in all", n, all)
-	}
-	_, _, err = one.s.ListValues(e.Context(), one.a, filter, "x", 1)
-	e.code("a cursor of nothing", err, session.CodeInvalid)
-	revoked, err := one.s.DeleteValues(e.Context(), one.a, filter)
-	if err != nil || revoked.Count != sessions {
-		e.Errorf("deleted %d, %v; want %d", revoked.Count, err, sessions)
-	}
-	if n := count(session.ValueFilter{}); n != 1 {
-		e.Errorf("%d are left, want 1", n)
-	}
+	one.want("by its handle", strings.TrimPrefix(handles[7], "sess:"), "7")
+	other.expect("26", "dbsize")
+	one.expect("25", append([]string{"del"}, handles...)...)
+	other.expect(`["plain"]`, "keys", "*")
 }
 
 func administeredApplications(e *env) {
-	made, opened := e.application(session.Application{Name: "shop", Prefixes: []string{"s:"}})
+	made, opened := e.application(session.Application{Name: "shop", SessionPatterns: []string{"sess:{id}"}})
 	if made.Policy != session.PresetApplication {
 		e.Errorf("made %+v", made)
 	}
@@ -317,7 +273,7 @@ func administeredApplications(e *env) {
 	changed := made.Application
 	changed.People = "customers"
 	a, _, err := e.other.UpdateApplication(e.Context(), e.admin, changed)
-	if err != nil || a.People != "customers" || !slices.Equal(a.Prefixes, made.Prefixes) {
+	if err != nil || a.People != "customers" || !slices.Equal(a.SessionPatterns, made.SessionPatterns) {
 		e.Errorf("changed: %+v, %v", a, err)
 	}
 	second, err := e.other.IssueApplicationKey(e.Context(), e.admin, "shop")
@@ -325,27 +281,25 @@ func administeredApplications(e *env) {
 	if second.Key == made.Key || second.People != "customers" {
 		e.Errorf("got %+v", second.Application)
 	}
-	_, err = e.s.OpenApplication(e.Context(), session.Call{Key: second.Key}, "shop")
+	_, err = e.s.OpenKeyspace(e.Context(), session.Call{Key: second.Key}, "shop")
 	e.ok("open with the second key", err)
 	all, _, err := e.other.ListApplications(e.Context(), e.admin)
 	if err != nil || len(all) != 1 || all[0].People != "customers" {
 		e.Errorf("listed %+v, %v", all, err)
 	}
 
-	shop := keeper{e, e.s, opened[0]}
-	shop.set("a", "1", ptr("42"))
-	shop.set("b", "2", ptr(""))
+	shop := keeper{e, opened[0], made.Key}
+	shop.do("set", "plain", "x", "ex", "60")
+	shop.set("a", "1", "42")
+	shop.set("b", "2", "")
 	revoked, err := e.other.DeleteApplication(e.Context(), e.admin, "Shop")
 	if err != nil || revoked.Count != 2 {
 		e.Errorf("deleted with %d sessions, %v; want 2", revoked.Count, err)
 	}
-	_, err = e.s.ReadValues(e.Context(), shop.a, nil, []session.ValueName{shop.name("a")})
-	e.code("read after that", err, session.CodeUnauthenticated)
-	_, _, err = e.s.ChangeValues(e.Context(), shop.a, []session.ValueChange{{
-		Operation: session.SetText, Name: shop.name("a"), Text: []byte("1"),
-	}}, nil)
-	e.code("write after that", err, session.CodeUnauthenticated)
+	e.code("read after that", shop.try("get", "plain").Err, session.CodeUnauthenticated)
+	e.code("write after that", shop.try("set", "plain", "y").Err, session.CodeUnauthenticated)
 	_, _, err = e.s.GetApplication(e.Context(), e.admin, "shop")
 	e.code("show it after that", err, session.CodeNotFound)
-	e.application(session.Application{Name: "shop"}) // the name is free
+	shop, _ = e.keepers(session.Application{Name: "shop"}) // the name is free
+	shop.expect("0", "dbsize")
 }

@@ -45,6 +45,8 @@ func cases() []testCase {
 		{"a session's own idle timeout", ownIdle},
 		{"a policy's change holds for living sessions", policyChange},
 		{"strict binding to the address", strictBinding},
+		{"large values are replicated and restored", largeValues},
+		{"session limits isolate applications", limitsIsolateApplications},
 		{"attributes merge", attributesMerge},
 		{"attributes have limits", attributeLimits},
 		{"who may write attributes", attributeWriters},

@@ -97,17 +97,25 @@ func (v *Value) Boolean() (bool, error) {
 
 // Whole returns a whole number, written without fraction and exponent.
 func (v *Value) Whole() (int, error) {
+	n, err := v.integer(32)
+	return int(n), err
+}
+
+// Int64 returns an integer of at most 64 bits.
+func (v *Value) Int64() (int64, error) { return v.integer(64) }
+
+func (v *Value) integer(bits int) (int64, error) {
 	if err := v.read(); err != nil {
 		return 0, err
 	}
 	if v.Kind() != jsontext.KindNumber || bytes.ContainsAny(v.text(), ".eE") {
 		return 0, v.Errorf("must be a whole number")
 	}
-	n, err := strconv.ParseInt(string(v.text()), 10, 32)
+	n, err := strconv.ParseInt(string(v.text()), 10, bits)
 	if err != nil {
 		return 0, v.Errorf("is out of range")
 	}
-	return int(n), nil
+	return n, nil
 }
 
 // Seconds returns a number of seconds as a duration of whole milliseconds.

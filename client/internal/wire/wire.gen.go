@@ -104,6 +104,27 @@ func (e DeviceBinding) Valid() bool {
 	}
 }
 
+// Defines values for Eviction.
+const (
+	Anonymous   Eviction = "anonymous"
+	Noeviction  Eviction = "noeviction"
+	VolatileTTL Eviction = "volatile-ttl"
+)
+
+// Valid indicates whether the value is a known member of the Eviction enum.
+func (e Eviction) Valid() bool {
+	switch e {
+	case Anonymous:
+		return true
+	case Noeviction:
+		return true
+	case VolatileTTL:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for KeyFormat.
 const (
 	Alnum25 KeyFormat = "alnum25"
@@ -237,6 +258,7 @@ const (
 	ProblemCodeInvalidRequest        ProblemCode = "invalid_request"
 	ProblemCodeNoQuorum              ProblemCode = "no_quorum"
 	ProblemCodeNotFound              ProblemCode = "not_found"
+	ProblemCodeOutOfMemory           ProblemCode = "out_of_memory"
 	ProblemCodeOutcomeUnknown        ProblemCode = "outcome_unknown"
 	ProblemCodeOverloaded            ProblemCode = "overloaded"
 	ProblemCodeReauthenticate        ProblemCode = "reauthenticate"
@@ -273,6 +295,8 @@ func (e ProblemCode) Valid() bool {
 	case ProblemCodeNoQuorum:
 		return true
 	case ProblemCodeNotFound:
+		return true
+	case ProblemCodeOutOfMemory:
 		return true
 	case ProblemCodeOutcomeUnknown:
 		return true
@@ -454,13 +478,27 @@ type ActivityStep struct {
 // Application defines model for Application.
 type Application struct {
 	CreatedAt time.Time `json:"created_at"`
-	Name      string    `json:"name"`
-	People    string    `json:"people"`
-	Policy    string    `json:"policy"`
-	Prefixes  []string  `json:"prefixes"`
+
+	// Eviction The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
+	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+	Eviction Eviction `json:"eviction"`
+
+	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
+	MaxMemoryBytes MaxMemoryBytes `json:"max_memory_bytes"`
+	Name           string         `json:"name"`
+	People         string         `json:"people"`
+	Policy         string         `json:"policy"`
+
+	// Scripts Whether it may run Lua scripts. True for a new application.
+	Scripts bool `json:"scripts"`
+
+	// SessionPatterns The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+	// for any text, as in `myapp:{id}`. All other keys are plain.
+	SessionPatterns SessionPatterns `json:"session_patterns"`
 
 	// Sessions Live sessions.
-	Sessions int `json:"sessions"`
+	Sessions int              `json:"sessions"`
+	Usage    ApplicationUsage `json:"usage"`
 
 	// UserField Empty: where well-known frameworks name the user.
 	UserField string `json:"user_field"`
@@ -468,6 +506,13 @@ type Application struct {
 
 // ApplicationChange defines model for ApplicationChange.
 type ApplicationChange struct {
+	// Eviction The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
+	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+	Eviction *Eviction `json:"eviction,omitempty"`
+
+	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
+	MaxMemoryBytes *MaxMemoryBytes `json:"max_memory_bytes,omitempty"`
+
 	// People Whose users they are. Applications that share a table of users say the same here. Left out, the application's own; `cluster`: the
 	// users of this cluster.
 	People *string `json:"people,omitempty"`
@@ -475,9 +520,12 @@ type ApplicationChange struct {
 	// Policy Of its sessions. Left out, `application`.
 	Policy *string `json:"policy,omitempty"`
 
-	// Prefixes What the names of its sessions begin with, such as `sess:`. A prefix is no secret: lists show it. Those of well-known session
-	// libraries need not be named.
-	Prefixes *[]string `json:"prefixes,omitempty"`
+	// Scripts Whether it may run Lua scripts. True for a new application.
+	Scripts *bool `json:"scripts,omitempty"`
+
+	// SessionPatterns The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+	// for any text, as in `myapp:{id}`. All other keys are plain.
+	SessionPatterns *SessionPatterns `json:"session_patterns,omitempty"`
 
 	// UserField Where a session's value names its user, such as `passport.user`. Left out, where well-known frameworks do. `none`: nowhere.
 	UserField *string `json:"user_field,omitempty"`
@@ -486,6 +534,20 @@ type ApplicationChange struct {
 // ApplicationPage defines model for ApplicationPage.
 type ApplicationPage struct {
 	Items []Application `json:"items"`
+}
+
+// ApplicationUsage defines model for ApplicationUsage.
+type ApplicationUsage struct {
+	Incidents []Incident `json:"incidents"`
+
+	// MemoryBytes Accounted bytes of sessions, plain keys, scripts and subscriptions.
+	MemoryBytes int64 `json:"memory_bytes"`
+
+	// PlainKeys Keys that are not sessions.
+	PlainKeys int `json:"plain_keys"`
+
+	// QuotaBytes The quota in force. 0 until the cluster has a memory budget.
+	QuotaBytes int64 `json:"quota_bytes"`
 }
 
 // AttributePatch Null removes, any other value replaces whole.
@@ -597,6 +659,12 @@ type ClusterStatus struct {
 	LeaderID *string  `json:"leader_id"`
 	Members  []Member `json:"members"`
 
+	// MemoryBudgetBytes The limit of memory_bytes. 0 until a node has reported its memory.
+	MemoryBudgetBytes int64 `json:"memory_budget_bytes"`
+
+	// MemoryBytes Accounted bytes of the replicated data, which every node holds.
+	MemoryBytes int64 `json:"memory_bytes"`
+
 	// NodeID The answering node.
 	NodeID string `json:"node_id"`
 
@@ -648,6 +716,10 @@ type EndedIdentity struct {
 	// Subject The claim `sub`.
 	Subject *string `json:"subject,omitempty"`
 }
+
+// Eviction The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
+// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+type Eviction string
 
 // Health defines model for Health.
 type Health struct {
@@ -714,6 +786,18 @@ type Identity struct {
 	Subject string `json:"subject"`
 }
 
+// Incident Counts one failure of an application in the whole cluster. Client libraries often hide these failures.
+type Incident struct {
+	Count int64 `json:"count"`
+
+	// Detail A command's name, a session prefix or a key class; never a key or value.
+	Detail string `json:"detail"`
+
+	// Kind `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit` or `hidden_pattern`.
+	Kind   string    `json:"kind"`
+	LastAt time.Time `json:"last_at"`
+}
+
 // IssuedApplication defines model for IssuedApplication.
 type IssuedApplication struct {
 	// Address What the application's session library needs, with the key: `redis://shop:KEY@HOST:8703`. Its host is the one that this
@@ -721,15 +805,29 @@ type IssuedApplication struct {
 	Address   *string   `json:"address,omitempty"`
 	CreatedAt time.Time `json:"created_at"`
 
+	// Eviction The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
+	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+	Eviction Eviction `json:"eviction"`
+
 	// Key The secret. Shown here and never again.
-	Key      string   `json:"key"`
-	Name     string   `json:"name"`
-	People   string   `json:"people"`
-	Policy   string   `json:"policy"`
-	Prefixes []string `json:"prefixes"`
+	Key string `json:"key"`
+
+	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
+	MaxMemoryBytes MaxMemoryBytes `json:"max_memory_bytes"`
+	Name           string         `json:"name"`
+	People         string         `json:"people"`
+	Policy         string         `json:"policy"`
+
+	// Scripts Whether it may run Lua scripts. True for a new application.
+	Scripts bool `json:"scripts"`
+
+	// SessionPatterns The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+	// for any text, as in `myapp:{id}`. All other keys are plain.
+	SessionPatterns SessionPatterns `json:"session_patterns"`
 
 	// Sessions Live sessions.
-	Sessions int `json:"sessions"`
+	Sessions int              `json:"sessions"`
+	Usage    ApplicationUsage `json:"usage"`
 
 	// UserField Empty: where well-known frameworks name the user.
 	UserField string `json:"user_field"`
@@ -893,6 +991,9 @@ type LoginRequest struct {
 	Visitor *bool `json:"visitor,omitempty"`
 }
 
+// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
+type MaxMemoryBytes = int64
+
 // Member defines model for Member.
 type Member struct {
 	APIAddress string `json:"api_address"`
@@ -985,6 +1086,13 @@ type Moving struct {
 
 // NewApplication defines model for NewApplication.
 type NewApplication struct {
+	// Eviction The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
+	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+	Eviction *Eviction `json:"eviction,omitempty"`
+
+	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
+	MaxMemoryBytes *MaxMemoryBytes `json:"max_memory_bytes,omitempty"`
+
 	// Name Of its account. At most 128 bytes; case does not matter.
 	Name string `json:"name"`
 
@@ -995,9 +1103,12 @@ type NewApplication struct {
 	// Policy Of its sessions. Left out, `application`.
 	Policy *string `json:"policy,omitempty"`
 
-	// Prefixes What the names of its sessions begin with, such as `sess:`. A prefix is no secret: lists show it. Those of well-known session
-	// libraries need not be named.
-	Prefixes *[]string `json:"prefixes,omitempty"`
+	// Scripts Whether it may run Lua scripts. True for a new application.
+	Scripts *bool `json:"scripts,omitempty"`
+
+	// SessionPatterns The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+	// for any text, as in `myapp:{id}`. All other keys are plain.
+	SessionPatterns *SessionPatterns `json:"session_patterns,omitempty"`
 
 	// UserField Where a session's value names its user, such as `passport.user`. Left out, where well-known frameworks do. `none`: nowhere.
 	UserField *string `json:"user_field,omitempty"`
@@ -1328,6 +1439,10 @@ type SessionPage struct {
 	SessionsNode *SessionsNode `json:"sessions_node,omitempty"`
 }
 
+// SessionPatterns The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+// for any text, as in `myapp:{id}`. All other keys are plain.
+type SessionPatterns = []string
+
 // SessionsNode The id of the node whose sessions the answer speaks of, where only the node that made a session serves it
 // (`user.sessionPersistence: false`). Absent: they are all of the cluster's.
 type SessionsNode = string
@@ -1493,6 +1608,9 @@ type NotDone = Problem
 
 // NotFound RFC 9457. Programs judge by `code`; people read `detail`.
 type NotFound = Problem
+
+// OutOfMemory RFC 9457. Programs judge by `code`; people read `detail`.
+type OutOfMemory = Problem
 
 // PolicyAnswer defines model for PolicyAnswer.
 type PolicyAnswer = Policy

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -22,13 +24,19 @@ func (p *Program) appCommand() *cobra.Command {
 
 // appFlags are what can be chosen of an application.
 type appFlags struct {
-	prefixes                  []string
-	policy, userField, people string
+	sessionPatterns                     []string
+	policy, userField, people, eviction string
+	maxMemory                           config.Size
+	scripts                             bool
 }
 
 func (f *appFlags) define(c *cobra.Command) {
-	c.Flags().StringSliceVar(&f.prefixes, "prefix", nil, "what the names of its sessions begin with, such as sess:. Only "+
-		"needed for a prefix of your own: those of well-known libraries are known")
+	c.Flags().StringArrayVar(&f.sessionPatterns, "session-pattern", nil, "name of its session keys, such as myapp:{id}; "+
+		"* matches any text. Repeatable; '' clears the list. Not needed for the default names of well-known libraries")
+	c.Flags().Var(&f.maxMemory, "max-memory", "memory quota, such as 256MiB (default: 0, an equal share of the budget)")
+	c.Flags().StringVar(&f.eviction, "eviction", "", "what is evicted at the quota: anonymous (anonymous sessions), "+
+		"volatile-ttl (also plain keys with a TTL) or noeviction (default: anonymous)")
+	c.Flags().BoolVar(&f.scripts, "scripts", true, "allow Lua scripts; --scripts=false rejects them")
 	c.Flags().StringVar(&f.policy, "policy", "", "policy of its sessions (default: application)")
 	c.Flags().StringVar(&f.userField, "user-field", "", "where a session's value names its user, such as passport.user; "+
 		"none = nowhere (default: where well-known frameworks do)")
@@ -39,8 +47,17 @@ func (f *appFlags) define(c *cobra.Command) {
 
 // over changes what the flags name.
 func (f *appFlags) over(c *cobra.Command, a session.Application) session.Application {
-	if c.Flags().Changed("prefix") {
-		a.Prefixes = f.prefixes
+	if c.Flags().Changed("session-pattern") {
+		a.SessionPatterns = slices.DeleteFunc(f.sessionPatterns, func(p string) bool { return p == "" })
+	}
+	if c.Flags().Changed("max-memory") {
+		a.MaxMemoryBytes = int64(f.maxMemory)
+	}
+	if c.Flags().Changed("eviction") {
+		a.Eviction = session.Eviction(f.eviction)
+	}
+	if c.Flags().Changed("scripts") {
+		a.ScriptsDisabled = !f.scripts
 	}
 	if c.Flags().Changed("policy") {
 		a.Policy = f.policy
@@ -136,13 +153,15 @@ func (p *Program) appListCommand() *cobra.Command {
 }
 
 func (p *Program) appShowCommand() *cobra.Command {
-	c := &cobra.Command{Use: "show NAME", Short: "Show one application", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{
+		Use: "show NAME", Short: "Show an application's settings, memory and incidents", Args: cobra.ExactArgs(1),
+	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		a, _, err := r.GetApplication(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return r.print(viewOfApp(a), func() *table { return appTable([]session.Application{a}) })
+		return r.print(viewOfApp(a), func() *table { return appDetails(a) })
 	})
 }
 

@@ -1,21 +1,42 @@
 package cli
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
 
 	"github.com/hydrastore/hydrastore/session"
 )
 
 type appView struct {
-	Name      string    `json:"name"`
-	Prefixes  []string  `json:"prefixes"`
-	Policy    string    `json:"policy"`
-	UserField string    `json:"user_field"`
-	People    string    `json:"people"`
-	Sessions  int       `json:"sessions"`
-	CreatedAt time.Time `json:"created_at"`
+	Name            string    `json:"name"`
+	SessionPatterns []string  `json:"session_patterns"`
+	MaxMemoryBytes  int64     `json:"max_memory_bytes"`
+	Eviction        string    `json:"eviction"`
+	Scripts         bool      `json:"scripts"`
+	Policy          string    `json:"policy"`
+	UserField       string    `json:"user_field"`
+	People          string    `json:"people"`
+	Sessions        int       `json:"sessions"`
+	CreatedAt       time.Time `json:"created_at"`
+	Usage           usageView `json:"usage"`
+}
+
+type usageView struct {
+	MemoryBytes int64          `json:"memory_bytes"`
+	QuotaBytes  int64          `json:"quota_bytes"`
+	PlainKeys   int            `json:"plain_keys"`
+	Incidents   []incidentView `json:"incidents"`
+}
+
+type incidentView struct {
+	Kind   session.IncidentKind `json:"kind"`
+	Detail string               `json:"detail"`
+	Count  int64                `json:"count"`
+	LastAt time.Time            `json:"last_at"`
 }
 
 type newAppView struct {
@@ -25,9 +46,16 @@ type newAppView struct {
 }
 
 func viewOfApp(a session.Application) appView {
+	u := a.Usage
+	incidents := make([]incidentView, len(u.Incidents))
+	for i, in := range u.Incidents {
+		incidents[i] = incidentView(in)
+	}
 	return appView{
-		Name: a.Name, Prefixes: append([]string{}, a.Prefixes...), Policy: a.Policy, UserField: a.UserField, People: a.People,
-		Sessions: a.Sessions, CreatedAt: a.CreatedAt.UTC(),
+		Name: a.Name, SessionPatterns: append([]string{}, a.SessionPatterns...), MaxMemoryBytes: a.MaxMemoryBytes,
+		Eviction: string(a.Eviction), Scripts: !a.ScriptsDisabled, Policy: a.Policy, UserField: a.UserField,
+		People: a.People, Sessions: a.Sessions, CreatedAt: a.CreatedAt.UTC(),
+		Usage: usageView{MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, Incidents: incidents},
 	}
 }
 
@@ -36,10 +64,50 @@ func viewOfNewApp(a session.NewApplication) newAppView {
 }
 
 func appTable(items []session.Application) *table {
-	t := &table{head: []string{"name", "prefixes", "policy", "user field", "people", "sessions", "created"}}
+	t := &table{head: []string{"name", "policy", "sessions", "plain keys", "memory", "incidents", "created"}}
 	for _, a := range items {
-		t.add(a.Name, strings.Join(a.Prefixes, ","), a.Policy, a.UserField, a.People, strconv.Itoa(a.Sessions),
-			instant(a.CreatedAt))
+		var incidents int64
+		for _, in := range a.Usage.Incidents {
+			incidents += in.Count
+		}
+		t.add(a.Name, a.Policy, strconv.Itoa(a.Sessions), strconv.Itoa(a.Usage.PlainKeys),
+			memoryText(a.Usage.MemoryBytes, a.Usage.QuotaBytes), strconv.FormatInt(incidents, 10), instant(a.CreatedAt))
 	}
 	return t
+}
+
+func appDetails(a session.Application) *table {
+	maxMemory := "an equal share"
+	if a.MaxMemoryBytes > 0 {
+		maxMemory = humanize.IBytes(uint64(a.MaxMemoryBytes))
+	}
+	t := &table{}
+	t.add("name", a.Name)
+	t.add("created", instant(a.CreatedAt))
+	t.add("policy", a.Policy)
+	t.add("session patterns", strings.Join(a.SessionPatterns, " "))
+	t.add("user field", a.UserField)
+	t.add("people", a.People)
+	t.add("scripts", strconv.FormatBool(!a.ScriptsDisabled))
+	t.add("max memory", maxMemory)
+	t.add("eviction", string(a.Eviction))
+	t.add("memory", memoryText(a.Usage.MemoryBytes, a.Usage.QuotaBytes))
+	t.add("sessions", strconv.Itoa(a.Sessions))
+	t.add("plain keys", strconv.Itoa(a.Usage.PlainKeys))
+	if len(a.Usage.Incidents) == 0 {
+		t.add("incidents", "none")
+	}
+	for _, in := range a.Usage.Incidents {
+		t.add("incident", fmt.Sprintf("%s %s (%s, last %s)",
+			in.Kind, in.Detail, plural(int(in.Count), "time"), instant(in.LastAt)))
+	}
+	return t
+}
+
+// memoryText formats used bytes and their limit; 0 = no limit.
+func memoryText(used, limit int64) string {
+	if limit == 0 {
+		return humanize.IBytes(uint64(used))
+	}
+	return humanize.IBytes(uint64(used)) + " of " + humanize.IBytes(uint64(limit))
 }

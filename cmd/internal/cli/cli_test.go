@@ -55,22 +55,33 @@ func TestCommands(t *testing.T) {
 		{line: "session list --of-user shop/42 --application shop", asked: "list {User:shop/42 UserPrefix: " +
 			"ClientAddress:invalid IP Policy: IdleLongerThan:0s Permanent:false Application:shop}"},
 		{
-			line:  "app add shop --prefix sess: --policy web --user-field passport.user --people customers",
+			line: "app add shop --session-pattern a,b:{id} --session-pattern c:{id} --policy web " +
+				"--user-field passport.user --people customers --max-memory 5GiB --eviction volatile-ttl --scripts=false",
 			out:   []string{"redis://shop:hs_", "@127.0.0.1:8703\n"},
-			asked: "make {shop [sess:] web passport.user customers}",
+			asked: "make {shop [a,b:{id} c:{id}] web passport.user customers} 5368709120 volatile-ttl scripts=false",
 		},
 		{
 			line:  "app add shop -o json",
 			out:   []string{`"address": "redis://shop:hs_`, `"key": "hs_`},
-			asked: "make {shop []   }",
+			asked: "make {shop []   } 0 anonymous scripts=true",
 		},
 		{
 			line:  "app set shop --people customers",
 			out:   []string{"application shop is changed"},
-			asked: "change {shop [s:] application  customers}",
+			asked: "change {shop [s:{id}] application  customers} 67108864 noeviction scripts=false",
 		},
-		{line: "app list", out: []string{"NAME  PREFIXES  POLICY", "shop  s:        application  -           -       2"}},
-		{line: "app show shop -o json", out: []string{`"prefixes": [`, `"sessions": 2`}},
+		{
+			line:  "app set shop --session-pattern= --max-memory 0 --eviction anonymous --scripts",
+			asked: "change {shop [] application  } 0 anonymous scripts=true",
+		},
+		{line: "app list", out: []string{"PLAIN KEYS  MEMORY", "2         7           3.0 MiB of 48 MiB  5"}},
+		{line: "app show shop", out: []string{
+			"session patterns  s:{id}", "scripts           false", "max memory        64 MiB", "3.0 MiB of 48 MiB",
+			"plain keys        7", "unsupported_command xadd (5 times, last 2023-11-14 22:13:20Z)",
+		}},
+		{line: "app show shop -o json", out: []string{
+			`"s:{id}"`, `"sessions": 2`, `"quota_bytes": 50331648`, `"detail": "xadd"`, `"eviction": "noeviction"`,
+		}},
 		{line: "app key shop", out: []string{"redis://shop:hs_"}, asked: "another key for shop"},
 		{line: "app remove shop", out: []string{"application shop removed; 2 sessions ended"}, asked: "remove shop"},
 		{line: "session list --limit 2", out: []string{"only the first 2; --limit 0 shows all"}},

@@ -348,7 +348,15 @@ func (f *fake) PutPolicy(
 }
 
 func someApplication() session.Application {
-	return session.Application{Name: "shop", Prefixes: []string{"s:"}, Policy: session.PresetApplication, Sessions: 2}
+	return session.Application{
+		Name: "shop", SessionPatterns: []string{"s:{id}"}, Policy: session.PresetApplication, Sessions: 2,
+		MaxMemoryBytes: 64 << 20, Eviction: session.EvictNothing, ScriptsDisabled: true,
+		Usage: session.ApplicationUsage{
+			MemoryBytes: 3 << 20, QuotaBytes: 48 << 20, PlainKeys: 7, Incidents: []session.Incident{
+				{Kind: session.IncidentUnsupported, Detail: "xadd", Count: 5, LastAt: time.Unix(1_700_000_000, 0)},
+			},
+		},
+	}
 }
 
 func (f *fake) putApplication(
@@ -356,7 +364,8 @@ func (f *fake) putApplication(
 ) (session.Application, session.Meta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return a, f.changed("%s {%s %v %s %s %s}", how, a.Name, a.Prefixes, a.Policy, a.UserField, a.People), err
+	return a, f.changed("%s {%s %v %s %s %s} %d %s scripts=%t", how, a.Name, a.SessionPatterns, a.Policy, a.UserField,
+		a.People, a.MaxMemoryBytes, a.Eviction, !a.ScriptsDisabled), err
 }
 
 func (f *fake) CreateApplication(

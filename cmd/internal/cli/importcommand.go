@@ -34,6 +34,9 @@ Redis is only read. Nobody is logged out:
 because a list of processes would show the passwords. Several lines in --from-file are several servers of one Redis
 Cluster, or several databases. All sessions go to the database that the new address names.
 
+By default the import copies the keys that match a built-in session pattern. Keys that --prefix or --all-names select
+become sessions only if they match one of the application's patterns: set "app set --session-pattern" first.
+
 What happens in Hydrastore counts: a session that was changed there stays as it is, and one that has ended there is not
 brought again. A session that has ended in Redis between two runs ends in Hydrastore, too, if nobody has used it there.
 For this, --notes holds what was brought. It is encrypted with the application's key. Delete it when you have finished.`,

@@ -25,6 +25,8 @@ type Program struct {
 	Commit  string // likewise
 	// Notify tells the service manager how a node is, as sd_notify(3) does. nil = there is none.
 	Notify func(state string)
+	// LimitMemory receives the memory of the node before a server starts; nil = ignored.
+	LimitMemory func(bytes int64)
 }
 
 // Run runs the command that Args name and returns the exit code. It returns when the command has ended; cancelling ctx

@@ -29,6 +29,9 @@ file that HYDRASTORE_ADMIN_PASSWORD_FILE names.`,
 			if err != nil {
 				return err
 			}
+			if p.LimitMemory != nil {
+				p.LimitMemory(settings.Limits.MemoryBytes())
+			}
 			return server.Run(c.Context(), server.Options{
 				Config: settings, AdminPassword: password, Version: p.version().Version,
 				Logger: server.NewLogger(p.Stderr, settings.Log), Notify: p.Notify,

@@ -35,6 +35,8 @@ type clusterView struct {
 	Failures    int          `json:"failures_tolerated"`
 	Phase       string       `json:"phase"`
 	PhaseSince  *time.Time   `json:"phase_since"`
+	Memory      int64        `json:"memory_bytes"`
+	Budget      int64        `json:"memory_budget_bytes"`
 	Members     []memberView `json:"members"`
 }
 
@@ -60,7 +62,7 @@ func viewOfCluster(s session.ClusterStatus) clusterView {
 		ClusterID: s.ClusterID, NodeID: s.NodeID, Term: s.Term, CommitIndex: s.CommitIndex, Applied: s.Applied,
 		FormatLevel: s.FormatLevel,
 		Time:        s.Time.UTC(), Sessions: s.Sessions, SessionsOf: s.SessionsOf, Healthy: s.Healthy, Failures: s.Failures,
-		Phase: string(s.Phase), Members: []memberView{},
+		Phase: string(s.Phase), Memory: s.MemoryBytes, Budget: s.MemoryBudgetBytes, Members: []memberView{},
 	}
 	if !s.PhaseSince.IsZero() {
 		since := s.PhaseSince.UTC()
@@ -110,6 +112,9 @@ func clusterTable(s session.ClusterStatus) *table {
 		t.add(m.Name, m.ID, m.Role, health, m.State, lag, contact, m.PeerAddress, m.APIAddress, m.Version)
 	}
 	t.foot = clusterSummary(s)
+	if s.MemoryBudgetBytes > 0 {
+		t.foot += "\nmemory budget: " + memoryText(s.MemoryBytes, s.MemoryBudgetBytes) + " used"
+	}
 	if moving := movingSummary(s); moving != "" {
 		t.foot += "\n" + moving
 	}

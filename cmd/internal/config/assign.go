@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -86,18 +87,45 @@ func assignDuration(field *time.Duration, value any) string {
 	return "a duration with its unit is needed here, such as 500ms, 5s or 72h; this is " + describe(value)
 }
 
-// Size is a number of bytes.
-type Size int
+// Size is a number of bytes. It implements pflag.Value.
+type Size int64
 
-func assignSize(field *Size, value any) string {
-	if text, ok := value.(string); ok {
-		number, isKiB := strings.CutSuffix(strings.TrimSpace(text), "KiB")
-		if n, err := strconv.Atoi(strings.TrimSpace(number)); err == nil && isKiB && n >= 0 && n < 1<<20 {
-			*field = Size(n) << 10
-			return ""
+// Set parses "0", or an integer with the unit KiB, MiB or GiB. It rejects "MB" and the like, which Redis and
+// Kubernetes interpret differently.
+func (s *Size) Set(text string) error {
+	if text = strings.TrimSpace(text); text == "0" {
+		*s = 0
+		return nil
+	}
+	for unit, bytes := range map[string]Size{"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30} {
+		number, hasUnit := strings.CutSuffix(text, unit)
+		if n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 30); hasUnit && err == nil {
+			*s = Size(n) * bytes
+			return nil
 		}
 	}
-	return "a size in KiB with its unit is needed here, such as 64KiB; this is " + describe(value)
+	return errors.New("a size in KiB, MiB or GiB is needed here, such as 512MiB")
+}
+
+// String returns a form that Set accepts.
+func (s *Size) String() string {
+	switch {
+	case *s == 0:
+		return "0"
+	case *s%(1<<20) == 0:
+		return fmt.Sprintf("%dMiB", *s>>20)
+	}
+	return fmt.Sprintf("%dKiB", *s>>10)
+}
+
+// Type names the value in help texts.
+func (*Size) Type() string { return "size" }
+
+func assignSize(field *Size, value any) string {
+	if err := field.Set(fmt.Sprint(value)); err != nil {
+		return err.Error() + "; this is " + describe(value)
+	}
+	return ""
 }
 
 // assignList takes a YAML list, or a text with commas between the items.

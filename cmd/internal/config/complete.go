@@ -49,6 +49,7 @@ func (l *loader) complete() {
 	l.pages()
 	l.protocols()
 	l.redisProtocol()
+	l.memory()
 	l.oidc()
 	l.seedPolicies()
 	l.impliedPolicies()

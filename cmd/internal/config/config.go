@@ -197,6 +197,7 @@ type Limits struct {
 	AttributeKiB   int // of one value
 	AttributesKiB  int // of a session
 
+	Memory           Size // of this node; 0 = detected
 	ApplicationValue Size // of a session that an application saves over the Redis protocol
 }
 

@@ -77,8 +77,8 @@ func (l *loader) redisProtocol() {
 		c.Protocols.RedisListen = net.JoinHostPort("127.0.0.1", strconv.Itoa(RedisPort))
 	}
 	if v := c.Limits.ApplicationValue; v < 1<<10 || v > session.MaxApplicationValueBytes {
-		l.problem(keyApplicationValue, "a size from 1KiB to %dKiB is needed here, this is %dKiB",
-			session.MaxApplicationValueBytes>>10, v>>10)
+		l.problem(keyApplicationValue, "a size from 1KiB to %v is needed here, this is %v",
+			new(Size(session.MaxApplicationValueBytes)), &v)
 	}
 	listen := c.Protocols.RedisListen
 	if listen == "" || !l.checkListen(keyRedis, listen) {

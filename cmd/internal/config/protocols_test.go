@@ -120,7 +120,7 @@ func TestRedisProtocol(t *testing.T) {
 func TestApplicationValue(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]config.Size{
-		"": 64 << 10, "128KiB": 128 << 10, " 1 KiB ": 1 << 10, "129KiB": 0, "0KiB": 0, "65536": 0, "64KB": 0, "-1KiB": 0,
+		"": 4 << 20, "1MiB": 1 << 20, " 1 KiB ": 1 << 10, "4097KiB": 0, "0KiB": 0, "65536": 0, "64KB": 0, "-1KiB": 0,
 	} {
 		flags := map[string]string{}
 		if text != "" {
@@ -130,5 +130,23 @@ func TestApplicationValue(t *testing.T) {
 		if got := c.Limits.ApplicationValue; (err == nil) != (want != 0) || err == nil && got != want {
 			t.Errorf("%q: got %d, %v; want %d", text, got, err, want)
 		}
+	}
+}
+
+func TestMemory_IsConfiguredOrDetected(t *testing.T) {
+	t.Parallel()
+	load := func(text string) (int64, error) {
+		c, err := config.Load(config.Input{Flags: map[string]string{"limits.memory": text}})
+		return c.Limits.MemoryBytes(), err
+	}
+	for text, want := range map[string]int64{
+		"700MiB": 700 << 20, "8GiB": 8 << 30, "255MiB": 0, "700MB": 0, "700": 0, "65537GiB": 0, "17179869185GiB": 0,
+	} {
+		if got, err := load(text); (err == nil) != (want != 0) || err == nil && got != want {
+			t.Errorf("%q: got %d, %v; want %d", text, got, err, want)
+		}
+	}
+	if got, err := load("0"); err != nil || got < 64<<20 || got >= 1<<46 {
+		t.Errorf("detected %d bytes, %v", got, err)
 	}
 }

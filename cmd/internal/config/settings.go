@@ -152,7 +152,7 @@ func apiSettings() []Setting {
 			Key:     "api.max_connections",
 			Default: "16384",
 			Help: "Open HTTP connections. A new one takes the place of the one that has been idle longest. A node takes " +
-				"fewer where it may not open as many files, and says so.",
+				"fewer where it may not open as many files or has less than 256 KiB of memory for each, and logs that.",
 			field: func(c *Config) any { return &c.API.MaxConnections },
 		},
 		{
@@ -341,10 +341,16 @@ func otherSettings() []Setting {
 		},
 		{
 			Key:     "limits.application_value",
-			Default: "64KiB",
-			Help: "How much a session library may save of one session over the Redis protocol, up to 128KiB. Every node holds " +
-				"all sessions in memory. The same on all nodes.",
-			field: func(c *Config) any { return &c.Limits.ApplicationValue },
+			Default: "4MiB",
+			Help:    "The largest value that an application may write over the Redis protocol, up to 4MiB. The same on all nodes.",
+			field:   func(c *Config) any { return &c.Limits.ApplicationValue },
+		},
+		{
+			Key:     keyMemory,
+			Default: "0",
+			Help: "The memory that this node may use, such as `2GiB`; 0 = its cgroup limit, or else the physical memory. The " +
+				"smallest node determines the cluster's budget for data, at most a third of it.",
+			field: func(c *Config) any { return &c.Limits.Memory },
 		},
 		{Key: "log.level", Default: "info", Help: "`debug`, `info`, `warn` or `error`.",
 			field: func(c *Config) any { return &c.Log.level }},

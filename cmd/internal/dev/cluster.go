@@ -113,6 +113,9 @@ func (c *cluster) settings(base config.Config, i int) config.Config {
 	if base.Protocols.RedisListen != "" {
 		base.Protocols.RedisListen = p.redis
 	}
+	if base.Limits.Memory == 0 { // the nodes share one process
+		base.Limits.Memory = config.Size(base.Limits.MemoryBytes() / nodes)
+	}
 	base.API.TLS = config.CertFiles{}
 	base.API.ProxyProtocol = false // this program asks the nodes directly
 	base.API.DrainDelay = 0        // no load balancer looks

@@ -22,7 +22,6 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/api/resp/payload"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -37,7 +36,7 @@ type Options struct {
 	// From are the addresses of the Redis servers, redis://…/DATABASE; To is the one that the application gets.
 	From []*goredis.Options
 	To   *goredis.Options
-	// Prefixes choose the sessions by what their names begin with. Empty = all names that well-known libraries use.
+	// Prefixes choose the sessions by what their names begin with. Empty = the built-in session patterns.
 	// AllNames takes whatever else is there, too.
 	Prefixes []string
 	AllNames bool
@@ -67,10 +66,11 @@ type Summary struct {
 func (s *Summary) Sessions() int { return s.Brought + s.Updated + s.Unchanged + s.Changed + s.Ended }
 
 type run struct {
-	options Options
-	from    *goredis.Client // the server that is being read
-	to      *goredis.Client
-	notes   *notes
+	options  Options
+	from     *goredis.Client // the server that is being read
+	to       *goredis.Client
+	notes    *notes
+	patterns session.KeyPatterns
 
 	mu      sync.Mutex
 	summary Summary
@@ -78,7 +78,9 @@ type run struct {
 
 // Run imports everything once. An error leaves what was brought until then.
 func Run(ctx context.Context, o Options) (Summary, error) {
-	r := &run{options: o, to: newTarget(o.To), summary: Summary{Refused: map[string]int{}}}
+	r := &run{
+		options: o, to: newTarget(o.To), patterns: session.NewKeyPatterns(nil), summary: Summary{Refused: map[string]int{}},
+	}
 	defer r.to.Close()
 	if err := r.to.Ping(ctx).Err(); err != nil {
 		return r.summary, fmt.Errorf("ask Hydrastore at %s: %w", o.To.Addr, err)
@@ -163,7 +165,7 @@ func (r *run) choose(names []string) []string {
 	locks, others := 0, 0
 	for _, name := range names {
 		switch {
-		case payload.IsLock(name):
+		case isLock(name):
 			locks++
 		case len(name) <= longestName && r.isSession(name):
 			chosen = append(chosen, name)
@@ -179,7 +181,15 @@ func (r *run) isSession(name string) bool {
 	if len(r.options.Prefixes) > 0 {
 		return slices.ContainsFunc(r.options.Prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 	}
-	return r.options.AllNames || payload.Prefix([]byte(name), nil) != ""
+	pattern, _ := r.patterns.Match(name)
+	return r.options.AllNames || pattern != nil
+}
+
+// isLock recognises the locks of phpredis, oauth2-proxy, CodeIgniter and hand-written code. A lock's holder releases it
+// in Redis only, so a copy would block requests until it expires.
+func isLock(name string) bool {
+	return strings.HasSuffix(name, "_LOCK") || strings.HasSuffix(name, ".lock") || strings.HasSuffix(name, ":lock") ||
+		strings.HasPrefix(name, "lock:")
 }
 
 func (r *run) count(change func(*Summary)) {
@@ -249,3 +259,6 @@ func sameEnd(a, b time.Time) bool {
 
 // tooLarge is more than any setting lets a session have.
 const tooLarge = session.MaxApplicationValueBytes
+
+// maxFields bounds the hashes that are read: HGETALL blocks the Redis that the application still uses.
+const maxFields = 10_000

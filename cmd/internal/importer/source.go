@@ -7,8 +7,6 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
-
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // newSource makes a client of the old Redis.
@@ -58,7 +56,7 @@ func (r *run) read(ctx context.Context, names []string) ([]brought, error) {
 			case "string":
 				texts[i] = p.GetRange(ctx, name, 0, tooLarge)
 			case "hash":
-				if fields[i].Val() > session.MaxApplicationFields {
+				if fields[i].Val() > maxFields {
 					large++
 					continue
 				}

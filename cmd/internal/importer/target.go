@@ -1,9 +1,11 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -135,9 +137,20 @@ func (r *run) saveAlone(ctx context.Context, refused []*brought) error {
 
 // isFinal reports whether it is useless to try again.
 func isFinal(err error) bool {
-	var answer goredis.Error
-	return errors.Is(err, context.Canceled) || errors.As(err, &answer) &&
-		(strings.HasPrefix(answer.Error(), "NOAUTH") || strings.HasPrefix(answer.Error(), "WRONGPASS"))
+	return errors.Is(err, context.Canceled) || hasCode(err, "NOAUTH", "WRONGPASS", "OOM")
+}
+
+// isRejection reports whether a single session may have caused the error, so that the others can still be imported.
+func isRejection(err error) bool { return hasCode(err, "ERR", "TOOLARGE", "NOPERM", "EXECABORT") }
+
+// hasCode reports whether err is an error reply whose first word is one of codes.
+func hasCode(err error, codes ...string) bool {
+	var reply goredis.Error
+	if !errors.As(err, &reply) {
+		return false
+	}
+	code, _, _ := strings.Cut(reply.Error(), " ")
+	return slices.Contains(codes, code)
 }
 
 type result struct {
@@ -175,12 +188,12 @@ func (r *run) transact(ctx context.Context, all []*brought) ([]result, error) {
 		if !some {
 			return nil
 		}
-		if errors.Is(err, goredis.TxFailedErr) || broken(err) || err != nil && !strings.HasPrefix(err.Error(), "ERR ") {
+		if errors.Is(err, goredis.TxFailedErr) || broken(err) || err != nil && !isRejection(err) {
 			return err
 		}
 		for i, b := range all {
 			for _, c := range commands[i] {
-				results[i].err = errors.Join(results[i].err, c.Err())
+				results[i].err = cmp.Or(results[i].err, c.Err())
 			}
 			if lives, asked := last(commands[i]).(*goredis.IntCmd); asked && results[i].action == create && lives.Val() == 0 {
 				results[i].action, b.fate = nothingToDo, hasEnded // which Hydrastore knew, and the notes did not

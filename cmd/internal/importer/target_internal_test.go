@@ -41,22 +41,3 @@ func TestDecide(t *testing.T) {
 		})
 	}
 }
-
-// TestDigestLeavesOutEnds that libraries write into values each time.
-func TestDigestLeavesOutEnds(t *testing.T) {
-	t.Parallel()
-	express := func(expires, n string) uint64 {
-		const start = `{"cookie":{"originalMaxAge":60000,"expires":"`
-		return digestOf(&value{kind: text, text: start + expires + `"},"n":` + n + `}`})
-	}
-	fastify := func(expiry, data string) uint64 {
-		return digestOf(&value{kind: hash, fields: map[string]string{"expiry": expiry, "data": data}})
-	}
-	const early, late = "2026-12-18T10:00:00.000Z", "2026-12-18T11:00:00.000Z"
-	if express(early, "1") != express(late, "1") || fastify("1797560333044", "a") != fastify("1797560399999", "a") {
-		t.Error("values that differ in their end alone have different digests")
-	}
-	if express(early, "1") == express(early, "2") || fastify("1797560333044", "a") == fastify("1797560333044", "b") {
-		t.Error("different values have the same digest")
-	}
-}

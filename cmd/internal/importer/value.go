@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/hydrastore/hydrastore/api/resp/payload"
 )
 
 // value is a session as either side has it.
@@ -36,17 +34,13 @@ func (v *value) size() int {
 	return n
 }
 
-// endOfTime takes the place of ends that values hold themselves. They change when a session is merely used. It is the
-// last one that has 13 digits in milliseconds, with room for what libraries add.
-func endOfTime() time.Time { return time.UnixMilli(9_999_999_990_000) }
-
-// digestOf is the same for two values that differ in their own end alone.
+// digestOf hashes the type and content of a value.
 func digestOf(v *value) uint64 {
 	h := sha256.New()
 	h.Write([]byte{byte(v.kind)})
-	h.Write(payload.WithEnd([]byte(v.text), endOfTime()))
+	h.Write([]byte(v.text))
 	for _, name := range slices.Sorted(maps.Keys(v.fields)) {
-		field := payload.FieldWithEnd(name, []byte(v.fields[name]), endOfTime(), 0)
+		field := []byte(v.fields[name])
 		var sizes [8]byte
 		binary.BigEndian.PutUint32(sizes[:], uint32(len(name)))
 		binary.BigEndian.PutUint32(sizes[4:], uint32(len(field)))

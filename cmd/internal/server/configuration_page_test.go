@@ -177,22 +177,17 @@ func limitsTable() string {
 		},
 		{"NetX: parameters, `id` of a request", fmt.Sprintf("%d, %s", netx.MaxParams, size(netx.MaxIDBytes))},
 		{
-			"Applications; name of one; its prefixes; databases",
-			fmt.Sprintf("%s; %s; %d; %d", thousands(session.MaxApplications), size(session.MaxApplicationNameBytes),
-				session.MaxPrefixes, session.MaxDatabases),
+			"Applications; name of one; its session patterns, length of one",
+			fmt.Sprintf("%s; %s; %d, %s", thousands(session.MaxApplications), size(session.MaxApplicationNameBytes),
+				session.MaxPatterns, size(session.MaxPatternBytes)),
 		},
 		{
-			"What an application saves of a session; fields of a hash, name of one",
-			fmt.Sprintf("%s, `limits.application_value` raises that to %s; %d, %s", size(session.DefaultApplicationValueBytes),
-				size(session.MaxApplicationValueBytes), session.MaxApplicationFields, size(session.MaxApplicationFieldBytes)),
+			"A string, an element of a collection, or a session of an application",
+			size(session.DefaultApplicationValueBytes) + "; `limits.application_value` lowers that",
 		},
 		{
-			"Locks of applications, in the cluster; value, time of one",
-			fmt.Sprintf("%s; %s, %v", thousands(session.MaxLocks), size(session.MaxLockBytes), session.MaxLockTime),
-		},
-		{
-			"Ended sessions of applications that no late save brings back",
-			fmt.Sprintf("%s, for %v", thousands(session.MaxEndedNames), session.LateSavePeriod),
+			"Tombstones of applications' sessions, in the cluster",
+			fmt.Sprintf("%s, for %v", thousands(session.MaxTombstones), session.TombstoneLifetime),
 		},
 		{
 			"`Idempotency-Key`",

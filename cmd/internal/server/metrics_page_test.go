@@ -26,13 +26,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/server"
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/session"
 	"github.com/hydrastore/hydrastore/store/memory"
 )
 
-// firstScrape is what a new server shows at /metrics before anybody has asked it anything.
+// firstScrape is what a new server shows at /metrics when it has one application and no other request.
 func firstScrape(t *testing.T, home string) string {
 	t.Helper()
 	return scrapeWith(t, home, nil)
@@ -71,6 +73,7 @@ func scrapeWith(t *testing.T, home string, settings map[string]string) string {
 			t.Error(err)
 		}
 	})
+	addApplication(t, s, c.API.Socket)
 	scheme := "http://"
 	if settings["api.tls.cert_file"] != "" {
 		scheme = "https://"
@@ -92,6 +95,19 @@ func scrapeWith(t *testing.T, home string, settings map[string]string) string {
 		t.Fatalf("/metrics: %s, %v", response.Status, err)
 	}
 	return string(text)
+}
+
+func addApplication(t *testing.T, s *server.Server, socket string) {
+	t.Helper()
+	eventually(t, "ready", func() bool { return s.Ready() == nil })
+	operator, err := client.New(client.Config{Socket: socket})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer operator.Close()
+	if _, err := operator.CreateApplication(t.Context(), session.Application{Name: "shop"}); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // storeScrape is the same of a node whose log is in a store.
@@ -228,6 +244,7 @@ func TestSeriesBeginAtZero(t *testing.T) {
 		`hydrastore_http_requests_total{method="GET",route="/v1/session",status="503"}`,
 		`hydrastore_protocol_operations_total{operation="other",protocol="netx",result="internal"}`,
 		`hydrastore_audit_lost_lines_total`,
+		`hydrastore_application_incidents_total{application="shop",kind="out_of_memory"}`,
 	} {
 		if !strings.Contains(scrape, "\n"+series+" 0\n") {
 			t.Errorf("a new server does not show %s 0", series)

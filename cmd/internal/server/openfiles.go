@@ -17,11 +17,15 @@ func clientConnections(wanted, files int) int {
 	return min(wanted, max(files-filesForOthers, files/2))
 }
 
-// maxConnections is api.max_connections, as far as the process may open files. The Redis protocol has as many.
+// maxConnections is api.max_connections, as far as memory and open files allow. The Redis protocol has as many.
 func (s *Server) maxConnections(c config.Config) int {
 	wanted, ports := c.API.MaxConnections, 1
 	if c.Protocols.RedisListen != "" {
 		ports = 2
+	}
+	if fit := s.memory.connections(); fit < wanted {
+		s.log.Info("the node's memory allows fewer connections than api.max_connections", slog.Int("connections", fit))
+		wanted = fit
 	}
 	files, known := openFiles()
 	if !known {

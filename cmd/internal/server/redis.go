@@ -32,9 +32,9 @@ func (s *Server) newRedis(o Options, registry *prometheus.Registry) (*resp.Serve
 	c.MaxConnectionsPerNetwork = o.Config.API.MaxConnectionsPerNetwork
 	c.DrainDelay = o.Config.API.DrainDelay
 	c.RequestTimeout = o.Config.Limits.RequestTimeout
-	c.MaxValueBytes = int(o.Config.Limits.ApplicationValue)
 	c.Logger = o.Logger.With("node", s.node.NodeID())
 	c.Registerer = registry
+	s.memory.limitRedis(&c)
 	return resp.New(c, s.node)
 }
 

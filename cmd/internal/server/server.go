@@ -40,6 +40,7 @@ type Server struct {
 	redis    *resp.Server // nil = this node does not speak the Redis protocol
 	address  string
 	log      *slog.Logger
+	memory   nodeMemory
 	drain    time.Duration
 	fatal    func(error)
 	failed   sync.Once
@@ -56,6 +57,7 @@ type Server struct {
 func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	o.Logger = o.Logger.With("name", o.Config.Node.Name) // the rooms below add the node's id
 	s := &Server{log: o.Logger, drain: o.Config.API.DrainDelay, fatal: o.Fatal}
+	s.memory = nodeMemory(o.Config.Limits.MemoryBytes())
 	for _, w := range o.Config.Warnings {
 		o.Logger.Warn(w.String())
 	}
@@ -131,7 +133,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	s.unwatch = cancel
 	s.serving.Go(func() { s.comparePolicies(watching, o.Config.GivenPolicies()) })
 	s.log.Info("node started", "node", s.node.NodeID(), "version", o.Version, "api", s.address, "redis", s.redisAddress,
-		"peers", s.node.PeerAddress(), "data", o.Config.DataDir(), "sessions", o.Config.Home)
+		"peers", s.node.PeerAddress(), "data", o.Config.DataDir(), "sessions", o.Config.Home, "memory_bytes", int64(s.memory))
 	return s, nil
 }
 
@@ -143,6 +145,7 @@ func (s *Server) nodeConfig(o Options, registry *prometheus.Registry) (node.Conf
 	c.Logger = o.Logger
 	c.Registerer = registry
 	c.Fatal = s.fail
+	s.memory.limitNode(&c)
 	return c, err
 }
 
@@ -167,6 +170,7 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 	if o.Config.API.ShowsPages() {
 		c.LoginPage, c.DevicePrefix = pages.LoginPath(o.Config.API.Pages.Prefix), o.Config.API.Pages.Prefix
 	}
+	s.memory.limitAPI(&c)
 	s.tellRedis(o, &c)
 	var err error
 	c.Protocols, err = s.protocols(o)

@@ -1,0 +1,222 @@
+package fsm
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"hash"
+	"slices"
+	"strconv"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// The operations of the server itself, beside the commands of package keyspace.
+const (
+	OpWatch          = "#watch"           // key → [token, exists]
+	OpTouch          = "#touch"           // key, sequence number, Unix milliseconds: records an earlier use of a session
+	OpDeleteSessions = "#delete-sessions" // → whether sessions are left in the database
+)
+
+// MaxPipelineWork is the work in bytes after which the rest of a pipeline is left for another call.
+const MaxPipelineWork = 1 << 20
+
+const errMalformedOperation keyspace.Error = "ERR malformed operation"
+
+// Outcome is the result of a transaction. Its replies have encoded keys.
+type Outcome struct {
+	session.TransactionResult
+	// Conflict: a script has seen other replies than the state gives now, or the keys are reserved. Nothing was done.
+	Conflict      bool
+	HiddenPattern bool                   // see session.IncidentHiddenPattern
+	Loaded        []*fsmpb.LoadedSession // the first few session keys that were read
+}
+
+// maxLoaded bounds Outcome.Loaded. A request that reads more sessions lists them.
+const maxLoaded = 4
+
+// authorizeApplication returns the application whose key a command presents.
+func (s *state) authorizeApplication(a *fsmpb.Authority) (*application, *session.Error) {
+	if _, err := s.judge(a, 0); err != nil {
+		return nil, err
+	}
+	if s.by.seq != 0 {
+		if app := s.opens(s.sessions.recs.at(s.by.slot)); app != nil {
+			return app, nil
+		}
+	}
+	return nil, errRole()
+}
+
+func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) {
+	a, err := s.authorizeApplication(c.Authority)
+	if err != nil {
+		refuse(r, err)
+		return
+	}
+	for _, i := range c.Incidents {
+		s.countIncident(a, session.IncidentKind(i.Kind), i.Detail, i.Count)
+	}
+	if c.Ticket != 0 {
+		s.putItem(a, reservationDatabase, &kvstore.Item{Hash: ticketHash(c.Ticket)})
+	}
+	results, work := &fsmpb.TransactResult{}, 0
+	r.Payload = &fsmpb.Result_Transact{Transact: results}
+	for _, tx := range c.Transactions {
+		o := s.newOverlay(a, s.clock, c.MaxValueBytes)
+		out := o.run(tx)
+		valid := out.Err == nil && !out.Aborted
+		if out.Conflict || valid && a.tables[reservationDatabase].Len > 0 && o.writesData() &&
+			s.mustWait(a, o.claim(), c.Ticket) {
+			results.Ticket = s.reserve(a, o.claim(), c.Ticket)
+			return
+		}
+		if valid {
+			if err := o.commit(); err != nil {
+				out.TransactionResult = session.TransactionResult{Err: err}
+			}
+		}
+		if s.awaited {
+			results.Outcomes = append(results.Outcomes, out.proto())
+		}
+		if work += o.work; work > MaxPipelineWork {
+			return
+		}
+	}
+}
+
+func (o *overlay) writesData() bool {
+	return slices.ContainsFunc(o.cells, func(c *cell) bool { return c.dirty && c.db < keyspace.Databases })
+}
+
+// run executes a transaction on the overlay.
+func (o *overlay) run(tx *fsmpb.Transaction) (out Outcome) {
+	o.execution = execution{tx: tx}
+	if tx.NowMs > 0 {
+		o.now = min(tx.NowMs, MaxClockMS)
+	}
+	if out.Aborted = slices.ContainsFunc(tx.Watches, o.modified); out.Aborted && o.err == nil {
+		return out
+	}
+	out.Replies = make([]keyspace.Reply, len(tx.Operations))
+	for i, op := range tx.Operations {
+		out.Replies[i] = o.execute(op)
+	}
+	if o.err != nil {
+		return Outcome{TransactionResult: session.TransactionResult{Err: o.err}}
+	}
+	if len(tx.Digest) > 0 {
+		out.Conflict, out.Replies = !bytes.Equal(digest(out.Replies), tx.Digest), nil
+	}
+	out.HiddenPattern = o.hiddenPattern
+	for _, c := range o.cells {
+		if c.read && c.isSession && len(out.Loaded) < maxLoaded {
+			loaded := &fsmpb.LoadedSession{Db: uint32(c.db), Fingerprint: Fingerprint(c.hash)}
+			if out.Loaded = append(out.Loaded, loaded); c.session != nil {
+				loaded.Seq = c.session.seq
+			}
+		}
+	}
+	return out
+}
+
+// Fingerprint abbreviates the hash of a session key for fsmpb.LoadedSession.
+func Fingerprint(hash session.KeyHash) uint64 { return (&fields{b: hash[:]}).fixed(8) }
+
+// execute runs one operation. The reply is meaningless if o.err is set afterwards.
+func (o *overlay) execute(op *fsmpb.Operation) keyspace.Reply {
+	args := make([]string, len(op.Args))
+	for i, arg := range op.Args {
+		if args[i] = string(arg); len(arg) > session.MaxApplicationValueBytes {
+			o.fail(ErrValueTooLarge(o.maxValueBytes))
+		}
+	}
+	if op.Db > ScriptDatabase {
+		o.fail(errMalformedOperation)
+	}
+	if o.err != nil {
+		return keyspace.Reply{}
+	}
+	o.op, o.command, o.args, o.hints, o.source = op, keyspace.Lookup(op.Name), args, op.Hints, nil
+	reply, err := database{o, int(op.Db)}.dispatch(args)
+	if err != nil {
+		reply = keyspace.Fail(err)
+	}
+	_ = o.Charge(reply.Size()) // the error rejects the transaction
+	return reply
+}
+
+func (d database) dispatch(args []string) (keyspace.Reply, error) {
+	switch name := d.op.Name; {
+	case d.command != nil:
+		if err := d.command.CheckArity(args); err != nil {
+			return keyspace.Reply{}, err
+		}
+		return d.command.Run(d, args)
+	case name == OpWatch && len(args) == 1:
+		return d.watch(args[0]), nil
+	case name == OpDeleteSessions:
+		return keyspace.Int(int(bit(d.deleteSessions()))), nil
+	case name == OpTouch && len(args) == 3:
+		at, err := keyspace.ParseInt(args[2])
+		if c := d.lookup(args[0]); c.session != nil && strconv.FormatUint(c.session.seq, 10) == args[1] {
+			c.usedAt = max(at, 0)
+		}
+		return keyspace.OK(), err
+	}
+	return keyspace.Reply{}, errMalformedOperation
+}
+
+func digest(replies []keyspace.Reply) []byte {
+	h := sha256.New()
+	hashReplies(h, nil, replies...)
+	return h.Sum(nil)
+}
+
+// hashReplies returns its scratch buffer for reuse.
+func hashReplies(h hash.Hash, buffer []byte, replies ...keyspace.Reply) []byte {
+	for _, r := range replies {
+		buffer = appendUints(buffer[:0], uint64(r.Kind), uint64(r.Int), uint64(len(r.Str)), uint64(len(r.Elems)))
+		buffer = append(buffer, r.Str...)
+		h.Write(buffer)
+		buffer = hashReplies(h, buffer, r.Elems...)
+	}
+	return buffer
+}
+
+func (o Outcome) proto() *fsmpb.Outcome {
+	out := &fsmpb.Outcome{
+		Replies: repliesToProto(o.Replies), Aborted: o.Aborted, HiddenPattern: o.HiddenPattern, Loaded: o.Loaded,
+	}
+	if o.Err != nil {
+		out.Error = o.Err.Error()
+	}
+	return out
+}
+
+// OutcomeOf converts an outcome from the log.
+func OutcomeOf(o *fsmpb.Outcome) Outcome {
+	out := Outcome{HiddenPattern: o.HiddenPattern, Loaded: o.Loaded}
+	if out.Replies, out.Aborted = repliesOf(o.Replies), o.Aborted; o.Error != "" {
+		out.Err = keyspace.Error(o.Error)
+	}
+	return out
+}
+
+func repliesToProto(replies []keyspace.Reply) (out []*fsmpb.Reply) {
+	for _, r := range replies {
+		out = append(out, &fsmpb.Reply{Kind: uint32(r.Kind), Int: r.Int, Str: []byte(r.Str), Elems: repliesToProto(r.Elems)})
+	}
+	return out
+}
+
+func repliesOf(replies []*fsmpb.Reply) (out []keyspace.Reply) {
+	for _, r := range replies {
+		out = append(out, keyspace.Reply{
+			Kind: keyspace.Kind(r.Kind), Int: r.Int, Str: string(r.Str), Elems: repliesOf(r.Elems),
+		})
+	}
+	return out
+}

@@ -1,0 +1,153 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"hash"
+	"slices"
+	"strconv"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Access says on whose behalf, and when, a node runs commands on its copy of the state.
+type Access struct {
+	Key           session.KeyHash // of the application
+	NowMS         int64           // the log's time
+	MaxValueBytes uint32          // as in fsmpb.Transact
+}
+
+// DryRun is the result of a transaction that was run without changing the state.
+type DryRun struct {
+	Outcome
+	// NeedsLog: the transaction changes more than Touches, so the outcome is void.
+	NeedsLog bool
+	Touches  []Touch
+	Work     int // bytes; see MaxPipelineWork
+}
+
+// Touch is a use of a session that changes nothing but its deadline.
+type Touch struct {
+	Timers Record // ID, LastUseMS, LastActivityMS, IdleMS, InactivityMS and WindowMS
+	AtMS   int64
+	key    keyRef
+	seq    uint64
+}
+
+// Operation returns the operation that records the touch.
+func (t Touch) Operation() *fsmpb.Operation {
+	args := [][]byte{[]byte(t.key.encode()), strconv.AppendUint(nil, t.seq, 10), strconv.AppendInt(nil, t.AtMS, 10)}
+	return &fsmpb.Operation{Db: uint32(t.key.db), Name: OpTouch, Args: args}
+}
+
+// openedBy returns the application that a key opens, or nil. The caller holds the lock.
+func (m *Machine) openedBy(key session.KeyHash) *application {
+	if slot, _ := m.state.live(key, m.self()); slot != 0 {
+		return m.state.opens(m.state.sessions.recs.at(slot))
+	}
+	return nil
+}
+
+// DryRun runs a transaction on the present state and discards its writes.
+func (m *Machine) DryRun(access Access, tx *fsmpb.Transaction) (out DryRun) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	a := m.openedBy(access.Key)
+	if a == nil {
+		out.Err = session.ErrUnauthenticated()
+		return out
+	}
+	o := m.state.newOverlay(a, max(access.NowMS, m.state.clock), access.MaxValueBytes)
+	out.Outcome = o.run(tx)
+	if out.Work = o.work; out.Err != nil {
+		return out
+	}
+	out.NeedsLog = o.needsLog || out.Conflict || len(o.events) > 0
+	for _, c := range o.cells {
+		switch {
+		case c.suppressed || c.observesTombstone() || c.dirty && !o.onlyTouches(c):
+			out.NeedsLog = true
+		case c.renewedByRead() || c.dirty && c.ExpireAt == 0:
+			out.Touches = append(out.Touches, o.touch(c, o.now))
+		case c.dirty && c.renewed:
+			out.Touches = append(out.Touches, o.touch(c, c.ExpireAt-c.session.ttl))
+		}
+	}
+	return out
+}
+
+// onlyTouches reports whether a write leaves the value, owner and TTL of a session as they are. TTLs of a minute or
+// more are equal if they differ by less than a second, because libraries derive them from their own clocks.
+func (o *overlay) onlyTouches(c *cell) bool {
+	old := c.session
+	if !c.keepsIdentity() || c.continues != old || (c.ExpireAt == 0) != (old.ttl == 0) || o.isWatched(c) {
+		return false
+	}
+	if d := c.ExpireAt - o.now - old.ttl; c.renewed && old.ttl != 0 && d != 0 && (old.ttl < 60_000 || max(d, -d) >= 1000) {
+		return false
+	}
+	if s, ok := c.Value.(keyspace.String); ok {
+		return old.value == keyspace.Value(s)
+	}
+	return c.Value.Size() == old.value.Size() && slices.Equal(encodeValue(c.Value), encodeValue(old.value))
+}
+
+func (o *overlay) touch(c *cell, at int64) Touch {
+	s, r := o.s, o.s.sessions.recs.at(c.session.slot)
+	return Touch{AtMS: at, key: c.keyRef, seq: r.seq, Timers: Record{
+		ID: r.id, LastUseMS: r.lastUseMS, LastActivityMS: r.lastUseMS,
+		IdleMS: s.idleMS(r), InactivityMS: s.inactivityMS(r), WindowMS: s.windowMS(r),
+	}}
+}
+
+// Draft records the commands of scripts while they run outside the state machine. It locks the state for one command
+// at a time, so the replies count only once DryRun or the log has reproduced them. A transaction sees the writes of
+// the draft's earlier ones. A Draft belongs to one goroutine.
+type Draft struct {
+	m       *Machine
+	key     session.KeyHash
+	o       *overlay
+	replies hash.Hash
+}
+
+// NewDraft starts a draft. Its time stands still, as it does for a script in Redis.
+func (m *Machine) NewDraft(access Access) *Draft {
+	return reading(m, func(s *state) *Draft {
+		o := s.newOverlay(m.openedBy(access.Key), max(access.NowMS, s.clock), access.MaxValueBytes)
+		return &Draft{m: m, key: access.Key, o: o}
+	})
+}
+
+// Begin starts recording into a transaction that has no operations yet.
+func (d *Draft) Begin(tx *fsmpb.Transaction) {
+	tx.NowMs, d.o.execution, d.replies = d.o.now, execution{tx: tx}, sha256.New()
+}
+
+// Run executes an operation and appends it to the transaction. After an error the draft must be discarded.
+func (d *Draft) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
+	reply, err := d.Peek(op)
+	d.o.tx.Operations = append(d.o.tx.Operations, op)
+	hashReplies(d.replies, nil, reply)
+	return reply, err
+}
+
+// Peek is Run for a read whose reply needs no validation.
+func (d *Draft) Peek(op *fsmpb.Operation) (keyspace.Reply, error) {
+	d.m.mu.RLock()
+	defer d.m.mu.RUnlock()
+	switch a := d.m.openedBy(d.key); {
+	case a == nil:
+		return keyspace.Reply{}, session.ErrUnauthenticated()
+	case a != d.o.app:
+		return keyspace.Reply{}, session.Errorf(session.CodeUnavailable, "the node installed a snapshot; try again")
+	}
+	reply := d.o.execute(op)
+	return reply, d.o.err
+}
+
+// End seals the transaction with the digest of its replies, and returns its work in bytes.
+func (d *Draft) End() (work int) {
+	d.o.tx.Digest = d.replies.Sum(nil)
+	return d.o.work
+}

@@ -1,0 +1,145 @@
+package fsm_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// randomOperation gives each key a random class, as if the application's patterns kept changing.
+func randomOperation(g keyspacetest.Generator, commands []*keyspace.Command) *fsmpb.Operation {
+	command := commands[g.IntN(len(commands))]
+	if !keyspacetest.HasSyntax(command.Name) || strings.HasPrefix(command.Name, "flush") && g.IntN(4) > 0 {
+		return setText(g.IntN(100), strings.Repeat("x", g.IntN(20_000)), "")
+	}
+	args := g.Command(command.Name)[1:]
+	op := operation(command.Name, args...)
+	for _, i := range command.KeyIndexes(args) {
+		if op.Args[i] = []byte(fsm.PlainKey(args[i])); g.IntN(2) == 0 {
+			op.Args[i] = []byte(fsm.SessionKey(fsm.HashName(&[32]byte{}, args[i]), fmt.Sprint(g.IntN(200))))
+			op.Hints = append(op.Hints, &fsmpb.OwnerHint{Arg: uint32(i), Owner: []string{"", "shop/1", "shop/2"}[g.IntN(3)]})
+		}
+	}
+	return op
+}
+
+// A replica that keeps restoring snapshots must give the same replies, evict the same keys and account the same bytes.
+func TestKeyspace_ReplicasAgree(t *testing.T) {
+	t.Parallel()
+	seed, commands := rand.Uint64(), keyspace.Commands()
+	t.Logf("seed %d", seed)
+	g := keyspacetest.Generator{Rand: rand.New(rand.NewPCG(seed, 0)), Future: time.UnixMilli(start + 100_000)}
+	a, put := &shop{log: newLog(t, fsm.Options{})}, application("shop", 0)
+	put.Settings.MaxMemoryBytes, put.Settings.Eviction = session.MinQuotaBytes, string(session.EvictVolatileTTL)
+	a.must(putApplication(put))
+	for round := range 60 {
+		replica := *a.log
+		replica.m = restored(t, snapshotOf(t, a.m), fsm.Options{HashSeed: g.Uint64(), Events: true})
+		for step := range 50 {
+			tx := transaction(round*50 + step)
+			for range 1 + g.IntN(6) {
+				tx.Operations = append(tx.Operations, randomOperation(g, commands))
+			}
+			a.clock += g.Int64N(100)
+			replica.clock = a.clock
+			c := transact(&fsmpb.Transact{Authority: authority(0), Transactions: []*fsmpb.Transaction{tx}})
+			if want, got := a.must(c), replica.must(c); !proto.Equal(got, want) {
+				t.Fatalf("%v: got %v, want %v", tx, got, want)
+			}
+		}
+		if got, want := replica.m.Applications(), a.m.Applications(); !reflect.DeepEqual(got, want) ||
+			got[0].Usage.MemoryBytes > session.MinQuotaBytes || !bytes.Equal(snapshotOf(t, a.m), snapshotOf(t, replica.m)) {
+			t.Fatalf("round %d: the states differ or exceed the quota: %+v, %+v", round, got, want)
+		}
+	}
+	a.done(operation("flushall"))
+	if usage := a.m.Applications()[0].Usage; usage.MemoryBytes != 0 || usage.Incidents[0].Kind != session.IncidentEvicted {
+		t.Errorf("want evictions, and no bytes after FLUSHALL: %+v", usage)
+	}
+}
+
+func TestSnapshot_KeepsKeysThatChangeLater(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	large := strings.Repeat("x", 500_000)
+	for i := range 8 {
+		a.done(operation("append", sessionKey(1), large))
+		a.done(operation("hset", fsm.PlainKey("h"), fmt.Sprint(i), large))
+	}
+	want, snapshot := snapshotOf(t, a.m), a.m.Snapshot()
+	defer snapshot.Release()
+	a.done(setText(1, strings.ToUpper(large), ""))
+	a.done(operation("hdel", fsm.PlainKey("h"), "3"))
+	var got bytes.Buffer
+	if _, err := snapshot.WriteTo(&got); err != nil || !bytes.Equal(got.Bytes(), want) {
+		t.Fatalf("later writes changed the snapshot (%v)", err)
+	}
+	if !bytes.Equal(snapshotOf(t, restored(t, want, fsm.Options{})), want) {
+		t.Error("the restored state has another snapshot")
+	}
+}
+
+func TestPlainKey_ExpiryAheadOfTheClockNeedsTheLog(t *testing.T) {
+	t.Parallel()
+	a, get := newShop(t, fsm.Options{}), operation("get", fsm.PlainKey("lock"))
+	a.done(operation("psetex", fsm.PlainKey("lock"), "5000", "mine"))
+	if at, _ := a.m.NextDeadlineMS(); at != a.clock+5001 {
+		t.Errorf("the next deadline is in %d ms, want 5001", at-a.clock)
+	}
+	if a.clock += 5000; a.dryRun(get).NeedsLog || a.dryRun(get).Replies[0].Str != "mine" {
+		t.Errorf("at the expiry time: %+v", a.dryRun(get))
+	}
+	if a.clock++; !a.dryRun(get).NeedsLog {
+		t.Error("a read decided an expiry that a write in flight could still prevent")
+	}
+}
+
+func TestScript_ConflictReservesItsKeys(t *testing.T) {
+	t.Parallel()
+	a, incr := newShop(t, fsm.Options{}), operation("incr", fsm.PlainKey("n"))
+	draft := func() *fsmpb.Transaction {
+		d, tx := a.m.NewDraft(fsm.Access{Key: keyOf(0)}), transaction(0)
+		d.Begin(tx)
+		if _, err := d.Run(incr); err != nil {
+			t.Fatal(err)
+		}
+		d.End()
+		return tx
+	}
+	submit := func(what string, tx *fsmpb.Transaction, ticket uint64, wantDone bool) uint64 {
+		t.Helper()
+		c := &fsmpb.Transact{Authority: authority(0), Transactions: []*fsmpb.Transaction{tx}, Ticket: ticket}
+		r := a.must(transact(c)).GetTransact()
+		if (len(r.Outcomes) == 1) != wantDone || (r.Ticket == 0) != wantDone {
+			t.Fatalf("%s: got %v", what, r)
+		}
+		return r.Ticket
+	}
+	stale := draft()
+	a.done(incr)
+	first := submit("a stale script", stale, 0, false)
+	second := submit("a command behind it", transaction(0, incr), 0, false)
+	a.done(operation("incr", fsm.PlainKey("other")))
+	if a.m.MustWait("shop", first) || !a.m.MustWait("shop", second) {
+		t.Fatal("the tickets are not served in order")
+	}
+	submit("the retry", draft(), first, true)
+	submit("a script behind the command, whose node then fails", draft(), 0, false)
+	submit("the command", transaction(0, incr), second, true)
+	a.clock += 1501
+	if got := formatOutcome(a.exec(incr)); got != "[4]" {
+		t.Errorf("after the reservation has expired: got %s, want [4]", got)
+	}
+}

@@ -1,0 +1,58 @@
+package script_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/keyspace/script"
+)
+
+func TestCompile_RejectsInvalidSource(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ source, want string }{
+		{"#!lua", "ERR Invalid script shebang"},
+		{"#!js\n", "ERR Unexpected engine in script shebang: #!js"},
+		{"#!lua a=b\n", "ERR Unknown lua shebang option: a=b"},
+		{"#!lua flags=allow-oom,x\n", "ERR Unexpected flag in script shebang: x"},
+		{"\nreturn (", "ERR Error compiling script (new function): user_script:2: syntax error near '<eof>'"},
+		{"return 1e", "malformed number"},
+		{"break", "no loop to break"},
+		{"::a::", "no goto"},
+		{strings.Repeat(" ", 1<<20+1), "longer than"},
+		{strings.Repeat("f() ", 7000), "tokens"},
+		{strings.Repeat("f(function() end) ", 1001), "functions"},
+		{"return " + strings.Repeat("not ", 201) + "1", "syntax levels"},
+	} {
+		_, err := script.Compile(c.source)
+		if e, ok := errors.AsType[keyspace.Error](err); !ok || !strings.Contains(string(e), c.want) {
+			t.Errorf("%.40q: got %v, want %s", c.source, err, c.want)
+		}
+	}
+}
+
+func TestScript_ReadOnlyFollowsShebang(t *testing.T) {
+	t.Parallel()
+	for source, want := range map[string]bool{
+		"": false, "#!lua flags=\n": false, "#!lua flags=allow-stale,no-writes\r\n": true,
+	} {
+		if got := compile(t, source).ReadOnly(); got != want {
+			t.Errorf("%q: got %v, want %v", source, got, want)
+		}
+	}
+}
+
+func TestScript_SizeEstimatesHeap(t *testing.T) { // not parallel: it measures the heap
+	for _, source := range []string{"return 1", rateLimit, strings.Repeat("f(function() "+rateLimit+" end) ", 20)} {
+		scripts := make([]*script.Script, 200)
+		before := liveHeap()
+		for i := range scripts {
+			scripts[i] = compile(t, source)
+		}
+		measured := (liveHeap() - before) / len(scripts)
+		if got := scripts[0].Size(); got < measured/2 || got > 2*measured {
+			t.Errorf("%.20q: Size is %d, measured %d", source, got, measured)
+		}
+	}
+}

@@ -1,0 +1,190 @@
+package script_test
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/keyspace/script"
+	"github.com/hydrastore/hydrastore/store/redis/redistest"
+)
+
+type example struct {
+	source, want string
+	needsRedis8  bool
+}
+
+func examples(t testing.TB) []example {
+	t.Helper()
+	text, err := os.ReadFile("testdata/replies.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all []example
+	lines := strings.Split(string(text), "\n")
+	for i, line := range lines {
+		if marker, want, _ := strings.Cut(line, " "); marker == "=>" || marker == "8>" {
+			source := lines[i-1]
+			all = append(all, example{source, strings.ReplaceAll(want, "SHA", script.SHA1(source)), marker == "8>"})
+		}
+	}
+	if len(all) == 0 {
+		t.Fatal("no examples")
+	}
+	return all
+}
+
+// fakeCall answers as Redis does with the keys of TestExamples_MatchRedis.
+func fakeCall(args []string) keyspace.Reply {
+	member, score := keyspace.Bulk("m"), keyspace.Reply{Kind: keyspace.KindDouble, Str: "1.5"}
+	return map[string]keyspace.Reply{
+		"ping":     keyspace.Status("PONG"),
+		"echo":     keyspace.Bulk(args[len(args)-1]),
+		"incr":     keyspace.Fail(keyspace.ErrWrongType),
+		"hlen":     keyspace.Int(1),
+		"hgetall":  keyspace.Map(keyspace.Bulk("f"), keyspace.Bulk("v")),
+		"smembers": {Kind: keyspace.KindSet, Elems: []keyspace.Reply{member}},
+		"zscore":   score,
+		"zrange":   {Kind: keyspace.KindPairs, Elems: []keyspace.Reply{member, score}},
+	}[args[0]]
+}
+
+func invocation() script.Invocation {
+	return script.Invocation{
+		Keys: []string{"key"}, Args: []string{"5", "b"}, RESP3: true, Call: fakeCall,
+		Limits: script.Limits{Timeout: time.Minute},
+	}
+}
+
+func compile(t *testing.T, source string) *script.Script {
+	t.Helper()
+	s, err := script.Compile(source)
+	if err != nil {
+		t.Fatalf("%s: %v", source, err)
+	}
+	return s
+}
+
+// evaluate returns the rendered reply or the text of the error.
+func evaluate(t *testing.T, s *script.Script, in script.Invocation) string {
+	reply, err := s.Run(t.Context(), in)
+	if err != nil {
+		return err.Error()
+	}
+	return render(reply)
+}
+
+// render writes a reply on one line, with the type prefixes of RESP3.
+func render(r keyspace.Reply) string {
+	prefix := map[keyspace.Kind]string{
+		keyspace.KindNull: "_", keyspace.KindStatus: "+", keyspace.KindError: "-", keyspace.KindBulk: "$",
+		keyspace.KindDouble: ",", keyspace.KindBigNumber: "(", keyspace.KindVerbatim: "=",
+		keyspace.KindArray: "*", keyspace.KindSet: "~", keyspace.KindMap: "%",
+	}[r.Kind]
+	switch r.Kind {
+	case keyspace.KindInt:
+		return fmt.Sprint(":", r.Int)
+	case keyspace.KindBool:
+		return []string{"#f", "#t"}[r.Int]
+	case keyspace.KindBulk, keyspace.KindVerbatim:
+		return prefix + `"` + escape(r.Str) + `"`
+	case keyspace.KindArray, keyspace.KindSet, keyspace.KindMap:
+		var elems []string
+		for _, e := range r.Elems {
+			elems = append(elems, render(e))
+		}
+		return fmt.Sprint(prefix, elems)
+	}
+	return prefix + escape(r.Str)
+}
+
+func escape(s string) string {
+	var out []byte
+	for _, b := range []byte(s) {
+		if b < ' ' || b > '~' {
+			out = fmt.Appendf(out, `\x%02x`, b)
+		} else {
+			out = append(out, b)
+		}
+	}
+	return string(out)
+}
+
+// readReply renders a reply from the wire. Client libraries would hide its types.
+func readReply(t *testing.T, r *bufio.Reader) string {
+	line, err := r.ReadString('\n')
+	if err != nil {
+		t.Fatal(err)
+	}
+	line = strings.TrimSuffix(line, "\r\n")
+	n, _ := strconv.Atoi(line[1:])
+	switch line[0] {
+	case '$', '=':
+		data := make([]byte, n+2)
+		if _, err := io.ReadFull(r, data); err != nil {
+			t.Fatal(err)
+		}
+		return line[:1] + `"` + escape(string(data[:n])) + `"`
+	case '%':
+		n *= 2
+		fallthrough
+	case '*', '~':
+		var elems []string
+		for range n {
+			elems = append(elems, readReply(t, r))
+		}
+		return fmt.Sprint(line[:1], elems)
+	}
+	return escape(line)
+}
+
+func TestRun_MatchesExamples(t *testing.T) {
+	t.Parallel()
+	for _, e := range examples(t) {
+		if got := evaluate(t, compile(t, e.source), invocation()); got != e.want {
+			t.Errorf("%s\n got %s\nwant %s", e.source, got, e.want)
+		}
+	}
+}
+
+func TestExamples_MatchRedis(t *testing.T) {
+	t.Parallel()
+	_, err := redistest.Path()
+	thorough.Processes(t, err)
+	server, err := redistest.Start(t.Context(), t.TempDir(), redistest.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Stop()
+	conn, err := net.Dial("tcp", server.Address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(time.Minute))
+	reader := bufio.NewReader(conn)
+	send := func(command string) string {
+		fmt.Fprint(conn, command, "\r\n")
+		return readReply(t, reader)
+	}
+	isRedis7 := strings.Contains(send("HELLO 3"), `$"version" $"7.`)
+	send("HSET hash f v")
+	send("SADD set m")
+	send("ZADD zset 1.5 m")
+	for _, e := range examples(t) {
+		send("SCRIPT FLUSH") // resets the settings of cjson
+		if e.needsRedis8 && isRedis7 {
+			t.Logf("needs Redis 8: %s", e.source)
+		} else if got := send(fmt.Sprintf("EVAL %q 1 key 5 b", e.source)); got != e.want {
+			t.Errorf("%s\n got %s\nwant %s", e.source, got, e.want)
+		}
+	}
+}

@@ -1,0 +1,208 @@
+package servicetest_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/store/memory"
+)
+
+func TestBudget_FollowsTheSmallestMember(t *testing.T) {
+	t.Parallel()
+	clock := newClock()
+	store := memory.New(clock.Wall)
+	start := func(mib int64) *node.Node {
+		return startNode(t, clock, func(c *node.Config) { c.Store, c.MemoryBytes = store, mib<<20 })
+	}
+	large := start(1024)
+	ready(t, clock, large)
+	budgetIs := func(mib int64) bool {
+		status, err := large.ClusterStatus(t.Context(), session.Call{Operator: true})
+		return err == nil && status.MemoryBudgetBytes == mib<<20
+	}
+	eventually(t, "the budget of the large node", func() bool { return budgetIs(256) })
+	small := start(700)
+	eventually(t, "the budget of the small node", func() bool { return budgetIs(148) })
+	if err := small.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the budget to grow again", func() bool {
+		clock.advance(5 * time.Second)
+		return budgetIs(256)
+	})
+}
+
+func (e *env) applicationKey(a session.Application) session.Key {
+	e.Helper()
+	made, err := e.s.CreateApplication(e.Context(), byOperator, a)
+	e.ok("create an application", err)
+	return made.Key
+}
+
+func (e *env) described(name string) session.Application {
+	e.Helper()
+	a, _, err := e.s.GetApplication(e.Context(), byOperator, name)
+	e.ok("get an application", err)
+	return a
+}
+
+// withBudget starts servers with a budget of 1 MiB.
+func withBudget(t *testing.T) *env {
+	t.Helper()
+	e := newEnv(t, inMemory(t, func(c *node.Config) { c.MemoryBytes = 16 << 20 }))
+	eventually(t, "a budget", func() bool {
+		status, err := e.s.ClusterStatus(t.Context(), byOperator)
+		return err == nil && status.MemoryBudgetBytes == 1<<20
+	})
+	return e
+}
+
+func TestBudget_IsDividedAmongApplications(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ maxKiB, wantKiB []int64 }{
+		{[]int64{0}, []int64{768}},
+		{[]int64{0, 168, 0}, []int64{300, 168, 300}},
+		{[]int64{700, 350}, []int64{512, 256}},
+		{[]int64{1 << 40, 0}, []int64{672, 96}},
+	} {
+		e := withBudget(t)
+		for i, kib := range c.maxKiB {
+			e.applicationKey(session.Application{Name: fmt.Sprint("app", i), MaxMemoryBytes: kib << 10})
+		}
+		for i, kib := range c.wantKiB {
+			if got := e.described(fmt.Sprint("app", i)).Usage.QuotaBytes; got != kib<<10 {
+				t.Errorf("%v: application %d got %d bytes, want %d KiB", c.maxKiB, i, got, kib)
+			}
+		}
+	}
+}
+
+func TestBudget_RejectsGrowthButNotDeletesOrAdmins(t *testing.T) {
+	t.Parallel()
+	e := withBudget(t)
+	shop := e.applicationKey(session.Application{Name: "shop"})
+	_, err := nodetest.Exec(e.s, shop, "set", "cache", strings.Repeat("x", 600<<10))
+	e.ok("write a plain key", err)
+	e.policy("web", session.PolicyChange{AttributesWrite: ptr(session.WriteByBearer)})
+	large := `"` + strings.Repeat("x", 4000) + `"`
+	login := session.Login{User: "ada", Vouched: true, Policy: "web", Attributes: values("a", large)}
+	ada := with(e.vouched(login))
+	fill := func(l session.Login) (n int) {
+		for ; n < 1000; n++ {
+			if _, err = e.s.Login(t.Context(), byOperator, l); err != nil {
+				break
+			}
+		}
+		e.code("log in beyond the budget", err, session.CodeOutOfMemory)
+		return n
+	}
+	free := int(1<<20 - e.described("shop").Usage.MemoryBytes)
+	if n := fill(login); n < free/4600 || n > free/4000 {
+		t.Errorf("%d sessions with 4,000 bytes of attributes fit into %d bytes", n, free)
+	}
+	fill(session.Login{User: "ada", Vouched: true})
+
+	_, err = e.s.PatchAttributes(t.Context(), ada, patchOf("b", large), nil)
+	e.code("add an attribute", err, session.CodeOutOfMemory)
+	_, err = e.s.Delegate(t.Context(), ada, session.Delegation{Label: "script"})
+	e.code("delegate", err, session.CodeOutOfMemory)
+	if _, err = nodetest.Exec(e.s, shop, "set", "more", large); !errors.Is(err, fsm.ErrOutOfMemory) {
+		t.Errorf("a write of the application: got %v, want OOM", err)
+	}
+
+	_, err = e.s.Login(t.Context(), session.Call{Address: home}, session.Login{User: "admin", Password: adminPassword})
+	e.ok("log in as admin", err)
+	_, err = e.s.PatchAttributes(t.Context(), ada, patchOf("a", "1"), nil)
+	e.ok("shrink an attribute", err)
+	_, err = nodetest.Exec(e.s, shop, "del", "cache")
+	e.ok("delete a key", err)
+	e.vouched(login)
+}
+
+func limitsIsolateApplications(e *env) {
+	a, b := e.applicationKey(session.Application{Name: "a"}), e.applicationKey(session.Application{Name: "b"})
+	_, err := e.s.PatchLimits(e.Context(), e.admin, session.ClusterLimitsChange{MaxSessions: ptr(10)})
+	e.ok("limit the cluster to the admin and nine more", err)
+	id := 0
+	save := func(key session.Key, n int, user string) {
+		for range n {
+			id++
+			nodetest.SaveSession(e, e.s, key, fmt.Sprint(id), user)
+		}
+	}
+	want := func(after string, inA, inB int) {
+		e.Helper()
+		if gotA, gotB := e.described("a").Sessions, e.described("b").Sessions; gotA != inA || gotB != inB {
+			e.Errorf("after %s: got %d and %d sessions, want %d and %d", after, gotA, gotB, inA, inB)
+		}
+	}
+	save(b, 2, "bob")
+	save(a, 10, "")
+	want("a crawl of a", 7, 2)
+	save(b, 2, "bob")
+	want("logins at b", 7, 4)
+	ada := e.vouched(session.Login{User: "ada"})
+	want("a login over HTTP", 4, 4)
+	save(a, 10, "eve")
+	want("many logins at a", 4, 4)
+	_, err = e.s.Login(e.Context(), byOperator, session.Login{User: "late", Vouched: true})
+	e.code("log in when users fill the limit", err, session.CodeSessionLimit)
+	save(a, 3, "")
+	want("a crawl when users fill the limit", 5, 4)
+	for range 2 {
+		_, err = e.s.Login(e.Context(), session.Call{Address: home}, session.Login{User: "admin", Password: adminPassword})
+		e.ok("log in as admin", err)
+	}
+	e.alive("a session outside of the applications", ada)
+}
+
+func largeValues(e *env) {
+	key := e.applicationKey(session.Application{Name: "shop"})
+	data := make([]byte, session.MaxApplicationValueBytes)
+	_, _ = rand.Read(data)
+	value, sessionKey := string(data), "sess:"+strings.Repeat("a", 32)
+	want := map[string]string{"plain": value, sessionKey: value[1:]}
+	var work sync.WaitGroup
+	write := func(s session.Service, pairs ...string) {
+		work.Go(func() {
+			if _, err := nodetest.Exec(s, key, "mset", pairs...); err != nil {
+				e.Errorf("write %s: %v", pairs[0], err)
+			}
+		})
+	}
+	write(e.s, "plain", want["plain"], sessionKey, want[sessionKey])
+	for i, s := range e.services {
+		name := fmt.Sprint("medium", i)
+		want[name] = value[i : 300<<10]
+		write(s, name, want[name])
+	}
+	work.Wait()
+	check := func(when string) {
+		for name, value := range want {
+			if got, err := nodetest.Exec(e.other, key, "get", name); err != nil || got.Str != value {
+				e.Errorf("%s %s: got %d other bytes, %v", name, when, len(got.Str), err)
+			}
+		}
+	}
+	check("after the write")
+	saved, err := e.s.Backup(e.Context(), byOperator)
+	e.ok("start a backup", err)
+	var file bytes.Buffer
+	e.ok("write the backup", saved.Save(&file))
+	saved.Release()
+	if got, err := nodetest.Exec(e.other, key, "getdel", "plain"); err != nil || got.Str != value {
+		e.Errorf("a large reply of a write: got %d other bytes, %v", len(got.Str), err)
+	}
+	e.ok("restore", restore(e.T, e.s, file.Bytes()))
+	check("after the restore")
+}
