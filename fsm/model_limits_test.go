@@ -186,7 +186,9 @@ func (m *model) count(l modelLimit) int {
 	return len(m.of(func(s *modelSession) bool { return l.of(s) && (l.owner || !s.revoked) }))
 }
 
-func (m *model) judgeLimits(s *modelSession, limits []modelLimit, leaves func(*modelSession) bool) (session.Code, string) {
+func (m *model) judgeLimits(
+	s *modelSession, limits []modelLimit, leaves func(*modelSession) bool,
+) (session.Code, string) {
 	countOf := func(l modelLimit) int {
 		return m.count(l) - len(m.of(func(o *modelSession) bool { return leaves(o) && l.of(o) }))
 	}

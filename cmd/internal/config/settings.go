@@ -342,8 +342,9 @@ func otherSettings() []Setting {
 		{
 			Key:     "limits.application_value",
 			Default: "4MiB",
-			Help:    "The largest value that an application may write over the Redis protocol, up to 4MiB. The same on all nodes.",
-			field:   func(c *Config) any { return &c.Limits.ApplicationValue },
+			Help: "The largest value that an application may write over the Redis protocol, up to 4MiB. " +
+				"The same on all nodes.",
+			field: func(c *Config) any { return &c.Limits.ApplicationValue },
 		},
 		{
 			Key:     keyMemory,
