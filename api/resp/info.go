@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -92,6 +93,7 @@ func (c *conn) infoSections() []infoSection {
 	return []infoSection{
 		{"Server", []any{
 			"redis_version", redisVersion, "server_name", "hydrastore", "redis_mode", "standalone",
+			"os", runtime.GOOS, // without it Redisson assumes Windows, and misreads the lengths from struct.pack
 			"arch_bits", strconv.IntSize, "tcp_port", port, "uptime_in_seconds", uptime, "uptime_in_days", uptime / 86400,
 		}},
 		{"Clients", []any{
