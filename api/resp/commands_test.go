@@ -207,6 +207,7 @@ func TestCommands_Reply(t *testing.T) {
 			CLIENT MAINT_NOTIFICATIONS ON moving-endpoint-type external-ip ~ -ERR unknown subcommand
 			INFO REPLICATION ~ role:master
 			info ~ loading:0
+			INFO server ~ os:
 			COMMAND DOCS → []
 			COMMAND INFO get nope → [["get" :2 [+readonly] :1 :1 :1 [] [] [] []] null]
 			COMMAND GETKEYS EVAL x 2 a b c → ["a" "b"]
