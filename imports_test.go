@@ -24,7 +24,7 @@ func arrows() map[string][]string {
 		"session":    {"keyspace"},
 		"auth":       {"session"},
 		"keyspace":   {},
-		"profile":    {"session"},
+		"profile":    {"keyspace", "session"},
 		"fsm":        {"keyspace", "session"},
 		"fsm/backup": {"fsm", "keyspace"},
 		"connlimit":  {"session"},
@@ -47,9 +47,12 @@ func arrows() map[string][]string {
 		"api":           {"connlimit", "socket", "keyspace", "session"},
 		"store":         {"node/storelog", "session"}, // adapters of the log's store
 		"client":        {"session"},
-		"cmd":           {"api", "node", "node/audit", "node/webhook", "store", "fsm/backup", "auth", "client", "session"},
-		"e2e":           {"client", "session"},
-		"internal":      {}, // what tests of several packages need
+		"cmd": {
+			"api", "node", "node/audit", "node/webhook", "store", "fsm/backup", "auth", "client",
+			"keyspace", "profile", "session",
+		},
+		"e2e":      {"client", "session"},
+		"internal": {}, // what tests of several packages need
 
 		"internal/dynamodbtest": {"store", "e2e"},
 	}
@@ -79,7 +82,7 @@ func places() map[string][]string {
 		"github.com/creachadair/jrpc2":        {"api"},
 		"github.com/coreos/go-oidc":           {"api"},
 		"github.com/go-json-experiment/json":  {"api", "profile"},
-		"github.com/tinylib/msgp":             {"keyspace", "profile"},
+		"github.com/tinylib/msgp":             {"keyspace"},
 		"github.com/yuin/gopher-lua":          {"keyspace"},
 		"github.com/KimMachineGun":            {"cmd"},
 		"github.com/spf13":                    {"cmd"},

@@ -122,6 +122,7 @@ func (h *handlers) answerNewApplication(c echo.Context, a session.NewApplication
 	m := applicationModel(a.Application)
 	return writeModel(c, http.StatusCreated, rest.IssuedApplication{
 		Key: a.Key.Reveal(), Name: m.Name, Policy: m.Policy, UserField: m.UserField, People: m.People,
+		Framework: m.Framework, Profile: m.Profile, Warnings: m.Warnings,
 		SessionPatterns: m.SessionPatterns, MaxMemoryBytes: m.MaxMemoryBytes, Eviction: m.Eviction, Scripts: m.Scripts,
 		Sessions: m.Sessions, Usage: m.Usage, CreatedAt: m.CreatedAt, Address: unlessZero(h.redisAddress(c, a)),
 	})
@@ -151,6 +152,7 @@ func (h *handlers) redisAddress(c echo.Context, a session.NewApplication) string
 func applicationModel(a session.Application) rest.Application {
 	return rest.Application{
 		Name: a.Name, Policy: a.Policy, UserField: a.UserField, People: a.People,
+		Framework: a.Framework, Profile: a.Profile, Warnings: append([]string{}, a.Warnings...),
 		SessionPatterns: append([]string{}, a.SessionPatterns...), MaxMemoryBytes: a.MaxMemoryBytes,
 		Eviction: rest.Eviction(cmp.Or(a.Eviction, session.EvictAnonymous)), Scripts: !a.ScriptsDisabled,
 		Sessions: a.Sessions, Usage: usageModel(a.Usage), CreatedAt: rest.Timestamp{Time: a.CreatedAt},
@@ -166,5 +168,6 @@ func usageModel(u session.ApplicationUsage) rest.ApplicationUsage {
 	}
 	return rest.ApplicationUsage{
 		MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, Incidents: incidents,
+		UserSessions: u.UserSessions, UnreadableSessions: u.UnreadableSessions,
 	}
 }

@@ -1933,7 +1933,7 @@ components:
         event:
           type: string
           enum:
-            [login, login_repeated, key_rotated, reauthenticated, session_ended, user_sessions_revoked, user_created, user_changed, user_deleted,
+            [login, login_repeated, login_after_revoke, key_rotated, reauthenticated, session_ended, user_sessions_revoked, user_created, user_changed, user_deleted,
              reset, session, ready]
         time: {type: string, format: date-time, description: Of the log. It never goes back.}
         user: {type: string, description: Whom it is about. Empty for a visitor.}
@@ -2201,24 +2201,37 @@ components:
     Application:
       type: object
       required:
-        [name, session_patterns, max_memory_bytes, eviction, scripts, policy, user_field, people, sessions, usage, created_at]
+        [name, framework, profile, warnings, session_patterns, max_memory_bytes, eviction, scripts, policy, user_field, people, sessions, usage, created_at]
       properties:
         name: {type: string}
+        framework: {$ref: "#/components/schemas/Framework"}
+        profile: {$ref: "#/components/schemas/Profile"}
         session_patterns: {$ref: "#/components/schemas/SessionPatterns"}
         max_memory_bytes: {$ref: "#/components/schemas/MaxMemoryBytes"}
         eviction: {$ref: "#/components/schemas/Eviction"}
         scripts: {type: boolean, description: Whether it may run Lua scripts. True for a new application.}
         policy: {type: string}
-        user_field: {type: string, description: "Empty: where well-known frameworks name the user."}
+        user_field: {type: string, description: "Empty: as in the profile."}
         people: {type: string}
         sessions: {type: integer, description: Live sessions.}
         created_at: {type: string, format: date-time}
         usage: {$ref: "#/components/schemas/ApplicationUsage"}
+        warnings:
+          type: array
+          items: {type: string}
+          description: Why a revocation may leave a user of this application logged in, and the remedy.
+    Framework:
+      type: string
+      description: |
+        The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+    Profile:
+      type: string
+      description: The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
     SessionPatterns:
       type: array
       items: {type: string}
       description: |
-        The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+        The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
         for any text, as in `myapp:{id}`. All other keys are plain.
     MaxMemoryBytes:
       type: integer
@@ -2232,10 +2245,12 @@ components:
         those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
     ApplicationUsage:
       type: object
-      required: [memory_bytes, quota_bytes, plain_keys, incidents]
+      required: [memory_bytes, quota_bytes, user_sessions, unreadable_sessions, plain_keys, incidents]
       properties:
         memory_bytes: {type: integer, format: int64, description: "Accounted bytes of sessions, plain keys, scripts and subscriptions."}
         quota_bytes: {type: integer, format: int64, description: The quota in force. 0 until the cluster has a memory budget.}
+        user_sessions: {type: integer, description: Sessions with a recognised user.}
+        unreadable_sessions: {type: integer, description: Sessions whose last value the profile could not parse.}
         plain_keys: {type: integer, description: Keys that are not sessions.}
         incidents:
           type: array
@@ -2247,7 +2262,7 @@ components:
       properties:
         kind:
           type: string
-          description: "`unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit` or `hidden_pattern`."
+          description: "`unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`, `login_after_revoke` or `hidden_pattern`."
         detail: {type: string, description: "A command's name, a session prefix or a key class; never a key or value."}
         count: {type: integer, format: int64}
         last_at: {type: string, format: date-time}
@@ -2276,6 +2291,8 @@ components:
       required: [name]
       properties:
         name: {type: string, description: Of its account. At most 128 bytes; case does not matter.}
+        framework: {$ref: "#/components/schemas/Framework"}
+        profile: {$ref: "#/components/schemas/Profile"}
         session_patterns: {$ref: "#/components/schemas/SessionPatterns"}
         max_memory_bytes: {$ref: "#/components/schemas/MaxMemoryBytes"}
         eviction: {$ref: "#/components/schemas/Eviction"}
@@ -2284,7 +2301,7 @@ components:
         user_field:
           type: string
           description: |
-            Where a session's value names its user, such as `passport.user`. Left out, where well-known frameworks do. `none`: nowhere.
+            Where a session's value names its user, such as `passport.user`. Left out, as in the profile. `none`: nowhere.
         people:
           type: string
           description: |
@@ -2294,6 +2311,8 @@ components:
       type: object
       additionalProperties: false
       properties:
+        framework: {$ref: "#/components/schemas/Framework"}
+        profile: {$ref: "#/components/schemas/Profile"}
         session_patterns: {$ref: "#/components/schemas/SessionPatterns"}
         max_memory_bytes: {$ref: "#/components/schemas/MaxMemoryBytes"}
         eviction: {$ref: "#/components/schemas/Eviction"}
@@ -2302,7 +2321,7 @@ components:
         user_field:
           type: string
           description: |
-            Where a session's value names its user, such as `passport.user`. Left out, where well-known frameworks do. `none`: nowhere.
+            Where a session's value names its user, such as `passport.user`. Left out, as in the profile. `none`: nowhere.
         people:
           type: string
           description: |

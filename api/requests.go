@@ -177,6 +177,7 @@ func decodeNewApplication(body []byte) (session.Application, error) {
 type applicationChange struct {
 	sessionPatterns                     *[]string
 	policy, userField, people, eviction *string
+	framework, profile                  *string
 	maxMemoryBytes                      *int64
 	scripts                             *bool
 }
@@ -191,6 +192,8 @@ func (ch *applicationChange) members() []member {
 	return []member{
 		optional(texts, "session_patterns", &ch.sessionPatterns),
 		optional(text, "policy", &ch.policy),
+		optional(text, "framework", &ch.framework),
+		optional(text, "profile", &ch.profile),
 		optional(text, "user_field", &ch.userField),
 		optional(text, "people", &ch.people),
 		optional(integer64, "max_memory_bytes", &ch.maxMemoryBytes),
@@ -202,6 +205,8 @@ func (ch *applicationChange) members() []member {
 func (ch *applicationChange) over(a session.Application) session.Application {
 	setIfPresent(&a.SessionPatterns, ch.sessionPatterns)
 	setIfPresent(&a.Policy, ch.policy)
+	setIfPresent(&a.Framework, ch.framework)
+	setIfPresent(&a.Profile, ch.profile)
 	setIfPresent(&a.UserField, ch.userField)
 	setIfPresent(&a.People, ch.people)
 	setIfPresent(&a.MaxMemoryBytes, ch.maxMemoryBytes)

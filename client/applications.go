@@ -34,7 +34,7 @@ func (c *Client) CreateApplication(
 ) (session.NewApplication, error) {
 	r, s := c.request(http.MethodPost, "/v1/applications", options), applicationSettings(a)
 	if err := r.json(wire.NewApplication{
-		Name: a.Name, Policy: s.Policy, UserField: s.UserField, People: s.People,
+		Name: a.Name, Policy: s.Policy, UserField: s.UserField, People: s.People, Framework: s.Framework, Profile: s.Profile,
 		SessionPatterns: s.SessionPatterns, MaxMemoryBytes: s.MaxMemoryBytes, Eviction: s.Eviction, Scripts: s.Scripts,
 	}); err != nil {
 		return session.NewApplication{}, err
@@ -98,6 +98,7 @@ func (c *Client) newApplication(ctx context.Context, r *request) (session.NewApp
 	}
 	return session.NewApplication{Application: applicationOf(wire.Application{
 		Name: w.Name, Policy: w.Policy, UserField: w.UserField, People: w.People, Sessions: w.Sessions,
+		Framework: w.Framework, Profile: w.Profile, Warnings: w.Warnings,
 		SessionPatterns: w.SessionPatterns, MaxMemoryBytes: w.MaxMemoryBytes, Eviction: w.Eviction, Scripts: w.Scripts,
 		Usage: w.Usage, CreatedAt: w.CreatedAt,
 	}), Key: key, Address: orEmpty(w.Address), Meta: meta}, nil
@@ -106,6 +107,7 @@ func (c *Client) newApplication(ctx context.Context, r *request) (session.NewApp
 func applicationOf(w wire.Application) session.Application {
 	return session.Application{
 		Name: w.Name, Policy: w.Policy, UserField: w.UserField, People: w.People, Sessions: w.Sessions,
+		Framework: w.Framework, Profile: w.Profile, Warnings: w.Warnings,
 		SessionPatterns: w.SessionPatterns, MaxMemoryBytes: w.MaxMemoryBytes, Eviction: session.Eviction(w.Eviction),
 		ScriptsDisabled: !w.Scripts, Usage: usageOf(w.Usage), CreatedAt: w.CreatedAt.UTC(),
 	}
@@ -113,7 +115,10 @@ func applicationOf(w wire.Application) session.Application {
 
 // usageOf leaves Databases empty: only INFO on the Redis port reports them.
 func usageOf(w wire.ApplicationUsage) session.ApplicationUsage {
-	u := session.ApplicationUsage{MemoryBytes: w.MemoryBytes, QuotaBytes: w.QuotaBytes, PlainKeys: w.PlainKeys}
+	u := session.ApplicationUsage{
+		MemoryBytes: w.MemoryBytes, QuotaBytes: w.QuotaBytes, PlainKeys: w.PlainKeys,
+		UserSessions: w.UserSessions, UnreadableSessions: w.UnreadableSessions,
+	}
 	for _, in := range w.Incidents {
 		u.Incidents = append(u.Incidents, session.Incident{
 			Kind: session.IncidentKind(in.Kind), Detail: in.Detail, Count: in.Count, LastAt: in.LastAt.UTC(),
@@ -124,7 +129,7 @@ func usageOf(w wire.ApplicationUsage) session.ApplicationUsage {
 
 func applicationSettings(a session.Application) wire.ApplicationChange {
 	return wire.ApplicationChange{
-		Policy: &a.Policy, UserField: &a.UserField, People: &a.People,
+		Policy: &a.Policy, UserField: &a.UserField, People: &a.People, Framework: &a.Framework, Profile: &a.Profile,
 		SessionPatterns: new(append([]string{}, a.SessionPatterns...)), MaxMemoryBytes: &a.MaxMemoryBytes,
 		Eviction: new(wire.Eviction(cmp.Or(a.Eviction, session.EvictAnonymous))), Scripts: new(!a.ScriptsDisabled),
 	}

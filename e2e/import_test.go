@@ -117,7 +117,9 @@ func (r *removal) lives(name string, want time.Duration) {
 }
 
 // annsSession is a session of a recognised user, so its logout leaves a tombstone.
-func annsSession(cart string) string { return `{"passport":{"user":"ann"},"cart":"` + cart + `"}` }
+func annsSession(cart string) string {
+	return `{"cookie":{},"passport":{"user":"ann"},"cart":"` + cart + `"}`
+}
 
 // TestImport brings sessions over while their users go on in Redis, and goes on after some have come.
 func TestImport(t *testing.T) {
@@ -181,7 +183,7 @@ func TestImport(t *testing.T) {
 func TestImport_SkipsRejectedSessions(t *testing.T) {
 	t.Parallel()
 	r := startRemoval(t)
-	const bob = `{"passport":{"user":"bob"}}`
+	const bob = `{"cookie":{},"passport":{"user":"bob"}}`
 	r.do(r.new, "SET", sessionPrefix+"earlier", bob)
 	r.operate("user", "disable", "shop/bob")
 	large := annsSession(strings.Repeat("x", 1<<20))

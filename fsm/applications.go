@@ -15,15 +15,18 @@ import (
 // application is a service account that keeps sessions of its own. What it is like is a blob beside the account's
 // record.
 type application struct {
-	session.Application // Sessions is not kept up
-	salt                [32]byte
-	user                uint32 // its account
-	visitors            string // the user that those sessions belong to which are nobody's
-	sessions            int    // recorded
-	spaces              []uint32
-	settings            *Settings
-	sessionBytes        int64
-	anonymous           *btree.BTreeG[uint64] // the sequence numbers of its anonymous sessions
+	session.Application      // Sessions is not kept up
+	salt                     [32]byte
+	user                     uint32 // its account
+	visitors                 string // the user that those sessions belong to which are nobody's
+	sessions                 int    // recorded
+	spaces                   []uint32
+	settings                 *Settings
+	generation               uint64 // see keyspace_classify.go
+	reclassifying            bool
+	userSessions, unreadable int
+	sessionBytes             int64
+	anonymous                *btree.BTreeG[uint64] // the sequence numbers of its anonymous sessions
 
 	tables      [databaseCount]kvstore.Table
 	expiries    [databaseCount]int64 // of the tables, as in users.expiries
@@ -34,7 +37,8 @@ type application struct {
 type Settings struct {
 	session.Application          // without Sessions and Usage
 	Salt                [32]byte // see HashName
-	Patterns            session.KeyPatterns
+	Generation          uint64   // for fsmpb.Transaction and fsmpb.Classify
+	Reclassifying       bool     // stored keys may not match the settings yet
 }
 
 // space is a part of an application's sessions. What its record says of it never changes, so that snapshots read it
@@ -110,9 +114,12 @@ func (s *state) updateSpace(r *sessionRec, sign int, update func(*btree.BTreeG[u
 	}
 	x := s.extrasOf(r)
 	sp := s.sessions.spaces[x.space]
-	if update(sp.sessions, r.seq); s.isVisitor(r) {
+	if update(sp.sessions, r.seq); !s.isVisitor(r) {
+		sp.of.userSessions += sign
+	} else if !s.isUnreadable(r) {
 		update(sp.of.anonymous, r.seq)
 	}
+	sp.of.unreadable += sign * int(bit(s.isUnreadable(r)))
 	sp.expiring += sign * int(bit(x.idleMS != 0))
 	sp.of.sessions += sign
 	sp.of.sessionBytes += int64(sign) * sessionSize(s.arena.get(x.value))
@@ -143,7 +150,9 @@ func (s *state) findApplication(name string) *application {
 // storeApplication puts what an application is like beside the record of its account, in place of what stood there.
 func (s *state) storeApplication(a *application) {
 	a.visitors = a.Name + session.PeopleMark
-	a.settings = &Settings{Application: a.Application, Salt: a.salt, Patterns: session.NewKeyPatterns(a.SessionPatterns)}
+	a.settings = &Settings{
+		Application: a.Application, Salt: a.salt, Generation: a.generation, Reclassifying: a.reclassifying,
+	}
 	if a.anonymous == nil {
 		a.anonymous = btree.NewOrderedG[uint64](accountsDegree)
 	}
@@ -167,15 +176,16 @@ func SettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
 	return &fsmpb.ApplicationSettings{
 		Policy: a.Policy, UserField: a.UserField, People: a.People, SessionPatterns: slices.Clone(a.SessionPatterns),
 		MaxMemoryBytes: a.MaxMemoryBytes, Eviction: string(a.Eviction), ScriptsDisabled: a.ScriptsDisabled,
+		Framework: a.Framework, Profile: a.Profile,
 	}
 }
 
 func newApplication(name string, m *fsmpb.ApplicationSettings, createdMS int64) *application {
-	return &application{Application: session.Application{
+	return &application{generation: 1, Application: session.Application{
 		Name: name, Policy: m.GetPolicy(), UserField: m.GetUserField(), People: m.GetPeople(),
 		SessionPatterns: slices.Clone(m.GetSessionPatterns()), MaxMemoryBytes: m.GetMaxMemoryBytes(),
 		Eviction: session.Eviction(m.GetEviction()), ScriptsDisabled: m.GetScriptsDisabled(),
-		CreatedAt: time.UnixMilli(createdMS).UTC(),
+		Framework: m.GetFramework(), Profile: m.GetProfile(), CreatedAt: time.UnixMilli(createdMS).UTC(),
 	}}
 }
 
@@ -221,7 +231,7 @@ func (m *Machine) Applications() []session.Application {
 }
 
 // maxApplicationBytes bounds what encode writes.
-const maxApplicationBytes = 1024 + session.MaxPatterns*(3+session.MaxPatternBytes)
+const maxApplicationBytes = 1024 + session.MaxProfileBytes + session.MaxPatterns*(3+session.MaxPatternBytes)
 
 // restoreApplication makes an account that of an application again; false when no log can have made it.
 func (s *state) restoreApplication(slot uint32, blob []byte) bool {

@@ -65,6 +65,7 @@ func (m *Machine) begin(index uint64, clock int64) {
 		s.forgetDryAttempts(&s.knownNetworks)
 		s.forgetChallenges()
 		s.sessions.tombstones.forget(s)
+		s.sessions.bans.forget(s)
 		s.sessions.logouts.forget(s)
 		s.endedByCommands, s.emptied, s.sealQuestions, s.sealAnswers = nil, false, nil, nil
 		if s.open() {
@@ -262,6 +263,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 		s.deleteApplication(k.DeleteApplication, r)
 	case *fsmpb.Command_Transact:
 		s.transact(k.Transact, r)
+	case *fsmpb.Command_Classify:
+		s.classify(k.Classify, r)
 	case *fsmpb.Command_ImportKeys:
 		s.importKeys(k.ImportKeys, r)
 	case *fsmpb.Command_DelegateSession:

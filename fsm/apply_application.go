@@ -97,6 +97,9 @@ func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fs
 func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application, r *fsmpb.Result) {
 	before := a.shown()
 	next.CreatedAt = a.CreatedAt
+	if !sameClassification(a.Application, next.Application) {
+		a.generation, a.reclassifying = a.generation+1, a.memoryBytes() > 0
+	}
 	a.Application = next.Application
 	s.storeApplication(a)
 	version := s.nextVersion()

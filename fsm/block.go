@@ -20,7 +20,7 @@ import (
 // once a block is followed by its own checksum, what it held has no influence any more.)
 const (
 	snapshotMagic   = "HYDRAFSM"
-	snapshotVersion = 5
+	snapshotVersion = 6
 
 	blockTarget = 256 << 10 // a block is written when it has grown to this
 	maxBlock    = 9 << 20   // has room for a hash field and its value at their limits

@@ -209,7 +209,9 @@ func kindHasUnknown(c *fsmpb.Command) bool {
 		return hasUnknown(k.Transact) || authorityHasUnknown(k.Transact.Authority) || anyHasUnknown(k.Transact.Incidents) ||
 			slices.ContainsFunc(k.Transact.Transactions, transactionHasUnknown)
 	case *fsmpb.Command_ImportKeys:
-		return hasUnknown(k.ImportKeys) || anyHasUnknown(k.ImportKeys.Keys)
+		return hasUnknown(k.ImportKeys) || anyHasUnknown(k.ImportKeys.Keys) || anyHasUnknown(k.ImportKeys.Tombstones)
+	case *fsmpb.Command_Classify:
+		return hasUnknown(k.Classify)
 	case *fsmpb.Command_DelegateSession:
 		return hasUnknown(k.DelegateSession) || authorityHasUnknown(k.DelegateSession.Authority)
 	case *fsmpb.Command_EndIdentity:
@@ -233,7 +235,7 @@ func transactionHasUnknown(m *fsmpb.Transaction) bool {
 	return hasUnknown(m) || anyHasUnknown(m.Watches) || slices.ContainsFunc(m.Operations, func(op *fsmpb.Operation) bool {
 		return hasUnknown(op) || anyHasUnknown(op.Hints) ||
 			keyspace.Lookup(op.Name) == nil && utf8.ValidString(op.Name) &&
-				!slices.Contains([]string{"", OpWatch, OpTouch, OpDeleteSessions}, op.Name)
+				!slices.Contains([]string{"", OpWatch, OpTouch, OpDeleteSessions, opReclassify}, op.Name)
 	})
 }
 

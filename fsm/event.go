@@ -15,6 +15,8 @@ const (
 	EventLoginRepeated EventKind = "login_repeated" // a repeated create: the session made first has a new key
 	EventLoginFailed   EventKind = "login_failed"   // Reason tells why
 	EventKeyRotated    EventKind = "key_rotated"    // a session has another key
+	// EventLoginAfterRevoke: see session.EventLoginAfterRevoke.
+	EventLoginAfterRevoke EventKind = "login_after_revoke"
 	// the same, and its user has proved anew who it is: Method tells how
 	EventReauthenticated     EventKind = "reauthenticated"
 	EventDeviceBound         EventKind = "device_bound"          // a session is bound to a device from now on

@@ -62,6 +62,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	},
 	"delete_application": {fsm.EventApplicationDeleted, fsm.EventUserDeleted},
 	"transact":           {fsm.EventLogin, fsm.EventKeyRotated, fsm.EventSessionEnded},
+	"classify":           {fsm.EventApplicationChanged},
 	"import_keys":        nil, // plain keys are no sessions
 	"delegate_session":   {fsm.EventLogin},
 	"end_identity":       {fsm.EventSessionEnded, fsm.EventUserSessionsRevoked},

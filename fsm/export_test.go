@@ -14,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // exported is all that a machine gives to a move.
@@ -145,7 +146,7 @@ func (u *modelUser) asMoved(created int64) *fsmpb.MovedUser {
 		if a := u.app; a != nil {
 			out.Account.Application = &fsmpb.MovedApplication{
 				Settings: a.put.Settings, Salt: a.salt,
-				CreatedMs: a.created,
+				CreatedMs: a.created, Generation: 1,
 			}
 		}
 	}
@@ -231,7 +232,14 @@ func TestAMovedClusterGoesOnAsBefore(t *testing.T) {
 			wantSameExport(t, exportOf(t, second.m, 4), want)
 			now = second.m.Moving()
 			second.must(finishImport("first", uint64(now.Accounts), uint64(now.Sessions)))
+			before.banRevoked()
 			after := before.movedTo(first.m.Moving().AtMS)
+			after.bans, after.endedNames = before.bans, before.endedNames
+			maps.DeleteFunc(after.bans, func(_ modelBan, until int64) bool { return until <= first.m.ClockMS() })
+			maps.DeleteFunc(after.endedNames, func(_ session.KeyHash, end *modelEnd) bool {
+				end.seq = 0
+				return end.until <= first.m.ClockMS()
+			})
 			after.clock, after.history, after.moving = second.m.ClockMS(), firstFilling+1, fsm.Moving{
 				Origin:   "first",
 				SealLast: want.cluster.LastSeal,

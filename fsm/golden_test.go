@@ -66,7 +66,7 @@ func goldenSteps() []goldenStep {
 	shop := application("shop", 70)
 	shop.Settings = &fsmpb.ApplicationSettings{
 		Policy: "default", UserField: "passport.user", People: "people", SessionPatterns: []string{"s:{id}"},
-		MaxMemoryBytes: 1 << 20, Eviction: "volatile-ttl", ScriptsDisabled: true,
+		MaxMemoryBytes: 1 << 20, Eviction: "volatile-ttl", ScriptsDisabled: true, Framework: "express",
 	}
 	shop.Salt = bytesOf(keyOf(73))
 	byService := &fsmpb.CreateSession{
@@ -326,11 +326,13 @@ func goldenSteps() []goldenStep {
 			Changes: []*fsmpb.AttributeChange{{Name: "long", Value: []byte("1")}}})},
 		{"put_application", putApplication(shop)},
 		{"transact", transact(&fsmpb.Transact{
-			Authority: authority(70), MaxValueBytes: 100_000, Transactions: goldenTransactions(), Ticket: 3,
+			Authority: authority(70), MaxValueBytes: 100_000, Transactions: goldenTransactions(), Ticket: 3, Application: "shop",
 			Incidents: []*fsmpb.Incident{{Kind: "unsupported_command", Detail: "xadd", Count: 2}}})},
 		{"put_application_again", putApplication(&fsmpb.PutApplication{
 			Name: "shop", Settings: &fsmpb.ApplicationSettings{Policy: "default"}, Authority: system(),
 			Key: &fsmpb.CreateSession{KeyHash: bytesOf(keyOf(71)), Id: bytesOf(idOf(71)), Policy: "web"}})},
+		{"classify", &fsmpb.Command{Kind: &fsmpb.Command_Classify{Classify: &fsmpb.Classify{
+			Application: "shop", Generation: 2, DetectedFramework: "laravel"}}}},
 		{"put_application_other", putApplication(application("forum", 72))},
 		{"delete_application", deleteApplication(&fsmpb.DeleteApplication{Name: "forum", Authority: system()})},
 		{"ask_seal_keys", askSealKeys().Command()},

@@ -114,7 +114,7 @@ func goldenMove() []goldenStep {
 				Account: &fsmpb.MovedAccount{
 					Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}, CreatedMs: start - 100, Version: 451,
 					Application: &fsmpb.MovedApplication{
-						Settings:  &fsmpb.ApplicationSettings{Policy: "web", UserField: "user.id", People: "people"},
+						Settings:  &fsmpb.ApplicationSettings{Policy: "web", People: "people", Profile: "name: own"},
 						Salt:      bytesOf(keyOf(73)),
 						CreatedMs: start - 100,
 					},
@@ -140,7 +140,8 @@ func goldenMove() []goldenStep {
 			),
 		},
 		{"import_keys", &fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
-			Origin: origin, Filling: 3, Keys: []*fsmpb.StoredKey{goldenListPart(0), goldenListPart(2), goldenListPart(0)}}}}},
+			Origin: origin, Filling: 3, Keys: []*fsmpb.StoredKey{goldenListPart(0), goldenListPart(2), goldenListPart(0)},
+			Tombstones: []*fsmpb.Tombstone{{Name: bytesOf(hashOf(7)), User: bytesOf(idOf(7)), ExpireAt: start + 600_000}}}}}},
 		{"finish_import", finishFilling(3, origin, 3, 5)},
 		{"close_cluster", closeCluster()},
 		{"open_cluster", openClosing(1)},

@@ -192,9 +192,12 @@ func (s *state) startImport(c *fsmpb.BeginImport, in importedCluster) {
 func (s *state) empty() {
 	s.emptied = true
 	s.listeners.reportGap()
-	last := s.sessions.lastSeq
+	for _, ban := range s.pendingBans() {
+		s.putTombstone(ban)
+	}
+	last, bans := s.sessions.lastSeq, s.sessions.bans
 	s.sessions = newSessions()
-	s.sessions.lastSeq = last
+	s.sessions.lastSeq, s.sessions.bans = last, bans
 	s.users = users{serial: s.users.serial, floor: s.users.floor, purgeTurn: s.users.purgeTurn}
 	s.initUsers()
 	s.policies = policies{}

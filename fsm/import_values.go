@@ -8,17 +8,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Applications and their sessions in the records of a restore. Tombstones last minutes and are not restored.
+// Applications and their sessions in the records of a restore.
 
 func (a *application) moved() *fsmpb.MovedApplication {
 	return &fsmpb.MovedApplication{
 		Settings: SettingsToProto(a.Application), Salt: bytes.Clone(a.salt[:]), CreatedMs: a.CreatedAt.UnixMilli(),
+		Generation: a.generation, Reclassifying: a.reclassifying,
 	}
 }
 
 // parseMovedApplication validates an application from a snapshot or a backup.
 func (s *state) parseMovedApplication(name string, m *fsmpb.MovedApplication) (a *application, ok bool) {
 	a = newApplication(name, m.Settings, m.CreatedMs)
+	a.generation, a.reclassifying = max(m.Generation, 1), m.Reclassifying
 	return a, len(m.Salt) == copy(a.salt[:], m.Salt) && len(m.Salt) == len(a.salt) && m.CreatedMs >= 0 &&
 		len(s.users.applications) < session.MaxApplications && s.canBeApplication(a)
 }

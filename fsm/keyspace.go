@@ -18,6 +18,7 @@ const (
 	OpWatch          = "#watch"           // key → [token, exists]
 	OpTouch          = "#touch"           // key, sequence number, Unix milliseconds: records an earlier use of a session
 	OpDeleteSessions = "#delete-sessions" // → whether sessions are left in the database
+	opReclassify     = "#reclassify"      // see KeyInfo.Reclassify
 )
 
 // MaxPipelineWork is the work in bytes after which the rest of a pipeline is left for another call.
@@ -38,9 +39,13 @@ type Outcome struct {
 const maxLoaded = 4
 
 // authorizeApplication returns the application whose key a command presents.
-func (s *state) authorizeApplication(a *fsmpb.Authority) (*application, *session.Error) {
-	if _, err := s.judge(a, 0); err != nil {
+func (s *state) authorizeApplication(c *fsmpb.Transact) (*application, *session.Error) {
+	by, err := s.judge(c.Authority, 0)
+	if err != nil {
 		return nil, err
+	}
+	if app := s.findApplication(c.Application); app != nil && by.system {
+		return app, nil
 	}
 	if s.by.seq != 0 {
 		if app := s.opens(s.sessions.recs.at(s.by.slot)); app != nil {
@@ -51,7 +56,7 @@ func (s *state) authorizeApplication(a *fsmpb.Authority) (*application, *session
 }
 
 func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) {
-	a, err := s.authorizeApplication(c.Authority)
+	a, err := s.authorizeApplication(c)
 	if err != nil {
 		refuse(r, err)
 		return
@@ -94,6 +99,9 @@ func (o *overlay) writesData() bool {
 // run executes a transaction on the overlay.
 func (o *overlay) run(tx *fsmpb.Transaction) (out Outcome) {
 	o.execution = execution{tx: tx}
+	if tx.Generation != 0 && tx.Generation != o.app.generation {
+		o.fail(ErrOldGeneration)
+	}
 	if tx.NowMs > 0 {
 		o.now = min(tx.NowMs, MaxClockMS)
 	}
@@ -157,6 +165,8 @@ func (d database) dispatch(args []string) (keyspace.Reply, error) {
 		return d.command.Run(d, args)
 	case name == OpWatch && len(args) == 1:
 		return d.watch(args[0]), nil
+	case name == opReclassify && len(args) == 2 && len(d.hints) == 1:
+		return d.reclassify(args[0], args[1], d.hints[0]), nil
 	case name == OpDeleteSessions:
 		return keyspace.Int(int(bit(d.deleteSessions()))), nil
 	case name == OpTouch && len(args) == 3:

@@ -54,7 +54,7 @@ func (o *overlay) removeOld(c *cell) {
 		}
 	}
 	if c.observesTombstone() {
-		s.observeTombstone(c.hash)
+		s.updateTombstone(c.hash, (*timedName).countRead)
 	}
 	switch {
 	case c.session == nil || c.session.kept:
@@ -68,6 +68,9 @@ func (o *overlay) removeOld(c *cell) {
 // store writes a cell, unless it is a new session.
 func (o *overlay) store(c *cell) {
 	s := o.s
+	if c.endsRequest {
+		s.updateTombstone(c.hash, (*timedName).countSave)
+	}
 	if c.suppressed {
 		s.countIncident(o.app, session.IncidentStaleWrite, c.name, 1)
 	}

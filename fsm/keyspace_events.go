@@ -107,7 +107,7 @@ func (s *state) notifyRemoval(a *application, k keyRef, reason keyspace.Class) {
 func (s *state) notifySessionRemoval(r *sessionRec, cause Cause) {
 	switch a := s.applicationOf(r); {
 	case a == nil || cause == CauseLogout || cause == CauseReplaced: // the command has its own notification
-	case cause.isTimeout():
+	case cause == CauseIdle || cause == CauseAbsolute || cause == CauseInactive:
 		s.notifyRemoval(a, s.keyOf(r), keyspace.ClassExpired)
 	case cause == CauseEvicted:
 		s.notifyRemoval(a, s.keyOf(r), keyspace.ClassEvicted)

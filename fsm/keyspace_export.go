@@ -160,6 +160,16 @@ func (s *state) importKeys(c *fsmpb.ImportKeys, r *fsmpb.Result) {
 		}
 		keys = append(keys, k)
 	}
+	if slices.ContainsFunc(c.Tombstones, func(m *fsmpb.Tombstone) bool { _, ok := parseTombstone(m); return !ok }) {
+		refuse(r, errRecord("tombstones"))
+		return
+	}
+	for _, m := range c.Tombstones {
+		if t, _ := parseTombstone(m); s.tableOf(t).find(s, t.name) == 0 {
+			t.number = 0 // sessions get new sequence numbers
+			s.putTombstone(t)
+		}
+	}
 	for _, k := range keys[1:] {
 		s.putItem(k.app, k.db, k.item)
 	}

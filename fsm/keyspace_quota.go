@@ -144,6 +144,7 @@ func (s *state) describe(u memoryUse, a *application) session.Application {
 	out.Usage = session.ApplicationUsage{
 		MemoryBytes: a.memoryBytes(), QuotaBytes: s.quotaAt(u, a), Incidents: a.incidents(),
 	}
+	out.Usage.UserSessions, out.Usage.UnreadableSessions = a.userSessions, a.unreadable
 	for db := range keyspace.Databases {
 		out.Usage.PlainKeys += a.tables[db].Len
 		out.Usage.Databases[db] = s.databaseUsage(a, db)

@@ -66,7 +66,7 @@ func (m *Machine) DryRun(access Access, tx *fsmpb.Transaction) (out DryRun) {
 	out.NeedsLog = o.needsLog || out.Conflict || len(o.events) > 0
 	for _, c := range o.cells {
 		switch {
-		case c.suppressed || c.observesTombstone() || c.dirty && !o.onlyTouches(c):
+		case c.suppressed || c.observesTombstone() || c.endsRequest && c.tombstone != nil || c.dirty && !o.onlyTouches(c):
 			out.NeedsLog = true
 		case c.renewedByRead() || c.dirty && c.ExpireAt == 0:
 			out.Touches = append(out.Touches, o.touch(c, o.now))

@@ -9,8 +9,8 @@ import (
 )
 
 // Scripts run optimistically, so on a hot key the node that applies entries first would always win. A script that
-// loses therefore reserves its keys and gets a ticket. Later writers of those keys get tickets, too, and retry in ticket
-// order. Reservations only affect fairness: correctness rests on the digest of the replies.
+// loses therefore reserves its keys and gets a ticket. Later writers of those keys get tickets, too, and retry in
+// ticket order. Reservations only affect fairness: correctness rests on the digest of the replies.
 const (
 	reservationMS   = 1500 // exceeds a script's timeout, and bounds the wait for a node that has failed
 	maxReservations = 256

@@ -69,7 +69,7 @@ func (sc *scan) sessions(fromSeq uint64) (next uint64) {
 		}
 		if slot := sc.s.sessions.order.find(seq); sc.s.alive(slot) {
 			r := sc.s.sessions.recs.at(slot)
-			sc.visit(sc.s.keyOf(r), keyspace.Type(sc.s.arena.get(sc.s.extrasOf(r).value)[0]))
+			sc.visit(sc.s.keyOf(r), typeOf(sc.s.arena.get(sc.s.extrasOf(r).value)))
 		}
 	}
 	return 0

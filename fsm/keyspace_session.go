@@ -12,6 +12,15 @@ import (
 // each after its length as a varint.
 const maxValueBlob = 1 + session.MaxApplicationValueBytes
 
+// unreadableBit in the first byte of a blob marks a value that the profile could not parse.
+const unreadableBit = 0x80
+
+func typeOf(blob []byte) keyspace.Type { return keyspace.Type(blob[0] &^ unreadableBit) }
+
+func (s *state) isUnreadable(r *sessionRec) bool {
+	return s.arena.get(s.extrasOf(r).value)[0]&unreadableBit != 0
+}
+
 func encodeValue(v keyspace.Value) []byte {
 	blob := append(make([]byte, 0, v.Size()), byte(v.Type()))
 	for element := range v.Elements() {
@@ -28,7 +37,7 @@ func decodeValue(blob []byte) keyspace.Value {
 	if len(blob) == 0 || len(blob) > maxValueBlob {
 		return nil
 	}
-	t, data := keyspace.Type(blob[0]), string(blob[1:])
+	t, data := typeOf(blob), string(blob[1:])
 	if t == keyspace.TypeString {
 		return keyspace.String(data)
 	}
@@ -47,7 +56,7 @@ func decodeValue(blob []byte) keyspace.Value {
 // validValue reports whether decodeValue accepts a blob.
 func validValue(blob []byte) bool {
 	return len(blob) > 0 && len(blob) <= maxValueBlob &&
-		(keyspace.Type(blob[0]) == keyspace.TypeString || decodeValue(blob) != nil)
+		(typeOf(blob) == keyspace.TypeString || decodeValue(blob) != nil)
 }
 
 // sessionOverhead is the accounted size of a session without its value: records, index entries and its user's record.
@@ -88,8 +97,11 @@ func (o *overlay) loadSession(c *cell) {
 		o.fail(errMalformedOperation)
 		return
 	case !s.alive(slot):
-		if s.clock < s.deadline(r) && s.leavesTombstone(r, CauseUser) { // revoked, and awaiting removal
+		if s.leavesTombstone(r, s.causeOfDeath(r)) { // as its removal will
 			c.tombstone = new(s.newTombstone(r))
+		}
+		if s.leavesBan(r, s.causeOfDeath(r)) {
+			c.revokedOwner = string(s.userName(r.user))
 		}
 		return
 	}
@@ -109,7 +121,7 @@ func (o *overlay) loadSession(c *cell) {
 		slot: slot, seq: r.seq, owner: c.owner, value: c.Value, size: sessionSize(blob),
 		sessionTTL: sessionTTL{r.lastUseMS, x.idleMS, x.windowMS},
 	}
-	c.keyRef, c.continues = s.keyOf(r), c.session
+	c.keyRef, c.continues, c.unreadable = s.keyOf(r), c.session, s.isUnreadable(r)
 }
 
 // onlyDeletes reports whether the transaction needs no values. Libraries clear their store with one DEL of all keys.
@@ -156,9 +168,7 @@ func (o *overlay) updateSession(c *cell) {
 	s.removeFromSpace(r)
 	renamed := c.continues != c.session
 	if renamed {
-		if s.leavesTombstone(r, CauseReplaced) {
-			s.putTombstone(r)
-		}
+		s.recordEnd(r, CauseReplaced)
 		s.rekey(slot, c.hash)
 	}
 	o.setContent(r, c, t)
@@ -171,7 +181,6 @@ func (o *overlay) updateSession(c *cell) {
 
 func (o *overlay) createSession(c *cell) {
 	s, owner := o.s, cmp.Or(c.owner, o.app.visitors)
-	s.supersedeTombstone(c.hash, c.owner)
 	index, p := s.policies.find(o.app.Policy)
 	user := s.findUser(owner)
 	s.enforceQuotasFor(o.app, user, index, c.owner != "")
@@ -197,6 +206,8 @@ func (o *overlay) createSession(c *cell) {
 	if s.events != nil {
 		s.reportSession(EventLogin, slot, func(e *Event) { e.Method = "application" })
 	}
+	s.updateTombstone(c.hash, func(t *timedName) { t.noteLogin(c.owner) })
+	o.reportReturn(slot, c.owner)
 }
 
 // validateSession encodes the value of a session key, and checks that it may be stored.
@@ -208,19 +219,25 @@ func (o *overlay) validateSession(c *cell) error {
 	if c.blob = encodeValue(c.Value); len(c.blob)-1 > o.maxValueBytes || c.Value.Size() > 2*maxValueBlob {
 		return ErrValueTooLarge(o.maxValueBytes)
 	}
-	if c.keepsIdentity() {
+	switch c.blob[0] |= unreadableBit * bit(c.unreadable); {
+	case c.keepsIdentity() && c.continues == c.session:
 		return nil
-	}
-	s := o.s
-	switch user := s.findUser(c.owner); {
-	case s.sessions.n+len(o.cells) > maxSessions:
+	case o.s.sessions.n+len(o.cells) > maxSessions:
 		return ErrOutOfMemory
-	case c.owner == "":
-	case !validUserName(c.owner) || c.owner == o.app.visitors ||
-		!session.IsPerson(c.owner) && o.app.People != session.PeopleOfCluster:
+	case !c.keepsIdentity() && c.owner != "" && (!validUserName(c.owner) || c.owner == o.app.visitors ||
+		!session.IsPerson(c.owner) && o.app.People != session.PeopleOfCluster):
 		return errMalformedOperation
-	case user != 0 && s.users.recs.at(user).disabled():
+	}
+	return o.admit(c, c.owner)
+}
+
+// admit checks that a user may have a session under a key.
+func (o *overlay) admit(c *cell, user string) error {
+	if slot := o.s.findUser(user); slot != 0 && o.s.users.recs.at(slot).disabled() {
 		return keyspace.Error("NOPERM the user of this session is disabled")
+	}
+	if o.isBanned(c, user) {
+		return keyspace.Error("NOPERM this session was revoked")
 	}
 	return nil
 }

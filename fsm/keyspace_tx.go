@@ -71,14 +71,17 @@ type cell struct {
 	session *storedSession
 
 	// For session keys.
-	continues  *storedSession // the session whose identity the content has; RENAME moves it
-	owner      string         // "" = anonymous
-	renewed    bool           // a command has set the TTL
-	read       bool           // the client has learned the content, or that there is none
-	usedAt     int64          // of OpTouch
-	tombstone  *timedName
-	suppressed bool   // the tombstone has suppressed a write
-	blob       []byte // the encoded value, during commit
+	continues    *storedSession // the session whose identity the content has; RENAME moves it
+	owner        string         // "" = anonymous
+	renewed      bool           // a command has set the TTL
+	read         bool           // the client has learned the content, or that there is none
+	usedAt       int64          // of OpTouch
+	unreadable   bool
+	endsRequest  bool   // see timedName.countSave
+	revokedOwner string // of a revoked session that awaits removal
+	tombstone    *timedName
+	suppressed   bool   // the tombstone has suppressed a write
+	blob         []byte // the encoded value, during commit
 }
 
 func (c *cell) stored() bool { return c.item != nil || c.session != nil }
@@ -111,7 +114,8 @@ func (o *overlay) cached(at address) *cell {
 	return nil
 }
 
-// cell returns a key's cell, and loads it at the first access. An existing key keeps the class under which it is stored.
+// cell returns a key's cell, and loads it at the first access. An existing key keeps the class under which it is
+// stored.
 func (o *overlay) cell(k keyRef) *cell {
 	if c := o.cached(k.address); c != nil {
 		return c
@@ -151,7 +155,7 @@ func (o *overlay) expired(it *kvstore.Item) bool {
 
 func (c *cell) clear() {
 	c.dirty = c.dirty || c.Value != nil
-	c.Entry, c.owner = keyspace.Entry{}, ""
+	c.Entry, c.owner, c.unreadable = keyspace.Entry{}, "", false
 }
 
 // Now implements keyspace.Tx.
@@ -220,9 +224,9 @@ func (d database) Put(key string, e keyspace.Entry) {
 		c.suppressed = true
 		return
 	case hint != nil && k.isSession:
-		c.keyRef, c.owner = k, hint.Owner
+		c.applyHint(k, hint)
 	case d.source != nil: // the key itself, or the source of COPY or MOVE
-		c.owner = d.source.owner
+		c.owner, c.unreadable = d.source.owner, d.source.unreadable
 	}
 	c.renewed = c.renewed || c.Value == nil || e.ExpireAt != c.ExpireAt
 	d.write(c, key, e)
@@ -247,6 +251,7 @@ func (d database) Rename(from, to string) {
 	target.clear()
 	d.write(target, to, source.Entry)
 	target.owner, target.renewed, target.continues = source.owner, source.renewed, source.continues
+	target.unreadable = source.unreadable
 	source.clear()
 	source.continues = nil
 }

@@ -38,15 +38,41 @@ type modelEnd struct {
 
 func (s *modelSession) isVisitor() bool { return s.value != nil && s.user.name == s.value.of.name+"/" }
 
-// forgetValue notes that a session of an application ends, for good unless it is by time.
+// forgetValue notes that a session of an application ends, for good unless it was idle.
 func (m *model) forgetValue(s *modelSession, cause fsm.Cause) {
 	switch {
-	case s.value == nil, cause == fsm.CauseIdle, cause == fsm.CauseInactive, cause == fsm.CauseAbsolute,
-		s.isVisitor():
+	case s.value == nil, cause == fsm.CauseIdle, cause == fsm.CauseInactive, s.isVisitor():
 		return
 	}
-	m.endName(s)
+	if m.endName(s); cause == fsm.CauseUser || cause == fsm.CauseRevoked || cause == fsm.CauseProvider {
+		m.ban(s)
+	}
 }
+
+type modelBan struct {
+	key  session.KeyHash
+	user string
+}
+
+func (m *model) ban(s *modelSession) {
+	m.bans[modelBan{s.key, s.user.name}] = m.clock + max(600_000, s.deadline()-s.lastUse)
+}
+
+func (m *model) awaitsBan(s *modelSession) bool {
+	return s != nil && s.value != nil && !s.isVisitor() && !m.alive(s) && m.deathOf(s) == fsm.CauseUser
+}
+
+func (m *model) banRevoked() {
+	for _, s := range m.of(m.awaitsBan) {
+		m.ban(s)
+	}
+}
+
+func (m *model) isBanned(k foundKey, user string) bool {
+	return m.bans[modelBan{k.hash, user}] > m.clock || m.awaitsBan(k.dead) && k.dead.user.name == user
+}
+
+const revokedSession = "NOPERM this session was revoked"
 
 func (m *model) endName(s *modelSession) {
 	m.endedNames[s.key] = &modelEnd{user: s.user.name, seq: s.seq, until: m.clock + 600_000}
@@ -157,7 +183,8 @@ func (m *model) endOf(name session.KeyHash) *modelEnd {
 	return nil
 }
 
-// transact models session keys with strings, one command to a transaction. The commands as such are compared with Redis.
+// transact models session keys with strings, one command to a transaction. The commands as such are compared with
+// Redis.
 func (m *model) transact(c *fsmpb.Transact, r *fsmpb.Result) {
 	of := m.judgeApplication(c.Authority, r)
 	if of == nil {
@@ -207,7 +234,7 @@ func (m *model) removeDead(k foundKey) {
 }
 
 func (m *model) tombstoneOf(k foundKey) *modelEnd {
-	if s := k.dead; s != nil && !s.isVisitor() && m.deathOf(s) == fsm.CauseUser {
+	if s := k.dead; s != nil && !s.isVisitor() && (m.deathOf(s) == fsm.CauseUser || m.deathOf(s) == fsm.CauseAbsolute) {
 		return &modelEnd{user: s.user.name, seq: s.seq}
 	}
 	return m.endOf(k.hash)
@@ -239,7 +266,7 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 	case op.Name == "rename":
 		return keyspace.OK(), m.renameValue(s, m.lookup(of, op.Db, op.Args[1]))
 	case op.Name == "del":
-		m.remove(s)
+		m.removeFor(s, fsm.CauseLogout)
 	default:
 		m.renew(s, m.ttlArgument(s, op))
 	}
@@ -271,7 +298,7 @@ func (m *model) renew(s *modelSession, ttl int64) {
 // replace ends a session whose key gets another one.
 func (m *model) replace(k foundKey, anonymous bool) {
 	if m.removeDead(k); k.live != nil && anonymous {
-		m.remove(k.live)
+		m.removeFor(k.live, fsm.CauseLogout)
 	} else if k.live != nil {
 		m.endNow(k.live, fsm.CauseReplaced)
 	}
@@ -284,6 +311,9 @@ func (m *model) renameValue(s *modelSession, to foundKey) (rejection string) {
 	if to.live == s {
 		return ""
 	}
+	if m.isBanned(to, s.user.name) {
+		return revokedSession
+	}
 	if m.replace(to, s.isVisitor()); to.live != nil {
 		to.prefix = to.live.value.prefix
 	}
@@ -295,7 +325,7 @@ func (m *model) renameValue(s *modelSession, to foundKey) (rejection string) {
 
 func (m *model) isStale(k foundKey, hint *fsmpb.OwnerHint) bool {
 	end := m.tombstoneOf(k)
-	return end != nil && end.user == hint.Owner && (hint.LoadedSeq == end.seq ||
+	return end != nil && end.user == hint.Owner && (hint.LoadedSeq != 0 && hint.LoadedSeq == end.seq ||
 		k.live == nil && (!end.noticed || hint.FreshIds) ||
 		k.live != nil && k.live.user.name != hint.Owner && (!end.noticed || end.succeeded))
 }
@@ -308,7 +338,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 	switch u := m.users[owner]; {
 	case nx && old != nil:
 		return reply, ""
-	case !nx && m.isStale(k, op.Hints[0]):
+	case !nx && (m.isBanned(k, owner) || m.isStale(k, op.Hints[0])):
 		m.removeDead(k)
 		return keyspace.OK(), ""
 	case owner == of.name+"/":
@@ -321,10 +351,12 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 		return reply, malformedOperation
 	case u != nil && u.disabled:
 		return reply, "NOPERM the user of this session is disabled"
+	case m.isBanned(k, owner):
+		return reply, revokedSession
 	}
 	m.replace(k, owner == "")
-	if end := m.endOf(k.hash); end != nil {
-		end.succeeded = owner != "" && end.user != owner
+	if end := m.endOf(k.hash); end != nil && owner != "" {
+		end.succeeded = end.user != owner
 	}
 	s := &modelSession{
 		user: m.users[person], policy: m.policies[of.app.put.Settings.Policy], roles: []fsmpb.Role{plain}, value: value,
@@ -350,7 +382,7 @@ func (s *modelSession) setTTL(ttl int64) {
 func (m *model) knowsPeople(person string) bool {
 	people, id, _ := strings.Cut(person, "/")
 	for _, u := range m.users {
-		if u.app != nil && id != "" && (u.app.put.Settings.People == people || u.app.put.Settings.People == "" && u.name == people) {
+		if u.app != nil && id != "" && cmp.Or(u.app.put.Settings.People, u.name) == people {
 			return true
 		}
 	}

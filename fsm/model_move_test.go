@@ -83,6 +83,7 @@ func (m *model) openCluster(c *fsmpb.OpenCluster, r *fsmpb.Result) {
 // dropFilling makes the cluster a new one, but for what counts up.
 func (m *model) dropFilling() {
 	m.sealKeys = slices.DeleteFunc(slices.Clone(m.sealKeys), m.isMoved)
+	m.banRevoked()
 	m.users, m.sessions, m.purges, m.orphans, m.gracesUntil = map[string]*modelUser{}, nil, nil, nil, 0
 	clear(m.endedNames)
 	fresh := newModel(0)
@@ -143,6 +144,7 @@ func (m *model) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
 		return
 	}
 	m.policies, m.limits, m.version2 = policies, limits, c.Limits.GetVersion()
+	m.banRevoked()
 	m.users, m.sessions, m.purges, m.orphans, m.gracesUntil = map[string]*modelUser{}, nil, nil, nil, 0
 	clear(m.endedNames)
 	m.history++

@@ -54,6 +54,7 @@ type model struct {
 
 	logouts map[string]int64 // tokens that have logged somebody out, and until when they count
 
+	bans       map[modelBan]int64 // until when
 	endedNames map[session.KeyHash]*modelEnd
 }
 
@@ -149,9 +150,9 @@ func newModel(ends int) *model {
 				limits: modelLimits{onLimit: refuse}},
 		},
 		limits: modelLimits{onLimit: refuse}, history: 1, networks: map[string]int64{}, origin: historyNodes[0],
-		logouts:    map[string]int64{},
-		leases:     map[string]fsm.Lease{},
-		endedNames: map[session.KeyHash]*modelEnd{},
+		logouts: map[string]int64{},
+		leases:  map[string]fsm.Lease{},
+		bans:    map[modelBan]int64{}, endedNames: map[session.KeyHash]*modelEnd{},
 	}
 }
 

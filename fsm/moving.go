@@ -212,6 +212,7 @@ func (s *state) finishImport(c *fsmpb.FinishImport, r *fsmpb.Result) {
 		s.history++
 		s.serve()
 		s.reportMove(EventImportFinished)
+		s.removeBanned()
 	}
 }
 

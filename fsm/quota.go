@@ -228,9 +228,13 @@ func (s *state) evict(limit sessionLimit) {
 
 // endDead removes a session that is due or revoked, before its turn.
 func (s *state) endDead(slot uint32) {
-	cause := CauseUser
-	if ends := s.endsOf(s.sessions.recs.at(slot)); ends.first() <= s.clock {
-		cause = ends.cause()
+	s.byTime(func() { s.endByCommand(slot, s.causeOfDeath(s.sessions.recs.at(slot))) })
+}
+
+// causeOfDeath returns why a recorded session is no longer alive.
+func (s *state) causeOfDeath(r *sessionRec) Cause {
+	if ends := s.endsOf(r); ends.first() <= s.clock {
+		return ends.cause()
 	}
-	s.byTime(func() { s.endByCommand(slot, cause) })
+	return CauseUser
 }

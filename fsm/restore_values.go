@@ -21,20 +21,3 @@ func (b *builder) value(f *fields, r *sessionRec) (in space, value []byte) {
 		!validValue(value) || r.attributesVersion > b.s.version
 	return in, value
 }
-
-func (b *builder) tombstone(f *fields) bool {
-	var r timedName
-	copy(r.name[:], f.take(len(r.name)))
-	copy(r.person[:], f.take(len(r.person)))
-	r.number, r.endMS = f.uint(), f.instant()
-	flags := f.byte()
-	r.observed, r.superseded = flags&1 != 0, flags&2 != 0
-	s := b.s
-	ended := &s.sessions.tombstones
-	if f.bad || flags > 3 || r.number > b.lastSeq || r.endMS > s.clock+session.TombstoneLifetime.Milliseconds() ||
-		ended.byName.n == session.MaxTombstones || ended.recorded(s, r.name) != 0 {
-		return false
-	}
-	ended.put(s, r)
-	return true
-}

@@ -51,7 +51,7 @@ type sessions struct {
 	nodes            nodes // that own sessions
 	spaces           []*space
 	spacePlaces      map[spaceKey]uint32
-	tombstones       timedNames
+	tombstones, bans timedNames
 	programs         map[uint32][]uint32 // the sessions of programs that a session has, in the order of creation
 	identities       *btree.BTreeG[identified]
 	logouts          timedNames // tokens that have logged somebody out
@@ -66,7 +66,7 @@ type sessions struct {
 func newSessions() sessions {
 	return sessions{
 		graces: newGraces(), identities: newIdentities(),
-		spacePlaces: map[spaceKey]uint32{}, tombstones: newTimedNames(), logouts: newTimedNames(),
+		spacePlaces: map[spaceKey]uint32{}, tombstones: newTimedNames(), bans: newTimedNames(), logouts: newTimedNames(),
 	}
 }
 
@@ -144,9 +144,7 @@ func (s *state) removeSession(slot uint32, cause Cause) {
 	if s.removed != nil {
 		s.removed(rec.id, cause)
 	}
-	if s.leavesTombstone(&rec, cause) {
-		s.putTombstone(&rec)
-	}
+	s.recordEnd(&rec, cause)
 	s.notifySessionRemoval(&rec, cause)
 	s.unrelate(slot)
 	s.removeFromSpace(&rec)

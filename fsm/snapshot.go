@@ -30,8 +30,9 @@ type Snapshot struct {
 	used     frozen[usedChallenge]
 	spaces   []*space
 	tables   []frozenTable
-	ended    frozen[timedName]
 	arena    frozenArena
+
+	tombstones, bans frozen[timedName]
 
 	accounts, recorded int // users with an account, and sessions
 
@@ -80,7 +81,8 @@ func (m *Machine) Snapshot() *Snapshot {
 		idem: s.idem.recs.freeze(), attempts: s.attempts.recs.freeze(), arena: s.arena.freeze(),
 		networks: s.knownNetworks.recs.freeze(),
 		logouts:  s.sessions.logouts.recs.freeze(),
-		spaces:   s.sessions.spaces, tables: s.freezeTables(), ended: s.sessions.tombstones.recs.freeze(),
+		spaces:   s.sessions.spaces, tables: s.freezeTables(),
+		tombstones: s.sessions.tombstones.recs.freeze(), bans: s.sessions.bans.recs.freeze(),
 		seals:   seals{keys: slices.Clone(s.seals.keys), holders: s.seals.holders},
 		secrets: s.challenges.secrets, used: s.challenges.used.freeze(),
 		accounts: s.users.accounts.Len(), recorded: s.sessions.n,
@@ -204,15 +206,7 @@ func (s *Snapshot) appendRelations(out []byte, r *sessionRec) []byte {
 // writeTimedNames writes no serials: a restore numbers the names anew, in this order.
 func (s *Snapshot) writeTimedNames(b *blockWriter) {
 	serial := func(r *timedName) uint64 { return r.serial }
-	for _, p := range inOrder(s.ended, serial) {
-		r := s.ended.at(p.slot)
-		if !b.record(blockTombstones, func(out []byte) []byte {
-			out = appendUints(append(append(out, r.name[:]...), r.person[:]...), r.number, uint64(r.endMS))
-			return append(out, bit(r.observed)|bit(r.superseded)<<1)
-		}) {
-			return
-		}
-	}
+	s.writeTombstones(b)
 	for _, p := range inOrder(s.logouts, serial) {
 		r := s.logouts.at(p.slot)
 		if !b.record(blockLogouts, func(out []byte) []byte {

@@ -180,7 +180,7 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 	for name, damage := range map[string][]byte{
 		"nothing":       nil,
 		"another file":  []byte("SQLite format 3\x00 and so on, for a while"),
-		"later version": append([]byte("HYDRAFSM\x06\x00\x00\x00"), data[12:]...),
+		"later version": append([]byte("HYDRAFSM\x7f\x00\x00\x00"), data[12:]...),
 		"huge block":    append(bytes.Clone(data[:13]), 0xff, 0xff, 0xff, 0xff),
 		"empty block":   append(bytes.Clone(data[:13]), 0, 0, 0, 0),
 		"no trailer":    data[:len(data)-trailerBytes],

@@ -82,6 +82,8 @@ func textIsValid(c *fsmpb.Command) bool {
 		return valid(k.DeleteApplication.GetName(), verifiedUser(k.DeleteApplication.GetAuthority()))
 	case *fsmpb.Command_Transact:
 		return transactIsValid(k.Transact)
+	case *fsmpb.Command_Classify:
+		return valid(k.Classify.GetApplication(), k.Classify.GetDetectedFramework())
 	case *fsmpb.Command_ImportKeys:
 		return valid(k.ImportKeys.GetOrigin()) &&
 			!slices.ContainsFunc(k.ImportKeys.GetKeys(), func(r *fsmpb.StoredKey) bool { return !valid(r.Application) })
@@ -118,7 +120,8 @@ func movedUserIsValid(m *fsmpb.MovedUser) bool {
 }
 
 func settingsAreValid(m *fsmpb.ApplicationSettings) bool {
-	return valid(m.GetPolicy(), m.GetUserField(), m.GetPeople(), m.GetEviction()) && valid(m.GetSessionPatterns()...)
+	return valid(m.GetPolicy(), m.GetUserField(), m.GetPeople(), m.GetEviction(), m.GetFramework(), m.GetProfile()) &&
+		valid(m.GetSessionPatterns()...)
 }
 
 func transactIsValid(m *fsmpb.Transact) bool {
@@ -129,7 +132,7 @@ func transactIsValid(m *fsmpb.Transact) bool {
 			}
 		}
 	}
-	return valid(verifiedUser(m.GetAuthority())) &&
+	return valid(m.GetApplication(), verifiedUser(m.GetAuthority())) &&
 		!slices.ContainsFunc(m.GetIncidents(), func(i *fsmpb.Incident) bool { return !valid(i.Kind, i.Detail) })
 }
 

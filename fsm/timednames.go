@@ -24,7 +24,9 @@ type timedName struct {
 	serial     uint64     // order of the records' making; 0 = free
 	number     uint64     // the sequence number of the session
 	endMS      int64
-	observed   bool // the application has read the key since the logout
+	isBan      bool
+	reads      uint8 // of the key by the application since the logout, less those that countSave has paired
+	pairsReads bool
 	superseded bool // another user has logged in under the key
 }
 

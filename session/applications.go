@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // An application is a program that keeps its users' sessions here under names and in a form of its own, as session
@@ -20,6 +21,8 @@ const (
 	// MaxPatterns bounds Application.SessionPatterns, and MaxPatternBytes each of them.
 	MaxPatterns     = 64
 	MaxPatternBytes = 128
+	// MaxProfileBytes bounds Application.Profile.
+	MaxProfileBytes = 8 << 10
 	// MinQuotaBytes is the lowest Application.MaxMemoryBytes, MaxQuotaBytes the highest.
 	MinQuotaBytes = 64 << 10
 	MaxQuotaBytes = 1 << 50
@@ -47,11 +50,13 @@ const (
 type Application struct {
 	Name   string // of its service account, folded; without "/"
 	Policy string // of its sessions
-	// UserField is where values name their user: "" = where well-known frameworks do, NoUserField, or a path with dots.
+	// Framework names a built-in profile; Profile is the YAML source of an own one. With neither, the framework is
+	// detected at the first login and stored here. See docs/profiles.md.
+	Framework, Profile string
+	// UserField overrides the profile's path of the user id; NoUserField means that values are not parsed.
 	UserField string
 	People    string // whose users they are: applications that say the same share them. "" = Name
-	// SessionPatterns are the names of its session keys beside the built-in ones: see ParseKeyPattern. All other keys are
-	// plain.
+	// SessionPatterns are the names of its session keys beside those of the profile. All other keys are plain.
 	SessionPatterns []string
 	MaxMemoryBytes  int64    // its quota; 0 = an equal share of the cluster's budget
 	Eviction        Eviction // "" = EvictAnonymous
@@ -60,6 +65,8 @@ type Application struct {
 	CreatedAt time.Time
 	Sessions  int // that live
 	Usage     ApplicationUsage
+	// Warnings are sentences on why a revocation may leave a user logged in, with the remedy.
+	Warnings []string
 }
 
 // ValidateApplication tells what is wrong with an application. That its policy exists is for others to judge.
@@ -72,6 +79,10 @@ func ValidateApplication(a Application) error {
 		return Invalid("people", "must have at most %d bytes and no slash", MaxApplicationNameBytes)
 	case len(a.UserField) > MaxUserFieldBytes:
 		return TooLarge("user_field", "must have at most %d bytes", MaxUserFieldBytes)
+	case len(a.Framework) > MaxApplicationNameBytes || a.Framework != "" && a.Profile != "":
+		return Invalid("framework", "must name a built-in profile, and excludes an own profile")
+	case len(a.Profile) > MaxProfileBytes || !utf8.ValidString(a.Profile):
+		return Invalid("profile", "must be UTF-8 of at most %d bytes", MaxProfileBytes)
 	case len(a.SessionPatterns) > MaxPatterns:
 		return TooLarge("session_patterns", "must be at most %d", MaxPatterns)
 	case a.MaxMemoryBytes != 0 && (a.MaxMemoryBytes < MinQuotaBytes || a.MaxMemoryBytes > MaxQuotaBytes):
@@ -80,8 +91,8 @@ func ValidateApplication(a Application) error {
 		return Invalid("eviction", "must be %s, %s or %s", EvictAnonymous, EvictVolatileTTL, EvictNothing)
 	}
 	for _, pattern := range a.SessionPatterns {
-		if _, err := ParseKeyPattern(pattern); err != nil {
-			return err
+		if pattern == "" || len(pattern) > MaxPatternBytes || !utf8.ValidString(pattern) {
+			return Invalid("session_patterns", "must be UTF-8 of 1 to %d bytes each", MaxPatternBytes)
 		}
 	}
 	return nil
@@ -98,7 +109,7 @@ type Applications interface {
 	CreateApplication(ctx context.Context, c Call, a Application) (NewApplication, error)
 	ListApplications(ctx context.Context, c Call) ([]Application, Meta, error)
 	GetApplication(ctx context.Context, c Call, name string) (Application, Meta, error)
-	// UpdateApplication replaces all but the name. What lives stays as it is.
+	// UpdateApplication replaces all but the name, and reclassifies the stored keys: in the background if they are many.
 	UpdateApplication(ctx context.Context, c Call, a Application) (Application, Meta, error)
 	// IssueApplicationKey gives an application another key. Earlier ones work until somebody revokes them.
 	IssueApplicationKey(ctx context.Context, c Call, name string) (NewApplication, error)

@@ -15,6 +15,9 @@ const (
 	EventLogin         EventKind = "login"
 	EventLoginRepeated EventKind = "login_repeated" // the same session under a new key: the first one opens nothing
 	EventKeyRotated    EventKind = "key_rotated"
+	// EventLoginAfterRevoke follows the login of an application's user within five minutes of a revocation. It often means
+	// that a remember-me cookie has undone the revocation.
+	EventLoginAfterRevoke EventKind = "login_after_revoke"
 	// EventReauthenticated is a rotation in which the user proved anew who it is.
 	EventReauthenticated EventKind = "reauthenticated"
 	EventSessionEnded    EventKind = "session_ended"

@@ -91,7 +91,7 @@ const (
 // Eviction selects the keys that an application loses when it reaches its memory quota.
 type Eviction string
 
-// The eviction policies. None of them evicts the session of a recognised user.
+// The eviction policies. None of them evicts the session of a recognised user, or an unreadable one.
 const (
 	EvictAnonymous   Eviction = "anonymous"    // anonymous sessions, oldest first; the default
 	EvictVolatileTTL Eviction = "volatile-ttl" // those, then plain keys with a TTL, nearest expiry first
@@ -100,11 +100,13 @@ const (
 
 // ApplicationUsage is what an application stores. The counts include expired keys that await removal.
 type ApplicationUsage struct {
-	PlainKeys   int
-	MemoryBytes int64 // accounted bytes of sessions, plain keys, scripts and subscriptions
-	QuotaBytes  int64 // the limit in force; 0 = the cluster has no budget yet
-	Databases   [keyspace.Databases]DatabaseUsage
-	Incidents   []Incident // at most MaxIncidents, sorted by kind and detail
+	UserSessions       int // with a recognised user
+	UnreadableSessions int // whose last value could not be parsed, with or without a user
+	PlainKeys          int
+	MemoryBytes        int64 // accounted bytes of sessions, plain keys, scripts and subscriptions
+	QuotaBytes         int64 // the limit in force; 0 = the cluster has no budget yet
+	Databases          [keyspace.Databases]DatabaseUsage
+	Incidents          []Incident // at most MaxIncidents, sorted by kind and detail
 }
 
 // DatabaseUsage counts the keys of both classes in a database.
@@ -131,13 +133,15 @@ const (
 	IncidentEvicted       IncidentKind = "evicted"
 	IncidentScriptLimit   IncidentKind = "script_limit"
 	IncidentHiddenPattern IncidentKind = "hidden_pattern" // KEYS or SCAN matched against the hashed part of session keys
+
+	IncidentLoginAfterRevoke IncidentKind = "login_after_revoke" // see EventLoginAfterRevoke
 )
 
 // IncidentKinds returns all kinds of incidents.
 func IncidentKinds() []IncidentKind {
 	return []IncidentKind{
 		IncidentUnsupported, IncidentTooLarge, IncidentStaleWrite, IncidentOutOfMemory, IncidentEvicted,
-		IncidentScriptLimit, IncidentHiddenPattern,
+		IncidentScriptLimit, IncidentHiddenPattern, IncidentLoginAfterRevoke,
 	}
 }
 

@@ -25,9 +25,6 @@ func FoldOwner(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if id != "" && !isPersonID(id) {
-		return "", Invalid("user", "there is no such id: an application's users have ids without control characters")
-	}
 	return personOf(folded, id), nil
 }
 
@@ -47,9 +44,9 @@ func FoldUserPrefix(prefix string) (string, error) {
 	return folded, err
 }
 
-// personOf names a user of an application. An id that is too long has its SHA-256 in its place.
+// personOf names a user of an application. An id that is too long or unprintable is replaced by its SHA-256.
 func personOf(people, id string) string {
-	if len(people)+len(PeopleMark)+len(id) > MaxUserNameBytes {
+	if len(people)+len(PeopleMark)+len(id) > MaxUserNameBytes || id != "" && !isPersonID(id) {
 		sum := sha256.Sum256([]byte(id))
 		id = "sha256:" + base64.RawURLEncoding.EncodeToString(sum[:])
 	}
@@ -60,7 +57,10 @@ func personOf(people, id string) string {
 func IsPerson(owner string) bool { return strings.Contains(owner, PeopleMark) }
 
 // AreVisitors reports whether the name of an owner stands for an application's visitors.
-func AreVisitors(owner string) bool { return strings.HasSuffix(owner, PeopleMark) }
+func AreVisitors(owner string) bool {
+	_, id, found := strings.Cut(owner, PeopleMark)
+	return found && id == ""
+}
 
 // visitorMark begins the id of somebody for whom a service has made a session, and who has not logged in.
 const visitorMark = PeopleMark + "visitor:"
@@ -102,7 +102,7 @@ func (a *Application) Person(id string) string {
 	if people == "" {
 		people = a.Name
 	}
-	if !isPersonID(id) {
+	if id == "" {
 		return ""
 	}
 	return personOf(people, id)

@@ -17,7 +17,7 @@ func TestFoldOwner(t *testing.T) {
 			t.Errorf("FoldOwner(%q) = %q, %v; want %q", in, got, err, want)
 		}
 	}
-	for _, in := range []string{"", "/", "/42", "shop/\x00", "shop/\xff"} {
+	for _, in := range []string{"", "/", "/42"} {
 		if got, err := session.FoldOwner(in); err == nil {
 			t.Errorf("FoldOwner(%q) = %q; want an error", in, got)
 		}
@@ -33,7 +33,8 @@ func TestPersonsNamesAreOwners(t *testing.T) {
 		application session.Application
 		id, want    string
 	}{
-		{own, "42", "shop/42"}, {own, "Ada", "shop/Ada"}, {own, "a/b", "shop/a/b"}, {own, "", ""}, {own, "a\nb", ""},
+		{own, "42", "shop/42"}, {own, "Ada", "shop/Ada"}, {own, "a/b", "shop/a/b"}, {own, "", ""},
+		{own, "a\nb", "shop/sha256:fhj3NzEbLcOy8mndeDlrA1HxT7Zu-oefdoyyMYGIPHg"},
 		{own, strings.Repeat("4", 123), "shop/" + strings.Repeat("4", 123)},
 		{own, strings.Repeat("4", 124), "shop/sha256:mq4-qdaVqk73oynhbDpXOfpp4P--O-liTUOYHXvqIcw"},
 		{shared, "42", "customers/42"}, {cluster, "Ada", "ada"}, {cluster, "a/b", ""}, {cluster, "", ""},
@@ -76,7 +77,8 @@ func TestNormalApplication(t *testing.T) {
 	}
 	for field, wrong := range map[string]session.Application{
 		"name": {Name: "a/b"}, "people": {Name: "a", People: "b/"}, "policy": {Name: "a", Policy: "no name"},
-		"session_patterns": {Name: "a", SessionPatterns: []string{""}}, "user_field": {Name: "a", UserField: strings.Repeat("a", 257)},
+		"session_patterns": {Name: "a", SessionPatterns: []string{""}},
+		"user_field":       {Name: "a", UserField: strings.Repeat("a", 257)},
 	} {
 		var e *session.Error
 		if _, err := wrong.Normal(); !errors.As(err, &e) || e.Field != field {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestCommands_Reply has every form of every command that libraries were seen to send, and those of Redis' own guide for
-// sessions.
+// TestCommands_Reply has every form of every command that libraries were seen to send, and those of Redis' own guide
+// for sessions.
 //
 // It is 2026-01-02 there (nodetest.Start).
 func TestCommands_Reply(t *testing.T) {

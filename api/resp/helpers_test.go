@@ -107,7 +107,9 @@ func (h *fixture) incidents() []session.Incident {
 func (h *fixture) awaitIncident(kind session.IncidentKind, detail string) {
 	h.t.Helper()
 	eventually(h.t, "the incident "+detail, func() bool {
-		return slices.ContainsFunc(h.incidents(), func(i session.Incident) bool { return i.Kind == kind && i.Detail == detail })
+		return slices.ContainsFunc(h.incidents(), func(i session.Incident) bool {
+			return i.Kind == kind && i.Detail == detail
+		})
 	})
 }
 

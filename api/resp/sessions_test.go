@@ -29,7 +29,7 @@ func TestLogout_IsFinal(t *testing.T) {
 	for name, test := range map[string]struct{ key, value, field string }{
 		"phpredis": {"PHPREDIS_SESSION:a", `user_id|i:42;`, "user_id"},
 		"express":  {"sess:a", express, ""},
-		"Flask":    {"session:a", `{"_user_id":"42"}`, ""},
+		"Flask":    {"session:a", `{"_user_id":"42","_fresh":true}`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -192,7 +192,8 @@ func TestConnection_SeesNewSettings(t *testing.T) {
 		}
 		before := len(h.sessionsOf(c.owner))
 		w.do("GET", "another") // as libraries do before they save
-		if got := w.do("SET", fmt.Sprintf("sess:%032d", i), `{"account":"7","passport":{"user":"ann"}}`); got != "+OK" {
+		const value = `{"cookie":{},"account":"7","passport":{"user":"ann"}}`
+		if got := w.do("SET", fmt.Sprintf("sess:%032d", i), value); got != "+OK" {
 			t.Errorf("%+v: got %s", c.application, got)
 		}
 		if got := len(h.sessionsOf(c.owner)) - before; got != 1 {

@@ -115,7 +115,25 @@ func (c *Content) Fill(into fsm.Moving, maxBytes int, send func(*fsmpb.Command) 
 			return err
 		}
 	}
-	return c.fillKeys(maxBytes, send)
+	if err := c.fillKeys(maxBytes, send); err != nil {
+		return err
+	}
+	return c.fillTombstones(maxBytes, send)
+}
+
+func (c *Content) fillTombstones(maxBytes int, send func(*fsmpb.Command) error) error {
+	tombstones := newParcel(maxBytes, func(some []*fsmpb.Tombstone) error {
+		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+			Origin: c.options.Origin, Filling: c.into.Filling, Tombstones: some,
+		}}})
+	})
+	for _, t := range c.from.ExportTombstones() {
+		t.ExpireAt += c.laterMS
+		if err := tombstones.add(t); err != nil {
+			return err
+		}
+	}
+	return tombstones.flush()
 }
 
 // fillKeys omits what belongs to the connections of the old cluster. Scripts and the notification setting stay, because

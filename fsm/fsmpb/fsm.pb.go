@@ -629,7 +629,7 @@ func (x LoginFailed_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LoginFailed_Reason.Descriptor instead.
 func (LoginFailed_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{84, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{86, 0}
 }
 
 // Entry is the payload of one log entry. Without batches it is a tick: it only carries time.
@@ -822,6 +822,7 @@ type Command struct {
 	//	*Command_DeleteApplication
 	//	*Command_Transact
 	//	*Command_ImportKeys
+	//	*Command_Classify
 	//	*Command_DelegateSession
 	//	*Command_EndIdentity
 	//	*Command_BindDevice
@@ -1233,6 +1234,15 @@ func (x *Command) GetImportKeys() *ImportKeys {
 	return nil
 }
 
+func (x *Command) GetClassify() *Classify {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Classify); ok {
+			return x.Classify
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetDelegateSession() *DelegateSession {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_DelegateSession); ok {
@@ -1467,6 +1477,10 @@ type Command_ImportKeys struct {
 	ImportKeys *ImportKeys `protobuf:"bytes,125,opt,name=import_keys,json=importKeys,proto3,oneof"`
 }
 
+type Command_Classify struct {
+	Classify *Classify `protobuf:"bytes,126,opt,name=classify,proto3,oneof"`
+}
+
 type Command_DelegateSession struct {
 	DelegateSession *DelegateSession `protobuf:"bytes,130,opt,name=delegate_session,json=delegateSession,proto3,oneof"`
 }
@@ -1574,6 +1588,8 @@ func (*Command_DeleteApplication) isCommand_Kind() {}
 func (*Command_Transact) isCommand_Kind() {}
 
 func (*Command_ImportKeys) isCommand_Kind() {}
+
+func (*Command_Classify) isCommand_Kind() {}
 
 func (*Command_DelegateSession) isCommand_Kind() {}
 
@@ -5822,6 +5838,8 @@ type MovedApplication struct {
 	Settings      *ApplicationSettings   `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
 	Salt          []byte                 `protobuf:"bytes,5,opt,name=salt,proto3" json:"salt,omitempty"`
 	CreatedMs     int64                  `protobuf:"varint,6,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	Generation    uint64                 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
+	Reclassifying bool                   `protobuf:"varint,8,opt,name=reclassifying,proto3" json:"reclassifying,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5877,6 +5895,20 @@ func (x *MovedApplication) GetCreatedMs() int64 {
 	return 0
 }
 
+func (x *MovedApplication) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *MovedApplication) GetReclassifying() bool {
+	if x != nil {
+		return x.Reclassifying
+	}
+	return false
+}
+
 // ApplicationSettings: see session.Application.
 type ApplicationSettings struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -5887,6 +5919,8 @@ type ApplicationSettings struct {
 	MaxMemoryBytes  int64                  `protobuf:"varint,5,opt,name=max_memory_bytes,json=maxMemoryBytes,proto3" json:"max_memory_bytes,omitempty"`
 	Eviction        string                 `protobuf:"bytes,6,opt,name=eviction,proto3" json:"eviction,omitempty"`
 	ScriptsDisabled bool                   `protobuf:"varint,7,opt,name=scripts_disabled,json=scriptsDisabled,proto3" json:"scripts_disabled,omitempty"`
+	Framework       string                 `protobuf:"bytes,8,opt,name=framework,proto3" json:"framework,omitempty"`
+	Profile         string                 `protobuf:"bytes,9,opt,name=profile,proto3" json:"profile,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -5968,6 +6002,20 @@ func (x *ApplicationSettings) GetScriptsDisabled() bool {
 		return x.ScriptsDisabled
 	}
 	return false
+}
+
+func (x *ApplicationSettings) GetFramework() string {
+	if x != nil {
+		return x.Framework
+	}
+	return ""
+}
+
+func (x *ApplicationSettings) GetProfile() string {
+	if x != nil {
+		return x.Profile
+	}
+	return ""
 }
 
 // ImportSessions records sessions of the origin, all of them or none. They come in the order of their creation, after their users; of a user in the
@@ -6370,7 +6418,7 @@ type MovedValue struct {
 	Application   string                 `protobuf:"bytes,1,opt,name=application,proto3" json:"application,omitempty"`
 	Database      uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
 	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Value         []byte                 `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"` // a keyspace.Type, then the string, or the elements, each after its length as a varint
+	Value         []byte                 `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"` // see encodeValue
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6866,6 +6914,7 @@ type Transact struct {
 	MaxValueBytes uint32                 `protobuf:"varint,3,opt,name=max_value_bytes,json=maxValueBytes,proto3" json:"max_value_bytes,omitempty"` // the node's setting; 0 = the highest
 	Ticket        uint64                 `protobuf:"varint,4,opt,name=ticket,proto3" json:"ticket,omitempty"`                                      // from an earlier conflict; its reservation is released
 	Incidents     []*Incident            `protobuf:"bytes,5,rep,name=incidents,proto3" json:"incidents,omitempty"`                                 // that the node has counted
+	Application   string                 `protobuf:"bytes,6,opt,name=application,proto3" json:"application,omitempty"`                             // if the authority is the system
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6935,6 +6984,13 @@ func (x *Transact) GetIncidents() []*Incident {
 	return nil
 }
 
+func (x *Transact) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
 type Transaction struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Operations []*Operation           `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
@@ -6944,6 +7000,7 @@ type Transaction struct {
 	// A transaction with scripts has the commands that they called. It conflicts unless these give the same replies again.
 	Digest        []byte `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
 	NowMs         int64  `protobuf:"varint,6,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"` // the time that the scripts saw
+	Generation    uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`    // of the settings by which its keys were classified; 0 = any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7016,6 +7073,13 @@ func (x *Transaction) GetDigest() []byte {
 func (x *Transaction) GetNowMs() int64 {
 	if x != nil {
 		return x.NowMs
+	}
+	return 0
+}
+
+func (x *Transaction) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
 	}
 	return 0
 }
@@ -7099,13 +7163,15 @@ func (x *Operation) GetInScript() bool {
 
 // OwnerHint is what the receiving node has found in the value for a session key. Without one the owner stays.
 type OwnerHint struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Arg           uint32                 `protobuf:"varint,1,opt,name=arg,proto3" json:"arg,omitempty"`                              // the index of the key
-	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`                           // "" = anonymous
-	FreshIds      bool                   `protobuf:"varint,3,opt,name=fresh_ids,json=freshIds,proto3" json:"fresh_ids,omitempty"`    // the library never reuses the id of an ended session
-	LoadedSeq     uint64                 `protobuf:"varint,4,opt,name=loaded_seq,json=loadedSeq,proto3" json:"loaded_seq,omitempty"` // the session that the writing request has read, if that is known
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Arg              uint32                 `protobuf:"varint,1,opt,name=arg,proto3" json:"arg,omitempty"`                              // the index of the key
+	Owner            string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`                           // "" = anonymous
+	FreshIds         bool                   `protobuf:"varint,3,opt,name=fresh_ids,json=freshIds,proto3" json:"fresh_ids,omitempty"`    // the library never reuses the id of an ended session
+	LoadedSeq        uint64                 `protobuf:"varint,4,opt,name=loaded_seq,json=loadedSeq,proto3" json:"loaded_seq,omitempty"` // the session that the writing request has read, if that is known
+	Unreadable       bool                   `protobuf:"varint,5,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                // the owner stays
+	SavesOncePerRead bool                   `protobuf:"varint,6,opt,name=saves_once_per_read,json=savesOncePerRead,proto3" json:"saves_once_per_read,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *OwnerHint) Reset() {
@@ -7166,6 +7232,183 @@ func (x *OwnerHint) GetLoadedSeq() uint64 {
 	return 0
 }
 
+func (x *OwnerHint) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
+	}
+	return false
+}
+
+func (x *OwnerHint) GetSavesOncePerRead() bool {
+	if x != nil {
+		return x.SavesOncePerRead
+	}
+	return false
+}
+
+// Classify pins the detected framework of an application that has no profile. Without a framework, it reports that all
+// keys are reclassified. It does nothing in another generation.
+type Classify struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Application       string                 `protobuf:"bytes,1,opt,name=application,proto3" json:"application,omitempty"`
+	Generation        uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	DetectedFramework string                 `protobuf:"bytes,3,opt,name=detected_framework,json=detectedFramework,proto3" json:"detected_framework,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Classify) Reset() {
+	*x = Classify{}
+	mi := &file_fsm_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Classify) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Classify) ProtoMessage() {}
+
+func (x *Classify) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Classify.ProtoReflect.Descriptor instead.
+func (*Classify) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{74}
+}
+
+func (x *Classify) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
+func (x *Classify) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *Classify) GetDetectedFramework() string {
+	if x != nil {
+		return x.DetectedFramework
+	}
+	return ""
+}
+
+// Tombstone is a tombstone or a ban in snapshots and restores; see fsm/tombstone.go.
+type Tombstone struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	User          []byte                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	ExpireAt      int64                  `protobuf:"varint,4,opt,name=expire_at,json=expireAt,proto3" json:"expire_at,omitempty"`
+	Ban           bool                   `protobuf:"varint,5,opt,name=ban,proto3" json:"ban,omitempty"`
+	Reads         uint32                 `protobuf:"varint,6,opt,name=reads,proto3" json:"reads,omitempty"`
+	PairsReads    bool                   `protobuf:"varint,7,opt,name=pairs_reads,json=pairsReads,proto3" json:"pairs_reads,omitempty"`
+	Superseded    bool                   `protobuf:"varint,8,opt,name=superseded,proto3" json:"superseded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tombstone) Reset() {
+	*x = Tombstone{}
+	mi := &file_fsm_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tombstone) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tombstone) ProtoMessage() {}
+
+func (x *Tombstone) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tombstone.ProtoReflect.Descriptor instead.
+func (*Tombstone) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *Tombstone) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Tombstone) GetUser() []byte {
+	if x != nil {
+		return x.User
+	}
+	return nil
+}
+
+func (x *Tombstone) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *Tombstone) GetExpireAt() int64 {
+	if x != nil {
+		return x.ExpireAt
+	}
+	return 0
+}
+
+func (x *Tombstone) GetBan() bool {
+	if x != nil {
+		return x.Ban
+	}
+	return false
+}
+
+func (x *Tombstone) GetReads() uint32 {
+	if x != nil {
+		return x.Reads
+	}
+	return 0
+}
+
+func (x *Tombstone) GetPairsReads() bool {
+	if x != nil {
+		return x.PairsReads
+	}
+	return false
+}
+
+func (x *Tombstone) GetSuperseded() bool {
+	if x != nil {
+		return x.Superseded
+	}
+	return false
+}
+
 type Watch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Db            uint32                 `protobuf:"varint,1,opt,name=db,proto3" json:"db,omitempty"`
@@ -7178,7 +7421,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7190,7 +7433,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7203,7 +7446,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{74}
+	return file_fsm_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Watch) GetDb() uint32 {
@@ -7246,7 +7489,7 @@ type Incident struct {
 
 func (x *Incident) Reset() {
 	*x = Incident{}
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7258,7 +7501,7 @@ func (x *Incident) String() string {
 func (*Incident) ProtoMessage() {}
 
 func (x *Incident) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7271,7 +7514,7 @@ func (x *Incident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Incident.ProtoReflect.Descriptor instead.
 func (*Incident) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{75}
+	return file_fsm_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Incident) GetKind() string {
@@ -7305,7 +7548,7 @@ type TransactResult struct {
 
 func (x *TransactResult) Reset() {
 	*x = TransactResult{}
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7317,7 +7560,7 @@ func (x *TransactResult) String() string {
 func (*TransactResult) ProtoMessage() {}
 
 func (x *TransactResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7330,7 +7573,7 @@ func (x *TransactResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactResult.ProtoReflect.Descriptor instead.
 func (*TransactResult) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{76}
+	return file_fsm_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *TransactResult) GetOutcomes() []*Outcome {
@@ -7361,7 +7604,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7373,7 +7616,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7386,7 +7629,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{77}
+	return file_fsm_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Outcome) GetReplies() []*Reply {
@@ -7436,7 +7679,7 @@ type LoadedSession struct {
 
 func (x *LoadedSession) Reset() {
 	*x = LoadedSession{}
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7448,7 +7691,7 @@ func (x *LoadedSession) String() string {
 func (*LoadedSession) ProtoMessage() {}
 
 func (x *LoadedSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7461,7 +7704,7 @@ func (x *LoadedSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadedSession.ProtoReflect.Descriptor instead.
 func (*LoadedSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{78}
+	return file_fsm_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *LoadedSession) GetDb() uint32 {
@@ -7498,7 +7741,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7510,7 +7753,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7523,7 +7766,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{79}
+	return file_fsm_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Reply) GetKind() uint32 {
@@ -7560,13 +7803,14 @@ type ImportKeys struct {
 	Origin        string                 `protobuf:"bytes,1,opt,name=origin,proto3" json:"origin,omitempty"`
 	Keys          []*StoredKey           `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
 	Filling       uint64                 `protobuf:"varint,3,opt,name=filling,proto3" json:"filling,omitempty"`
+	Tombstones    []*Tombstone           `protobuf:"bytes,4,rep,name=tombstones,proto3" json:"tombstones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ImportKeys) Reset() {
 	*x = ImportKeys{}
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7578,7 +7822,7 @@ func (x *ImportKeys) String() string {
 func (*ImportKeys) ProtoMessage() {}
 
 func (x *ImportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7591,7 +7835,7 @@ func (x *ImportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKeys.ProtoReflect.Descriptor instead.
 func (*ImportKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{80}
+	return file_fsm_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ImportKeys) GetOrigin() string {
@@ -7615,6 +7859,13 @@ func (x *ImportKeys) GetFilling() uint64 {
 	return 0
 }
 
+func (x *ImportKeys) GetTombstones() []*Tombstone {
+	if x != nil {
+		return x.Tombstones
+	}
+	return nil
+}
+
 // StoredKey is a plain key, or a part of a large one, in snapshots and restores.
 type StoredKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7631,7 +7882,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_fsm_proto_msgTypes[81]
+	mi := &file_fsm_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7643,7 +7894,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[81]
+	mi := &file_fsm_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7656,7 +7907,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{81}
+	return file_fsm_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *StoredKey) GetApplication() string {
@@ -7718,7 +7969,7 @@ type SetFormatLevel struct {
 
 func (x *SetFormatLevel) Reset() {
 	*x = SetFormatLevel{}
-	mi := &file_fsm_proto_msgTypes[82]
+	mi := &file_fsm_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7730,7 +7981,7 @@ func (x *SetFormatLevel) String() string {
 func (*SetFormatLevel) ProtoMessage() {}
 
 func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[82]
+	mi := &file_fsm_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7743,7 +7994,7 @@ func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFormatLevel.ProtoReflect.Descriptor instead.
 func (*SetFormatLevel) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{82}
+	return file_fsm_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SetFormatLevel) GetLevel() uint32 {
@@ -7761,7 +8012,7 @@ type NoOp struct {
 
 func (x *NoOp) Reset() {
 	*x = NoOp{}
-	mi := &file_fsm_proto_msgTypes[83]
+	mi := &file_fsm_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7773,7 +8024,7 @@ func (x *NoOp) String() string {
 func (*NoOp) ProtoMessage() {}
 
 func (x *NoOp) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[83]
+	mi := &file_fsm_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7786,7 +8037,7 @@ func (x *NoOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoOp.ProtoReflect.Descriptor instead.
 func (*NoOp) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{83}
+	return file_fsm_proto_rawDescGZIP(), []int{85}
 }
 
 // LoginFailed reports log-ins that were refused before there was anything to write. It changes nothing.
@@ -7802,7 +8053,7 @@ type LoginFailed struct {
 
 func (x *LoginFailed) Reset() {
 	*x = LoginFailed{}
-	mi := &file_fsm_proto_msgTypes[84]
+	mi := &file_fsm_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7814,7 +8065,7 @@ func (x *LoginFailed) String() string {
 func (*LoginFailed) ProtoMessage() {}
 
 func (x *LoginFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[84]
+	mi := &file_fsm_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7827,7 +8078,7 @@ func (x *LoginFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginFailed.ProtoReflect.Descriptor instead.
 func (*LoginFailed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{84}
+	return file_fsm_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *LoginFailed) GetUser() string {
@@ -7872,7 +8123,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_fsm_proto_msgTypes[85]
+	mi := &file_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7884,7 +8135,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[85]
+	mi := &file_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7897,7 +8148,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{85}
+	return file_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Refusal) GetCode() string {
@@ -7946,7 +8197,7 @@ type Successor struct {
 
 func (x *Successor) Reset() {
 	*x = Successor{}
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7958,7 +8209,7 @@ func (x *Successor) String() string {
 func (*Successor) ProtoMessage() {}
 
 func (x *Successor) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7971,7 +8222,7 @@ func (x *Successor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Successor.ProtoReflect.Descriptor instead.
 func (*Successor) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{86}
+	return file_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Successor) GetHash() []byte {
@@ -8011,7 +8262,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8023,7 +8274,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8036,7 +8287,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Result) GetRefusal() *Refusal {
@@ -8222,7 +8473,7 @@ type SessionState struct {
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8234,7 +8485,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8247,7 +8498,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SessionState) GetId() []byte {
@@ -8476,7 +8727,7 @@ const file_fsm_proto_rawDesc = "" +
 	"originNode\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x126\n" +
-	"\bcommands\x18\x04 \x03(\v2\x1a.hydrastore.fsm.v1.CommandR\bcommands\"\x87\x1b\n" +
+	"\bcommands\x18\x04 \x03(\v2\x1a.hydrastore.fsm.v1.CommandR\bcommands\"\xc2\x1b\n" +
 	"\aCommand\x12I\n" +
 	"\x0ecreate_session\x18\x01 \x01(\v2 .hydrastore.fsm.v1.CreateSessionH\x00R\rcreateSession\x12F\n" +
 	"\rtouch_session\x18\x02 \x01(\v2\x1f.hydrastore.fsm.v1.TouchSessionH\x00R\ftouchSession\x12O\n" +
@@ -8523,7 +8774,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\x12delete_application\x18y \x01(\v2$.hydrastore.fsm.v1.DeleteApplicationH\x00R\x11deleteApplication\x129\n" +
 	"\btransact\x18| \x01(\v2\x1b.hydrastore.fsm.v1.TransactH\x00R\btransact\x12@\n" +
 	"\vimport_keys\x18} \x01(\v2\x1d.hydrastore.fsm.v1.ImportKeysH\x00R\n" +
-	"importKeys\x12P\n" +
+	"importKeys\x129\n" +
+	"\bclassify\x18~ \x01(\v2\x1b.hydrastore.fsm.v1.ClassifyH\x00R\bclassify\x12P\n" +
 	"\x10delegate_session\x18\x82\x01 \x01(\v2\".hydrastore.fsm.v1.DelegateSessionH\x00R\x0fdelegateSession\x12D\n" +
 	"\fend_identity\x18\x83\x01 \x01(\v2\x1e.hydrastore.fsm.v1.EndIdentityH\x00R\vendIdentity\x12A\n" +
 	"\vbind_device\x18\x8c\x01 \x01(\v2\x1d.hydrastore.fsm.v1.BindDeviceH\x00R\n" +
@@ -8934,12 +9186,16 @@ const file_fsm_proto_rawDesc = "" +
 	"\n" +
 	"created_ms\x18\a \x01(\x03R\tcreatedMs\x12\x18\n" +
 	"\aversion\x18\b \x01(\x04R\aversion\x12E\n" +
-	"\vapplication\x18\t \x01(\v2#.hydrastore.fsm.v1.MovedApplicationR\vapplication\"\x89\x01\n" +
+	"\vapplication\x18\t \x01(\v2#.hydrastore.fsm.v1.MovedApplicationR\vapplication\"\xcf\x01\n" +
 	"\x10MovedApplication\x12B\n" +
 	"\bsettings\x18\x01 \x01(\v2&.hydrastore.fsm.v1.ApplicationSettingsR\bsettings\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12\x1d\n" +
 	"\n" +
-	"created_ms\x18\x06 \x01(\x03R\tcreatedMs\"\x80\x02\n" +
+	"created_ms\x18\x06 \x01(\x03R\tcreatedMs\x12\x1e\n" +
+	"\n" +
+	"generation\x18\a \x01(\x04R\n" +
+	"generation\x12$\n" +
+	"\rreclassifying\x18\b \x01(\bR\rreclassifying\"\xb8\x02\n" +
 	"\x13ApplicationSettings\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\x12\x1d\n" +
 	"\n" +
@@ -8948,7 +9204,9 @@ const file_fsm_proto_rawDesc = "" +
 	"\x10session_patterns\x18\x04 \x03(\tR\x0fsessionPatterns\x12(\n" +
 	"\x10max_memory_bytes\x18\x05 \x01(\x03R\x0emaxMemoryBytes\x12\x1a\n" +
 	"\beviction\x18\x06 \x01(\tR\beviction\x12)\n" +
-	"\x10scripts_disabled\x18\a \x01(\bR\x0fscriptsDisabled\"\x7f\n" +
+	"\x10scripts_disabled\x18\a \x01(\bR\x0fscriptsDisabled\x12\x1c\n" +
+	"\tframework\x18\b \x01(\tR\tframework\x12\x18\n" +
+	"\aprofile\x18\t \x01(\tR\aprofile\"\x7f\n" +
 	"\x0eImportSessions\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12;\n" +
 	"\bsessions\x18\x02 \x03(\v2\x1f.hydrastore.fsm.v1.MovedSessionR\bsessions\x12\x18\n" +
@@ -9027,13 +9285,14 @@ const file_fsm_proto_rawDesc = "" +
 	"\tauthority\x18\t \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\"c\n" +
 	"\x11DeleteApplication\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12:\n" +
-	"\tauthority\x18\x02 \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\"\x85\x02\n" +
+	"\tauthority\x18\x02 \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\"\xa7\x02\n" +
 	"\bTransact\x12:\n" +
 	"\tauthority\x18\x01 \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\x12B\n" +
 	"\ftransactions\x18\x02 \x03(\v2\x1e.hydrastore.fsm.v1.TransactionR\ftransactions\x12&\n" +
 	"\x0fmax_value_bytes\x18\x03 \x01(\rR\rmaxValueBytes\x12\x16\n" +
 	"\x06ticket\x18\x04 \x01(\x04R\x06ticket\x129\n" +
-	"\tincidents\x18\x05 \x03(\v2\x1b.hydrastore.fsm.v1.IncidentR\tincidents\"\xde\x01\n" +
+	"\tincidents\x18\x05 \x03(\v2\x1b.hydrastore.fsm.v1.IncidentR\tincidents\x12 \n" +
+	"\vapplication\x18\x06 \x01(\tR\vapplication\"\xfe\x01\n" +
 	"\vTransaction\x12<\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x1c.hydrastore.fsm.v1.OperationR\n" +
@@ -9042,19 +9301,44 @@ const file_fsm_proto_rawDesc = "" +
 	"\x04seed\x18\x03 \x01(\fR\x04seed\x12\x1a\n" +
 	"\bimported\x18\x04 \x01(\bR\bimported\x12\x16\n" +
 	"\x06digest\x18\x05 \x01(\fR\x06digest\x12\x15\n" +
-	"\x06now_ms\x18\x06 \x01(\x03R\x05nowMs\"\x94\x01\n" +
+	"\x06now_ms\x18\x06 \x01(\x03R\x05nowMs\x12\x1e\n" +
+	"\n" +
+	"generation\x18\a \x01(\x04R\n" +
+	"generation\"\x94\x01\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02db\x18\x01 \x01(\rR\x02db\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04args\x18\x03 \x03(\fR\x04args\x122\n" +
 	"\x05hints\x18\x04 \x03(\v2\x1c.hydrastore.fsm.v1.OwnerHintR\x05hints\x12\x1b\n" +
-	"\tin_script\x18\x05 \x01(\bR\binScript\"o\n" +
+	"\tin_script\x18\x05 \x01(\bR\binScript\"\xbe\x01\n" +
 	"\tOwnerHint\x12\x10\n" +
 	"\x03arg\x18\x01 \x01(\rR\x03arg\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1b\n" +
 	"\tfresh_ids\x18\x03 \x01(\bR\bfreshIds\x12\x1d\n" +
 	"\n" +
-	"loaded_seq\x18\x04 \x01(\x04R\tloadedSeq\"Y\n" +
+	"loaded_seq\x18\x04 \x01(\x04R\tloadedSeq\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x05 \x01(\bR\n" +
+	"unreadable\x12-\n" +
+	"\x13saves_once_per_read\x18\x06 \x01(\bR\x10savesOncePerRead\"{\n" +
+	"\bClassify\x12 \n" +
+	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x02 \x01(\x04R\n" +
+	"generation\x12-\n" +
+	"\x12detected_framework\x18\x03 \x01(\tR\x11detectedFramework\"\xcb\x01\n" +
+	"\tTombstone\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x12\n" +
+	"\x04user\x18\x02 \x01(\fR\x04user\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x1b\n" +
+	"\texpire_at\x18\x04 \x01(\x03R\bexpireAt\x12\x10\n" +
+	"\x03ban\x18\x05 \x01(\bR\x03ban\x12\x14\n" +
+	"\x05reads\x18\x06 \x01(\rR\x05reads\x12\x1f\n" +
+	"\vpairs_reads\x18\a \x01(\bR\n" +
+	"pairsReads\x12\x1e\n" +
+	"\n" +
+	"superseded\x18\b \x01(\bR\n" +
+	"superseded\"Y\n" +
 	"\x05Watch\x12\x0e\n" +
 	"\x02db\x18\x01 \x01(\rR\x02db\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
@@ -9081,12 +9365,15 @@ const file_fsm_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x10\n" +
 	"\x03int\x18\x02 \x01(\x12R\x03int\x12\x10\n" +
 	"\x03str\x18\x03 \x01(\fR\x03str\x12.\n" +
-	"\x05elems\x18\x04 \x03(\v2\x18.hydrastore.fsm.v1.ReplyR\x05elems\"p\n" +
+	"\x05elems\x18\x04 \x03(\v2\x18.hydrastore.fsm.v1.ReplyR\x05elems\"\xae\x01\n" +
 	"\n" +
 	"ImportKeys\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x120\n" +
 	"\x04keys\x18\x02 \x03(\v2\x1c.hydrastore.fsm.v1.StoredKeyR\x04keys\x12\x18\n" +
-	"\afilling\x18\x03 \x01(\x04R\afilling\"\xb6\x01\n" +
+	"\afilling\x18\x03 \x01(\x04R\afilling\x12<\n" +
+	"\n" +
+	"tombstones\x18\x04 \x03(\v2\x1c.hydrastore.fsm.v1.TombstoneR\n" +
+	"tombstones\"\xb6\x01\n" +
 	"\tStoredKey\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x0e\n" +
 	"\x02db\x18\x02 \x01(\rR\x02db\x12\x12\n" +
@@ -9234,7 +9521,7 @@ func file_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
+var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
 var file_fsm_proto_goTypes = []any{
 	(Role)(0),                   // 0: hydrastore.fsm.v1.Role
 	(AttributesWriter)(0),       // 1: hydrastore.fsm.v1.AttributesWriter
@@ -9321,21 +9608,23 @@ var file_fsm_proto_goTypes = []any{
 	(*Transaction)(nil),         // 82: hydrastore.fsm.v1.Transaction
 	(*Operation)(nil),           // 83: hydrastore.fsm.v1.Operation
 	(*OwnerHint)(nil),           // 84: hydrastore.fsm.v1.OwnerHint
-	(*Watch)(nil),               // 85: hydrastore.fsm.v1.Watch
-	(*Incident)(nil),            // 86: hydrastore.fsm.v1.Incident
-	(*TransactResult)(nil),      // 87: hydrastore.fsm.v1.TransactResult
-	(*Outcome)(nil),             // 88: hydrastore.fsm.v1.Outcome
-	(*LoadedSession)(nil),       // 89: hydrastore.fsm.v1.LoadedSession
-	(*Reply)(nil),               // 90: hydrastore.fsm.v1.Reply
-	(*ImportKeys)(nil),          // 91: hydrastore.fsm.v1.ImportKeys
-	(*StoredKey)(nil),           // 92: hydrastore.fsm.v1.StoredKey
-	(*SetFormatLevel)(nil),      // 93: hydrastore.fsm.v1.SetFormatLevel
-	(*NoOp)(nil),                // 94: hydrastore.fsm.v1.NoOp
-	(*LoginFailed)(nil),         // 95: hydrastore.fsm.v1.LoginFailed
-	(*Refusal)(nil),             // 96: hydrastore.fsm.v1.Refusal
-	(*Successor)(nil),           // 97: hydrastore.fsm.v1.Successor
-	(*Result)(nil),              // 98: hydrastore.fsm.v1.Result
-	(*SessionState)(nil),        // 99: hydrastore.fsm.v1.SessionState
+	(*Classify)(nil),            // 85: hydrastore.fsm.v1.Classify
+	(*Tombstone)(nil),           // 86: hydrastore.fsm.v1.Tombstone
+	(*Watch)(nil),               // 87: hydrastore.fsm.v1.Watch
+	(*Incident)(nil),            // 88: hydrastore.fsm.v1.Incident
+	(*TransactResult)(nil),      // 89: hydrastore.fsm.v1.TransactResult
+	(*Outcome)(nil),             // 90: hydrastore.fsm.v1.Outcome
+	(*LoadedSession)(nil),       // 91: hydrastore.fsm.v1.LoadedSession
+	(*Reply)(nil),               // 92: hydrastore.fsm.v1.Reply
+	(*ImportKeys)(nil),          // 93: hydrastore.fsm.v1.ImportKeys
+	(*StoredKey)(nil),           // 94: hydrastore.fsm.v1.StoredKey
+	(*SetFormatLevel)(nil),      // 95: hydrastore.fsm.v1.SetFormatLevel
+	(*NoOp)(nil),                // 96: hydrastore.fsm.v1.NoOp
+	(*LoginFailed)(nil),         // 97: hydrastore.fsm.v1.LoginFailed
+	(*Refusal)(nil),             // 98: hydrastore.fsm.v1.Refusal
+	(*Successor)(nil),           // 99: hydrastore.fsm.v1.Successor
+	(*Result)(nil),              // 100: hydrastore.fsm.v1.Result
+	(*SessionState)(nil),        // 101: hydrastore.fsm.v1.SessionState
 }
 var file_fsm_proto_depIdxs = []int32{
 	12,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
@@ -9350,8 +9639,8 @@ var file_fsm_proto_depIdxs = []int32{
 	40,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
 	41,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
 	43,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
-	93,  // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
-	94,  // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
+	95,  // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
+	96,  // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
 	29,  // 14: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
 	39,  // 15: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
 	45,  // 16: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
@@ -9362,7 +9651,7 @@ var file_fsm_proto_depIdxs = []int32{
 	54,  // 21: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
 	51,  // 22: hydrastore.fsm.v1.Command.ask_seal_keys:type_name -> hydrastore.fsm.v1.AskSealKeys
 	52,  // 23: hydrastore.fsm.v1.Command.answer_seal_keys:type_name -> hydrastore.fsm.v1.AnswerSealKeys
-	95,  // 24: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
+	97,  // 24: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
 	42,  // 25: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
 	55,  // 26: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
 	56,  // 27: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
@@ -9379,112 +9668,114 @@ var file_fsm_proto_depIdxs = []int32{
 	79,  // 38: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
 	80,  // 39: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
 	81,  // 40: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
-	91,  // 41: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
-	21,  // 42: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
-	22,  // 43: hydrastore.fsm.v1.Command.end_identity:type_name -> hydrastore.fsm.v1.EndIdentity
-	34,  // 44: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
-	35,  // 45: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
-	57,  // 46: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
-	14,  // 47: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
-	15,  // 48: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
-	0,   // 49: hydrastore.fsm.v1.Authority.any_of:type_name -> hydrastore.fsm.v1.Role
-	17,  // 50: hydrastore.fsm.v1.Authority.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
-	16,  // 51: hydrastore.fsm.v1.CreateSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	18,  // 52: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	19,  // 53: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
-	3,   // 54: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	23,  // 55: hydrastore.fsm.v1.CreateSession.outside:type_name -> hydrastore.fsm.v1.OutsideLogin
-	18,  // 56: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
-	46,  // 57: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	16,  // 58: hydrastore.fsm.v1.DelegateSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 59: hydrastore.fsm.v1.EndIdentity.authority:type_name -> hydrastore.fsm.v1.Authority
-	36,  // 60: hydrastore.fsm.v1.OutsideLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
-	16,  // 61: hydrastore.fsm.v1.TouchSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	25,  // 62: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	16,  // 63: hydrastore.fsm.v1.PatchAttributes.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 64: hydrastore.fsm.v1.AlterSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	25,  // 65: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	25,  // 66: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	16,  // 67: hydrastore.fsm.v1.RotateSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	30,  // 68: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
-	36,  // 69: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
-	16,  // 70: hydrastore.fsm.v1.RevokeSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 71: hydrastore.fsm.v1.RevokeSessions.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 72: hydrastore.fsm.v1.RevokeUserSessions.authority:type_name -> hydrastore.fsm.v1.Authority
-	0,   // 73: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
-	8,   // 74: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
-	36,  // 75: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
-	37,  // 76: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
-	16,  // 77: hydrastore.fsm.v1.PutUser.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 78: hydrastore.fsm.v1.DeleteUser.authority:type_name -> hydrastore.fsm.v1.Authority
-	9,   // 79: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
-	1,   // 80: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	16,  // 81: hydrastore.fsm.v1.PutPolicy.authority:type_name -> hydrastore.fsm.v1.Authority
-	2,   // 82: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	3,   // 83: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	5,   // 84: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	4,   // 85: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
-	5,   // 86: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	16,  // 87: hydrastore.fsm.v1.PutLimits.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 88: hydrastore.fsm.v1.DeletePolicy.authority:type_name -> hydrastore.fsm.v1.Authority
-	44,  // 89: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
-	44,  // 90: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
-	46,  // 91: hydrastore.fsm.v1.GiveBackAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	16,  // 92: hydrastore.fsm.v1.ForgetAttempts.authority:type_name -> hydrastore.fsm.v1.Authority
-	63,  // 93: hydrastore.fsm.v1.AskSealKeys.keys:type_name -> hydrastore.fsm.v1.MovedSealKey
-	53,  // 94: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
-	59,  // 95: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.MovedPolicy
-	63,  // 96: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.MovedSealKey
-	64,  // 97: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.MovedLimits
-	41,  // 98: hydrastore.fsm.v1.MovedPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	61,  // 99: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.MovedRevisions
-	62,  // 100: hydrastore.fsm.v1.MovedRevisions.lifetimes:type_name -> hydrastore.fsm.v1.MovedLifetime
-	5,   // 101: hydrastore.fsm.v1.MovedLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	66,  // 102: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.MovedUser
-	18,  // 103: hydrastore.fsm.v1.MovedUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
-	67,  // 104: hydrastore.fsm.v1.MovedUser.account:type_name -> hydrastore.fsm.v1.MovedAccount
-	0,   // 105: hydrastore.fsm.v1.MovedAccount.roles:type_name -> hydrastore.fsm.v1.Role
-	68,  // 106: hydrastore.fsm.v1.MovedAccount.application:type_name -> hydrastore.fsm.v1.MovedApplication
-	69,  // 107: hydrastore.fsm.v1.MovedApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	71,  // 108: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.MovedSession
-	0,   // 109: hydrastore.fsm.v1.MovedSession.roles:type_name -> hydrastore.fsm.v1.Role
-	7,   // 110: hydrastore.fsm.v1.MovedSession.methods:type_name -> hydrastore.fsm.v1.Method
-	18,  // 111: hydrastore.fsm.v1.MovedSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	74,  // 112: hydrastore.fsm.v1.MovedSession.retired:type_name -> hydrastore.fsm.v1.MovedKey
-	73,  // 113: hydrastore.fsm.v1.MovedSession.value:type_name -> hydrastore.fsm.v1.MovedValue
-	72,  // 114: hydrastore.fsm.v1.MovedSession.device:type_name -> hydrastore.fsm.v1.MovedDevice
-	69,  // 115: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	20,  // 116: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
-	16,  // 117: hydrastore.fsm.v1.PutApplication.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 118: hydrastore.fsm.v1.DeleteApplication.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 119: hydrastore.fsm.v1.Transact.authority:type_name -> hydrastore.fsm.v1.Authority
-	82,  // 120: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
-	86,  // 121: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
-	83,  // 122: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
-	85,  // 123: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
-	84,  // 124: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
-	88,  // 125: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
-	90,  // 126: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
-	89,  // 127: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
-	90,  // 128: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
-	92,  // 129: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
-	10,  // 130: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 131: hydrastore.fsm.v1.Refusal.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	96,  // 132: hydrastore.fsm.v1.Result.refusal:type_name -> hydrastore.fsm.v1.Refusal
-	99,  // 133: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	46,  // 134: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	87,  // 135: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
-	97,  // 136: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 137: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	18,  // 138: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 139: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 140: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 141: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	142, // [142:142] is the sub-list for method output_type
-	142, // [142:142] is the sub-list for method input_type
-	142, // [142:142] is the sub-list for extension type_name
-	142, // [142:142] is the sub-list for extension extendee
-	0,   // [0:142] is the sub-list for field type_name
+	93,  // 41: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
+	85,  // 42: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
+	21,  // 43: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
+	22,  // 44: hydrastore.fsm.v1.Command.end_identity:type_name -> hydrastore.fsm.v1.EndIdentity
+	34,  // 45: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
+	35,  // 46: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
+	57,  // 47: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
+	14,  // 48: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
+	15,  // 49: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
+	0,   // 50: hydrastore.fsm.v1.Authority.any_of:type_name -> hydrastore.fsm.v1.Role
+	17,  // 51: hydrastore.fsm.v1.Authority.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
+	16,  // 52: hydrastore.fsm.v1.CreateSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	18,  // 53: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	19,  // 54: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
+	3,   // 55: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	23,  // 56: hydrastore.fsm.v1.CreateSession.outside:type_name -> hydrastore.fsm.v1.OutsideLogin
+	18,  // 57: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
+	46,  // 58: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	16,  // 59: hydrastore.fsm.v1.DelegateSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 60: hydrastore.fsm.v1.EndIdentity.authority:type_name -> hydrastore.fsm.v1.Authority
+	36,  // 61: hydrastore.fsm.v1.OutsideLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
+	16,  // 62: hydrastore.fsm.v1.TouchSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	25,  // 63: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	16,  // 64: hydrastore.fsm.v1.PatchAttributes.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 65: hydrastore.fsm.v1.AlterSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	25,  // 66: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	25,  // 67: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	16,  // 68: hydrastore.fsm.v1.RotateSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	30,  // 69: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
+	36,  // 70: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
+	16,  // 71: hydrastore.fsm.v1.RevokeSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 72: hydrastore.fsm.v1.RevokeSessions.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 73: hydrastore.fsm.v1.RevokeUserSessions.authority:type_name -> hydrastore.fsm.v1.Authority
+	0,   // 74: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
+	8,   // 75: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
+	36,  // 76: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
+	37,  // 77: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
+	16,  // 78: hydrastore.fsm.v1.PutUser.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 79: hydrastore.fsm.v1.DeleteUser.authority:type_name -> hydrastore.fsm.v1.Authority
+	9,   // 80: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
+	1,   // 81: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	16,  // 82: hydrastore.fsm.v1.PutPolicy.authority:type_name -> hydrastore.fsm.v1.Authority
+	2,   // 83: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	3,   // 84: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	5,   // 85: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	4,   // 86: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
+	5,   // 87: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	16,  // 88: hydrastore.fsm.v1.PutLimits.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 89: hydrastore.fsm.v1.DeletePolicy.authority:type_name -> hydrastore.fsm.v1.Authority
+	44,  // 90: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
+	44,  // 91: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
+	46,  // 92: hydrastore.fsm.v1.GiveBackAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	16,  // 93: hydrastore.fsm.v1.ForgetAttempts.authority:type_name -> hydrastore.fsm.v1.Authority
+	63,  // 94: hydrastore.fsm.v1.AskSealKeys.keys:type_name -> hydrastore.fsm.v1.MovedSealKey
+	53,  // 95: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
+	59,  // 96: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.MovedPolicy
+	63,  // 97: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.MovedSealKey
+	64,  // 98: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.MovedLimits
+	41,  // 99: hydrastore.fsm.v1.MovedPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	61,  // 100: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.MovedRevisions
+	62,  // 101: hydrastore.fsm.v1.MovedRevisions.lifetimes:type_name -> hydrastore.fsm.v1.MovedLifetime
+	5,   // 102: hydrastore.fsm.v1.MovedLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	66,  // 103: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.MovedUser
+	18,  // 104: hydrastore.fsm.v1.MovedUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
+	67,  // 105: hydrastore.fsm.v1.MovedUser.account:type_name -> hydrastore.fsm.v1.MovedAccount
+	0,   // 106: hydrastore.fsm.v1.MovedAccount.roles:type_name -> hydrastore.fsm.v1.Role
+	68,  // 107: hydrastore.fsm.v1.MovedAccount.application:type_name -> hydrastore.fsm.v1.MovedApplication
+	69,  // 108: hydrastore.fsm.v1.MovedApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	71,  // 109: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.MovedSession
+	0,   // 110: hydrastore.fsm.v1.MovedSession.roles:type_name -> hydrastore.fsm.v1.Role
+	7,   // 111: hydrastore.fsm.v1.MovedSession.methods:type_name -> hydrastore.fsm.v1.Method
+	18,  // 112: hydrastore.fsm.v1.MovedSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	74,  // 113: hydrastore.fsm.v1.MovedSession.retired:type_name -> hydrastore.fsm.v1.MovedKey
+	73,  // 114: hydrastore.fsm.v1.MovedSession.value:type_name -> hydrastore.fsm.v1.MovedValue
+	72,  // 115: hydrastore.fsm.v1.MovedSession.device:type_name -> hydrastore.fsm.v1.MovedDevice
+	69,  // 116: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	20,  // 117: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
+	16,  // 118: hydrastore.fsm.v1.PutApplication.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 119: hydrastore.fsm.v1.DeleteApplication.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 120: hydrastore.fsm.v1.Transact.authority:type_name -> hydrastore.fsm.v1.Authority
+	82,  // 121: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
+	88,  // 122: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
+	83,  // 123: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
+	87,  // 124: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
+	84,  // 125: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
+	90,  // 126: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
+	92,  // 127: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	91,  // 128: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	92,  // 129: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	94,  // 130: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
+	86,  // 131: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
+	10,  // 132: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 133: hydrastore.fsm.v1.Refusal.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	98,  // 134: hydrastore.fsm.v1.Result.refusal:type_name -> hydrastore.fsm.v1.Refusal
+	101, // 135: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	46,  // 136: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	89,  // 137: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	99,  // 138: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 139: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	18,  // 140: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 141: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 142: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 143: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	144, // [144:144] is the sub-list for method output_type
+	144, // [144:144] is the sub-list for method input_type
+	144, // [144:144] is the sub-list for extension type_name
+	144, // [144:144] is the sub-list for extension extendee
+	0,   // [0:144] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }
@@ -9533,6 +9824,7 @@ func file_fsm_proto_init() {
 		(*Command_DeleteApplication)(nil),
 		(*Command_Transact)(nil),
 		(*Command_ImportKeys)(nil),
+		(*Command_Classify)(nil),
 		(*Command_DelegateSession)(nil),
 		(*Command_EndIdentity)(nil),
 		(*Command_BindDevice)(nil),
@@ -9552,7 +9844,7 @@ func file_fsm_proto_init() {
 	file_fsm_proto_msgTypes[32].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[46].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[60].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[87].OneofWrappers = []any{
+	file_fsm_proto_msgTypes[89].OneofWrappers = []any{
 		(*Result_Session)(nil),
 		(*Result_Count)(nil),
 		(*Result_Version)(nil),
@@ -9567,7 +9859,7 @@ func file_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_proto_rawDesc), len(file_fsm_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   89,
+			NumMessages:   91,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -20,6 +20,8 @@ func (l Match) Words() string {
 		return "repeated a log-in, and got a new key"
 	case fsm.EventLoginFailed:
 		return loginFailureText(l.Line)
+	case fsm.EventLoginAfterRevoke:
+		return "logged in right after a revocation, possibly by a remember-me cookie"
 	case fsm.EventKeyRotated:
 		return "got a new key for the session"
 	case fsm.EventDeviceBound:

@@ -15,6 +15,7 @@ func kinds() []fsm.EventKind {
 	return []fsm.EventKind{
 		fsm.EventLogin, fsm.EventLoginRepeated, fsm.EventKeyRotated, fsm.EventReauthenticated, fsm.EventSessionEnded,
 		fsm.EventUserSessionsRevoked, fsm.EventUserCreated, fsm.EventUserChanged, fsm.EventUserDeleted,
+		fsm.EventLoginAfterRevoke,
 	}
 }
 

@@ -105,6 +105,9 @@ func (n *Service) putApplication(
 	if err != nil {
 		return a, session.Meta{}, err
 	}
+	if _, err := compileProfile(a); err != nil {
+		return a, session.Meta{}, err
+	}
 	if a.Policy == session.PresetApplication {
 		if err := n.ensureApplicationPolicy(ctx, p); err != nil {
 			return a, session.Meta{}, err
@@ -119,6 +122,7 @@ func (n *Service) putApplication(
 	if err := n.log.WaitApplied(ctx, index); err != nil {
 		return a, session.Meta{}, session.ErrOutcomeUnknown() // written, but what it looks like now is not known
 	}
+	n.awaitReclassification(ctx, a.Name)
 	a, err = n.applicationNow(a.Name)
 	return a, n.writeMeta(index), err
 }
@@ -146,7 +150,11 @@ func (n *Service) ListApplications(ctx context.Context, c session.Call) ([]sessi
 	if err != nil {
 		return nil, session.Meta{}, err
 	}
-	return n.fsm.Applications(), n.readMeta(c, p.point), nil
+	all := n.fsm.Applications()
+	for i := range all {
+		all[i] = n.withWarnings(all[i])
+	}
+	return all, n.readMeta(c, p.point), nil
 }
 
 // GetApplication implements session.Applications.
@@ -172,7 +180,7 @@ func (n *Service) applicationNow(name string) (session.Application, error) {
 	if !ok {
 		return session.Application{}, session.ErrNoSuchApplication()
 	}
-	return a, nil
+	return n.withWarnings(a), nil
 }
 
 // DeleteApplication implements session.Applications. The keys end first, so that the application makes no more

@@ -12,7 +12,7 @@ import (
 
 // view gives the public form of a record at a moment.
 func view(r fsm.Record, nowMS int64) session.Session {
-	if session.IsVisitor(r.User) {
+	if r.Application == "" && session.IsVisitor(r.User) {
 		r.User, r.Visitor = "", true
 	}
 	return session.Session{

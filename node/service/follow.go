@@ -308,7 +308,7 @@ func (f *follower) tellState() (batch session.EventBatch, err error) {
 
 // sees gives what the caller may know of an event. A service knows of the sessions that it may check.
 func (p *principal) sees(e session.Event) (session.Event, bool) {
-	if session.IsVisitor(e.User) {
+	if e.Application == "" && session.IsVisitor(e.User) {
 		e.User = ""
 	}
 	if p.has(session.RoleAdmin) {

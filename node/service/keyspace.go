@@ -33,7 +33,7 @@ func (c *connection) Exec(ctx context.Context, pipeline []session.Transaction) [
 	}
 	ctx, cancel := lazyTimeout(ctx, c.service.config.RequestTimeout)
 	defer cancel()
-	outcomes := c.exec(ctx, pipeline)
+	outcomes := c.execClassified(ctx, pipeline)
 	results := make([]session.TransactionResult, len(outcomes))
 	for i, out := range outcomes {
 		if errors.Is(out.Err, fsm.ErrFlushTooLarge) && isFlush(pipeline[i]) {
@@ -51,6 +51,24 @@ func (c *connection) Exec(ctx context.Context, pipeline []session.Transaction) [
 
 func failed(err error, n int) []fsm.Outcome {
 	return slices.Repeat([]fsm.Outcome{{TransactionResult: session.TransactionResult{Err: err}}}, n)
+}
+
+// execClassified repeats exec while the application's profile changes.
+func (c *connection) execClassified(ctx context.Context, pipeline []session.Transaction) []fsm.Outcome {
+	for {
+		outcomes := c.exec(ctx, pipeline)
+		outdated := slices.IndexFunc(outcomes, func(o fsm.Outcome) bool { return errors.Is(o.Err, fsm.ErrOldGeneration) })
+		switch detected, ok := errors.AsType[detectedError](outcomes[0].Err); {
+		case ok:
+			if err := c.service.submitClassify(ctx, detected.settings, detected.framework); err != nil {
+				return failed(err, 1)
+			}
+		case outdated < 0 || ctx.Err() != nil:
+			return outcomes
+		case outdated > 0: // all later ones have the same generation
+			return outcomes[:outdated]
+		}
+	}
 }
 
 func (c *connection) exec(ctx context.Context, pipeline []session.Transaction) []fsm.Outcome {
@@ -174,7 +192,7 @@ func errContended() error {
 func (k *applicationKey) runOperations(ctx context.Context, ops ...*fsmpb.Operation) fsm.Outcome {
 	ctx, cancel := k.service.limit(ctx)
 	defer cancel()
-	seed, err := k.newSeed()
+	seed, err := k.service.newSeed()
 	if err != nil {
 		return failed(err, 1)[0]
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/keyspace"
-	"github.com/hydrastore/hydrastore/profile/payload"
+	"github.com/hydrastore/hydrastore/profile"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -19,35 +19,38 @@ const errTransactionTooLarge keyspace.Error = keyspace.CodeTooLarge + " the comm
 // node, and parses their values, so that no parser is part of the log format.
 type encoder struct {
 	*applicationKey
-	settings *fsm.Settings
-	loaded   []*fsmpb.LoadedSession
-	bytes    int // encoded so far
+	*classifier
+	loaded []*fsmpb.LoadedSession
+	bytes  int // encoded so far
 }
 
 func (k *applicationKey) newEncoder(loaded []*fsmpb.LoadedSession) (encoder, error) {
 	settings := k.service.fsm.ApplicationOf(k.hash)
-	err := k.service.serves()
-	if err == nil && settings == nil {
-		err = session.ErrUnauthenticated()
+	if err := k.service.serves(); err != nil {
+		return encoder{}, err
 	}
-	return encoder{applicationKey: k, settings: settings, loaded: loaded}, err
+	if settings == nil {
+		return encoder{}, session.ErrUnauthenticated()
+	}
+	c, err := k.service.classifierOf(settings)
+	return encoder{applicationKey: k, classifier: c, loaded: loaded}, err
 }
 
-// key encodes the name of a key. pattern is nil for a plain key.
-func (e *encoder) key(name string) (key string, pattern *session.KeyPattern) {
+// key encodes the name of a key.
+func (e *encoder) key(name string) (key string, isSession bool) {
 	if key, ok := e.parseHandle(name); ok {
-		return key, &session.KeyPattern{FreshIDs: true}
+		return key, true
 	}
-	pattern, prefix := e.settings.Patterns.Match(name)
-	if pattern == nil {
-		return fsm.PlainKey(name), nil
+	prefix, isSession := e.Match(name)
+	if !isSession {
+		return fsm.PlainKey(name), false
 	}
-	return fsm.SessionKey(fsm.HashName(&e.settings.Salt, name), prefix), pattern
+	return fsm.SessionKey(fsm.HashName(&e.settings.Salt, name), prefix), true
 }
 
 // header returns a transaction without its operations.
 func (e *encoder) header(t session.Transaction) (tx *fsmpb.Transaction, err error) {
-	tx = &fsmpb.Transaction{Imported: t.Imported}
+	tx = &fsmpb.Transaction{Imported: t.Imported, Generation: e.settings.Generation}
 	for _, w := range t.Watches {
 		tx.Watches = append(tx.Watches,
 			&fsmpb.Watch{Db: uint32(w.DB), Key: []byte(w.Key), Token: w.Version, Existed: w.Existed})
@@ -56,7 +59,7 @@ func (e *encoder) header(t session.Transaction) (tx *fsmpb.Transaction, err erro
 		command := keyspace.Lookup(c.Name)
 		return command == nil || command.Flags&(keyspace.Write|keyspace.Random) != 0
 	}) {
-		tx.Seed, err = e.newSeed()
+		tx.Seed, err = e.service.newSeed()
 	}
 	e.bytes += tx.SizeVT()
 	return tx, err
@@ -82,7 +85,9 @@ func (e *encoder) operation(c session.Command) (*fsmpb.Operation, error) {
 		if slices.ContainsFunc(c.Args, func(arg string) bool { return len(arg) > limit }) {
 			return nil, fsm.ErrValueTooLarge(limit)
 		}
-		e.encodeKeys(op, command, c.Args)
+		if err := e.encodeKeys(op, command, c.Args); err != nil {
+			return nil, err
+		}
 	}
 	for i, arg := range c.Args {
 		if op.Args[i] == nil {
@@ -96,21 +101,28 @@ func (e *encoder) operation(c session.Command) (*fsmpb.Operation, error) {
 	return op, nil
 }
 
-func (e *encoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Command, args []string) {
+// encodeKeys returns a detectedError if a value reveals the application's framework.
+func (e *encoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Command, args []string) error {
+	p := e.Profile()
 	for _, i := range command.KeyIndexes(args) {
-		key, pattern := e.key(args[i])
-		if op.Args[i] = []byte(key); pattern == nil {
+		key, isSession := e.key(args[i])
+		op.Args[i] = []byte(key)
+		content, written := profile.Written(command.Name, args[i:])
+		if written && p == nil {
+			if detected := e.Detect(args[i], content); detected != nil {
+				return detectedError{e.settings, detected.Name}
+			}
+		}
+		if !written || !isSession {
 			continue
 		}
-		w, ok := payload.InspectWrite(command.Name, args[i:], e.settings.UserField)
-		if !ok {
-			continue
-		}
-		hint := &fsmpb.OwnerHint{Arg: uint32(i), Owner: e.settings.Person(w.User), FreshIds: pattern.FreshIDs || w.FreshIDs}
-		if op.Hints = append(op.Hints, hint); w.OwnConnection {
-			hint.LoadedSeq = e.loadedSeq(op.Db, key)
+		if hint := e.hint(content); hint != nil {
+			if hint.Arg, op.Hints = uint32(i), append(op.Hints, hint); p != nil && p.OwnConnection {
+				hint.LoadedSeq = e.loadedSeq(op.Db, key)
+			}
 		}
 	}
+	return nil
 }
 
 func (e *encoder) loadedSeq(db uint32, key string) uint64 {

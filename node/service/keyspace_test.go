@@ -29,6 +29,8 @@ type scenario struct {
 	watches     []session.Watch
 	messages    []string
 	index       uint64
+	key         session.Key
+	backup      bytes.Buffer
 }
 
 func TestKeyspace_Scenarios(t *testing.T) {
@@ -54,10 +56,8 @@ func runScenario(t *testing.T, lines []string) {
 	sc.app = session.Application{Name: "shop", SessionPatterns: []string{"s:{id}"}, UserField: "user"}
 	created, err := sc.s.CreateApplication(t.Context(), operator, sc.app)
 	sc.ok(err)
-	sc.conn, err = sc.s.OpenKeyspace(t.Context(), session.Call{Key: created.Key}, "")
-	sc.ok(err)
-	sc.other = sc.conn.Clone()
-	defer sc.conn.Listen(func(e session.KeyspaceEvent) { sc.messages = append(sc.messages, e.Channel+" "+e.Message) })()
+	sc.key = created.Key
+	sc.connect()
 	for _, line := range lines {
 		step, want, checked := strings.Cut(line, " => ")
 		got := sc.step(step)
@@ -66,6 +66,13 @@ func runScenario(t *testing.T, lines []string) {
 			t.Fatalf("%s: got %.300s", line, got)
 		}
 	}
+}
+
+func (sc *scenario) connect() {
+	conn, err := sc.s.OpenKeyspace(sc.t.Context(), session.Call{Key: sc.key}, "")
+	sc.ok(err)
+	sc.conn, sc.other = conn, conn.Clone()
+	sc.t.Cleanup(conn.Listen(func(e session.KeyspaceEvent) { sc.messages = append(sc.messages, e.Channel+" "+e.Message) }))
 }
 
 func (sc *scenario) ok(err error) {
@@ -100,9 +107,19 @@ func (sc *scenario) step(line string) (result string) {
 		_, err = sc.s.RevokeUserSessions(ctx, operator, "shop/"+arg, session.UserSessions{})
 	case "@app":
 		sc.configure(strings.Cut(arg, " "))
+	case "@backup":
+		sc.saveBackup()
+	case "@disable":
+		_, err = sc.s.UpdateUser(ctx, operator, "shop/"+arg, session.UserChange{Disabled: new(true)})
 	case "@restore":
+		if arg == "elsewhere" {
+			now := sc.s.Now()
+			sc.s = nodetest.New(sc.t, nodetest.Options{})
+			err = sc.s.Log.Advance(now.Sub(sc.s.Now()))
+		}
 		sc.restore(session.RestoreOptions{Sessions: session.KeepSessions})
-	case "@users", "@incidents", "@messages", "@entries":
+		sc.connect()
+	case "@users", "@incidents", "@messages", "@entries", "@show":
 		return fmt.Sprint(sc.inspect(directive))
 	default:
 		return sc.exec(sc.conn, line, nil)
@@ -124,6 +141,10 @@ func (sc *scenario) inspect(what string) (all []string) {
 		for _, i := range sc.conn.Application().Usage.Incidents {
 			all = append(all, fmt.Sprintf("%s/%s/%d", i.Kind, i.Detail, i.Count))
 		}
+	case "@show":
+		a, _, err := sc.s.GetApplication(sc.t.Context(), operator, "shop")
+		sc.ok(err)
+		all = append([]string{"<" + a.Framework + ">"}, a.Warnings...)
 	case "@messages":
 		all, sc.messages = sc.messages, nil
 	case "@entries":
@@ -136,6 +157,10 @@ func (sc *scenario) configure(setting, value string, _ bool) {
 	switch setting {
 	case "patterns":
 		sc.app.SessionPatterns = strings.Fields(value)
+	case "framework":
+		sc.app.Framework, sc.app.UserField = value, ""
+	case "field":
+		sc.app.UserField = value
 	case "memory":
 		sc.app.MaxMemoryBytes, _ = strconv.ParseInt(value, 10, 64)
 	case "eviction":
@@ -149,14 +174,15 @@ func (sc *scenario) configure(setting, value string, _ bool) {
 	sc.ok(err)
 }
 
-func (sc *scenario) restore(o session.RestoreOptions) {
+func (sc *scenario) saveBackup() {
 	saved, err := sc.s.Backup(sc.t.Context(), operator)
 	sc.ok(err)
-	var file bytes.Buffer
-	sc.ok(saved.Save(&file))
+	sc.ok(saved.Save(&sc.backup))
 	saved.Release()
-	sc.exec(sc.conn, "flushall", nil)
-	_, err = sc.s.Restore(sc.t.Context(), operator, &file, o)
+}
+
+func (sc *scenario) restore(o session.RestoreOptions) {
+	_, err := sc.s.Restore(sc.t.Context(), operator, &sc.backup, o)
 	sc.ok(err)
 }
 
@@ -190,6 +216,8 @@ func splitWords(command string) (words []string) {
 		for word := range strings.FieldsSeq(part) {
 			if n, err := strconv.Atoi(strings.TrimPrefix(word, "x*")); err == nil && word[0] == 'x' {
 				word = strings.Repeat("x", n)
+			} else if word == "<10k>" {
+				word = `{"cart":"` + strings.Repeat("x", 10_000) + `"}`
 			} else if word[0] == '<' {
 				word = `{"user":"` + strings.Trim(word, "<>") + `"}`
 			}

@@ -76,7 +76,8 @@ func newMemoryCollector(m *fsm.Machine) *memoryCollector {
 		used:   desc("memory_used_bytes", "Accounted bytes of the replicated data, which count against the budget."),
 		memory: desc("application_memory_bytes", "Accounted bytes of an application.", "application"),
 		quota:  desc("application_quota_bytes", "The memory quota in force for an application.", "application"),
-		keys:   desc("application_keys", "Keys of an application by class: session, plain.", "application", "class"),
+		keys: desc("application_keys", "Keys of an application by class: session, unreadable_session, plain.",
+			"application", "class"),
 		incidents: desc("application_incidents_total",
 			"Incidents of an application in the whole cluster, by kind. `hydrastore app show` lists the details.",
 			"application", "kind"),
@@ -100,13 +101,13 @@ func (c *memoryCollector) Collect(out chan<- prometheus.Metric) {
 	for _, a := range c.fsm.Applications() {
 		gauge(c.memory, a.Usage.MemoryBytes, a.Name)
 		gauge(c.quota, a.Usage.QuotaBytes, a.Name)
-		gauge(c.keys, int64(a.Sessions), a.Name, "session")
+		gauge(c.keys, int64(a.Sessions-a.Usage.UnreadableSessions), a.Name, "session")
+		gauge(c.keys, int64(a.Usage.UnreadableSessions), a.Name, "unreadable_session")
 		gauge(c.keys, int64(a.Usage.PlainKeys), a.Name, "plain")
 		// Every series starts at zero, so that an alert on its increase sees the first incident.
-		counts := map[session.IncidentKind]int64{
-			session.IncidentUnsupported: 0, session.IncidentTooLarge: 0, session.IncidentStaleWrite: 0,
-			session.IncidentOutOfMemory: 0, session.IncidentEvicted: 0, session.IncidentScriptLimit: 0,
-			session.IncidentHiddenPattern: 0,
+		counts := map[session.IncidentKind]int64{}
+		for _, kind := range session.IncidentKinds() {
+			counts[kind] = 0
 		}
 		for _, in := range a.Usage.Incidents {
 			counts[in.Kind] += in.Count

@@ -7,6 +7,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -70,6 +71,7 @@ type Service struct {
 	touches           *touches
 	reuseDetector     *reuseDetector
 	local             *localAttributes
+	classifiers       sync.Map // application name → *classifier
 	applicationKeys   keyUses
 	incidents         pendingIncidents
 	scriptQueues      scriptQueues

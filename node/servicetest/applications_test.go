@@ -39,7 +39,8 @@ func (e *env) keepers(a session.Application) (one, other keeper) {
 }
 
 func (k keeper) try(words ...string) session.TransactionResult {
-	return k.conn.Exec(k.Context(), []session.Transaction{{Commands: []session.Command{{Name: words[0], Args: words[1:]}}}})[0]
+	tx := session.Transaction{Commands: []session.Command{{Name: words[0], Args: words[1:]}}}
+	return k.conn.Exec(k.Context(), []session.Transaction{tx})[0]
 }
 
 func (k keeper) do(words ...string) keyspace.Reply {
@@ -67,7 +68,7 @@ func (k keeper) want(what, name, text string) {
 }
 
 func sessionValue(text, user string) string {
-	return fmt.Sprintf(`{"text":%q,"passport":{"user":%q}}`, text, user)
+	return fmt.Sprintf(`{"text":%q,"cookie":{},"passport":{"user":%q}}`, text, user)
 }
 
 // set saves a session for half an hour.

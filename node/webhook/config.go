@@ -44,7 +44,7 @@ func AllEvents() []session.EventKind {
 	return []session.EventKind{
 		session.EventLogin, session.EventLoginRepeated, session.EventKeyRotated, session.EventReauthenticated,
 		session.EventSessionEnded, session.EventUserSessionsRevoked, session.EventUserCreated, session.EventUserChanged,
-		session.EventUserDeleted,
+		session.EventUserDeleted, session.EventLoginAfterRevoke,
 	}
 }
 

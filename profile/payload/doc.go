@@ -1,9 +1,7 @@
-// Package payload finds the logged-in user in the values that session libraries store. It only reads: no value makes it
-// call or look up a class.
+// Package payload reads fields from serialized session values. It never looks up or calls a class, and it is safe for
+// any input: time and memory are at most proportional to the size of the value after decompression.
 //
-// Every function is safe for any input. Reading stops at [maxNodes] parts, at a depth of [maxDepth], and at
-// [maxUnpacked] bytes from compressed data. What cannot be read has no user. The caller limits the length of a value.
-//
-// Each format has a file: json.go, php.go, igbinary.go, pickle.go, marshal.go, msgpack.go, gob.go and java.go. They all
-// build the same tree: an object for anything with parts, and plain strings for texts and whole numbers.
+// A decoded value is a string (text or an integer), a bool, nil (null or a float), [Unreadable], or a container, which
+// only a [Reader] can look into. Readers keep only the members that a path names. JSON and MessagePack are skipped
+// without being decoded; the other formats have back-references, so their readers keep an entry for each target.
 package payload

@@ -14,7 +14,9 @@ type igbinaryReader struct {
 }
 
 func igbinary(s *source) any {
-	s.take(4) // the format's version
+	if version := s.big(4); version != 1 && version != 2 {
+		s.fail()
+	}
 	return (&igbinaryReader{source: s}).value(0)
 }
 
@@ -120,7 +122,7 @@ func (r *igbinaryReader) instance(depth int) any {
 	case 0x1d, 0x1e, 0x1f: // a class with a format of its own
 		r.seen = append(r.seen, nil)
 		r.text(r.big(1 << (kind - 0x1d)))
-		return nil
+		return Unreadable{}
 	case 0x27: // a case of an enum
 		r.seen = append(r.seen, nil)
 		r.scalar(r.byte())
@@ -131,14 +133,14 @@ func (r *igbinaryReader) instance(depth int) any {
 }
 
 func (r *igbinaryReader) fields(kind byte, depth int) any {
-	fields := object{}
+	fields := &object{}
 	r.seen = append(r.seen, fields)
 	for range r.big(1 << (kind - 0x14)) {
 		if r.failed {
 			return nil
 		}
 		name, _ := r.scalar(r.byte()).(string)
-		fields[phpName(name)] = r.value(depth + 1)
+		r.put(fields, phpName(name), r.value(depth+1))
 	}
 	return fields
 }

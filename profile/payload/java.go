@@ -1,12 +1,13 @@
 package payload
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 )
 
-// javaReader reads Java's object serialization (Java Object Serialization Specification, chapter 6). It keeps fields of
-// objects, and leaves out what a class writes beside them.
+// javaReader reads Java's object serialization (Java Object Serialization Specification, chapter 6). The objects that a
+// writeObject method adds become the entries of a map, or else the elements "0", "1" and so on.
 type javaReader struct {
 	*source
 	seen []any // by handle
@@ -25,13 +26,11 @@ type javaField struct {
 	name string
 }
 
-const javaEnd = 0x78 // ends what a class writes beside its fields
-
-// javaEndMark is what content returns for javaEnd.
-type javaEndMark struct{}
+// Tags of what a writeObject method adds: primitive data, and the end.
+const javaBlock, javaLongBlock, javaEnd = 0x77, 0x7a, 0x78
 
 func java(s *source) any {
-	s.take(4) // magic and version
+	s.expect("\xac\xed\x00\x05")
 	return (&javaReader{source: s}).content(0)
 }
 
@@ -60,14 +59,9 @@ func (r *javaReader) content(depth int) any {
 	case 0x7e: // a constant of an enum
 		r.class(depth)
 		place := r.reserve()
-		r.seen[place] = r.content(depth + 1)
-		return r.seen[place]
-	case 0x77:
-		r.text(r.big(1))
-	case 0x7a:
-		r.text(r.big(4))
-	case javaEnd:
-		return javaEndMark{}
+		name := r.content(depth + 1)
+		r.seen[place] = name
+		return name
 	default:
 		r.fail()
 	}
@@ -126,15 +120,36 @@ func (r *javaReader) describe(kind byte, depth int) any {
 			class.fields = append(class.fields, field)
 		}
 	}
-	r.skipToEnd(depth)
+	r.annotation(&object{}, false, depth)
 	class.super = r.class(depth)
 	return class
 }
 
-func (r *javaReader) skipToEnd(depth int) {
-	for !r.failed && r.content(depth+1) != any(javaEndMark{}) {
-		continue
+// annotation reads what a class writes after its fields.
+func (r *javaReader) annotation(o *object, isMap bool, depth int) {
+	for !r.failed && r.peek() != javaEnd {
+		switch {
+		case r.peek() == javaBlock:
+			r.take(1)
+			r.text(r.big(1))
+		case r.peek() == javaLongBlock:
+			r.take(1)
+			r.text(r.big(4))
+		case isMap:
+			r.put(o, r.content(depth+1), r.content(depth+1))
+		default:
+			r.add(o, r.content(depth+1))
+		}
 	}
+	r.take(1)
+}
+
+func (c *javaClass) isMap() bool {
+	switch c.name {
+	case "java.util.HashMap", "java.util.TreeMap", "java.util.Hashtable", "java.util.concurrent.ConcurrentHashMap":
+		return true
+	}
+	return false
 }
 
 func (r *javaReader) object(depth int) any {
@@ -144,18 +159,20 @@ func (r *javaReader) object(depth int) any {
 		r.fail()
 		return nil
 	}
-	o := object{}
+	o := &object{}
 	r.seen[place] = o
 	r.fields(class, o, depth)
-	if boxed, ok := o["value"]; ok && strings.HasPrefix(class.name, "java.lang.") { // Long, Integer …
-		r.seen[place] = boxed
-		return boxed
+	switch {
+	case strings.HasPrefix(class.name, "java.lang."): // Long, Integer and so on
+		r.seen[place] = cmp.Or(o.get("value"), any(o))
+	case strings.HasPrefix(class.name, "java.util.Collections$"): // unmodifiable and synchronized views
+		r.seen[place] = cmp.Or(o.get("m"), o.get("c"), any(o))
 	}
-	return o
+	return r.seen[place]
 }
 
 // fields reads the fields of a class behind those of the classes that it extends.
-func (r *javaReader) fields(class *javaClass, o object, depth int) {
+func (r *javaReader) fields(class *javaClass, o *object, depth int) {
 	const written, serializable, external, blocks = 0x01, 0x02, 0x04, 0x08
 	if class == nil || !r.node(depth) {
 		return
@@ -163,12 +180,16 @@ func (r *javaReader) fields(class *javaClass, o object, depth int) {
 	r.fields(class.super, o, depth+1)
 	if class.flags&serializable != 0 {
 		for _, field := range class.fields {
-			o[field.name] = r.field(field.kind, depth)
+			next, isObject := r.peek(), field.kind == 'L' || field.kind == '['
+			if r.failed || isObject && (next == javaBlock || next == javaLongBlock || next == javaEnd) {
+				break // writeObject has not called defaultWriteObject
+			}
+			r.put(o, field.name, r.field(field.kind, depth))
 		}
 	}
 	switch {
 	case class.flags&(serializable|written) == serializable|written, class.flags&(external|blocks) == external|blocks:
-		r.skipToEnd(depth)
+		r.annotation(o, class.isMap(), depth)
 	case class.flags&external != 0:
 		r.fail() // nothing says where it ends
 	}
@@ -202,7 +223,7 @@ func (r *javaReader) field(kind byte, depth int) any {
 
 func (r *javaReader) array(depth int) any {
 	class := r.class(depth)
-	o := object{}
+	o := &object{}
 	r.remember(o)
 	if class == nil || len(class.name) < 2 {
 		r.fail()
@@ -217,7 +238,7 @@ func (r *javaReader) array(depth int) any {
 		if !r.node(depth) {
 			return nil
 		}
-		o.add(r.field(class.name[1], depth))
+		r.add(o, r.field(class.name[1], depth))
 	}
 	return o
 }

@@ -16,31 +16,42 @@ type rubyReader struct {
 }
 
 func marshal(s *source) any {
-	s.take(2) // the version
-	value := (&rubyReader{source: s}).value(0)
-	if entry, ok := value.(object); ok {
-		if held, ok := entry["@value"]; ok { // ActiveSupport::Cache::Entry up to Rails 7.0
-			if packed, ok := held.(string); ok {
-				return s.limits.decode(packed)
-			}
-			return held
-		}
-	}
-	return value
+	s.expect("\x04\x08")
+	return (&rubyReader{source: s}).value(0)
 }
 
-// railsEntry reads a cache entry of Rails 7.1 and later: signature, type, end, length of a version, version, value
-// (activesupport/lib/active_support/cache/coder.rb).
-func railsEntry(s *source) any {
-	const compressed = 0x80
-	s.take(2)
-	kind := s.byte()
-	s.take(8)
-	s.take(max(0, int(int32(s.little(4)))))
-	if kind&compressed != 0 {
-		return s.limits.decode(s.limits.inflate(s.rest))
+// railsCache reads Marshal, bare or in a cache entry (activesupport/lib/active_support/cache/coder.rb and
+// serializer_with_fallback.rb).
+func railsCache(s *source) any {
+	rest := func(compressed bool) any {
+		if compressed {
+			return s.run(s.all(), unzlib, marshal)
+		}
+		return marshal(s)
 	}
-	return s.limits.decode(s.rest)
+	switch {
+	case strings.HasPrefix(s.rest, "\x00\x11"): // 7.1: signature, type, expiry, length of the version, version
+		s.take(2)
+		kind := s.byte()
+		s.take(8)
+		s.take(max(0, int(int32(s.little(4)))))
+		return rest(kind&0x80 != 0)
+	case s.peek() <= 1: // 7.0: a list that starts with the value
+		if entry, ok := rest(s.byte() == 1).(*object); ok {
+			return entry.get("0")
+		}
+		return Unreadable{}
+	case strings.HasPrefix(s.rest, "\x04\x08o"): // 6.1: an ActiveSupport::Cache::Entry
+		entry, ok := marshal(s).(*object)
+		if !ok {
+			return Unreadable{}
+		}
+		if value := entry.get("@value"); IsContainer(value) {
+			return value
+		}
+		return s.run(entry.get("@value"), unzlib, marshal)
+	}
+	return marshal(s)
 }
 
 func (r *rubyReader) value(depth int) any {
@@ -67,7 +78,7 @@ func (r *rubyReader) value(depth int) any {
 		return r.withVariables(depth)
 	case 'u':
 		r.dumped(depth)
-		return r.remember(nil)
+		return r.remember(Unreadable{})
 	case 'C', 'e': // a subclass of a list, map or text; a value with a module
 		r.value(depth + 1)
 		return r.value(depth + 1)
@@ -90,17 +101,17 @@ func (r *rubyReader) entry(kind byte, depth int) any {
 	case 'l':
 		return r.remember(r.bignum())
 	case '[':
-		o := object{}
+		o := &object{}
 		r.remember(o)
 		for range r.count() {
 			if r.failed {
 				return nil
 			}
-			o.add(r.value(depth + 1))
+			r.add(o, r.value(depth+1))
 		}
 		return o
 	case '{', '}':
-		o := object{}
+		o := &object{}
 		r.remember(o)
 		r.pairs(o, depth)
 		if kind == '}' {
@@ -108,7 +119,7 @@ func (r *rubyReader) entry(kind byte, depth int) any {
 		}
 		return o
 	case 'o', 'S':
-		o := object{}
+		o := &object{}
 		r.remember(o)
 		r.value(depth + 1) // the class
 		r.pairs(o, depth)
@@ -133,11 +144,11 @@ func (r *rubyReader) withVariables(depth int) any {
 	if strings.HasPrefix(r.rest, "u") {
 		r.take(1)
 		r.dumped(depth)
-		r.pairs(object{}, depth)
-		return r.remember(nil)
+		r.pairs(&object{}, depth)
+		return r.remember(Unreadable{})
 	}
 	value := r.value(depth + 1)
-	r.pairs(object{}, depth)
+	r.pairs(&object{}, depth)
 	return value
 }
 
@@ -146,13 +157,13 @@ func (r *rubyReader) dumped(depth int) {
 	r.take(r.long())
 }
 
-func (r *rubyReader) pairs(o object, depth int) {
+func (r *rubyReader) pairs(o *object, depth int) {
 	for range r.count() {
 		if r.failed {
 			return
 		}
 		name := r.value(depth + 1)
-		o.put(name, r.value(depth+1))
+		r.put(o, name, r.value(depth+1))
 	}
 }
 

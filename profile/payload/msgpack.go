@@ -1,74 +1,83 @@
 package payload
 
-import (
-	"strconv"
+import "strconv"
 
-	"github.com/tinylib/msgp/msgp"
-)
-
+// msgpack decodes one level of MessagePack (github.com/msgpack/msgpack, spec.md).
 func msgpack(s *source) any {
-	value, _ := msgpackValue(s, []byte(s.rest), 0)
-	return value
+	kind, data, parts := msgpackToken(s)
+	number := source{rest: data}
+	switch {
+	case kind <= 0x7f, kind >= 0xe0:
+		return strconv.Itoa(int(int8(kind)))
+	case kind <= 0x9f, kind >= 0xdc:
+		return msgpackContainer(s, parts, kind <= 0x8f || kind >= 0xde)
+	case kind <= 0xbf, kind >= 0xd9, kind >= 0xc4 && kind <= 0xc6:
+		return data
+	case kind == 0xc2, kind == 0xc3:
+		return kind == 0xc3
+	case kind >= 0xcc && kind <= 0xcf:
+		return strconv.FormatUint(number.big(len(data)), 10)
+	case kind >= 0xd0 && kind <= 0xd3:
+		unused := 64 - 8*len(data)
+		return strconv.FormatInt(int64(number.big(len(data)))<<unused>>unused, 10)
+	case kind == 0xc0, kind == 0xca, kind == 0xcb:
+		return nil
+	}
+	return Unreadable{}
 }
 
-// msgpackValue returns the first value of in, and what follows it.
-func msgpackValue(s *source, in []byte, depth int) (value any, rest []byte) {
-	if !s.node(depth) {
-		return nil, nil
-	}
-	var err error
-	switch msgp.NextType(in) {
-	case msgp.StrType:
-		value, rest, err = msgp.ReadStringBytes(in)
-	case msgp.BinType:
-		var text []byte
-		text, rest, err = msgp.ReadBytesZC(in)
-		value = string(text)
-	case msgp.IntType:
-		var n int64
-		n, rest, err = msgp.ReadInt64Bytes(in)
-		value = strconv.FormatInt(n, 10)
-	case msgp.UintType:
-		var n uint64
-		n, rest, err = msgp.ReadUint64Bytes(in)
-		value = strconv.FormatUint(n, 10)
-	case msgp.BoolType:
-		value, rest, err = msgp.ReadBoolBytes(in)
-	case msgp.MapType, msgp.ArrayType:
-		return msgpackObject(s, in, depth)
-	default:
-		rest, err = msgp.Skip(in)
-	}
-	if err != nil {
-		s.fail()
-	}
-	return value, rest
-}
-
-func msgpackObject(s *source, in []byte, depth int) (value any, rest []byte) {
-	list := msgp.NextType(in) == msgp.ArrayType
-	header := msgp.ReadMapHeaderBytes
-	if list {
-		header = msgp.ReadArrayHeaderBytes
-	}
-	count, rest, err := header(in)
-	if err != nil {
-		s.fail()
-	}
-	o := object{}
-	for range count {
-		if s.failed {
-			return nil, nil
-		}
-		if list {
-			value, rest = msgpackValue(s, rest, depth+1)
-			o.add(value)
-			continue
-		}
+func msgpackContainer(s *source, parts uint64, isMap bool) any {
+	o := &object{}
+	for ; parts > 0 && !s.failed; parts-- {
 		var name any
-		name, rest = msgpackValue(s, rest, depth+1)
-		value, rest = msgpackValue(s, rest, depth+1)
-		o.put(name, value)
+		if isMap {
+			parts--
+			name = Unreadable{}
+			raw := skipMsgpack(s)
+			if _, _, nested := msgpackToken(&source{rest: raw}); nested == 0 {
+				name = s.run(raw, msgpack)
+			}
+		}
+		s.putLazy(o, name, skipMsgpack(s), msgpack)
 	}
-	return o, rest
+	return o
+}
+
+// skipMsgpack takes one value. It does not recurse, so it has no depth limit.
+func skipMsgpack(s *source) string {
+	start := s.rest
+	for pending := uint64(1); pending > 0 && !s.failed; pending-- {
+		_, _, parts := msgpackToken(s)
+		pending += parts
+	}
+	return start[:len(start)-len(s.rest)]
+}
+
+// msgpackToken takes a scalar with its data, or the header of a container with the number of values that follow.
+func msgpackToken(s *source) (kind byte, data string, parts uint64) {
+	switch kind = s.byte(); {
+	case kind <= 0x7f, kind >= 0xe0:
+	case kind <= 0x8f:
+		parts = 2 * uint64(kind&0x0f)
+	case kind <= 0x9f:
+		parts = uint64(kind & 0x0f)
+	case kind <= 0xbf:
+		data = s.take(int(kind & 0x1f))
+	case kind <= 0xc3:
+	case kind <= 0xc6: // bin
+		data = s.text(s.big(1 << (kind - 0xc4)))
+	case kind <= 0xc9: // ext
+		data = s.text(1 + s.big(1<<(kind-0xc7)))
+	case kind <= 0xd3: // float, uint, int
+		data = s.take(1 << (kind & 3))
+	case kind <= 0xd8: // fixext
+		data = s.take(1 + 1<<(kind-0xd4))
+	case kind <= 0xdb: // str
+		data = s.text(s.big(1 << (kind - 0xd9)))
+	case kind <= 0xdd:
+		parts = s.big(2 << (kind - 0xdc))
+	default:
+		parts = 2 * s.big(2<<(kind-0xde))
+	}
+	return kind, data, parts
 }

@@ -11,21 +11,15 @@ type phpReader struct {
 	seen []any
 }
 
-// isPHP reports whether text begins as a serialized value does, and not as the name of a session's variable.
-func isPHP(text string) bool {
-	return strings.HasPrefix(text, "N;") ||
-		len(text) > 3 && text[1] == ':' && strings.IndexByte("aOsibdCE", text[0]) >= 0
-}
-
 func phpValue(s *source) any { return (&phpReader{source: s}).value(0) }
 
 // phpSession reads the format of session.serialize_handler=php: each variable's name, a "|", and its value.
 func phpSession(s *source) any {
 	p := &phpReader{source: s}
-	variables := object{}
+	variables := &object{}
 	for len(p.rest) > 0 {
 		name := p.until('|')
-		variables[name] = p.value(1)
+		p.put(variables, name, p.value(1))
 	}
 	return variables
 }
@@ -62,14 +56,8 @@ func (p *phpReader) value(depth int) any {
 		p.quoted()
 		p.expect(":")
 		return p.fields(depth)
-	case 'C': // a class with a format of its own
-		p.quoted()
-		p.expect(":")
-		length := p.number(':')
-		p.expect("{")
-		p.take(length)
-		p.expect("}")
-		return p.remember(nil)
+	case 'C':
+		return p.serializable(depth)
 	case 'R': // the same variable; it has no number of its own
 		return p.earlier()
 	case 'r': // the same object
@@ -77,6 +65,23 @@ func (p *phpReader) value(depth int) any {
 	}
 	p.fail()
 	return nil
+}
+
+// serializable reads an instance of a class with its own format. Most such classes serialize an array.
+func (p *phpReader) serializable(depth int) any {
+	p.quoted()
+	p.expect(":")
+	length := p.number(':')
+	p.expect("{")
+	place := len(p.seen)
+	p.remember(Unreadable{})
+	inner := phpReader{&source{Reader: p.Reader, rest: p.take(length)}, p.seen}
+	p.expect("}")
+	if value := inner.value(depth + 1); !inner.failed && IsContainer(value) {
+		inner.seen[place] = value
+	}
+	p.seen = inner.seen
+	return p.seen[place]
 }
 
 func (p *phpReader) remember(value any) any {
@@ -87,8 +92,7 @@ func (p *phpReader) remember(value any) any {
 func (p *phpReader) earlier() any {
 	n := p.number(';')
 	if n < 1 || n > len(p.seen) {
-		p.fail()
-		return nil
+		return Unreadable{} // a class with its own format may have numbered values
 	}
 	return p.seen[n-1]
 }
@@ -111,7 +115,7 @@ func (p *phpReader) quoted() string {
 }
 
 func (p *phpReader) fields(depth int) any {
-	fields := object{}
+	fields := &object{}
 	p.remember(fields)
 	count := p.number(':')
 	p.expect("{")
@@ -129,7 +133,7 @@ func (p *phpReader) fields(depth int) any {
 		default:
 			p.fail()
 		}
-		fields[phpName(name)] = p.value(depth + 1)
+		p.put(fields, phpName(name), p.value(depth+1))
 	}
 	p.expect("}")
 	return fields
@@ -137,7 +141,7 @@ func (p *phpReader) fields(depth int) any {
 
 // phpName returns a property's name without its class: PHP writes private ones as "\0CLASS\0NAME".
 func phpName(name string) string {
-	if strings.HasPrefix(name, "\x00") {
+	if strings.HasPrefix(name, "\x00") && len(name) <= 2*maxNameBytes {
 		return name[strings.LastIndexByte(name, 0)+1:]
 	}
 	return name

@@ -11,14 +11,17 @@ import (
 type pickleReader struct {
 	*source
 	stack []any
-	memo  map[uint64]any
+	memo  []any
 }
 
 // mark is where a list of arguments begins on the stack.
 type mark struct{}
 
 func pickle(s *source) any {
-	p := &pickleReader{source: s, memo: map[uint64]any{}}
+	p := &pickleReader{source: s}
+	if s.peek() != 0x80 {
+		s.fail()
+	}
 	for p.node(0) {
 		op := p.byte()
 		if op == '.' {
@@ -46,11 +49,11 @@ func (p *pickleReader) step(op byte) {
 		p.push(value)
 		p.push(value)
 	case 'q':
-		p.memo[p.little(1)] = p.top()
+		p.memoize(p.little(1))
 	case 'r':
-		p.memo[p.little(4)] = p.top()
+		p.memoize(p.little(4))
 	case 0x94:
-		p.memo[uint64(len(p.memo))] = p.top()
+		p.memoize(uint64(len(p.memo)))
 	case 'h':
 		p.recall(p.little(1))
 	case 'j':
@@ -111,37 +114,37 @@ func (p *pickleReader) long(length uint64) any {
 func (p *pickleReader) container(op byte) bool {
 	switch op {
 	case '}', ']', ')', 0x8f:
-		p.push(object{})
+		p.push(&object{})
 	case 't', 'l', 0x91:
-		p.push(list(p.toMark()))
+		p.push(p.list(p.toMark()))
 	case 0x85, 0x86, 0x87:
-		p.push(list(p.popN(int(op - 0x84))))
+		p.push(p.list(p.popN(int(op - 0x84))))
 	case 'd':
 		items := p.toMark()
-		o := object{}
-		putAll(o, items)
+		o := &object{}
+		p.putAll(o, items)
 		p.push(o)
 	case 'a':
 		value := p.pop()
-		if o, ok := p.top().(object); ok {
-			o.add(value)
+		if o, ok := p.top().(*object); ok {
+			p.add(o, value)
 		}
 	case 'e', 0x90:
 		items := p.toMark()
-		if o, ok := p.top().(object); ok {
+		if o, ok := p.top().(*object); ok {
 			for _, item := range items {
-				o.add(item)
+				p.add(o, item)
 			}
 		}
 	case 's':
 		pair := p.popN(2)
-		if o, ok := p.top().(object); ok {
-			putAll(o, pair)
+		if o, ok := p.top().(*object); ok {
+			p.putAll(o, pair)
 		}
 	case 'u':
 		items := p.toMark()
-		if o, ok := p.top().(object); ok {
-			putAll(o, items)
+		if o, ok := p.top().(*object); ok {
+			p.putAll(o, items)
 		}
 	default:
 		return false
@@ -154,25 +157,20 @@ func (p *pickleReader) instance(op byte) bool {
 	case 'c': // a class or function by name
 		p.until('\n')
 		p.until('\n')
-		p.push(object{})
+		p.push(&object{nonEmpty: true})
 	case 0x93: // the same, with both names on the stack
 		p.popN(2)
-		p.push(object{})
+		p.push(&object{nonEmpty: true})
 	case 'R', 0x81: // callable, arguments
 		p.popN(2)
-		p.push(object{})
+		p.push(&object{nonEmpty: true})
 	case 0x92:
 		p.popN(3)
-		p.push(object{})
+		p.push(&object{nonEmpty: true})
 	case 'b': // the state of an instance
-		state, _ := p.pop().(object)
-		if o, ok := p.top().(object); ok {
-			for name, value := range state {
-				if !p.node(0) { // one state can be set many times
-					break
-				}
-				o[name] = value
-			}
+		state, isObject := p.pop().(*object)
+		if o, ok := p.top().(*object); ok && isObject && o.last == nil {
+			o.last = state.last
 		}
 	default:
 		return false
@@ -180,28 +178,39 @@ func (p *pickleReader) instance(op byte) bool {
 	return true
 }
 
-func list(items []any) object {
-	o := object{}
+func (p *pickleReader) list(items []any) *object {
+	o := &object{}
 	for _, item := range items {
-		o.add(item)
+		p.add(o, item)
 	}
 	return o
 }
 
-func putAll(o object, pairs []any) {
+func (p *pickleReader) putAll(o *object, pairs []any) {
 	for i := 0; i+1 < len(pairs); i += 2 {
-		o.put(pairs[i], pairs[i+1])
+		p.put(o, pairs[i], pairs[i+1])
 	}
 }
 
 func (p *pickleReader) push(value any) { p.stack = append(p.stack, value) }
 
-func (p *pickleReader) recall(n uint64) {
-	value, ok := p.memo[n]
-	if !ok {
+// memoize numbers the top of the stack. Python 3 counts from 0, Python 2 from 1.
+func (p *pickleReader) memoize(n uint64) {
+	if n == 1 && p.memo == nil {
+		p.memo = []any{nil}
+	}
+	if n != uint64(len(p.memo)) {
 		p.fail()
 	}
-	p.push(value)
+	p.memo = append(p.memo, p.top())
+}
+
+func (p *pickleReader) recall(n uint64) {
+	if n >= uint64(len(p.memo)) {
+		p.fail()
+		return
+	}
+	p.push(p.memo[n])
 }
 
 func (p *pickleReader) top() any {

@@ -483,16 +483,22 @@ type Application struct {
 	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
 	Eviction Eviction `json:"eviction"`
 
+	// Framework The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+	Framework Framework `json:"framework"`
+
 	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
 	MaxMemoryBytes MaxMemoryBytes `json:"max_memory_bytes"`
 	Name           string         `json:"name"`
 	People         string         `json:"people"`
 	Policy         string         `json:"policy"`
 
+	// Profile The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
+	Profile Profile `json:"profile"`
+
 	// Scripts Whether it may run Lua scripts. True for a new application.
 	Scripts bool `json:"scripts"`
 
-	// SessionPatterns The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+	// SessionPatterns The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
 	// for any text, as in `myapp:{id}`. All other keys are plain.
 	SessionPatterns SessionPatterns `json:"session_patterns"`
 
@@ -500,8 +506,11 @@ type Application struct {
 	Sessions int              `json:"sessions"`
 	Usage    ApplicationUsage `json:"usage"`
 
-	// UserField Empty: where well-known frameworks name the user.
+	// UserField Empty: as in the profile.
 	UserField string `json:"user_field"`
+
+	// Warnings Why a revocation may leave a user of this application logged in, and the remedy.
+	Warnings []string `json:"warnings"`
 }
 
 // ApplicationChange defines model for ApplicationChange.
@@ -509,6 +518,9 @@ type ApplicationChange struct {
 	// Eviction The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
 	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
 	Eviction *Eviction `json:"eviction,omitempty"`
+
+	// Framework The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+	Framework *Framework `json:"framework,omitempty"`
 
 	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
 	MaxMemoryBytes *MaxMemoryBytes `json:"max_memory_bytes,omitempty"`
@@ -520,14 +532,17 @@ type ApplicationChange struct {
 	// Policy Of its sessions. Left out, `application`.
 	Policy *string `json:"policy,omitempty"`
 
+	// Profile The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
+	Profile *Profile `json:"profile,omitempty"`
+
 	// Scripts Whether it may run Lua scripts. True for a new application.
 	Scripts *bool `json:"scripts,omitempty"`
 
-	// SessionPatterns The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+	// SessionPatterns The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
 	// for any text, as in `myapp:{id}`. All other keys are plain.
 	SessionPatterns *SessionPatterns `json:"session_patterns,omitempty"`
 
-	// UserField Where a session's value names its user, such as `passport.user`. Left out, where well-known frameworks do. `none`: nowhere.
+	// UserField Where a session's value names its user, such as `passport.user`. Left out, as in the profile. `none`: nowhere.
 	UserField *string `json:"user_field,omitempty"`
 }
 
@@ -548,6 +563,12 @@ type ApplicationUsage struct {
 
 	// QuotaBytes The quota in force. 0 until the cluster has a memory budget.
 	QuotaBytes int64 `json:"quota_bytes"`
+
+	// UnreadableSessions Sessions whose last value the profile could not parse.
+	UnreadableSessions int `json:"unreadable_sessions"`
+
+	// UserSessions Sessions with a recognised user.
+	UserSessions int `json:"user_sessions"`
 }
 
 // AttributePatch Null removes, any other value replaces whole.
@@ -721,6 +742,9 @@ type EndedIdentity struct {
 // those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
 type Eviction string
 
+// Framework The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+type Framework = string
+
 // Health defines model for Health.
 type Health struct {
 	// Status `ok` or `ready`.
@@ -793,7 +817,7 @@ type Incident struct {
 	// Detail A command's name, a session prefix or a key class; never a key or value.
 	Detail string `json:"detail"`
 
-	// Kind `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit` or `hidden_pattern`.
+	// Kind `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`, `login_after_revoke` or `hidden_pattern`.
 	Kind   string    `json:"kind"`
 	LastAt time.Time `json:"last_at"`
 }
@@ -809,6 +833,9 @@ type IssuedApplication struct {
 	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
 	Eviction Eviction `json:"eviction"`
 
+	// Framework The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+	Framework Framework `json:"framework"`
+
 	// Key The secret. Shown here and never again.
 	Key string `json:"key"`
 
@@ -818,10 +845,13 @@ type IssuedApplication struct {
 	People         string         `json:"people"`
 	Policy         string         `json:"policy"`
 
+	// Profile The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
+	Profile Profile `json:"profile"`
+
 	// Scripts Whether it may run Lua scripts. True for a new application.
 	Scripts bool `json:"scripts"`
 
-	// SessionPatterns The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+	// SessionPatterns The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
 	// for any text, as in `myapp:{id}`. All other keys are plain.
 	SessionPatterns SessionPatterns `json:"session_patterns"`
 
@@ -829,8 +859,11 @@ type IssuedApplication struct {
 	Sessions int              `json:"sessions"`
 	Usage    ApplicationUsage `json:"usage"`
 
-	// UserField Empty: where well-known frameworks name the user.
+	// UserField Empty: as in the profile.
 	UserField string `json:"user_field"`
+
+	// Warnings Why a revocation may leave a user of this application logged in, and the remedy.
+	Warnings []string `json:"warnings"`
 }
 
 // IssuedSession defines model for IssuedSession.
@@ -1090,6 +1123,9 @@ type NewApplication struct {
 	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
 	Eviction *Eviction `json:"eviction,omitempty"`
 
+	// Framework The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+	Framework *Framework `json:"framework,omitempty"`
+
 	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
 	MaxMemoryBytes *MaxMemoryBytes `json:"max_memory_bytes,omitempty"`
 
@@ -1103,14 +1139,17 @@ type NewApplication struct {
 	// Policy Of its sessions. Left out, `application`.
 	Policy *string `json:"policy,omitempty"`
 
+	// Profile The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
+	Profile *Profile `json:"profile,omitempty"`
+
 	// Scripts Whether it may run Lua scripts. True for a new application.
 	Scripts *bool `json:"scripts,omitempty"`
 
-	// SessionPatterns The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+	// SessionPatterns The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
 	// for any text, as in `myapp:{id}`. All other keys are plain.
 	SessionPatterns *SessionPatterns `json:"session_patterns,omitempty"`
 
-	// UserField Where a session's value names its user, such as `passport.user`. Left out, where well-known frameworks do. `none`: nowhere.
+	// UserField Where a session's value names its user, such as `passport.user`. Left out, as in the profile. `none`: nowhere.
 	UserField *string `json:"user_field,omitempty"`
 }
 
@@ -1309,6 +1348,9 @@ type Problem struct {
 // ProblemCode defines model for Problem.Code.
 type ProblemCode string
 
+// Profile The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
+type Profile = string
+
 // Proof defines model for Proof.
 type Proof struct {
 	// Password Left out by a service that answers for the user.
@@ -1439,7 +1481,7 @@ type SessionPage struct {
 	SessionsNode *SessionsNode `json:"sessions_node,omitempty"`
 }
 
-// SessionPatterns The names of the application's session keys, in addition to those of well-known libraries. `{id}` stands for the session id and `*`
+// SessionPatterns The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
 // for any text, as in `myapp:{id}`. All other keys are plain.
 type SessionPatterns = []string
 

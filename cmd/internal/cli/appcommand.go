@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -26,11 +27,19 @@ func (p *Program) appCommand() *cobra.Command {
 type appFlags struct {
 	sessionPatterns                     []string
 	policy, userField, people, eviction string
+	framework, profile                  string
 	maxMemory                           config.Size
 	scripts                             bool
 }
 
 func (f *appFlags) define(c *cobra.Command) {
+	c.Flags().StringVar(&f.framework, "framework", "",
+		"built-in profile, such as laravel (default: detected at the first login)")
+	c.Flags().Func("profile-file", "YAML `file` with an own profile", func(name string) error {
+		source, err := os.ReadFile(name)
+		f.profile = string(source)
+		return err
+	})
 	c.Flags().StringArrayVar(&f.sessionPatterns, "session-pattern", nil, "name of its session keys, such as myapp:{id}; "+
 		"* matches any text. Repeatable; '' clears the list. Not needed for the default names of well-known libraries")
 	c.Flags().Var(&f.maxMemory, "max-memory", "memory quota, such as 256MiB (default: 0, an equal share of the budget)")
@@ -39,7 +48,7 @@ func (f *appFlags) define(c *cobra.Command) {
 	c.Flags().BoolVar(&f.scripts, "scripts", true, "allow Lua scripts; --scripts=false rejects them")
 	c.Flags().StringVar(&f.policy, "policy", "", "policy of its sessions (default: application)")
 	c.Flags().StringVar(&f.userField, "user-field", "", "where a session's value names its user, such as passport.user; "+
-		"none = nowhere (default: where well-known frameworks do)")
+		"none = nowhere (default: as in the profile)")
 	c.Flags().StringVar(&f.people, "people", "", "name of the table of users, where applications share one; "+
 		"cluster = the "+
 		"users of this cluster (default: the application's own)")
@@ -47,6 +56,9 @@ func (f *appFlags) define(c *cobra.Command) {
 
 // over changes what the flags name.
 func (f *appFlags) over(c *cobra.Command, a session.Application) session.Application {
+	if c.Flags().Changed("framework") || c.Flags().Changed("profile-file") {
+		a.Framework, a.Profile = f.framework, f.profile
+	}
 	if c.Flags().Changed("session-pattern") {
 		a.SessionPatterns = slices.DeleteFunc(f.sessionPatterns, func(p string) bool { return p == "" })
 	}
@@ -122,7 +134,7 @@ func (p *Program) appSetCommand() *cobra.Command {
 	var flags appFlags
 	c := &cobra.Command{
 		Use: "set NAME", Short: "Change an application", Args: cobra.ExactArgs(1),
-		Long: "Changes what is named and leaves the rest. Sessions that live stay as they are.",
+		Long: "Changes the given settings. A change of the profile, patterns or users reclassifies the stored keys.",
 	}
 	flags.define(c)
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {

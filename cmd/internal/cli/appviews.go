@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -13,6 +14,9 @@ import (
 
 type appView struct {
 	Name            string    `json:"name"`
+	Framework       string    `json:"framework"`
+	Profile         string    `json:"profile,omitempty"`
+	Warnings        []string  `json:"warnings,omitempty"`
 	SessionPatterns []string  `json:"session_patterns"`
 	MaxMemoryBytes  int64     `json:"max_memory_bytes"`
 	Eviction        string    `json:"eviction"`
@@ -26,10 +30,12 @@ type appView struct {
 }
 
 type usageView struct {
-	MemoryBytes int64          `json:"memory_bytes"`
-	QuotaBytes  int64          `json:"quota_bytes"`
-	PlainKeys   int            `json:"plain_keys"`
-	Incidents   []incidentView `json:"incidents"`
+	MemoryBytes        int64          `json:"memory_bytes"`
+	QuotaBytes         int64          `json:"quota_bytes"`
+	UserSessions       int            `json:"user_sessions"`
+	UnreadableSessions int            `json:"unreadable_sessions"`
+	PlainKeys          int            `json:"plain_keys"`
+	Incidents          []incidentView `json:"incidents"`
 }
 
 type incidentView struct {
@@ -55,7 +61,11 @@ func viewOfApp(a session.Application) appView {
 		Name: a.Name, SessionPatterns: append([]string{}, a.SessionPatterns...), MaxMemoryBytes: a.MaxMemoryBytes,
 		Eviction: string(a.Eviction), Scripts: !a.ScriptsDisabled, Policy: a.Policy, UserField: a.UserField,
 		People: a.People, Sessions: a.Sessions, CreatedAt: a.CreatedAt.UTC(),
-		Usage: usageView{MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, Incidents: incidents},
+		Framework: a.Framework, Profile: a.Profile, Warnings: a.Warnings,
+		Usage: usageView{
+			UserSessions: u.UserSessions, UnreadableSessions: u.UnreadableSessions,
+			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, Incidents: incidents,
+		},
 	}
 }
 
@@ -85,6 +95,7 @@ func appDetails(a session.Application) *table {
 	t.add("name", a.Name)
 	t.add("created", instant(a.CreatedAt))
 	t.add("policy", a.Policy)
+	t.add("framework", frameworkText(a))
 	t.add("session patterns", strings.Join(a.SessionPatterns, " "))
 	t.add("user field", a.UserField)
 	t.add("people", a.People)
@@ -92,7 +103,8 @@ func appDetails(a session.Application) *table {
 	t.add("max memory", maxMemory)
 	t.add("eviction", string(a.Eviction))
 	t.add("memory", memoryText(a.Usage.MemoryBytes, a.Usage.QuotaBytes))
-	t.add("sessions", strconv.Itoa(a.Sessions))
+	t.add("sessions", fmt.Sprintf("%d (%d with a user, %d unreadable)",
+		a.Sessions, a.Usage.UserSessions, a.Usage.UnreadableSessions))
 	t.add("plain keys", strconv.Itoa(a.Usage.PlainKeys))
 	if len(a.Usage.Incidents) == 0 {
 		t.add("incidents", "none")
@@ -101,7 +113,17 @@ func appDetails(a session.Application) *table {
 		t.add("incident", fmt.Sprintf("%s %s (%s, last %s)",
 			in.Kind, in.Detail, plural(int(in.Count), "time"), instant(in.LastAt)))
 	}
+	for _, warning := range a.Warnings {
+		t.add("warning", warning)
+	}
 	return t
+}
+
+func frameworkText(a session.Application) string {
+	if a.Profile != "" {
+		return "own profile (-o json shows it)"
+	}
+	return cmp.Or(a.Framework, "not detected yet")
 }
 
 // memoryText formats used bytes and their limit; 0 = no limit.

@@ -155,10 +155,12 @@ With --all it ends every session of the cluster that is not permanent, your own 
 		if err != nil {
 			return err
 		}
+		warnings := r.revocationWarnings(ctx, filter)
 		revoked, err := revoke(ctx, r, args, filter, all)
 		if err != nil {
 			return err
 		}
+		defer r.warn(warnings)
 		return r.say(
 			revokedView{Revoked: revoked.Count, SessionsNode: revoked.Node},
 			"%s",

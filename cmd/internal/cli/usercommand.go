@@ -235,9 +235,13 @@ func (p *Program) userShowCommand() *cobra.Command {
 func (p *Program) userSwitchCommand(verb string, disabled bool, short string) *cobra.Command {
 	c := &cobra.Command{Use: verb + " NAME", Short: short, Args: cobra.ExactArgs(1)}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+		warnings := r.revocationWarnings(ctx, session.Filter{User: args[0]})
 		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Disabled: &disabled})
 		if err != nil {
 			return err
+		}
+		if disabled {
+			defer r.warn(warnings)
 		}
 		return r.say(viewOfUser(changed.User), "user %s is %sd", changed.Name, verb)
 	})

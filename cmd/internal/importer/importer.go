@@ -22,6 +22,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/hydrastore/hydrastore/profile"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -70,7 +71,7 @@ type run struct {
 	from     *goredis.Client // the server that is being read
 	to       *goredis.Client
 	notes    *notes
-	patterns session.KeyPatterns
+	patterns *profile.Classifier
 
 	mu      sync.Mutex
 	summary Summary
@@ -78,14 +79,17 @@ type run struct {
 
 // Run imports everything once. An error leaves what was brought until then.
 func Run(ctx context.Context, o Options) (Summary, error) {
+	patterns, err := profile.New(profile.Options{})
+	if err != nil {
+		return Summary{}, err
+	}
 	r := &run{
-		options: o, to: newTarget(o.To), patterns: session.NewKeyPatterns(nil), summary: Summary{Refused: map[string]int{}},
+		options: o, to: newTarget(o.To), patterns: patterns, summary: Summary{Refused: map[string]int{}},
 	}
 	defer r.to.Close()
 	if err := r.to.Ping(ctx).Err(); err != nil {
 		return r.summary, fmt.Errorf("ask Hydrastore at %s: %w", o.To.Addr, err)
 	}
-	var err error
 	if r.notes, err = openNotes(o.Notes, o.To); err != nil {
 		return r.summary, err
 	}
@@ -181,8 +185,8 @@ func (r *run) isSession(name string) bool {
 	if len(r.options.Prefixes) > 0 {
 		return slices.ContainsFunc(r.options.Prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 	}
-	pattern, _ := r.patterns.Match(name)
-	return r.options.AllNames || pattern != nil
+	_, isSession := r.patterns.Match(name)
+	return r.options.AllNames || isSession
 }
 
 // isLock recognises the locks of phpredis, oauth2-proxy, CodeIgniter and hand-written code. A lock's holder releases it

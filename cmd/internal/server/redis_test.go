@@ -62,7 +62,8 @@ func TestRedisProtocol(t *testing.T) {
 	}
 	key, _ := address.User.Password()
 	for _, words := range [][]string{
-		{"AUTH", address.User.Username(), key}, {"SET", "sess:" + strings.Repeat("a", 32), `{"passport":{"user":"42"}}`},
+		{"AUTH", address.User.Username(), key},
+		{"SET", "sess:" + strings.Repeat("a", 32), `{"cookie":{},"passport":{"user":"42"}}`},
 	} {
 		if answer := send(words...); answer != "+OK" {
 			t.Fatalf("%s: %s", words[0], answer)

@@ -1,17 +1,18 @@
-package session_test
+package profile_test
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/profile"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestKeyPatterns_Match(t *testing.T) {
+func TestMatch_WithoutProfile(t *testing.T) {
 	t.Parallel()
 	id, digest := strings.Repeat("aB3x", 16), strings.Repeat("0f", 32)
 	const uuid, plain = "0b9d1a52-6a7e-4c0e-9d35-2f6f3f0c1e77", "(plain)"
-	patterns := session.NewKeyPatterns([]string{"{id:16}", "*:web:{id}.json"})
+	c := classifier(t, profile.Options{Patterns: []string{"{id:16}", "*:web:{id}.json"}})
 	for name, want := range map[string]string{
 		"sess:" + id[:32]:                                     "sess:",
 		"sess:count":                                          plain,
@@ -34,8 +35,8 @@ func TestKeyPatterns_Match(t *testing.T) {
 		"eu:web:.json":                                        plain,
 		"":                                                    plain,
 	} {
-		pattern, got := patterns.Match(name)
-		if pattern == nil {
+		got, ok := c.Match(name)
+		if !ok {
 			got = plain
 		}
 		if got != want {
@@ -44,14 +45,43 @@ func TestKeyPatterns_Match(t *testing.T) {
 	}
 }
 
-func TestParseKeyPattern_RejectsInvalid(t *testing.T) {
+func TestNew_RejectsInvalidPatterns(t *testing.T) {
 	t.Parallel()
 	for _, pattern := range []string{
 		"", "sess:", "sess:*", "{id", "{idx}", "{id:0}", "{id:x}", "{id:257}", "{id}{id}", "*{id}", "a*b{id}", "{id}*",
 		"\xff{id}", strings.Repeat("p", 65) + "{id}",
 	} {
-		if _, err := session.ParseKeyPattern(pattern); session.CodeOf(err) != session.CodeInvalid {
+		_, err := profile.New(profile.Options{Patterns: []string{pattern}})
+		if session.CodeOf(err) != session.CodeInvalid {
 			t.Errorf("%q: got %v", pattern, err)
 		}
 	}
+}
+
+func TestMatch_Alphabets(t *testing.T) {
+	t.Parallel()
+	for pattern, names := range map[string][2]string{
+		"{id:4:hex}":   {"09af", "09ag"},
+		"{id:4:mixed}": {"09aF", "09af"},
+		"{id:4+}":      {"abcde", "abc"},
+		"{id:4:any}":   {"a!%.", "a!%.."},
+		"{id:uuid}":    {"0b9d1a52-6a7e-4c0e-9d35-2f6f3f0c1e77", "0b9d1a526-a7e-4c0e-9d35-2f6f3f0c1e77"},
+		"*:{id:2}":     {strings.Repeat("p", 63) + ":ab", strings.Repeat("p", 64) + ":ab"},
+	} {
+		c := classifier(t, profile.Options{Patterns: []string{pattern}})
+		for i, name := range names {
+			if _, ok := c.Match(name); ok != (i == 0) {
+				t.Errorf("%s matches %s: %v", pattern, name, ok)
+			}
+		}
+	}
+}
+
+func classifier(t testing.TB, o profile.Options) *profile.Classifier {
+	t.Helper()
+	c, err := profile.New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
 }

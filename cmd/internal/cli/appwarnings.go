@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// revocationWarnings returns the warnings of the applications in which a revocation may leave users logged in. It is
+// called before the revocation, which changes the counts.
+func (r *remote) revocationWarnings(ctx context.Context, f session.Filter) (warnings []string) {
+	user, _ := session.FoldOwner(f.User)
+	realm, _, ofApplication := strings.Cut(user, session.PeopleMark)
+	if !ofApplication && f.Application == "" {
+		return nil
+	}
+	all, _, err := r.ListApplications(ctx)
+	if err != nil {
+		return []string{"the applications could not be checked: " + err.Error()}
+	}
+	found := false
+	for _, a := range all {
+		if ofApplication && cmp.Or(a.People, a.Name) == realm || strings.EqualFold(a.Name, f.Application) {
+			found = true
+			for _, warning := range a.Warnings {
+				warnings = append(warnings, a.Name+": "+warning)
+			}
+		}
+	}
+	if !found {
+		return []string{"no application has such users; see hydrastore app list"}
+	}
+	return warnings
+}
+
+func (r *remote) warn(warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(r.program.Stderr, "warning:", warning)
+	}
+}

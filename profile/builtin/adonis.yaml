@@ -1,0 +1,8 @@
+name: adonis
+title: AdonisJS
+keys: ["{id:uuid}", "{id:24}", "{id:25}"]
+encodings: [json]
+markers: [message, purpose]
+user: [message.auth_web]
+caveats:
+  - A remember-me cookie logs a revoked user in again; also delete the user's rows in remember_me_tokens.

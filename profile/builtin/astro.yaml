@@ -1,0 +1,6 @@
+name: astro
+title: Astro
+keys: ["{id:uuid}"]
+encodings: [devalue]
+markers: ["*.data"] # session.set("user", …) is at user.data
+detect: markers

@@ -1,0 +1,8 @@
+name: authelia
+title: Authelia
+keys: ["authelia-session:{id:32:any}"]
+encodings: [text]
+opaque: true
+detect: markers
+caveats:
+  - Sessions are encrypted, so users are not recognised; disable the user in the authentication backend.

@@ -1,0 +1,4 @@
+name: gob
+title: Any gob value
+encodings: [gob]
+detect: fallback

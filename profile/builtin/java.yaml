@@ -1,0 +1,4 @@
+name: java
+title: Any serialized Java value
+encodings: [java]
+detect: fallback

@@ -1,0 +1,4 @@
+name: json
+title: Any JSON value
+encodings: [json]
+detect: fallback

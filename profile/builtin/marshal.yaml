@@ -1,0 +1,4 @@
+name: marshal
+title: Any Ruby Marshal value
+encodings: [rails-cache]
+detect: fallback

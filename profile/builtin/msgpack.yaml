@@ -1,0 +1,4 @@
+name: msgpack
+title: Any MessagePack value
+encodings: [msgpack]
+detect: fallback

@@ -1,0 +1,4 @@
+name: pickle
+title: Any pickle value
+encodings: [pickle]
+detect: fallback

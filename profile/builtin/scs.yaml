@@ -1,0 +1,6 @@
+name: scs
+title: alexedwards/scs
+keys: ["scs:session:{id:16+}"]
+encodings: [scs]
+detect: markers
+fresh_ids: true

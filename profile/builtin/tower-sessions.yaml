@@ -1,0 +1,5 @@
+name: tower-sessions
+title: tower-sessions with axum-login
+keys: ["{id:22}"]
+encodings: [msgpack]
+user: ["1|data.[axum-login.data].user_id"]

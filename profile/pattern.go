@@ -1,0 +1,124 @@
+package profile
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const maxIDBytes = 256
+
+// pattern describes the whole name of a session key. A prefix would not do: locks and caches share theirs with
+// sessions.
+type pattern struct {
+	anyStart       bool
+	prefix, suffix string
+	minID, maxID   int
+	alphabet       string // "", "hex", "mixed", "uuid" or "any"
+}
+
+var patternSyntax = regexp.MustCompile(`^(\*?)([^*]*)\{id(?::(\d+)(\+?))?(?::(hex|mixed|uuid|any))?\}([^*]*)$`)
+
+func parsePattern(text string) (pattern, error) {
+	m := patternSyntax.FindStringSubmatch(text)
+	if m == nil || strings.Count(text, "{id") != 1 || m[1] != "" && m[2] == "" {
+		return pattern{}, errors.New(`must contain {id} once, and * only before leading text, as in "*:sess:{id:32}"`)
+	}
+	p := pattern{anyStart: m[1] != "", prefix: m[2], suffix: m[6], minID: 1, maxID: maxIDBytes, alphabet: m[5]}
+	if m[3] != "" {
+		if p.minID, _ = strconv.Atoi(m[3]); m[4] == "" {
+			p.maxID = p.minID
+		}
+	}
+	if p.alphabet == "uuid" {
+		p.minID, p.maxID = 36, 36
+	}
+	switch {
+	case p.minID < 1 || p.minID > maxIDBytes:
+		return p, fmt.Errorf("must have an id of 1 to %d characters", maxIDBytes)
+	case len(text) > session.MaxPatternBytes || len(p.prefix) > session.MaxPrefixBytes || !utf8.ValidString(text):
+		return p, fmt.Errorf("must be UTF-8 of at most %d bytes, %d of them before {id}",
+			session.MaxPatternBytes, session.MaxPrefixBytes)
+	}
+	return p, nil
+}
+
+// match returns the part of a name before the id.
+func (p *pattern) match(name string) (prefix string, ok bool) {
+	end := len(name) - len(p.suffix)
+	start := len(p.prefix)
+	switch {
+	case end-start < p.minID:
+		return "", false
+	case p.anyStart && p.minID == p.maxID:
+		start = end - p.minID
+	case p.anyStart:
+		start += strings.LastIndex(name[:min(end-p.minID, session.MaxPrefixBytes)], p.prefix)
+	}
+	prefix = name[:start]
+	return prefix, end-start <= p.maxID && p.matchesPrefix(prefix) && name[end:] == p.suffix &&
+		p.matchesID(name[start:end])
+}
+
+func (p *pattern) matchesPrefix(prefix string) bool {
+	return prefix == p.prefix || p.anyStart && len(prefix) <= session.MaxPrefixBytes && strings.HasSuffix(prefix, p.prefix)
+}
+
+func (p *pattern) matchesID(id string) bool {
+	var upper, beyondHex bool
+	var punctuation int
+	for _, c := range []byte(id) {
+		switch {
+		case 'a' <= c && c <= 'f' || '0' <= c && c <= '9':
+		case 'g' <= c && c <= 'z':
+			beyondHex = true
+		case 'A' <= c && c <= 'Z':
+			upper, beyondHex = true, true
+		case strings.IndexByte("_-,=+/", c) >= 0:
+			punctuation++
+		default:
+			return p.alphabet == "any"
+		}
+	}
+	switch p.alphabet {
+	case "hex":
+		return !beyondHex && punctuation == 0
+	case "mixed":
+		return upper && punctuation == 0
+	case "uuid":
+		return !beyondHex && punctuation == 4 && id[8] == '-' && id[13] == '-' && id[18] == '-' && id[23] == '-'
+	}
+	return !strings.HasSuffix(id, "_LOCK") // as phpredis names the lock of a session
+}
+
+type patterns []pattern
+
+func (all patterns) match(name string) (prefix string, ok bool) {
+	for i := range all {
+		if prefix, ok := all[i].match(name); ok {
+			return prefix, true
+		}
+	}
+	return "", false
+}
+
+func (all patterns) matchesPrefix(prefix string) bool {
+	return slices.ContainsFunc(all, func(p pattern) bool { return p.matchesPrefix(prefix) })
+}
+
+// union returns a new list without duplicates.
+func (all patterns) union(more patterns) patterns {
+	all = slices.Clip(all)
+	for _, p := range more {
+		if !slices.Contains(all, p) {
+			all = append(all, p)
+		}
+	}
+	return all
+}

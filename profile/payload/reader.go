@@ -1,0 +1,168 @@
+package payload
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	// maxDepth bounds the stack of the recursive decoders: PHP, igbinary, Marshal, Java and gob. Applications stop far
+	// earlier: PHP's unserialize at 4,096 levels, Go's JSON at 10,000, Ruby and Java at the end of their stacks.
+	maxDepth = 100_000
+	// maxInflatedBytes bounds what is decompressed for one value.
+	maxInflatedBytes = 8 << 20
+	// maxIndex bounds the elements of a list that a path can select.
+	maxIndex = 100
+	// workPerByte stops values whose back-references would cause more than linear work.
+	workPerByte = 32
+	minWork     = 4096
+)
+
+// Unreadable stands for a value that exists but cannot be decoded.
+type Unreadable struct{}
+
+// object is a map, a list or an instance of a class. The members of a list are named "0", "1" and so on. An object can
+// contain itself.
+type object struct {
+	last     *member // of those that the filter keeps
+	elements int32
+	nonEmpty bool
+}
+
+type member struct {
+	name     string
+	value    any
+	previous *member
+}
+
+func (o *object) get(name string) any {
+	for m := o.last; m != nil; m = m.previous {
+		if m.name == name {
+			return m.value
+		}
+	}
+	return nil
+}
+
+// lazy is a member that is decoded only when a path reaches it.
+type lazy func() any
+
+// IsContainer reports whether a value is a map, a list or an instance.
+func IsContainer(value any) bool {
+	_, ok := value.(*object)
+	return ok
+}
+
+// IsEmpty reports whether a value is null, false, "" or a container without members.
+func IsEmpty(value any) bool {
+	o, ok := value.(*object)
+	return ok && !o.nonEmpty || value == nil || value == false || value == ""
+}
+
+// Reader reads one stored value. It is not safe for concurrent use.
+type Reader struct {
+	filter   *Filter
+	work     int // that remains
+	inflated int
+	nested   map[*member]any // decoded strings
+}
+
+// NewReader returns a reader that keeps the members which pass the filter.
+func NewReader(filter *Filter) *Reader { return &Reader{filter: filter, work: minWork} }
+
+// String decodes a Redis string.
+func (r *Reader) String(text string, encoding Encoding) any {
+	r.work += workPerByte * len(text)
+	return r.decode(text, encoding)
+}
+
+// Hash returns a container for the alternating fields and values of a Redis hash.
+func (r *Reader) Hash(elements iter.Seq[string]) any {
+	o := &object{}
+	field, isValue := "", false
+	for element := range elements {
+		if r.work += workPerByte * len(element); isValue {
+			r.put(o, field, element)
+		}
+		field, isValue = element, !isValue
+	}
+	return o
+}
+
+// Find returns the values at a path, with [Unreadable] for each branch that cannot be followed. Members that match one
+// glob are ordered by name; of members with the same name, the last counts.
+func (r *Reader) Find(value any, path Path) []any {
+	if len(path) == 0 || value == (Unreadable{}) {
+		return []any{value}
+	}
+	o, ok := value.(*object)
+	if !ok {
+		return nil
+	}
+	var found []any
+	for _, glob := range path[0].Names {
+		for _, m := range r.members(o, glob) {
+			// One result decides, so a limit keeps shared containers from multiplying them.
+			if len(found) < maxIndex {
+				found = append(found, r.Find(r.open(m, path[0].Encoding), path[1:])...)
+			}
+		}
+	}
+	if r.work < 0 {
+		return []any{Unreadable{}}
+	}
+	return found
+}
+
+func (r *Reader) members(o *object, glob string) []*member {
+	var all []*member
+	for m := o.last; m != nil && r.spend(1+len(m.name)); m = m.previous {
+		if matches(glob, m.name) {
+			all = append(all, m)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *member) int { return strings.Compare(a.name, b.name) })
+	return slices.CompactFunc(all, func(a, b *member) bool { return a.name == b.name })
+}
+
+func (r *Reader) open(m *member, encoding Encoding) any {
+	if decode, ok := m.value.(lazy); ok {
+		m.value = decode()
+	}
+	text, ok := m.value.(string)
+	if !ok || encoding == nil {
+		return m.value
+	}
+	if r.nested == nil {
+		r.nested = map[*member]any{}
+	}
+	if _, ok := r.nested[m]; !ok {
+		r.nested[m] = r.decode(text, encoding)
+	}
+	return r.nested[m]
+}
+
+func (r *Reader) spend(work int) bool {
+	r.work -= work
+	return r.work >= 0
+}
+
+// put sets a member, unless its name is no string or is off all paths.
+func (r *Reader) put(o *object, name, value any) {
+	o.nonEmpty = true
+	if name, ok := name.(string); ok && len(name) <= maxNameBytes && r.filter.keeps(name) {
+		o.last = &member{name, value, o.last}
+	}
+}
+
+// maxNameBytes bounds the names that a path can select.
+const maxNameBytes = 256
+
+func (r *Reader) add(list *object, value any) {
+	if list.elements < maxIndex {
+		r.put(list, strconv.Itoa(int(list.elements)), value)
+		list.elements++
+	}
+}
