@@ -1,5 +1,5 @@
 <?php
-// Prints stored sessions as PHP writes them, one a line: a name, paths, and the value in hex; see user_test.go. Needs the extension igbinary.
+// Prints stored sessions as PHP writes them, one a line: a name, paths, and the value in hex; see owner_test.go. Needs the extension igbinary.
 namespace Symfony\Component\Security\Core\User {
     class InMemoryUser {
         function __construct(private string $username, private ?string $password, private array $roles = []) {}

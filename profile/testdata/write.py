@@ -1,4 +1,4 @@
-"""Prints stored sessions as Python writes them, one a line: a name, paths, and the value in hex; see user_test.go."""
+"""Prints stored sessions as Python writes them, one a line: a name, paths, and the value in hex; see owner_test.go."""
 import base64, collections, datetime, decimal, json, pickle, uuid, zlib
 
 

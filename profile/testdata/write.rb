@@ -1,4 +1,4 @@
-# Prints stored sessions as Ruby writes them, one a line: a name, paths, and the value in hex; see user_test.go.
+# Prints stored sessions as Ruby writes them, one a line: a name, paths, and the value in hex; see owner_test.go.
 require 'set'
 require 'zlib'
 module ActiveSupport; module Cache; class Entry; def initialize(v) = @value = v; end; end; end
