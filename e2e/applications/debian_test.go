@@ -55,11 +55,9 @@ func rubyClients() []client {
 func perlClients() []client {
 	breaks := neitherListNorClear()
 	breaks[usersAreKnown] = "nothing but Perl reads the form of the sessions"
-	breaks[lateSaveIsLost] = "only the session of a recognised user leaves a tombstone"
-	breaks[lateSaveAfterView] = breaks[lateSaveIsLost]
 	return []client{{
 		name: "Catalyst 5.90, Catalyst::Plugin::Session::Store::Redis 0.900", folder: "perl/catalyst",
-		breaks: breaks,
+		breaks: breaks, breaksOverRedis: redisStoresLateSaves(),
 		command: func(_ *testing.T, folder string) (*exec.Cmd, error) {
 			return fromDebian(folder, []string{"perl", "serve.pl"},
 				"perl", "-MCatalyst", "-MCatalyst::Plugin::Session::Store::Redis", "-MStarlet", "-e", "1")

@@ -196,6 +196,11 @@ func checkUsers(t *testing.T, s *site) error {
 	if got := other.view(); got.User != "bob" {
 		return fmt.Errorf("the other user's browser: got %v", got)
 	}
+	if s.keepsRevokedID { // the pair of id and user is banned
+		first.post("/login?user=eve")
+		s.browser(t).logIn("eve")
+		return loggedOut(first)
+	}
 	first.logIn("eve") // with the cookie of a session that the operator has ended
 	return nil
 }

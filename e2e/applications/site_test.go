@@ -21,6 +21,8 @@ type site struct {
 	urls      []string     // the REDIS_URL of each process
 	usersOf   *application // nil = the store does not know users
 	header    http.Header  // added to the requests of browser.send
+
+	keepsRevokedID bool // the library stores the next login under the id of a missing session
 }
 
 // startSite starts the application once for each address of the store, side by side, and waits until all listen.
