@@ -1,6 +1,8 @@
 package e2e_test
 
 import (
+	"encoding/json"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -8,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/hydrastore/hydrastore/store/redis/redistest"
@@ -132,9 +135,8 @@ func TestImport(t *testing.T) {
 	r.do(r.old, "EXPIRE", sessionPrefix+"hash", 3600)
 	r.do(r.old, "SET", sessionPrefix+"endless", annsSession("one"))
 	r.do(r.old, "SET", sessionPrefix+"stays_LOCK", "token", "PX", 30_000_000)
-	r.do(r.old, "SET", "page:1", "<html>")
-	r.do(r.old, "RPUSH", sessionPrefix+"queue", "a")
-	r.bring("8 brought", "1 left out: locks", "1 left out: neither", "1 left out: not named")
+	r.do(r.old, "XADD", "events", "*", "a", 1)
+	r.bring("8 brought", "1 left out: locks", "1 left out: unsupported types")
 	r.has(sessionPrefix+"stays", annsSession("one"))
 	r.lives(sessionPrefix+"stays", time.Hour)
 	r.lives(sessionPrefix+"hash", time.Hour)
@@ -154,7 +156,7 @@ func TestImport(t *testing.T) {
 	r.do(r.new, "DEL", sessionPrefix+"logs-out-here")
 	r.has(sessionPrefix+"logs-out-here", "") // and so the application could save another one there
 
-	others := []string{"1 left out: locks", "1 left out: neither", "1 left out: not named"}
+	others := []string{"1 left out: locks", "1 left out: unsupported types"}
 	r.bring(append([]string{"1 brought", "3 brought earlier, and written again", "2 brought earlier, and unchanged",
 		"1 ended", "1 left alone: changed in Hydrastore", "1 left out: ended in Hydrastore"}, others...)...)
 	r.has(sessionPrefix+"changes", annsSession("two"))
@@ -175,9 +177,87 @@ func TestImport(t *testing.T) {
 	// Without its notes the import relies on what the cluster remembers.
 	r.bringWith([]string{"--notes", "others", "--prefix", sessionPrefix + "logs," + sessionPrefix + "changes"},
 		"0 brought", "1 brought earlier",
-		"1 left alone", "1 left out: ended", "1 left out: locks", "7 left out: not named")
+		"1 left alone", "1 left out: ended", "1 left out: locks", "6 left out: not selected")
 	r.has(sessionPrefix+"logs-out-here", "")
 	r.has(sessionPrefix+"changes-here", annsSession("new"))
+}
+
+func TestImport_CopiesAllTypes(t *testing.T) {
+	t.Parallel()
+	r := startRemoval(t)
+	compare := func() {
+		t.Helper()
+		for _, read := range [][]any{
+			{"GET", "n"}, {"LRANGE", "queue", 0, -1}, {"SMISMEMBER", "tags", "a", "b"}, {"HGETALL", "h"}, {"TTL", "n"},
+			{"ZRANGE", "z", 0, -1, "WITHSCORES"}, {"ZCARD", "large"},
+		} {
+			if got, want := r.new.Do(t.Context(), read...), r.old.Do(t.Context(), read...); got.String() != want.String() {
+				t.Errorf("got %v, want %v", got, want)
+			}
+		}
+	}
+	for _, write := range [][]any{
+		{"INCR", "n"}, {"RPUSH", "queue", "b", "a", "b"}, {"SADD", "tags", "b", "a"}, {"HSET", "h", "f", ""},
+		{"ZADD", "z", 0.1, "a", "-inf", "b"}, {"EXPIRE", "z", 3600},
+		{"EVAL", "for i = 1, 100000 do redis.call('zadd', 'large', i, i) end return 1", 0},
+	} {
+		r.do(r.old, write...)
+	}
+	r.bring("6 brought")
+	compare()
+	r.lives("z", time.Hour)
+	r.do(r.old, "LPOP", "queue")
+	r.do(r.old, "SREM", "tags", "a")
+	r.do(r.old, "ZINCRBY", "z", 1, "a")
+	r.bring("0 brought", "3 brought earlier, and written again", "3 brought earlier, and unchanged")
+	compare()
+	r.do(r.new, "LPOP", "queue", 2) // its jobs must not run again
+	r.do(r.old, "RPUSH", "queue", "c")
+	r.bring("0 brought", "5 brought earlier, and unchanged", "1 left out: ended")
+}
+
+// The whole migration: check, import, and revoke a user.
+func TestAppCheck_ReportsWithoutSecrets(t *testing.T) {
+	t.Parallel()
+	r := startRemoval(t)
+	empty := command{args: []string{"session", "revoke", "--of-user", "shop/ann", "--socket", r.socket}}.run(t)
+	if !strings.Contains(empty.stderr, "shop: No user is recognised") {
+		t.Errorf("a revocation without recognised users prints %q", empty.stderr)
+	}
+	for i := range 100 {
+		user := `"_user_id":"violet","_fresh":true,`
+		if i%4 == 0 {
+			user = ""
+		}
+		value := `{` + user + `"_permanent":true,"cart":"` + strings.Repeat("x", 20*i) + `"}`
+		r.do(r.old, "SET", fmt.Sprintf("session:violet%037d", i), value, "EX", 3600)
+	}
+	r.do(r.old, "RPUSH", "violet", strings.Repeat("x", 30<<10))
+	r.do(r.old, "XADD", "events", "*", "a", 1)
+	r.do(r.old, "COPY", "violet", "violet", "DB", 2)
+	r.do(r.old, "ACL", "SETUSER", "reader", "on", ">violet", "~*", "+@read", "+@connection", "+info")
+	r.connect("reader.url", "redis://reader:violet@"+r.old.Options().Addr)
+	out := command{args: []string{"app", "check", "--from-file", "reader.url"}, dir: r.dir}.run(t)
+	for _, want := range []string{
+		"100, 75% with a user", "30 KiB (plain list)", "XADD (1 call)", "1 of an unsupported type", "/2 has keys",
+		"remember-me", "hydrastore app add NAME --framework flask\n",
+	} {
+		if !strings.Contains(out.stdout, want) || strings.Contains(out.stdout+out.stderr, "violet") {
+			t.Fatalf("want %q and no secret in:\n%s%s", want, out.stdout, out.stderr)
+		}
+	}
+	r.bring("101 brought", "1 left out: unsupported")
+	var shown struct{ Usage map[string]any }
+	json.Unmarshal([]byte(r.operate("app", "show", "shop", "-o", "json")), &shown)
+	_, estimate, _ := strings.Cut(strings.Split(out.stdout, " of quota")[0], "about ")
+	bytes, _ := humanize.ParseBytes(estimate)
+	if ratio := float64(bytes) / shown.Usage["memory_bytes"].(float64); ratio < 0.9 || ratio > 1.1 {
+		t.Errorf("estimated %s, and the application has %v", estimate, shown.Usage)
+	}
+	out = command{args: []string{"session", "revoke", "--of-user", "shop/violet", "--socket", r.socket}}.run(t)
+	if !strings.Contains(out.stdout, "75 sessions") || !strings.Contains(out.stderr, "remember-me") {
+		t.Errorf("revoke prints %q and %q", out.stdout, out.stderr)
+	}
 }
 
 func TestImport_SkipsRejectedSessions(t *testing.T) {
@@ -239,16 +319,15 @@ func TestImportsThatCannotBe(t *testing.T) {
 		code int
 		want string
 	}{
-		"no files":     {"", 2, "--from-file and --to-file are needed"},
-		"missing":      {"--from-file none --to-file new.url", 2, "none cannot be read"},
-		"a typo":       {"--from-file typo --to-file new.url", 2, "line 2 of typo is not an address"},
-		"empty":        {"--from-file empty --to-file new.url", 2, "there is no address in empty"},
-		"no key":       {"--from-file old.url --to-file typo", 2, "line 2 of typo"},
-		"the same":     {"--from-file new.url --to-file new.url", 2, "name the same server"},
-		"wrong key":    {"--from-file old.url --to-file wrong", 1, "WRONGPASS"},
-		"no notes":     {"--from-file old.url --to-file new.url --notes bad", 1, "this is another file"},
-		"other notes":  {"--from-file old.url --to-file two --notes old.url.notes", 1, "another application"},
-		"contradicted": {"--from-file old.url --to-file new.url --prefix a --all-names", 2, "all-names"},
+		"no files":    {"", 2, "--from-file and --to-file are needed"},
+		"missing":     {"--from-file none --to-file new.url", 2, "none cannot be read"},
+		"a typo":      {"--from-file typo --to-file new.url", 2, "line 2 of typo is not an address"},
+		"empty":       {"--from-file empty --to-file new.url", 2, "there is no address in empty"},
+		"no key":      {"--from-file old.url --to-file typo", 2, "line 2 of typo"},
+		"the same":    {"--from-file new.url --to-file new.url", 2, "name the same server"},
+		"wrong key":   {"--from-file old.url --to-file wrong", 1, "WRONGPASS"},
+		"no notes":    {"--from-file old.url --to-file new.url --notes bad", 1, "this is another file"},
+		"other notes": {"--from-file old.url --to-file two --notes old.url.notes", 1, "another application"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

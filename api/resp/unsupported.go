@@ -35,6 +35,14 @@ var unsupportedCommands = strings.Fields(`
 // modulePrefixes start the command names of the modules that are distributed with Redis 8.
 var modulePrefixes = []string{"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"}
 
+// IsUnsupported reports whether Hydrastore lacks a command that Redis names in INFO commandstats, such as
+// "client|kill".
+func IsUnsupported(name string) bool {
+	parent, _, _ := strings.Cut(name, "|")
+	return slices.Contains(unsupportedCommands, name) || slices.Contains(unsupportedCommands, parent) ||
+		strings.Contains(name, ".")
+}
+
 // maxEchoBytes bounds the client's text in an error, as in Redis.
 const maxEchoBytes = 128
 

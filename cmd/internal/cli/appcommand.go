@@ -19,6 +19,7 @@ func (p *Program) appCommand() *cobra.Command {
 	})
 	c.AddCommand(
 		p.appAddCommand(), p.appSetCommand(), p.appListCommand(), p.appShowCommand(), p.appKeyCommand(), p.appRemoveCommand(),
+		p.appCheckCommand(),
 	)
 	return c
 }

@@ -22,7 +22,7 @@ func (p *Program) importCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "import --from-file FILE --to-file FILE",
 		Short: "Bring an application's sessions over from Redis, while it runs",
-		Long: `Copies the sessions of a web application from Redis to Hydrastore: names, values and the time that they have left.
+		Long: `Copies the sessions and all other keys of a web application from Redis to Hydrastore, with their TTLs.
 Redis is only read. Nobody is logged out:
 
 1. Run the import. The application still uses Redis.
@@ -34,8 +34,8 @@ Redis is only read. Nobody is logged out:
 because a list of processes would show the passwords. Several lines in --from-file are several servers of one Redis
 Cluster, or several databases. All sessions go to the database that the new address names.
 
-By default the import copies the keys that match a built-in session pattern. Keys that --prefix or --all-names select
-become sessions only if they match one of the application's patterns: set "app set --session-pattern" first.
+It omits locks, streams, and values over 4 MiB or 100,000 elements, and counts them. Stop queue workers before
+step 2, or jobs may run twice.
 
 What happens in Hydrastore counts: a session that was changed there stays as it is, and one that has ended there is not
 brought again. A session that has ended in Redis between two runs ends in Hydrastore, too, if nobody has used it there.
@@ -44,9 +44,6 @@ For this, --notes holds what was brought. It is encrypted with the application's
 		RunE: func(c *cobra.Command, _ []string) error {
 			if from == "" || to == "" {
 				return usagef("import: --from-file and --to-file are needed")
-			}
-			if o.AllNames && len(o.Prefixes) > 0 {
-				return usagef("import: --prefix chooses some names, and --all-names all. Give one of them")
 			}
 			var err error
 			if o.From, err = redisAddresses(from); err != nil {
@@ -69,7 +66,7 @@ For this, --notes holds what was brought. It is encrypted with the application's
 			o.Progress = func(s *importer.Summary) {
 				if time.Since(told) >= progressPause {
 					told = time.Now()
-					fmt.Fprintf(p.Stderr, "%s read, %d of them written\n", plural(s.Sessions(), "session"), s.Brought+s.Updated)
+					fmt.Fprintf(p.Stderr, "%s read, %d of them written\n", plural(s.Sessions(), "key"), s.Brought+s.Updated)
 				}
 			}
 			s, err := importer.Run(c.Context(), o)
@@ -83,9 +80,7 @@ For this, --notes holds what was brought. It is encrypted with the application's
 	}
 	c.Flags().StringVar(&from, "from-file", "", "file with the old Redis' address: redis://NAME:PASSWORD@HOST:PORT/0")
 	c.Flags().StringVar(&to, "to-file", "", "file with the application's new address, which holds its key")
-	c.Flags().StringSliceVar(&o.Prefixes, "prefix", nil, "what the names of its sessions begin with, such as sess: "+
-		"(default: whatever well-known libraries use)")
-	c.Flags().BoolVar(&o.AllNames, "all-names", false, "bring every text and hash, whatever its name; for koa-session")
+	c.Flags().StringSliceVar(&o.Prefixes, "prefix", nil, "copy only keys whose names start with this (default: all)")
 	c.Flags().StringVar(&o.Notes, "notes", "", "file for what was brought (default: that of --from-file, and .notes)")
 	return c
 }
@@ -94,7 +89,7 @@ For this, --notes holds what was brought. It is encrypted with the application's
 func redisAddresses(path string) ([]*goredis.Options, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, usagef("import: %s cannot be read: %v", path, errors.Unwrap(err))
+		return nil, usagef("%s cannot be read: %v", path, errors.Unwrap(err))
 	}
 	defer file.Close()
 	var all []*goredis.Options
@@ -106,16 +101,16 @@ func redisAddresses(path string) ([]*goredis.Options, error) {
 		}
 		o, err := goredis.ParseURL(line)
 		if err != nil {
-			return nil, usagef("import: line %d of %s is not an address like redis://NAME:PASSWORD@HOST:PORT/DATABASE. "+
+			return nil, usagef("line %d of %s is not an address like redis://NAME:PASSWORD@HOST:PORT/DATABASE. "+
 				"Characters such as / and @ in a password are written as %%2F and %%40", n, path)
 		}
 		all = append(all, o)
 	}
 	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("import: read %s: %w", path, err)
+		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	if len(all) == 0 {
-		return nil, usagef("import: there is no address in %s", path)
+		return nil, usagef("there is no address in %s", path)
 	}
 	return all, nil
 }
@@ -133,11 +128,11 @@ func (p *Program) printImport(s *importer.Summary, notes string) {
 	say(s.LoggedOut, "ended, because they have ended in Redis since they were brought")
 	say(s.Changed, "left alone: changed in Hydrastore since")
 	say(s.Ended, "left out: ended in Hydrastore since (without %s the import would not know)", notes)
-	say(s.TooLarge, "left out: larger than a session can be")
+	say(s.TooLarge, "left out: larger than 4 MiB or 100,000 elements")
 	for _, reason := range slices.Sorted(maps.Keys(s.Refused)) {
 		say(s.Refused[reason], "left out, Hydrastore refuses them: %s", reason)
 	}
 	say(s.Locks, "left out: locks")
-	say(s.OtherKinds, "left out: neither texts nor hashes")
-	say(s.OtherNames, "left out: not named like sessions (--prefix or --all-names would choose them)")
+	say(s.OtherKinds, "left out: unsupported types, such as streams")
+	say(s.OtherNames, "left out: not selected by --prefix")
 }

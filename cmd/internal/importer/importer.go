@@ -1,4 +1,4 @@
-// Package importer brings the living sessions of a web application over from Redis. It reads Redis and writes to
+// Package importer copies the sessions and other keys of a web application from Redis. It reads Redis and writes to
 // Hydrastore as the application's session library does. The application keeps running meanwhile, and nobody is logged
 // out.
 //
@@ -22,7 +22,6 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/profile"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -37,10 +36,8 @@ type Options struct {
 	// From are the addresses of the Redis servers, redis://…/DATABASE; To is the one that the application gets.
 	From []*goredis.Options
 	To   *goredis.Options
-	// Prefixes choose the sessions by what their names begin with. Empty = the built-in session patterns.
-	// AllNames takes whatever else is there, too.
+	// Prefixes select keys by the start of their names; empty = all.
 	Prefixes []string
-	AllNames bool
 	// Notes is the file that says what was brought. It is made where it is missing.
 	Notes string
 	// Progress is told now and then how far the import is, by one goroutine at a time.
@@ -56,8 +53,8 @@ type Summary struct {
 	Ended     int // in Hydrastore since: they are not brought again
 	LoggedOut int // in Redis since an earlier run: they were ended in Hydrastore, too
 
-	OtherNames int // that no known library uses, or with another prefix
-	OtherKinds int // such as lists and sets
+	OtherNames int // with another prefix
+	OtherKinds int // such as streams
 	Locks      int
 	TooLarge   int            // for any setting of Hydrastore
 	Refused    map[string]int // by Hydrastore, by its reason
@@ -67,11 +64,10 @@ type Summary struct {
 func (s *Summary) Sessions() int { return s.Brought + s.Updated + s.Unchanged + s.Changed + s.Ended }
 
 type run struct {
-	options  Options
-	from     *goredis.Client // the server that is being read
-	to       *goredis.Client
-	notes    *notes
-	patterns *profile.Classifier
+	options Options
+	from    *goredis.Client // the server that is being read
+	to      *goredis.Client
+	notes   *notes
 
 	mu      sync.Mutex
 	summary Summary
@@ -79,17 +75,12 @@ type run struct {
 
 // Run imports everything once. An error leaves what was brought until then.
 func Run(ctx context.Context, o Options) (Summary, error) {
-	patterns, err := profile.New(profile.Options{})
-	if err != nil {
-		return Summary{}, err
-	}
-	r := &run{
-		options: o, to: newTarget(o.To), patterns: patterns, summary: Summary{Refused: map[string]int{}},
-	}
+	r := &run{options: o, to: newTarget(o.To), summary: Summary{Refused: map[string]int{}}}
 	defer r.to.Close()
 	if err := r.to.Ping(ctx).Err(); err != nil {
 		return r.summary, fmt.Errorf("ask Hydrastore at %s: %w", o.To.Addr, err)
 	}
+	var err error
 	if r.notes, err = openNotes(o.Notes, o.To); err != nil {
 		return r.summary, err
 	}
@@ -163,7 +154,7 @@ func escapePattern(text string) string {
 	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(text)
 }
 
-// choose returns the names of sessions.
+// choose returns the names to import.
 func (r *run) choose(names []string) []string {
 	chosen := names[:0]
 	locks, others := 0, 0
@@ -171,7 +162,7 @@ func (r *run) choose(names []string) []string {
 		switch {
 		case isLock(name):
 			locks++
-		case len(name) <= longestName && r.isSession(name):
+		case r.selects(name):
 			chosen = append(chosen, name)
 		default:
 			others++
@@ -181,12 +172,9 @@ func (r *run) choose(names []string) []string {
 	return chosen
 }
 
-func (r *run) isSession(name string) bool {
-	if len(r.options.Prefixes) > 0 {
-		return slices.ContainsFunc(r.options.Prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
-	}
-	_, isSession := r.patterns.Match(name)
-	return r.options.AllNames || isSession
+func (r *run) selects(name string) bool {
+	return len(r.options.Prefixes) == 0 ||
+		slices.ContainsFunc(r.options.Prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
 // isLock recognises the locks of phpredis, oauth2-proxy, CodeIgniter and hand-written code. A lock's holder releases it
@@ -243,7 +231,7 @@ func chunkBySize(all []*brought) func(yield func([]*brought) bool) {
 		for len(all) > 0 {
 			n, bytes := 0, 0
 			for n < len(all) {
-				if bytes += all[n].value.size(); n > 0 && bytes > transactionBytes {
+				if bytes += all[n].value.size() + 16*len(all[n].value.elements); n > 0 && bytes > transactionBytes {
 					break
 				}
 				n++
@@ -264,5 +252,5 @@ func sameEnd(a, b time.Time) bool {
 // tooLarge is more than any setting lets a session have.
 const tooLarge = session.MaxApplicationValueBytes
 
-// maxFields bounds the hashes that are read: HGETALL blocks the Redis that the application still uses.
-const maxFields = 10_000
+// maxElements bounds the collections that are read: one command reads each, and blocks the Redis that is still in use.
+const maxElements = 100_000

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 // notes say what was brought, and what Redis has no say over any more. The file has a first line and then frames: two
@@ -40,13 +42,13 @@ type entry struct {
 	at     int64  // where its frame begins
 	end    uint32 // Unix time; 0 = none
 	fate   fate
-	kind   kind
+	kind   keyspace.Type
 	seen   bool // in this run
 }
 
 // note is what was written to Hydrastore, and what has become of it there.
 type note struct {
-	value value // without text and fields
+	value value // without elements
 	fate  fate
 }
 
@@ -134,7 +136,7 @@ func (n *notes) next(in io.Reader) (name string, v note, err error) {
 	if err != nil || len(plain) < noteBytes {
 		return "", v, errOtherKey
 	}
-	v.fate, v.value.kind = fate(plain[0]), kind(plain[1])
+	v.fate, v.value.kind = fate(plain[0]), keyspace.Type(plain[1])
 	v.value.digest = binary.BigEndian.Uint64(plain[2:])
 	if end := binary.BigEndian.Uint32(plain[10:]); end != 0 {
 		v.value.end = time.Unix(int64(end), 0)

@@ -3,10 +3,11 @@ package importer
 import (
 	"context"
 	"errors"
-	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 // newSource makes a client of the old Redis.
@@ -34,82 +35,67 @@ type brought struct {
 	refusals int
 }
 
-// read returns the sessions that live under the names. A value is read only as far as Hydrastore could take it.
-func (r *run) read(ctx context.Context, names []string) ([]brought, error) {
-	kinds := make([]*goredis.StatusCmd, len(names))
-	fields := make([]*goredis.IntCmd, len(names))
-	if _, err := r.from.Pipelined(ctx, func(p goredis.Pipeliner) error {
-		for i, name := range names {
-			kinds[i], fields[i] = p.Type(ctx, name), p.HLen(ctx, name)
-		}
-		return nil
-	}); broken(err) {
-		return nil, err
-	}
-	texts := make([]*goredis.StringCmd, len(names))
-	hashes := make([]*goredis.MapStringStringCmd, len(names))
-	ends := make([]*goredis.DurationCmd, len(names))
+// read returns the keys that exist and fit into one transaction. It counts the others.
+func (r *run) read(ctx context.Context, names []string) (found []brought, err error) {
+	types, lengths := make([]*goredis.StatusCmd, len(names)), make([]*goredis.Cmd, len(names))
+	reads, p := make([]func() (value, error), len(names)), r.from.Pipeline()
 	others, large := 0, 0
-	if _, err := r.from.Pipelined(ctx, func(p goredis.Pipeliner) error {
-		for i, name := range names {
-			switch kinds[i].Val() {
-			case "string":
-				texts[i] = p.GetRange(ctx, name, 0, tooLarge)
-			case "hash":
-				if fields[i].Val() > maxFields {
-					large++
-					continue
-				}
-				hashes[i] = p.HGetAll(ctx, name)
-			case "none": // it has timed out since it was listed
-				continue
-			default:
-				others++
-				continue
-			}
-			ends[i] = p.PTTL(ctx, name) // last: it says whether the value was still there
-		}
-		return nil
-	}); broken(err) {
+	for i, name := range names {
+		types[i] = p.Type(ctx, name)
+	}
+	if _, err := p.Exec(ctx); err != nil {
 		return nil, err
 	}
-	now := time.Now()
-	found := make([]brought, 0, len(names))
 	for i, name := range names {
-		if ends[i] == nil {
+		lengths[i] = queueLength(ctx, p, parseType(types[i].Val()), name)
+	}
+	if _, err := p.Exec(ctx); broken(err) {
+		return nil, err
+	}
+	for i, name := range names {
+		length, _ := lengths[i].Int()
+		switch t := parseType(types[i].Val()); {
+		case t == otherType:
+			others++
+		case length > tooLarge || t != keyspace.TypeString && length > maxElements || len(name) > longestName:
+			large++
+		default:
+			reads[i] = queueRead(ctx, p, max(t, keyspace.TypeString), name)
 			continue
 		}
-		v := value{kind: text}
-		if hashes[i] != nil {
-			v.kind, v.fields = hash, hashes[i].Val()
-		} else {
-			v.text = texts[i].Val()
+		r.keep(name)
+	}
+	if _, err := p.Exec(ctx); broken(err) {
+		return nil, err
+	}
+	for i, read := range reads {
+		if read == nil {
+			continue
 		}
-		left, err := ends[i].Result()
-		switch {
+		switch v, err := read(); {
 		case err != nil:
 			return nil, err
-		case left == noKey || left >= 0 && left < time.Millisecond:
-			continue
-		case left > 0:
-			v.end = now.Add(left)
-		}
-		if v.size() > tooLarge {
+		case v.kind == otherType:
+			others++
+		case v.size() > tooLarge:
 			large++
-			continue
+			r.keep(names[i])
+		case v.kind != keyspace.TypeNone:
+			found = append(found, brought{name: names[i], value: v})
 		}
-		v.digest = digestOf(&v)
-		found = append(found, brought{name: name, value: v})
 	}
 	r.count(func(s *Summary) { s.OtherKinds += others; s.TooLarge += large })
 	return found, nil
 }
 
-// noKey is what PTTL returns for a name under which nothing lives; go-redis does not multiply it.
-const noKey time.Duration = -2
+// keep prevents the copy of an omitted key from being deleted as if Redis had lost it.
+func (r *run) keep(name string) {
+	if r.notes != nil {
+		r.notes.find(name)
+	}
+}
 
-// broken reports whether a pipeline was not answered. Answers that are errors belong to their commands: a text has no
-// number of fields.
+// broken reports whether a pipeline was not answered. Answers that are errors belong to their commands.
 func broken(err error) bool {
 	var answer goredis.Error
 	return err != nil && !errors.As(err, &answer)

@@ -12,6 +12,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/hydrastore/hydrastore/api/resp"
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 // fate is what becomes of a session that Redis has.
@@ -39,12 +40,14 @@ func newTarget(o *goredis.Options) *goredis.Client {
 	return goredis.NewClient(&to)
 }
 
-// decide compares what Redis has with what lives in Hydrastore.
+// decide compares what Redis has with what lives in Hydrastore. A missing string or hash without a TTL may be a session
+// that the policy has timed out; a missing list, set or sorted set is a drained queue.
 func decide(b *brought, here *value, now time.Time) (action, fate) {
 	switch {
-	case here.kind == nothing && b.known && now.Before(b.note.value.end):
+	case here.kind == keyspace.TypeNone && b.known && now.Before(b.note.value.end),
+		here.kind == keyspace.TypeNone && b.known && b.note.value.end.IsZero() && b.value.kind > keyspace.TypeHash:
 		return nothingToDo, hasEnded
-	case here.kind == nothing: // or it has timed out here, while it was used in Redis
+	case here.kind == keyspace.TypeNone: // or it has timed out here, while it was used in Redis
 		return create, follows
 	case here.digest != b.value.digest && !(b.known && here.digest == b.note.value.digest):
 		return nothingToDo, hasChanged
@@ -62,7 +65,7 @@ func later(a, b time.Time) bool {
 // decideEnd decides about a session that has ended in Redis. Who has used it in Hydrastore since is still logged in.
 func decideEnd(b *brought, here *value) (action, fate) {
 	switch {
-	case here.kind == nothing:
+	case here.kind == keyspace.TypeNone:
 		return nothingToDo, hasEnded
 	case here.digest != b.note.value.digest || later(here.end, b.note.value.end):
 		return nothingToDo, hasChanged
@@ -225,26 +228,9 @@ func (b *brought) queue(
 	if a == update && later(here.end, ends) { // it was used here since
 		ends = here.end
 	}
-	ttl := time.Duration(0)
+	commands = append(commands, p.Del(ctx, b.name), p.Do(ctx, b.value.writeCommand(b.name)...))
 	if !ends.IsZero() {
-		ttl = max(ends.Sub(now), time.Millisecond).Truncate(time.Millisecond)
-	}
-	if b.value.kind == text {
-		commands = append(commands, p.Set(ctx, b.name, b.value.text, ttl))
-	} else {
-		var removed []string
-		for name := range here.fields {
-			if _, stays := b.value.fields[name]; !stays {
-				removed = append(removed, name)
-			}
-		}
-		if len(removed) > 0 {
-			commands = append(commands, p.HDel(ctx, b.name, removed...))
-		}
-		commands = append(commands, p.HSet(ctx, b.name, b.value.fields))
-		if ttl > 0 {
-			commands = append(commands, p.PExpire(ctx, b.name, ttl))
-		}
+		commands = append(commands, p.PExpire(ctx, b.name, max(ends.Sub(now), time.Millisecond)))
 	}
 	if a == create {
 		commands = append(commands, p.Exists(ctx, b.name))
@@ -254,44 +240,18 @@ func (b *brought) queue(
 
 // readHere reads what lives in Hydrastore.
 func readHere(ctx context.Context, tx *goredis.Tx, all []*brought) ([]value, error) {
-	here := make([]value, len(all))
-	texts := make([]*goredis.StringCmd, len(all))
-	hashes := make([]*goredis.MapStringStringCmd, len(all))
-	ends := make([]*goredis.DurationCmd, len(all))
-	if _, err := tx.Pipelined(ctx, func(p goredis.Pipeliner) error {
-		for i, b := range all {
-			if b.value.kind == text {
-				texts[i] = p.Get(ctx, b.name)
-			} else {
-				hashes[i] = p.HGetAll(ctx, b.name)
-			}
-			ends[i] = p.PTTL(ctx, b.name)
-		}
-		return nil
-	}); broken(err) {
+	here, reads, p := make([]value, len(all)), make([]func() (value, error), len(all)), tx.Pipeline()
+	for i, b := range all {
+		reads[i] = queueRead(ctx, p, b.value.kind, b.name)
+	}
+	_, err := p.Exec(ctx)
+	if broken(err) {
 		return nil, err
 	}
-	now := time.Now()
-	for i := range all {
-		v := &here[i]
-		left, err := ends[i].Result()
-		if err != nil {
+	for i, read := range reads {
+		if here[i], err = read(); err != nil {
 			return nil, fmt.Errorf("read what Hydrastore has: %w", err)
 		}
-		if left == noKey {
-			continue
-		}
-		if left > 0 {
-			v.end = now.Add(left)
-		}
-		v.kind = other
-		if texts[i] != nil && texts[i].Err() == nil {
-			v.kind, v.text = text, texts[i].Val()
-		}
-		if hashes[i] != nil && hashes[i].Err() == nil {
-			v.kind, v.fields = hash, hashes[i].Val()
-		}
-		v.digest = digestOf(v)
 	}
 	return here, nil
 }

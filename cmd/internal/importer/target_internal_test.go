@@ -3,6 +3,8 @@ package importer
 import (
 	"testing"
 	"time"
+
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 // TestDecide has the cases that need hours: what is in the notes, what Redis has and what Hydrastore has.
@@ -10,8 +12,8 @@ func TestDecide(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1_800_000_000, 0)
 	later := func(minutes int) time.Time { return now.Add(time.Duration(minutes) * time.Minute) }
-	one := func(end time.Time) value { return value{kind: text, digest: 1, end: end} }
-	two := func(end time.Time) value { return value{kind: text, digest: 2, end: end} }
+	one := func(end time.Time) value { return value{kind: keyspace.TypeString, digest: 1, end: end} }
+	two := func(end time.Time) value { return value{kind: keyspace.TypeString, digest: 2, end: end} }
 	for name, test := range map[string]struct {
 		noted       *value
 		redis, here value

@@ -1,52 +1,126 @@
 package importer
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"maps"
 	"slices"
 	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// value is a session as either side has it.
+// value is the content of a key on either side.
 type value struct {
-	kind   kind
-	text   string
-	fields map[string]string // of a hash
-	end    time.Time         // the zero time = never by itself
-	digest uint64            // of all but the end, see digestOf
+	kind     keyspace.Type
+	elements []string  // as in keyspace.Value, but hashes and sets are sorted
+	end      time.Time // the zero time = no expiry
+	digest   uint64    // of kind and elements
 }
 
-type kind uint8
+// otherType stands for a type that Hydrastore lacks, or one that was not expected.
+const otherType = keyspace.TypeSortedSet + 1
 
-const (
-	nothing kind = iota
-	text
-	hash
-	other
-)
-
-func (v *value) size() int {
-	n := len(v.text)
-	for name, field := range v.fields {
-		n += len(name) + len(field)
+func parseType(name string) (t keyspace.Type) {
+	for t < otherType && t.String() != name {
+		t++
 	}
-	return n
+	return t
 }
 
-// digestOf hashes the type and content of a value.
+func (v *value) size() (bytes int) {
+	for _, e := range v.elements {
+		bytes += len(e)
+	}
+	return bytes
+}
+
 func digestOf(v *value) uint64 {
 	h := sha256.New()
 	h.Write([]byte{byte(v.kind)})
-	h.Write([]byte(v.text))
-	for _, name := range slices.Sorted(maps.Keys(v.fields)) {
-		field := []byte(v.fields[name])
-		var sizes [8]byte
-		binary.BigEndian.PutUint32(sizes[:], uint32(len(name)))
-		binary.BigEndian.PutUint32(sizes[4:], uint32(len(field)))
-		h.Write(sizes[:])
-		h.Write([]byte(name))
-		h.Write(field)
+	for _, e := range v.elements {
+		h.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(e))), e...))
 	}
 	return binary.BigEndian.Uint64(h.Sum(nil))
+}
+
+// queueLength queues the command for the bytes of a string or the elements of a collection.
+func queueLength(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) *goredis.Cmd {
+	return p.Do(ctx, [...]string{"exists", "strlen", "hlen", "llen", "scard", "zcard", "exists"}[t], name)
+}
+
+// queueRead queues the commands that read a key of a type. The result may be called after the pipeline has run.
+func queueRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) func() (value, error) {
+	content := queueContent(ctx, p, t, name)
+	ttl := p.PTTL(ctx, name) // last: it shows whether the key still existed
+	return func() (value, error) {
+		const noKey time.Duration = -2 // go-redis does not scale it
+		left, err := ttl.Result()
+		v := value{kind: t, elements: elementsOf(t, content)}
+		switch {
+		case err != nil || left == noKey:
+			return value{}, err
+		case hasCode(content.Err(), "WRONGTYPE", "TOOLARGE"):
+			v.kind = otherType
+		case errors.Is(content.Err(), goredis.Nil):
+			return value{}, nil
+		case content.Err() != nil || len(v.elements) == 0:
+			return value{}, content.Err()
+		}
+		if v.digest = digestOf(&v); left >= 0 {
+			v.end = time.Now().Add(left)
+		}
+		return v, nil
+	}
+}
+
+func queueContent(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) goredis.Cmder {
+	switch t {
+	case keyspace.TypeHash:
+		return p.HGetAll(ctx, name)
+	case keyspace.TypeList:
+		return p.LRange(ctx, name, 0, -1)
+	case keyspace.TypeSet:
+		return p.SMembers(ctx, name)
+	case keyspace.TypeSortedSet:
+		return p.ZRangeWithScores(ctx, name, 0, -1)
+	}
+	return p.Get(ctx, name)
+}
+
+func elementsOf(t keyspace.Type, content goredis.Cmder) (elements []string) {
+	switch c := content.(type) {
+	case *goredis.StringCmd:
+		return []string{c.Val()}
+	case *goredis.StringSliceCmd:
+		if elements = c.Val(); t == keyspace.TypeSet {
+			slices.Sort(elements)
+		}
+	case *goredis.MapStringStringCmd:
+		for _, field := range slices.Sorted(maps.Keys(c.Val())) {
+			elements = append(elements, field, c.Val()[field])
+		}
+	case *goredis.ZSliceCmd:
+		for _, z := range c.Val() {
+			member, _ := z.Member.(string)
+			elements = append(elements, member, keyspace.FormatFloat(z.Score))
+		}
+	}
+	return elements
+}
+
+// writeCommand returns the command that stores the value under a missing key.
+func (v *value) writeCommand(name string) []any {
+	command := []any{[...]string{"", "set", "hset", "rpush", "sadd", "zadd"}[v.kind], name}
+	for i := range v.elements {
+		if v.kind == keyspace.TypeSortedSet {
+			i ^= 1 // ZADD takes the score first
+		}
+		command = append(command, v.elements[i])
+	}
+	return command
 }

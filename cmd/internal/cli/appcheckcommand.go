@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/hydrastore/hydrastore/cmd/internal/importer"
+	"github.com/hydrastore/hydrastore/profile"
+)
+
+func (p *Program) appCheckCommand() *cobra.Command {
+	var file string
+	var o profile.Options
+	var maxKeys int
+	c := &cobra.Command{
+		Use: "check --from-file FILE", Short: "Inspect an existing Redis before a migration", Args: cobra.NoArgs,
+		Long: "Samples an existing Redis and reports the framework, the share of sessions with a user, unsupported\n" +
+			"commands, the largest values and the memory needed. It only reads, needs no Hydrastore cluster, and prints\n" +
+			"no key, value or password.",
+		RunE: func(c *cobra.Command, _ []string) error {
+			if file == "" || maxKeys < 1 {
+				return usagef("app check: --from-file is required, and --sample must be positive")
+			}
+			from, err := redisAddresses(file)
+			if err != nil {
+				return err
+			}
+			report, err := importer.Check(c.Context(), from, o, maxKeys)
+			if err != nil {
+				return err
+			}
+			printReport(p.Stdout, &report)
+			_, err = fmt.Fprintf(p.Stdout, "\n%s\n", appAddLine(report.Profile, o))
+			return err
+		},
+	}
+	c.Flags().StringVar(&file, "from-file", "", "file with one URL for each database: redis://NAME:PASSWORD@HOST:PORT/0")
+	c.Flags().IntVar(&maxKeys, "sample", 20_000, "keys to read in each database")
+	c.Flags().StringVar(&o.Framework, "framework", "", "try this profile instead of detecting one")
+	c.Flags().StringVar(&o.UserField, "user-field", "", "try this path of the user id")
+	c.Flags().StringArrayVar(&o.Patterns, "session-pattern", nil, "try this name of session keys, such as myapp:{id}")
+	return c
+}
+
+func printReport(w io.Writer, r *importer.Report) {
+	row := func(name, format string, args ...any) {
+		fmt.Fprintf(w, "%-12s %s\n", name, fmt.Sprintf(format, args...))
+	}
+	row("keys", "%d, of which %d were read", r.Keys, r.Sampled)
+	if r.Profile == nil {
+		row("framework", "not detected; if users are logged in, try --session-pattern or --user-field")
+	} else {
+		row("framework", "%s (%s)", r.Profile.Name, r.Profile.Title)
+	}
+	row("sessions", "%d, %d%% with a user, %d unreadable", r.Sessions, 100*r.WithUser/max(r.Sessions, 1), r.Unreadable)
+	for _, k := range r.Largest {
+		class := "plain"
+		if k.IsSession {
+			class = "session"
+		}
+		row("largest", "%s (%s %s)", humanize.IBytes(uint64(k.Bytes)), class, k.Type)
+	}
+	row("memory", "about %s of quota", humanize.IBytes(uint64(r.MemoryBytes)))
+	row("unsupported", "%s", unsupportedText(r.Unsupported))
+	for _, warning := range reportWarnings(r) {
+		row("warning", "%s", warning)
+	}
+}
+
+func unsupportedText(calls map[string]int64) string {
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(calls)) {
+		all = append(all, fmt.Sprintf("%s (%s)", name, plural(int(calls[name]), "call")))
+	}
+	switch {
+	case calls == nil:
+		return "unknown: the server does not reply to INFO with command statistics"
+	case len(all) == 0:
+		return "none of the commands since the server's start"
+	}
+	return strings.Join(all, ", ") + ", by any client of the server"
+}
+
+func reportWarnings(r *importer.Report) (all []string) {
+	if r.TooLarge+r.OtherTypes > 0 {
+		all = append(all, fmt.Sprintf("An import would omit keys: %d too large, %d of an unsupported type such as stream.",
+			r.TooLarge, r.OtherTypes))
+	}
+	for _, name := range r.OtherProfiles {
+		all = append(all, "Other sessions are of "+name+". Give each framework its own application.")
+	}
+	for _, db := range r.OtherDatabases {
+		all = append(all, "Database "+db+" has keys, too, and was not read.")
+	}
+	if r.Profile != nil {
+		all = append(all, r.Profile.Caveats...)
+	}
+	return all
+}
+
+func appAddLine(p *profile.Profile, o profile.Options) string {
+	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+	words := []string{"hydrastore app add NAME"}
+	if p != nil {
+		words = append(words, "--framework", p.Name)
+	}
+	if o.UserField != "" {
+		words = append(words, "--user-field", quote(o.UserField))
+	}
+	for _, pattern := range o.Patterns {
+		words = append(words, "--session-pattern", quote(pattern))
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,166 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/hydrastore/hydrastore/api/resp"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/profile"
+)
+
+// Report describes an existing Redis. It contains no value, user id or key name.
+type Report struct {
+	Keys, Sampled int              // in the given databases; the counts below are of the sample
+	Profile       *profile.Profile // that was given, or fits most keys; nil = none
+	OtherProfiles []string         // that fit other keys
+
+	Sessions, WithUser, Unreadable int
+	TooLarge, OtherTypes           int // keys that an import would omit
+
+	Largest     []KeySize // at most three, descending
+	MemoryBytes int64     // an estimate of the quota that all keys need
+
+	// Unsupported has the calls, since the server's start and by any client, of commands that Hydrastore lacks. It is nil
+	// if a server does not report its statistics.
+	Unsupported    map[string]int64
+	OtherDatabases []string // that have keys and were not given, as "HOST:PORT/N"
+}
+
+// KeySize is the size of one value.
+type KeySize struct {
+	Type      keyspace.Type
+	IsSession bool
+	Bytes     int
+}
+
+// Check reads about maxKeys keys of each database, twice: to detect the framework, and to apply it. SCAN's order is
+// that of a hash table, so they are a random sample.
+func Check(ctx context.Context, from []*goredis.Options, o profile.Options, maxKeys int) (Report, error) {
+	report, votes := Report{Unsupported: map[string]int64{}}, map[string]int{}
+	classifier, err := profile.New(o)
+	if err != nil {
+		return report, err
+	}
+	if _, err := sample(ctx, from, maxKeys, func(b *brought, v keyspace.Value) {
+		if p := classifier.Detect(b.name, profile.Stored(v)); p != nil {
+			votes[p.Name]++
+		}
+	}); err != nil {
+		return report, err
+	}
+	if ranking := slices.SortedFunc(maps.Keys(votes), func(a, b string) int {
+		return cmp.Or(votes[b]-votes[a], cmp.Compare(a, b))
+	}); len(ranking) > 0 {
+		o.Framework, report.OtherProfiles = ranking[0], ranking[1:]
+	}
+	if classifier, err = profile.New(o); err != nil {
+		return report, err
+	}
+	omitted, err := sample(ctx, from, maxKeys, func(b *brought, v keyspace.Value) { report.add(classifier, b, v) })
+	report.Profile, report.TooLarge, report.OtherTypes = classifier.Profile(), omitted.TooLarge, omitted.OtherKinds
+	report.Sampled += omitted.TooLarge + omitted.OtherKinds
+	for i := 0; i < len(from) && err == nil; i++ {
+		err = report.addServer(ctx, from, i)
+	}
+	report.MemoryBytes = int64(float64(report.MemoryBytes) * float64(report.Keys) / float64(max(report.Sampled, 1)))
+	return report, err
+}
+
+func sample(
+	ctx context.Context, from []*goredis.Options, maxKeys int, visit func(*brought, keyspace.Value),
+) (Summary, error) {
+	var r run
+	for _, o := range from {
+		r.from = newSource(o)
+		err := r.sampleDatabase(ctx, maxKeys, visit)
+		if r.from.Close(); err != nil {
+			return r.summary, fmt.Errorf("read Redis at %s: %w", o.Addr, err)
+		}
+	}
+	return r.summary, nil
+}
+
+func (r *run) sampleDatabase(ctx context.Context, maxKeys int, visit func(*brought, keyspace.Value)) error {
+	for cursor, more := uint64(0), true; more; more = cursor != 0 && maxKeys > 0 {
+		names, next, err := r.from.Scan(ctx, cursor, "", int64(min(maxKeys, batchNames))).Result()
+		if err != nil {
+			return err
+		}
+		found, err := r.read(ctx, names)
+		if err != nil {
+			return err
+		}
+		for i, b := range found {
+			v, err := keyspace.Extend(nil, b.value.kind, b.value.elements)
+			if err != nil {
+				return err
+			}
+			visit(&found[i], v)
+		}
+		cursor, maxKeys = next, maxKeys-len(names)
+	}
+	return nil
+}
+
+// The bytes that a node accounts beside a value. TestAppCheck_ReportsWithoutSecrets compares the estimate with an
+// import.
+const (
+	plainKeyOverhead = 128
+	sessionOverhead  = 512
+)
+
+func (r *Report) add(c *profile.Classifier, b *brought, v keyspace.Value) {
+	_, isSession := c.Match(b.name)
+	r.Sampled++
+	r.Largest = append(r.Largest, KeySize{v.Type(), isSession, b.value.size()})
+	slices.SortStableFunc(r.Largest, func(a, b KeySize) int { return b.Bytes - a.Bytes })
+	if r.Largest = r.Largest[:min(3, len(r.Largest))]; !isSession {
+		r.MemoryBytes += int64(plainKeyOverhead + len(b.name) + v.Size())
+		return
+	}
+	r.Sessions++
+	r.MemoryBytes += int64(sessionOverhead + b.value.size()*5/4) // size classes waste up to a half
+	switch c.Owner(profile.Stored(v)).Kind {
+	case profile.User:
+		r.WithUser++
+	case profile.Unreadable:
+		r.Unreadable++
+	}
+}
+
+// addServer adds the size of from[i], and the statistics of its server unless an earlier database has the same one.
+func (r *Report) addServer(ctx context.Context, from []*goredis.Options, i int) error {
+	client, address := newSource(from[i]), from[i].Addr
+	defer client.Close()
+	keys, err := client.DBSize(ctx).Result()
+	r.Keys += int(keys)
+	if err != nil || slices.ContainsFunc(from[:i], func(o *goredis.Options) bool { return o.Addr == address }) {
+		return err
+	}
+	info := client.InfoMap(ctx, "all").Val() // hosted services may forbid it
+	if info["Commandstats"] == nil {
+		r.Unsupported = nil
+	}
+	for field, stats := range info["Commandstats"] {
+		var calls int64
+		name := strings.TrimPrefix(field, "cmdstat_")
+		if _, err := fmt.Sscanf(stats, "calls=%d", &calls); err == nil && r.Unsupported != nil && resp.IsUnsupported(name) {
+			r.Unsupported[strings.ToUpper(strings.ReplaceAll(name, "|", " "))] += calls
+		}
+	}
+	for _, field := range slices.Sorted(maps.Keys(info["Keyspace"])) {
+		db, _ := strconv.Atoi(strings.TrimPrefix(field, "db"))
+		if !slices.ContainsFunc(from, func(o *goredis.Options) bool { return o.Addr == address && o.DB == db }) {
+			r.OtherDatabases = append(r.OtherDatabases, fmt.Sprintf("%s/%d", address, db))
+		}
+	}
+	return nil
+}
