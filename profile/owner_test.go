@@ -113,8 +113,8 @@ func TestOwner_RecordedValues(t *testing.T) {
 			if got := describe(c.Owner(profile.Stored(keyspace.String(s.value)))); got != want {
 				t.Errorf("%s at %s: got %q, want %q", s.name, path, got, want)
 			}
-			if got := describe(c.Owner(set(s.value[:len(s.value)/2]))); got != unreadable {
-				t.Errorf("half of %s: got %q", s.name, got)
+			if got := describe(c.Owner(set(s.value[:len(s.value)/3]))); got != unreadable {
+				t.Errorf("truncated %s: got %q", s.name, got)
 			}
 		}
 	}
@@ -172,6 +172,8 @@ func TestOwner_Rules(t *testing.T) {
 		{"spring", "", hset(springContext, ""), anonymous},
 		{"spring", "", hset("lastAccessedTime", v["java-zero"]), unchanged},
 		{"spring", "", hset("maxInactiveInterval", v["java-zero"]), anonymous},
+		{"spring", "", hset("maxInactiveInterval", "0"), anonymous},
+		{"spring", "", hset("maxInactiveInterval", "1800"), unchanged},
 	} {
 		c := classifier(t, profile.Options{Framework: test.framework, UserField: test.path})
 		if got := describe(c.Owner(test.content)); got != test.want {
@@ -205,6 +207,7 @@ func TestOwner_GobWithApplicationTypes(t *testing.T) {
 // This test is not parallel, because it counts the allocations of the process.
 func TestOwner_LargeAndDeepValues(t *testing.T) {
 	const size, deep = 4 << 20, 50_000
+	const igbinary = "\x00\x00\x00\x02\x14\x02\x0d" // the version, an array of two, and the key ""
 	r := strings.Repeat
 	gob.Register([]any{})
 	var nested any
@@ -220,7 +223,7 @@ func TestOwner_LargeAndDeepValues(t *testing.T) {
 		"deep msgpack":  {"msgpack", "\x82\xa1a" + r("\x91", size) + "\x01\xa1u*", "42", 1},
 		"deep PHP":      {"php-session", "a|" + r("a:1:{i:0;", deep) + "N;" + r("}", deep) + "u|i:42;", "42", 16},
 		"long PHP":      {"php-session", "a|a:500000:{" + r("i:1;i:1;", 500_000) + "}u|i:42;", "42", 80},
-		"deep igbinary": {"igbinary", "\x00\x00\x00\x02\x14\x02\x0d" + r("\x14\x01\x0d", deep) + "\x00\x11\x01u\x06*", "42", 16},
+		"deep igbinary": {"igbinary", igbinary + r("\x14\x01\x0d", deep) + "\x00\x11\x01u\x06*", "42", 16},
 		"deep Marshal":  {"marshal", "\x04\x08{\x070" + r("[\x06", deep) + "0:\x06ui/", "42", 16},
 		"deep gob":      {"gob", gobbed(t, map[any]any{"a": nested, "u": 42}), "42", 1},
 		"long pickle":   {"pickle", "\x80\x04}(N]" + r("("+r("]\x94", 1000)+"e", 2000) + "\x8c\x01uK*u.", "42", 256},
