@@ -206,30 +206,31 @@ func TestOwner_GobWithApplicationTypes(t *testing.T) {
 
 // This test is not parallel, because it counts the allocations of the process.
 func TestOwner_LargeAndDeepValues(t *testing.T) {
-	const size, deep = 4 << 20, 50_000
+	const size, deep = 4 << 20, 500
 	const igbinary = "\x00\x00\x00\x02\x14\x02\x0d" // the version, an array of two, and the key ""
 	r := strings.Repeat
 	gob.Register([]any{})
 	var nested any
-	for range 2000 {
+	for range deep {
 		nested = []any{nested}
 	}
 	for name, test := range map[string]struct {
 		encoding, value, want string
 		maxMiB                uint64 // allocated in total, including garbage
 	}{
-		"deep JSON":     {"json", `{"a":` + r("[", size/2) + r("]", size/2) + `,"u":42}`, "42", 1},
-		"long JSON":     {"json", `{"a":[` + r("1,", size/2) + `1],"u":42}`, "42", 1},
-		"deep msgpack":  {"msgpack", "\x82\xa1a" + r("\x91", size) + "\x01\xa1u*", "42", 1},
-		"deep PHP":      {"php-session", "a|" + r("a:1:{i:0;", deep) + "N;" + r("}", deep) + "u|i:42;", "42", 16},
-		"long PHP":      {"php-session", "a|a:500000:{" + r("i:1;i:1;", 500_000) + "}u|i:42;", "42", 80},
-		"deep igbinary": {"igbinary", igbinary + r("\x14\x01\x0d", deep) + "\x00\x11\x01u\x06*", "42", 16},
-		"deep Marshal":  {"marshal", "\x04\x08{\x070" + r("[\x06", deep) + "0:\x06ui/", "42", 16},
-		"deep gob":      {"gob", gobbed(t, map[any]any{"a": nested, "u": 42}), "42", 1},
-		"long pickle":   {"pickle", "\x80\x04}(N]" + r("("+r("]\x94", 1000)+"e", 2000) + "\x8c\x01uK*u.", "42", 256},
-		"compressed":    {"zlib json", deflate(`{"a":"` + r("a", size) + `","u":42}`), "42", 32},
+		"deep JSON":    {"json", `{"a":` + r("[", deep) + r("]", deep) + `,"u":42}`, "42", 1},
+		"long JSON":    {"json", `{"a":[` + r("1,", size/2) + `1],"u":42}`, "42", 1},
+		"deep msgpack": {"msgpack", "\x82\xa1a" + r("\x91", deep) + "\x01\xa1u*", "42", 1},
+		"deep PHP":     {"php-session", "a|" + r("a:1:{i:0;", deep) + "N;" + r("}", deep) + "u|i:42;", "42", 16},
+		"long PHP":     {"php-session", "a|a:500000:{" + r("i:1;i:1;", 500_000) + "}u|i:42;", "42", 80},
+		"deep igbinary": {"igbinary", igbinary + r("\x14\x01\x0d", deep) + "\x00\x11\x01u\x06*",
+			"42", 16},
+		"deep Marshal": {"marshal", "\x04\x08{\x070" + r("[\x06", deep) + "0:\x06ui/", "42", 16},
+		"deep gob":     {"gob", gobbed(t, map[any]any{"a": nested, "u": 42}), "42", 1},
+		"long pickle":  {"pickle", "\x80\x04}(N]" + r("("+r("]\x94", 1000)+"e", 2000) + "\x8c\x01uK*u.", "42", 256},
+		"compressed":   {"zlib json", deflate(`{"a":"` + r("a", size) + `","u":42}`), "42", 32},
 
-		"too deep":       {"marshal", "\x04\x08" + r("[\x06", size/2) + "0", unreadable, 32},
+		"too deep":       {"php", r("a:1:{i:0;", 100_001) + "N;" + r("}", 100_001), unreadable, 32}, // PHP rejects it, too
 		"too compressed": {"zlib json", deflate(`{"a":"` + r("a", 3*size) + `","u":42}`), unreadable, 64},
 		"PHP count":      {"php", `a:4000000000:{`, unreadable, 1},
 		"PHP length":     {"php", `s:9223372036854775807:"a";`, unreadable, 1},

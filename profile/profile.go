@@ -17,6 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/hydrastore/hydrastore/profile/payload"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -59,6 +60,7 @@ type file struct {
 	Anonymous        []string            `yaml:"anonymous"`
 	LoggedOut        []string            `yaml:"logged_out"`
 	Markers          []string            `yaml:"markers"`
+	Timestamps       []string            `yaml:"timestamps"`
 	Detect           string              `yaml:"detect"`
 	FreshIDs         bool                `yaml:"fresh_ids"`
 	OwnConnection    bool                `yaml:"own_connection"`
@@ -104,6 +106,9 @@ func parse(source string) (*Profile, error) {
 	}
 	var err error
 	if p.keys, err = parseAll(slices.Concat(f.Keys, f.AmbiguousKeys), parsePattern); err != nil {
+		return nil, err
+	}
+	if _, err = parseAll(f.Timestamps, payload.ParsePath); err != nil {
 		return nil, err
 	}
 	p.distinctive = slices.DeleteFunc(slices.Clone(p.keys[:len(f.Keys)]), func(p pattern) bool { return p.prefix == "" })

@@ -23,7 +23,7 @@ func TestClientsOverHydrastore(t *testing.T) {
 			t.Parallel()
 			s := c.startOver(t, nodes)
 			s.usersOf = &application{nodes, c.id()}
-			s.keepsRevokedID = c.variant == "gin"
+			s.keepsRevokedID = path.Join(c.folder, c.variant) == "go/gin"
 			c.test(t, s, c.breaks)
 			for _, got := range s.usersOf.incidents(t, s.urls) {
 				if got.Kind != "stale_write" && got.Kind != "login_after_revoke" {

@@ -46,7 +46,7 @@ func nodeClients() []client {
 			breaksOverRedis: redisStoresLateSaves(),
 		},
 		{
-			name: "koa-session 7.0.2, koa-redis 4.0.1", folder: "node/koa", command: node, sessionPattern: "{id:36}",
+			name: "koa-session 7.0.2, koa-redis 4.0.1", folder: "node/koa", command: node,
 			breaks:          map[promise]string{sessionsAreListed: noList, allCanBeEnded: noClear},
 			breaksOverRedis: redisStoresLateSaves(),
 		},

@@ -7,3 +7,4 @@ markers: [cookie]
 user: [passport.user]
 anonymous: [] # passport accepts the id 0
 fresh_ids: true
+timestamps: [cookie.expires]

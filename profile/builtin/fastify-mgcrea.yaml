@@ -6,3 +6,4 @@ nested: {data: [json]}
 markers: [data, expiry]
 user: [data.passport, data.passport.user]
 fresh_ids: true
+timestamps: [expiry]

@@ -6,3 +6,4 @@ markers: [cookie, cookie.originalExpires]
 user: [passport, passport.user]
 anonymous: []
 fresh_ids: true
+timestamps: [cookie.expires, cookie.originalExpires]

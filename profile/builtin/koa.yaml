@@ -6,3 +6,4 @@ markers: [_maxAge|_session]
 user: [passport.user]
 anonymous: []
 fresh_ids: true
+timestamps: [_expire]

@@ -6,3 +6,4 @@ nested: {vars: [php, igbinary, php-session]}
 markers: [ip, vars]
 user: [vars.user_id]
 own_connection: true
+timestamps: [changed]

@@ -17,3 +17,4 @@ caveats:
   - A remember-me cookie logs a revoked user in again; also change the user's password, or call removeUserTokens if
     tokens are stored.
   - With oauth2Login, the identity provider logs a revoked user in again; also end the session there.
+timestamps: [lastAccessedTime]

@@ -12,3 +12,4 @@ own_connection: true
 caveats:
   - A remember-me cookie logs a revoked user in again; also change one of the user's signature_properties, or delete the
     stored tokens.
+timestamps: [_sf2_meta.u]
