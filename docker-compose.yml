@@ -19,6 +19,7 @@ x-node: &node
 x-environment: &environment
   HYDRASTORE_ADMIN_PASSWORD: ${HYDRASTORE_ADMIN_PASSWORD:?start it with "make up"}
   HYDRASTORE_GOSSIP_KEYS: ${HYDRASTORE_GOSSIP_KEYS:?start it with "make up"}
+  HYDRASTORE_ENCRYPTION_KEYS: ${HYDRASTORE_ENCRYPTION_KEYS:?start it with "make up"}
   HYDRASTORE_CLUSTER_JOIN: hydrastore1:8701,hydrastore2:8701,hydrastore3:8701
   HYDRASTORE_CLUSTER_BOOTSTRAP_EXPECT: "3"
   HYDRASTORE_API_LISTEN: :8700

@@ -26,19 +26,22 @@ func arrows() map[string][]string {
 		"keyspace":   {},
 		"profile":    {"keyspace", "session"},
 		"fsm":        {"keyspace", "session"},
-		"fsm/backup": {"fsm", "keyspace"},
+		"fsm/backup": {"encryption", "fsm", "keyspace", "session"},
+		"encryption": {},
 		"connlimit":  {"session"},
 		"socket":     {},
-		"cluster":    {"connlimit", "socket"},
+		"cluster":    {"connlimit", "encryption", "socket"},
 		"node": {
 			"node/service", "node/sealing", "node/raftlog", "node/storelog", "node/batching", "node/audit",
-			"node/events", "node/webhook", "cluster", "fsm/backup", "fsm", "auth", "keyspace", "session",
+			"node/events", "node/webhook", "cluster", "encryption", "fsm/backup", "fsm", "auth", "keyspace", "session",
 		},
 		// over any log: neither a cluster nor Raft
-		"node/service":  {"node/sealing", "node/events", "fsm/backup", "fsm", "auth", "keyspace", "profile", "session"},
+		"node/service": {
+			"node/sealing", "node/events", "encryption", "fsm/backup", "fsm", "auth", "keyspace", "profile", "session",
+		},
 		"node/sealing":  {"fsm", "auth", "session"},
-		"node/raftlog":  {"node/batching", "node/nodepb", "cluster", "fsm", "session"},
-		"node/storelog": {"node/batching", "fsm", "session"}, // over any store: it declares the one that it needs
+		"node/raftlog":  {"node/batching", "node/nodepb", "cluster", "encryption", "fsm", "session"},
+		"node/storelog": {"node/batching", "encryption", "fsm", "session"}, // it declares the store that it needs
 		"node/nodepb":   {},
 		"node/batching": {"fsm", "session"},
 		"node/audit":    {"fsm", "session"},
@@ -48,7 +51,7 @@ func arrows() map[string][]string {
 		"store":         {"node/storelog", "session"}, // adapters of the log's store
 		"client":        {"session"},
 		"cmd": {
-			"api", "node", "node/audit", "node/webhook", "store", "fsm/backup", "auth", "client",
+			"api", "node", "node/audit", "node/webhook", "store", "encryption", "fsm/backup", "auth", "client",
 			"keyspace", "profile", "session",
 		},
 		"e2e":      {"client", "session"},
@@ -89,7 +92,8 @@ func places() map[string][]string {
 		"github.com/coreos/go-systemd":        {"cmd"},
 		"github.com/knadh/koanf":              {"cmd"},
 		"golang.org/x/term":                   {"cmd"},
-		"golang.org/x/crypto":                 {"auth"},
+		"golang.org/x/crypto":                 {"auth", "encryption"},
+		"filippo.io/age":                      {"encryption"},
 		"golang.org/x/text":                   {"session"},
 		"github.com/go-ldap/ldap":             {"auth"},
 		"github.com/go-jose/go-jose":          {"auth"},

@@ -96,7 +96,12 @@ func (h *handlers) Restore(c echo.Context, p rest.RestoreParams) error {
 		return err
 	}
 	setMeta(c, restored.Meta)
+	regained := make([]rest.RegainedAccess, len(restored.Regained))
+	for i, a := range restored.Regained {
+		regained[i] = rest.RegainedAccess{User: a.User, SessionID: unlessZero(a.SessionID), Reasons: a.Reasons}
+	}
 	return writeModel(c, http.StatusOK, rest.Restored{
+		Regained: regained, RegainedTotal: restored.RegainedTotal,
 		Time: rest.Timestamp{Time: restored.Time}, Users: restored.Users, Sessions: restored.Sessions,
 		TimedOut: restored.TimedOut, Origin: unlessZero(restored.Origin), Filling: unlessZero(restored.Filling),
 	})

@@ -1325,7 +1325,8 @@ paths:
       description: |
         For admins and operators. The file holds everything that was acknowledged before the request. The cluster goes on serving. The file's first line
         says when and where it was made; its last 32 bytes are the SHA-256 of all before them. A file without them is not whole. It holds hashes of keys
-        and passwords and sealed attributes. Values written over the Redis protocol are unencrypted and can contain valid session IDs.
+        and passwords and sealed attributes. Values written over the Redis protocol can contain valid session IDs. The content is
+        encrypted and authenticated with the node's current encryption key, if it has one. The audit trail records `backup_started`.
       responses:
         "200":
           description: The file.
@@ -1351,7 +1352,7 @@ paths:
       parameters:
         - name: sessions
           in: query
-          description: "Must be given. `keep` makes the sessions of the backup good again, also those that were ended since. `drop` leaves them out."
+          description: "Must be given. `keep` makes the sessions of the backup good again, also those that were ended since. `drop` omits them, except application keys."
           schema: {$ref: "#/components/schemas/RestoredSessions"}
         - name: extend
           in: query
@@ -2085,14 +2086,29 @@ components:
       enum: [check, fill]
     Restored:
       type: object
-      required: [time, users, sessions, timed_out]
+      required: [time, users, sessions, timed_out, regained, regained_total]
       properties:
+        regained:
+          type: array
+          description: The first 1,000 application keys and accounts that have more access than before the restore.
+          items: {$ref: "#/components/schemas/RegainedAccess"}
+        regained_total: {type: integer, description: How many there are. The node logs all of them.}
         time: {type: string, format: date-time, description: When the backup was made.}
         users: {type: integer, description: Users with an account.}
         sessions: {type: integer}
         timed_out: {type: integer, description: Sessions left out because they have timed out since the backup.}
         origin: {type: string, description: "With `move=fill`: for the step `finish`."}
         filling: {type: integer, format: uint64, description: "With `move=fill`: the number for the step `finish`."}
+    RegainedAccess:
+      type: object
+      required: [user, reasons]
+      properties:
+        user: {type: string}
+        session_id: {type: string, description: The ID of the application key.}
+        reasons:
+          type: array
+          description: "`recreated`, `enabled`, `older_password`, `more_roles` or `application_key`."
+          items: {type: string}
     MoveStep:
       type: object
       required: [step]

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/hydrastore/hydrastore/client"
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -47,7 +48,7 @@ func extendBackup(ctx context.Context, operator *client.Client, sessions int, to
 		return err
 	}
 	machine := fsm.New(fsm.Options{})
-	if err := read.Restore(machine); err != nil {
+	if err := read.Restore(machine, encryption.Keyring{}); err != nil {
 		return err
 	}
 	const batch = 1000
@@ -63,7 +64,7 @@ func extendBackup(ctx context.Context, operator *client.Client, sessions int, to
 	}
 	state := machine.Snapshot()
 	defer state.Release()
-	return backup.Write(to, read.Info.Cluster, state)
+	return backup.Write(to, read.Info.Cluster, state, encryption.Keyring{})
 }
 
 // logIn applies an entry of the log that logs new users in.

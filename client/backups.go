@@ -93,6 +93,11 @@ func (c *Client) Restore(
 	meta, err := answer{header: response.Header, body: body}.read(&w)
 	restored := session.Restored{
 		Time: w.Time.UTC(), Users: w.Users, Sessions: w.Sessions, TimedOut: w.TimedOut, Origin: orEmpty(w.Origin), Meta: meta,
+		RegainedTotal: w.RegainedTotal,
+	}
+	for _, a := range w.Regained {
+		restored.Regained = append(restored.Regained,
+			session.RegainedAccess{User: a.User, SessionID: orEmpty(a.SessionID), Reasons: a.Reasons})
 	}
 	if w.Filling != nil {
 		restored.Filling = *w.Filling

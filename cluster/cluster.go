@@ -109,7 +109,7 @@ func (c *Cluster) open(sm StateMachine) error {
 	if c.store, err = storage.Open(storage.Config{
 		Dir: c.cfg.Dir, LogStore: c.cfg.LogStore, WriteTimeout: c.cfg.WriteTimeout, SnapshotRetain: c.cfg.SnapshotRetain,
 		SnapshotBytes: c.cfg.SnapshotBytes, SnapshotCommands: c.cfg.SnapshotCommands, TrailingBytes: c.cfg.TrailingBytes,
-		Fatal: c.fatal, Logger: c.log, Faults: c.cfg.Faults.Disk,
+		Fatal: c.fatal, Logger: c.log, Faults: c.cfg.Faults.Disk, Keys: c.cfg.EncryptionKeys,
 	}); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/gossip"
 	"github.com/hydrastore/hydrastore/cluster/link"
 	"github.com/hydrastore/hydrastore/cluster/storage"
+	"github.com/hydrastore/hydrastore/encryption"
 )
 
 // Limits that are not settings: changing them needs a reason from a measurement.
@@ -123,6 +124,8 @@ type Config struct {
 
 	// LogStore chooses the log's store: "boltdb" or "wal". Default "boltdb".
 	LogStore string
+	// EncryptionKeys encrypt the log and the snapshots on this node's disk. Default: no encryption.
+	EncryptionKeys encryption.Keyring
 
 	// WriteTimeout is how long one write to the log may take before this node
 	// stops as failed (Fatal), so that a hung disk does not lead. Default 10 s.

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/storage"
+	"github.com/hydrastore/hydrastore/encryption"
 )
 
 // replayBatch is how many entries Replay applies at once.
@@ -26,7 +27,7 @@ type Replayed struct {
 // Replay gives sm all that the data folder of a stopped node holds: its newest snapshot and the whole log behind it.
 // The last entries may be some that no majority had. Replay takes part in nothing, and leaves log, vote and identity
 // alone. The error is storage.ErrInUse while a process uses the folder.
-func Replay(dir string, sm StateMachine) (Replayed, error) {
+func Replay(dir string, keys encryption.Keyring, sm StateMachine) (Replayed, error) {
 	var out Replayed
 	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -38,7 +39,7 @@ func Replay(dir string, sm StateMachine) (Replayed, error) {
 	if err != nil {
 		return out, err
 	}
-	store, err := openAnyLog(dir)
+	store, err := openAnyLog(dir, keys)
 	if err != nil {
 		return out, err
 	}
@@ -59,8 +60,8 @@ func Replay(dir string, sm StateMachine) (Replayed, error) {
 }
 
 // openAnyLog opens a data folder whatever kind of log it holds.
-func openAnyLog(dir string) (*storage.Storage, error) {
-	config := storage.Config{Dir: dir, LogStore: storage.LogStoreBoltDB, Fatal: func(error) {}} // nothing is written
+func openAnyLog(dir string, keys encryption.Keyring) (*storage.Storage, error) {
+	config := storage.Config{Dir: dir, Keys: keys, KeepKey: true, Fatal: func(error) {}} // nothing is written
 	store, err := storage.Open(config)
 	if errors.Is(err, storage.ErrOtherLog) {
 		config.LogStore = storage.LogStoreWAL

@@ -1,9 +1,13 @@
-# A single node for the programs on this machine. It works as it is.
+# A single node for the programs on this machine.
 # docs/install.md makes a cluster of three nodes of it. docs/configuration.md lists all settings.
 # To check this file: hydrastore config check hydrastore.yaml
 
 node:
   data_dir: /var/lib/hydrastore
+
+# The Debian package generates this file; elsewhere run `hydrastore encryption init FILE`.
+# Keep a copy in a safe place: data and backups are lost without it.
+encryption: {keys_file: /etc/hydrastore/encryption.keys}
 
 audit: {file: /var/lib/hydrastore/audit.log, max_mib: 1024}
 

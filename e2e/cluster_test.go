@@ -89,6 +89,9 @@ func (c *cluster) peers() []string {
 // gossipKey is what the nodes of all clusters share, so that nothing but their ids keeps them apart.
 const gossipKey = "dGhlIGtleSBvZiBhbGwgdGVzdHMgb2YgZTJlISEhISE="
 
+// encryptionKey is shared by all clusters, so that they accept each other's backups.
+const encryptionKey = "ZW5jcnlwdGlvbiBrZXkgb2YgdGhlIGUyZSB0ZXN0cyE="
+
 // configure writes the configuration of node i. JSON is YAML too.
 func (c *cluster) configure(i int, join []string, expect int) {
 	c.t.Helper()
@@ -104,6 +107,7 @@ func (c *cluster) configure(i int, join []string, expect int) {
 		// they take is judged where leaders are killed. HAProxy waits longer.
 		"limits":        fields{"request_timeout": "10s"},
 		"authenticator": cheapHashing(),
+		"encryption":    fields{"keys": []string{encryptionKey}},
 	}
 	if program.Race() { // which is too slow for the default
 		settings["cluster"].(fields)["heartbeat_timeout"] = "2s"

@@ -28,7 +28,7 @@ func TestComposeUp(t *testing.T) {
 	secrets := filepath.Join(t.TempDir(), "compose.env")
 	text := "HYDRASTORE_ADMIN_PASSWORD=" + adminPassword + "\nHYDRASTORE_GOSSIP_KEYS=" + base64.StdEncoding.EncodeToString(
 		randomBytes(t, 32),
-	) + "\n"
+	) + "\nHYDRASTORE_ENCRYPTION_KEYS=" + encryptionKey + "\n"
 	if err := os.WriteFile(secrets, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

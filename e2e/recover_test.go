@@ -23,7 +23,10 @@ func TestRecover(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "left.backup")
 	rescue := func(want int, text string) {
 		t.Helper()
-		out := command{args: []string{"recover", "--yes", "--data-dir", c.nodes[2].dir, file}}.run(t)
+		out := command{
+			environ: []string{"HYDRASTORE_ENCRYPTION_KEYS=" + encryptionKey},
+			args:    []string{"recover", "--yes", "--data-dir", c.nodes[2].dir, file},
+		}.run(t)
 		if out.code != want || !strings.Contains(out.stdout+out.stderr, text) {
 			t.Errorf("got %d, want %d with %q\n%s%s", out.code, want, text, out.stdout, out.stderr)
 		}

@@ -25,6 +25,7 @@ func TestNoSecretsAnywhere(t *testing.T) {
 	gossip := randomBytes(t, 32)
 	c := startCluster(t, 3, func(i int, settings fields) {
 		withAudit(i, settings)
+		delete(settings, "encryption") // these secrets must be absent from the plaintext, too
 		settings["log"] = fields{"requests": true, "level": "debug"}
 		settings["gossip"].(fields)["keys"] = []string{base64.StdEncoding.EncodeToString(gossip)}
 		settings["tokenizer"] = fields{"safe_password": safePassword, "timeout": 20}

@@ -255,6 +255,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 		s.leaveCluster(k.LeaveCluster, r)
 	case *fsmpb.Command_OpenCluster:
 		s.openCluster(k.OpenCluster, r)
+	case *fsmpb.Command_ReportBackup:
+		s.reportBackup(k.ReportBackup, r)
 	case *fsmpb.Command_LoginFailed:
 		s.loginFailed(k.LoginFailed, r)
 	case *fsmpb.Command_PutApplication:

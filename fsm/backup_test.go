@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -71,7 +72,7 @@ func throughFile(t *testing.T, m *fsm.Machine) *fsm.Machine {
 	var file bytes.Buffer
 	s := m.Snapshot()
 	defer s.Release()
-	if err := backup.Write(&file, "first", s); err != nil {
+	if err := backup.Write(&file, "first", s, encryption.Keyring{}); err != nil {
 		t.Fatal(err)
 	}
 	for range 20 { // of what the history has made, one bit is another, or the end is missing
@@ -80,7 +81,7 @@ func throughFile(t *testing.T, m *fsm.Machine) *fsm.Machine {
 		for _, damaged := range [][]byte{changed, file.Bytes()[:at]} {
 			r, err := backup.NewReader(bytes.NewReader(damaged))
 			if err == nil {
-				err = r.Restore(fsm.New(fsm.Options{}))
+				err = r.Restore(fsm.New(fsm.Options{}), encryption.Keyring{})
 			}
 			if err == nil {
 				t.Fatalf("a file of %d bytes is restored, though it was changed or cut at %d", file.Len(), at)
@@ -92,7 +93,7 @@ func throughFile(t *testing.T, m *fsm.Machine) *fsm.Machine {
 		t.Fatal(err)
 	}
 	read := fsm.New(fsm.Options{HashSeed: rand.Uint64()})
-	if err := r.Restore(read); err != nil {
+	if err := r.Restore(read, encryption.Keyring{}); err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(snapshotOf(t, read), snapshotOf(t, m)) {
@@ -110,7 +111,8 @@ func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Content, o bac
 		later = into.AtMS - from.ClockMS()
 	}
 	living := slices.DeleteFunc(want.sessions, func(s fsm.ExportedSession) bool {
-		return o.DropSessions || s.DeadlineMS != 0 && s.DeadlineMS+later <= into.AtMS
+		_, ofApplication := from.Application(s.User)
+		return o.DropSessions && (!ofApplication || !s.Permanent) || s.DeadlineMS != 0 && s.DeadlineMS+later <= into.AtMS
 	})
 	if len(have.sessions) != len(living) || c.Sessions != len(living) ||
 		!o.DropSessions && c.TimedOut != len(want.sessions)-len(living) {
@@ -125,6 +127,9 @@ func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Content, o bac
 	}
 	for i, s := range living {
 		as := laterBy(s, later)
+		if o.DropSessions {
+			as.Attributes = nil
+		}
 		for _, a := range as.Attributes {
 			a.Value = withKey(a.Value, into.SealOffset)
 		}

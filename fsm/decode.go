@@ -177,6 +177,8 @@ func kindHasUnknown(c *fsmpb.Command) bool {
 		return hasUnknown(k.SetFormatLevel)
 	case *fsmpb.Command_NoOp:
 		return hasUnknown(k.NoOp)
+	case *fsmpb.Command_ReportBackup:
+		return hasUnknown(k.ReportBackup) || authorityHasUnknown(k.ReportBackup.Authority)
 	case *fsmpb.Command_LoginFailed:
 		return hasUnknown(k.LoginFailed)
 	case *fsmpb.Command_PutChallengeSecret:

@@ -44,6 +44,7 @@ const (
 	EventClusterClosed   EventKind = "cluster_closed" // nothing changes until it is opened
 	EventClusterMoved    EventKind = "cluster_moved"  // another cluster serves its sessions from here on
 	EventClusterOpened   EventKind = "cluster_opened"
+	EventBackupStarted   EventKind = "backup_started"
 )
 
 // Event is something that an entry did and that an audit trail tells. It comes from the log alone, so that the events
@@ -251,6 +252,18 @@ func (s *state) reportLogin(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		s.events.actor = Actor{User: e.User, Session: e.Session, Address: e.Address}
 	}
 	s.events.add(e)
+}
+
+func (s *state) reportBackup(c *fsmpb.ReportBackup, r *fsmpb.Result) {
+	by, err := s.judge(c.Authority, 0)
+	if err == nil && !by.isAdmin() {
+		err = errRole()
+	}
+	if err != nil {
+		refuse(r, err)
+	} else if s.events != nil {
+		s.events.add(Event{Kind: EventBackupStarted})
+	}
 }
 
 // loginFailed reports a log-in that no create followed.

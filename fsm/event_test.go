@@ -33,6 +33,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	"put_limits":           {fsm.EventLimitsChanged},
 	"forget_attempts":      {fsm.EventUnlocked},
 	"set_format_level":     {fsm.EventFormatLevel},
+	"report_backup":        {fsm.EventBackupStarted},
 	"no_op":                nil, // it does nothing
 	"login_failed":         {fsm.EventLoginFailed},
 	"put_seal_key":         nil, // how a node keeps values; no user, session or policy changes

@@ -352,6 +352,9 @@ func goldenSteps() []goldenStep {
 		{"hold_lease", holdLease(&fsmpb.HoldLease{Name: "webhook", LeaseMs: 15_000, Note: []byte("1a2b-1:7:0")})},
 		{"report_memory", reportMemory(1<<30, "node-b")},
 		{"chunk", chunk(&fsmpb.Chunk{Id: 7, Total: 9, Owner: bytesOf(keyOf(1)), Data: []byte("first")})},
+		{"report_backup", &fsmpb.Command{Kind: &fsmpb.Command_ReportBackup{
+			ReportBackup: &fsmpb.ReportBackup{Authority: &fsmpb.Authority{System: true}},
+		}}},
 	}
 }
 

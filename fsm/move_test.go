@@ -90,7 +90,8 @@ func TestAClosedClusterChangesNothing(t *testing.T) {
 		for _, step := range goldenSteps() {
 			switch step.command.Kind.(type) {
 			case *fsmpb.Command_SetFormatLevel, *fsmpb.Command_NoOp, *fsmpb.Command_PutSealKey, *fsmpb.Command_HoldSealKeys,
-				*fsmpb.Command_AskSealKeys, *fsmpb.Command_AnswerSealKeys, *fsmpb.Command_ReportMemory, *fsmpb.Command_Chunk:
+				*fsmpb.Command_AskSealKeys, *fsmpb.Command_AnswerSealKeys, *fsmpb.Command_ReportMemory, *fsmpb.Command_Chunk,
+				*fsmpb.Command_ReportBackup: // an operator's, which a move needs
 				continue
 			}
 			wantRefusal(l, step.command, session.CodeUnavailable, "")

@@ -96,7 +96,9 @@ func (s *state) closedTo(c *fsmpb.Command) bool {
 	if s.open() {
 		return false
 	}
-	switch c.Kind.(type) {
+	switch k := c.Kind.(type) {
+	case *fsmpb.Command_ReportBackup:
+		return !k.ReportBackup.GetAuthority().GetSystem() // using a session would change it
 	case *fsmpb.Command_BeginImport, *fsmpb.Command_ImportRevisions,
 		*fsmpb.Command_ImportUsers, *fsmpb.Command_ImportSessions,
 		*fsmpb.Command_ImportKeys, *fsmpb.Command_FinishImport,

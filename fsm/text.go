@@ -24,6 +24,8 @@ func textIsValid(c *fsmpb.Command) bool {
 		return valid(verifiedUser(k.RevokeSession.GetAuthority()))
 	case *fsmpb.Command_RevokeSessions:
 		return valid(verifiedUser(k.RevokeSessions.GetAuthority()))
+	case *fsmpb.Command_ReportBackup:
+		return valid(verifiedUser(k.ReportBackup.GetAuthority()))
 	case *fsmpb.Command_PatchPreferences:
 		return changesAreValid(k.PatchPreferences.GetChanges())
 	case *fsmpb.Command_ReportMemory:

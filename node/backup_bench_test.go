@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -158,7 +159,7 @@ func manySessions(b *testing.B, sessions int) io.Reader {
 	var file bytes.Buffer
 	s := m.Snapshot()
 	defer s.Release()
-	if err := backup.Write(&file, "many", s); err != nil {
+	if err := backup.Write(&file, "many", s, encryption.Keyring{}); err != nil {
 		b.Fatal(err)
 	}
 	return &file

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/session"
@@ -50,7 +51,7 @@ func TestABackupHoldsWhatWasAcknowledged(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := fsm.New(fsm.Options{})
-		if err := r.Restore(m); err != nil {
+		if err := r.Restore(m, encryption.Keyring{}); err != nil {
 			t.Fatal(err)
 		}
 		if _, ok := m.SessionByKey(issued.Key.Hash()); !ok {

@@ -170,7 +170,7 @@ func (c Config) service(node string, hasher *auth.Hasher, logger *slog.Logger) s
 		Attributes: c.Attributes, ApplicationValueBytes: c.ApplicationValueBytes,
 		Policies: c.Policies, AdminPassword: c.AdminPassword, Socket: c.Socket,
 		Hasher: hasher, Authenticators: c.Authenticators, Throttle: c.Throttle, PlainCredentials: c.Sealing.PlainCredentials,
-		ReportFailures: c.Audit.File != "", Owner: owner,
+		ReportFailures: c.Audit.File != "", Owner: owner, BackupKeys: c.Cluster.EncryptionKeys,
 		Monotonic: c.Clock.Monotonic, Random: c.Random, Logger: logger,
 	}
 }

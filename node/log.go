@@ -98,7 +98,7 @@ func (s stored) Close(ctx context.Context) error {
 func (c Config) storelog() storelog.Config {
 	s := storelog.DefaultConfig()
 	s.Store, s.Name, s.APIAddress, s.Version = c.Store, c.Cluster.Name, c.Cluster.APIAddress, c.Version
-	s.Terms = c.terms()
+	s.Terms, s.Keys = c.terms(), c.Cluster.EncryptionKeys
 	s.Limits, s.WaitingReads, s.RequestTimeout = c.raftlog().Limits.Limits, c.Limits.WaitingReads, c.RequestTimeout
 	s.Monotonic, s.Logger, s.Fatal = c.Clock.Monotonic, c.Logger, c.Fatal
 	s.Sweep = cmp.Or(c.StoreSweep, s.Sweep)

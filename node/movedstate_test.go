@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/auth"
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -42,7 +43,7 @@ func backupOf(t *testing.T, clockMS int64, commands ...*fsmpb.Command) []byte {
 	state := m.Snapshot()
 	defer state.Release()
 	var file bytes.Buffer
-	if err := backup.Write(&file, "made", state); err != nil {
+	if err := backup.Write(&file, "made", state, encryption.Keyring{}); err != nil {
 		t.Fatal(err)
 	}
 	return file.Bytes()
@@ -212,7 +213,7 @@ func TestAsMuchPolicyHistoryAsAClusterCanHave(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := fsm.New(fsm.Options{})
-	if err := r.Restore(m); err != nil {
+	if err := r.Restore(m, encryption.Keyring{}); err != nil {
 		t.Fatal(err)
 	}
 	if got := len(m.ExportCluster().Revisions); got != most*session.MaxPolicies {

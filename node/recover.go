@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/node/raftlog"
@@ -12,6 +13,7 @@ import (
 
 // Recovered is what the data folder of a stopped node holds of its cluster.
 type Recovered struct {
+	Dir      string
 	Time     time.Time // of the last entry, by the cluster's clock
 	Index    uint64    // of the last entry
 	Users    int       // with an account
@@ -19,13 +21,14 @@ type Recovered struct {
 	Others   []string // peer addresses of the other members
 
 	cluster string
+	keys    encryption.Keyring
 	state   *fsm.Snapshot
 }
 
 // Recover reads the data folder of a node that does not run. It changes nothing that the node would need.
-func Recover(dir string) (*Recovered, error) {
+func Recover(dir string, keys encryption.Keyring) (*Recovered, error) {
 	m := fsm.New(fsm.Options{})
-	found, err := raftlog.Replay(dir, m)
+	found, err := raftlog.Replay(dir, keys, m)
 	if err != nil {
 		return nil, fmt.Errorf("read the data folder %s: %w", dir, err)
 	}
@@ -37,12 +40,12 @@ func Recover(dir string) (*Recovered, error) {
 	}
 	s := m.Snapshot()
 	return &Recovered{
-		Time: time.UnixMilli(s.ClockMS()).
+		Dir: dir, Time: time.UnixMilli(s.ClockMS()).
 			UTC(),
 		Index: found.Index, Users: s.Accounts(), Sessions: s.Sessions(), Others: found.Others,
-		cluster: found.ClusterID, state: s,
+		cluster: found.ClusterID, state: s, keys: keys,
 	}, nil
 }
 
-// Save writes a backup of it.
-func (r *Recovered) Save(w io.Writer) error { return backup.Write(w, r.cluster, r.state) }
+// Save writes a backup of it, encrypted with the current key.
+func (r *Recovered) Save(w io.Writer) error { return backup.Write(w, r.cluster, r.state, r.keys) }

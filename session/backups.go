@@ -19,7 +19,7 @@ type RestoredSessions string
 const (
 	// KeepSessions makes their keys good again, also those of sessions that were ended after the backup.
 	KeepSessions RestoredSessions = "keep"
-	// DropSessions leaves them out: everybody logs in anew.
+	// DropSessions omits them, so all users log in again. Application keys are kept.
 	DropSessions RestoredSessions = "drop"
 )
 
@@ -52,11 +52,33 @@ type Restored struct {
 	Users    int       // with an account
 	Sessions int
 	TimedOut int // sessions left out, because they have timed out since the backup
+	// Regained has the first MaxRegained of RegainedTotal entries. It is empty for a move.
+	Regained      []RegainedAccess
+	RegainedTotal int
 	// Origin and Filling are for MoveFinish, after FillForMove.
 	Origin  string
 	Filling uint64
 	Meta
 }
+
+// MaxRegained bounds Restored.Regained. The node logs all entries.
+const MaxRegained = 1000
+
+// RegainedAccess is an account or an application key that has more access after a restore than before it.
+type RegainedAccess struct {
+	User      string   `json:"user"`
+	SessionID string   `json:"session_id,omitempty"` // of the application key; "" for an account
+	Reasons   []string `json:"reasons"`
+}
+
+// The reasons of a RegainedAccess.
+const (
+	RegainRecreated      = "recreated" // the account was deleted or renamed, or never existed in this cluster
+	RegainEnabled        = "enabled"
+	RegainOlderPassword  = "older_password" // the hash differs, which rehashing also causes
+	RegainMoreRoles      = "more_roles"
+	RegainApplicationKey = "application_key"
+)
 
 // Backups save what a cluster holds, and bring it back.
 type Backups interface {

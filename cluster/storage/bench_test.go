@@ -7,19 +7,23 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/storage"
+	"github.com/hydrastore/hydrastore/encryption"
 )
 
 // What an append costs, fsync included: go test -bench StoreLogs ./cluster/storage
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, kind := range kinds {
 		for _, batch := range []uint64{1, 64} {
-			b.Run(fmt.Sprintf("%s/batch=%d", kind, batch), func(b *testing.B) { benchmarkStore(b, kind, batch) })
+			name := fmt.Sprintf("%s/batch=%d", kind, batch)
+			b.Run(name+"/plain", func(b *testing.B) { benchmarkStore(b, kind, batch, encryption.None) })
+			b.Run(name+"/encrypted", func(b *testing.B) { benchmarkStore(b, kind, batch, encryption.NewKey()) })
 		}
 	}
 }
 
-func benchmarkStore(b *testing.B, kind string, batch uint64) {
-	s, err := storage.Open(storage.Config{Dir: b.TempDir(), LogStore: kind, Fatal: func(err error) { b.Error(err) }})
+func benchmarkStore(b *testing.B, kind string, batch uint64, key string) {
+	cfg := storage.Config{Dir: b.TempDir(), LogStore: kind, Fatal: func(err error) { b.Error(err) }}
+	s, err := storage.Open(withKeys(b, cfg, key))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/hydrastore/hydrastore/encryption"
 )
 
 // The kinds of log store.
@@ -21,6 +23,10 @@ type Config struct {
 	// LogStore is the kind of log: LogStoreBoltDB (default) or LogStoreWAL. The vote is in raft.db in either case.
 	// A folder that holds a log of one kind cannot be opened as the other.
 	LogStore string
+	// Keys encrypt the log and the snapshots; default: no encryption. Open re-encrypts data that uses a previous key.
+	Keys encryption.Keyring
+	// KeepKey prevents that re-encryption. The caller must not write.
+	KeepKey bool
 	// WriteTimeout is how long a write of the log or the vote may take before the node gives up on the disk; default 10 s.
 	// Raising it keeps a leader with a hung disk in office for longer; lowering it ends nodes on disks that are merely
 	// slow.

@@ -102,12 +102,16 @@ func openBolt(cfg Config) (*boltStore, error) {
 		},
 	})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("open %s: %w: stop it, or give this node a data folder of its own", path, ErrInUse)
+		return nil, inUse(path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	return newBoltStore(store, path), nil
+}
+
+func inUse(path string) error {
+	return fmt.Errorf("open %s: %w: stop it, or give this node a data folder of its own", path, ErrInUse)
 }
 
 func openWAL(cfg Config) (*wal.WAL, error) {

@@ -42,9 +42,9 @@ type snapshots struct {
 
 // openSnapshots opens the folder of snapshots and makes the log agree with the newest.
 func openSnapshots(cfg Config, of *Storage) (*snapshots, error) {
-	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, cfg.SnapshotRetain, libraryLogger(cfg.Logger))
+	files, err := openSnapshotFiles(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("open snapshots: %w", err)
+		return nil, err
 	}
 	s := &snapshots{
 		SnapshotStore: files, dir: filepath.Join(cfg.Dir, snapshotsDir),

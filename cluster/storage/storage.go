@@ -32,6 +32,14 @@ func Open(cfg Config) (*Storage, error) {
 	if err := prepareDir(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("open storage: %w", err)
 	}
+	unlock, err := lockDir(cfg.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("open storage: %w", err)
+	}
+	defer unlock()
+	if err := useCurrentKey(cfg); err != nil {
+		return nil, fmt.Errorf("open storage: %w", err)
+	}
 	backends, err := openBackends(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("open storage: %w", err)
@@ -43,12 +51,13 @@ func Open(cfg Config) (*Storage, error) {
 	return s, nil
 }
 
-// assemble puts the decorators around the stores. From raft downwards: snapshotLog, cache, diskLog, library.
+// assemble puts the decorators around the stores. From raft downwards: snapshotLog, cache, diskLog, encryptedLog,
+// library.
 func assemble(cfg Config, below *backends) (*Storage, error) {
 	s := &Storage{backends: below, disk: newDisk(cfg.WriteTimeout, cfg.Fatal, cfg.Faults), trigger: newTrigger(cfg)}
 	s.stats = &recorder{trigger: s.trigger}
 	s.log = &snapshotLog{
-		LogStore: newCache(&diskLog{LogStore: below.log, disk: s.disk, stats: s.stats}),
+		LogStore: newCache(&diskLog{LogStore: encryptedLog{below.log, cfg.Keys}, disk: s.disk, stats: s.stats}),
 		batch:    below.batch,
 	}
 	var err error

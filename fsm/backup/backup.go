@@ -3,15 +3,16 @@
 // A file has three parts:
 //
 //	first line   "hydrastore backup " and an Info as JSON, so that `head -n 1 FILE` shows what the file holds
-//	state        a snapshot of fsm.Machine, compressed with gzip
+//	state        a snapshot of fsm.Machine, compressed with gzip; with a key, an age file of the first line and that
 //	checksum     SHA-256 of everything before it, 32 bytes
 //
-// The file holds hashes of keys and passwords and sealed values, never a key or a password.
+// The checksum lets a client without the key verify a download. Only the age file protects against forgery.
 package backup
 
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
 	"encoding/json"
@@ -21,6 +22,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
@@ -41,6 +43,7 @@ type Info struct {
 	Index    uint64    `json:"index"`   // of the last entry of the log that the backup holds
 	Users    int       `json:"users"`   // with an account
 	Sessions int       `json:"sessions"`
+	Key      string    `json:"key,omitempty"` // ID of the encryption key; "" = unencrypted
 }
 
 // Errors of a file that cannot be used.
@@ -51,27 +54,36 @@ var (
 )
 
 // Write writes a backup of a cluster. It needs 16 bytes of memory a session. It does not release the snapshot.
-func Write(w io.Writer, cluster string, state *fsm.Snapshot) error {
-	line, err := json.Marshal(Info{
+func Write(w io.Writer, cluster string, state *fsm.Snapshot, keys encryption.Keyring) error {
+	info := Info{
 		Format: Format, Cluster: cluster, Time: time.UnixMilli(state.ClockMS()).UTC(), Index: state.Index(),
 		Users: state.Accounts(), Sessions: state.Sessions(),
-	})
+	}
+	if keys.Enabled() {
+		info.Key = keys.ID()
+	}
+	line, err := json.Marshal(info)
 	if err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
 	sum := sha256.New()
 	out := io.MultiWriter(w, sum)
-	if _, err := fmt.Fprintf(out, "%s%s\n", mark, line); err != nil {
+	first := mark + string(line) + "\n"
+	if _, err := io.WriteString(out, first); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
-	packed, err := gzip.NewWriterLevel(out, gzip.BestSpeed)
+	encrypted, err := keys.Encrypt(out, first)
+	if err != nil {
+		return fmt.Errorf("write backup: %w", err)
+	}
+	packed, err := gzip.NewWriterLevel(encrypted, gzip.BestSpeed)
 	if err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
 	if _, err := state.WriteTo(packed); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
-	if err := packed.Close(); err != nil {
+	if err := errors.Join(packed.Close(), encrypted.Close()); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
 	if _, err := w.Write(sum.Sum(nil)); err != nil {
@@ -82,8 +94,9 @@ func Write(w io.Writer, cluster string, state *fsm.Snapshot) error {
 
 // Reader reads one backup.
 type Reader struct {
-	Info Info
-	body body
+	Info  Info
+	first string // the first line
+	body  body
 }
 
 // NewReader reads the first line. What it says is not verified before Restore or Copy has returned.
@@ -103,6 +116,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 	if b.Info.Format != Format {
 		return nil, fmt.Errorf("%w: its format is %d, this release reads %d", ErrFormat, b.Info.Format, Format)
 	}
+	b.first = string(line) + "\n"
 	if _, err := io.CopyN(io.Discard, &b.body, int64(len(line)+1)); err != nil {
 		return nil, ErrDamaged
 	}
@@ -110,9 +124,9 @@ func NewReader(r io.Reader) (*Reader, error) {
 }
 
 // Restore reads the rest, which must be whole and unchanged, and gives its state to m. After an error m is to be thrown
-// away.
-func (b *Reader) Restore(m *fsm.Machine) error {
-	if err := b.restore(m); err != nil {
+// away. The errors of package encryption report a missing key or a forged file.
+func (b *Reader) Restore(m *fsm.Machine, keys encryption.Keyring) error {
+	if err := b.restore(m, keys); err != nil {
 		if checked := b.finish(); checked != nil { // the cause: what was read made no sense because of it
 			return checked
 		}
@@ -121,8 +135,15 @@ func (b *Reader) Restore(m *fsm.Machine) error {
 	return b.finish()
 }
 
-func (b *Reader) restore(m *fsm.Machine) error {
-	packed, err := gzip.NewReader(&b.body)
+func (b *Reader) restore(m *fsm.Machine, keys encryption.Keyring) error {
+	if err := keys.Require(cmp.Or(b.Info.Key, encryption.None)); err != nil {
+		return err
+	}
+	plaintext, err := keys.Decrypt(&b.body, b.first)
+	if err != nil {
+		return err
+	}
+	packed, err := gzip.NewReader(plaintext)
 	if err != nil {
 		return fmt.Errorf("read backup: %w", err)
 	}

@@ -2,13 +2,16 @@ package backup_test
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -59,7 +62,7 @@ func fileOf(t *testing.T, m *fsm.Machine) []byte {
 	var out bytes.Buffer
 	s := m.Snapshot()
 	defer s.Release()
-	if err := backup.Write(&out, "c1", s); err != nil {
+	if err := backup.Write(&out, "c1", s, encryption.Keyring{}); err != nil {
 		t.Fatal(err)
 	}
 	return out.Bytes()
@@ -72,7 +75,7 @@ func restore(file io.Reader) (*fsm.Machine, backup.Info, error) {
 	if err != nil {
 		return nil, backup.Info{}, err
 	}
-	return m, r.Info, r.Restore(m)
+	return m, r.Info, r.Restore(m, encryption.Keyring{})
 }
 
 func onlyCopy(file []byte) error {
@@ -128,5 +131,44 @@ func TestChangedFilesAreRefused(t *testing.T) {
 	}
 	if err := onlyCopy([]byte("PK\x03\x04")); !errors.Is(err, backup.ErrNoBackup) {
 		t.Errorf("another kind of file: %v", err)
+	}
+}
+
+// An attacker without the key can compute the checksum and copy the first line.
+func TestRestore_RejectsForgedBackups(t *testing.T) {
+	t.Parallel()
+	write := func(key string) (keys encryption.Keyring, first, body string) {
+		keys, err := encryption.Parse(key)
+		s := machine(t, 3).Snapshot()
+		defer s.Release()
+		var out bytes.Buffer
+		if err := errors.Join(err, backup.Write(&out, "c1", s, keys)); err != nil {
+			t.Fatal(err)
+		}
+		first, _ = out.ReadString('\n')
+		return keys, first, string(out.Next(out.Len() - sha256.Size))
+	}
+	keys, first, body := write(encryption.NewKey())
+	_, plainFirst, plainBody := write(encryption.None)
+	_, _, otherBody := write(encryption.NewKey())
+	for name, c := range map[string]struct {
+		content string
+		want    error
+	}{
+		"genuine":            {first + body, nil},
+		"unencrypted":        {plainFirst + plainBody, encryption.ErrUnencrypted},
+		"unencrypted state":  {first + plainBody, encryption.ErrUnencrypted},
+		"another key":        {first + otherBody, encryption.ErrKey},
+		"changed first line": {strings.Replace(first, "c1", "c2", 1) + body, encryption.ErrDamaged},
+		"truncated":          {first + body[:len(body)-1], encryption.ErrDamaged},
+	} {
+		sum := sha256.Sum256([]byte(c.content))
+		r, err := backup.NewReader(strings.NewReader(c.content + string(sum[:])))
+		if err == nil {
+			err = r.Restore(fsm.New(fsm.Options{}), keys)
+		}
+		if !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
 	}
 }

@@ -18,7 +18,7 @@ const (
 // Options say what becomes of the sessions of a backup.
 type Options struct {
 	Origin string // names the backup in the log; at most fsm.MaxOriginBytes
-	// DropSessions leaves all sessions out, and the plain keys, which may be unrecognised sessions.
+	// DropSessions omits the sessions and the plain keys, which may be unrecognised sessions. Application keys stay.
 	DropSessions bool
 	// Restart lets the cluster forget what it holds. Otherwise it must be empty.
 	Restart bool
@@ -110,10 +110,8 @@ func (c *Content) Fill(into fsm.Moving, maxBytes int, send func(*fsmpb.Command) 
 	if err := c.fillUsers(maxBytes, send); err != nil {
 		return err
 	}
-	if !c.options.DropSessions {
-		if err := c.fillSessions(maxBytes, send); err != nil {
-			return err
-		}
+	if err := c.fillSessions(maxBytes, send); err != nil {
+		return err
 	}
 	if err := c.fillKeys(maxBytes, send); err != nil {
 		return err
@@ -195,6 +193,12 @@ func (c *Content) fillSessions(maxBytes int, send func(*fsmpb.Command) error) er
 		var page []fsm.ExportedSession
 		page, after, done = c.from.ExportSessions(after, fsm.MaxImport)
 		for _, s := range page {
+			if c.options.DropSessions {
+				if !c.isApplicationKey(s) {
+					continue
+				}
+				s.Attributes = nil // Seals does not cover them
+			}
 			if s.DeadlineMS != 0 && s.DeadlineMS+c.laterMS <= c.into.AtMS {
 				c.TimedOut++
 				continue

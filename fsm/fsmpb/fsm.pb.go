@@ -629,7 +629,7 @@ func (x LoginFailed_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LoginFailed_Reason.Descriptor instead.
 func (LoginFailed_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{86, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{87, 0}
 }
 
 // Entry is the payload of one log entry. Without batches it is a tick: it only carries time.
@@ -794,6 +794,7 @@ type Command struct {
 	//	*Command_DeletePolicy
 	//	*Command_SetFormatLevel
 	//	*Command_NoOp
+	//	*Command_ReportBackup
 	//	*Command_RotateSession
 	//	*Command_UpgradePassword
 	//	*Command_TakeAttempt
@@ -977,6 +978,15 @@ func (x *Command) GetNoOp() *NoOp {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_NoOp); ok {
 			return x.NoOp
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetReportBackup() *ReportBackup {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ReportBackup); ok {
+			return x.ReportBackup
 		}
 	}
 	return nil
@@ -1365,6 +1375,10 @@ type Command_NoOp struct {
 	NoOp *NoOp `protobuf:"bytes,12,opt,name=no_op,json=noOp,proto3,oneof"`
 }
 
+type Command_ReportBackup struct {
+	ReportBackup *ReportBackup `protobuf:"bytes,81,opt,name=report_backup,json=reportBackup,proto3,oneof"`
+}
+
 type Command_RotateSession struct {
 	RotateSession *RotateSession `protobuf:"bytes,40,opt,name=rotate_session,json=rotateSession,proto3,oneof"`
 }
@@ -1532,6 +1546,8 @@ func (*Command_DeletePolicy) isCommand_Kind() {}
 func (*Command_SetFormatLevel) isCommand_Kind() {}
 
 func (*Command_NoOp) isCommand_Kind() {}
+
+func (*Command_ReportBackup) isCommand_Kind() {}
 
 func (*Command_RotateSession) isCommand_Kind() {}
 
@@ -8040,6 +8056,51 @@ func (*NoOp) Descriptor() ([]byte, []int) {
 	return file_fsm_proto_rawDescGZIP(), []int{85}
 }
 
+// ReportBackup records for the audit trail that an admin or an operator starts a backup.
+type ReportBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Authority     *Authority             `protobuf:"bytes,1,opt,name=authority,proto3" json:"authority,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportBackup) Reset() {
+	*x = ReportBackup{}
+	mi := &file_fsm_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportBackup) ProtoMessage() {}
+
+func (x *ReportBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportBackup.ProtoReflect.Descriptor instead.
+func (*ReportBackup) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *ReportBackup) GetAuthority() *Authority {
+	if x != nil {
+		return x.Authority
+	}
+	return nil
+}
+
 // LoginFailed reports log-ins that were refused before there was anything to write. It changes nothing.
 type LoginFailed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -8053,7 +8114,7 @@ type LoginFailed struct {
 
 func (x *LoginFailed) Reset() {
 	*x = LoginFailed{}
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8065,7 +8126,7 @@ func (x *LoginFailed) String() string {
 func (*LoginFailed) ProtoMessage() {}
 
 func (x *LoginFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8078,7 +8139,7 @@ func (x *LoginFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginFailed.ProtoReflect.Descriptor instead.
 func (*LoginFailed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{86}
+	return file_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *LoginFailed) GetUser() string {
@@ -8123,7 +8184,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8135,7 +8196,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8148,7 +8209,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Refusal) GetCode() string {
@@ -8197,7 +8258,7 @@ type Successor struct {
 
 func (x *Successor) Reset() {
 	*x = Successor{}
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8209,7 +8270,7 @@ func (x *Successor) String() string {
 func (*Successor) ProtoMessage() {}
 
 func (x *Successor) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8222,7 +8283,7 @@ func (x *Successor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Successor.ProtoReflect.Descriptor instead.
 func (*Successor) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Successor) GetHash() []byte {
@@ -8262,7 +8323,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_fsm_proto_msgTypes[89]
+	mi := &file_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8274,7 +8335,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[89]
+	mi := &file_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8287,7 +8348,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{89}
+	return file_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Result) GetRefusal() *Refusal {
@@ -8473,7 +8534,7 @@ type SessionState struct {
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_fsm_proto_msgTypes[90]
+	mi := &file_fsm_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8485,7 +8546,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[90]
+	mi := &file_fsm_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8498,7 +8559,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{90}
+	return file_fsm_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SessionState) GetId() []byte {
@@ -8727,7 +8788,7 @@ const file_fsm_proto_rawDesc = "" +
 	"originNode\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x126\n" +
-	"\bcommands\x18\x04 \x03(\v2\x1a.hydrastore.fsm.v1.CommandR\bcommands\"\xc2\x1b\n" +
+	"\bcommands\x18\x04 \x03(\v2\x1a.hydrastore.fsm.v1.CommandR\bcommands\"\x8a\x1c\n" +
 	"\aCommand\x12I\n" +
 	"\x0ecreate_session\x18\x01 \x01(\v2 .hydrastore.fsm.v1.CreateSessionH\x00R\rcreateSession\x12F\n" +
 	"\rtouch_session\x18\x02 \x01(\v2\x1f.hydrastore.fsm.v1.TouchSessionH\x00R\ftouchSession\x12O\n" +
@@ -8743,7 +8804,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\rdelete_policy\x18\n" +
 	" \x01(\v2\x1f.hydrastore.fsm.v1.DeletePolicyH\x00R\fdeletePolicy\x12M\n" +
 	"\x10set_format_level\x18\v \x01(\v2!.hydrastore.fsm.v1.SetFormatLevelH\x00R\x0esetFormatLevel\x12.\n" +
-	"\x05no_op\x18\f \x01(\v2\x17.hydrastore.fsm.v1.NoOpH\x00R\x04noOp\x12I\n" +
+	"\x05no_op\x18\f \x01(\v2\x17.hydrastore.fsm.v1.NoOpH\x00R\x04noOp\x12F\n" +
+	"\rreport_backup\x18Q \x01(\v2\x1f.hydrastore.fsm.v1.ReportBackupH\x00R\freportBackup\x12I\n" +
 	"\x0erotate_session\x18( \x01(\v2 .hydrastore.fsm.v1.RotateSessionH\x00R\rrotateSession\x12O\n" +
 	"\x10upgrade_password\x182 \x01(\v2\".hydrastore.fsm.v1.UpgradePasswordH\x00R\x0fupgradePassword\x12C\n" +
 	"\ftake_attempt\x18< \x01(\v2\x1e.hydrastore.fsm.v1.TakeAttemptH\x00R\vtakeAttempt\x12P\n" +
@@ -9384,7 +9446,9 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06offset\x18\a \x01(\x04R\x06offset\"&\n" +
 	"\x0eSetFormatLevel\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\"\x06\n" +
-	"\x04NoOp\"\xff\x02\n" +
+	"\x04NoOp\"J\n" +
+	"\fReportBackup\x12:\n" +
+	"\tauthority\x18\x01 \x01(\v2\x1c.hydrastore.fsm.v1.AuthorityR\tauthority\"\xff\x02\n" +
 	"\vLoginFailed\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x12=\n" +
@@ -9521,7 +9585,7 @@ func file_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
+var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_fsm_proto_goTypes = []any{
 	(Role)(0),                   // 0: hydrastore.fsm.v1.Role
 	(AttributesWriter)(0),       // 1: hydrastore.fsm.v1.AttributesWriter
@@ -9620,11 +9684,12 @@ var file_fsm_proto_goTypes = []any{
 	(*StoredKey)(nil),           // 94: hydrastore.fsm.v1.StoredKey
 	(*SetFormatLevel)(nil),      // 95: hydrastore.fsm.v1.SetFormatLevel
 	(*NoOp)(nil),                // 96: hydrastore.fsm.v1.NoOp
-	(*LoginFailed)(nil),         // 97: hydrastore.fsm.v1.LoginFailed
-	(*Refusal)(nil),             // 98: hydrastore.fsm.v1.Refusal
-	(*Successor)(nil),           // 99: hydrastore.fsm.v1.Successor
-	(*Result)(nil),              // 100: hydrastore.fsm.v1.Result
-	(*SessionState)(nil),        // 101: hydrastore.fsm.v1.SessionState
+	(*ReportBackup)(nil),        // 97: hydrastore.fsm.v1.ReportBackup
+	(*LoginFailed)(nil),         // 98: hydrastore.fsm.v1.LoginFailed
+	(*Refusal)(nil),             // 99: hydrastore.fsm.v1.Refusal
+	(*Successor)(nil),           // 100: hydrastore.fsm.v1.Successor
+	(*Result)(nil),              // 101: hydrastore.fsm.v1.Result
+	(*SessionState)(nil),        // 102: hydrastore.fsm.v1.SessionState
 }
 var file_fsm_proto_depIdxs = []int32{
 	12,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
@@ -9641,141 +9706,143 @@ var file_fsm_proto_depIdxs = []int32{
 	43,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
 	95,  // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
 	96,  // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
-	29,  // 14: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
-	39,  // 15: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
-	45,  // 16: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
-	47,  // 17: hydrastore.fsm.v1.Command.give_back_attempt:type_name -> hydrastore.fsm.v1.GiveBackAttempt
-	48,  // 18: hydrastore.fsm.v1.Command.forget_attempts:type_name -> hydrastore.fsm.v1.ForgetAttempts
-	49,  // 19: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
-	50,  // 20: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
-	54,  // 21: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
-	51,  // 22: hydrastore.fsm.v1.Command.ask_seal_keys:type_name -> hydrastore.fsm.v1.AskSealKeys
-	52,  // 23: hydrastore.fsm.v1.Command.answer_seal_keys:type_name -> hydrastore.fsm.v1.AnswerSealKeys
-	97,  // 24: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
-	42,  // 25: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
-	55,  // 26: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
-	56,  // 27: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
-	27,  // 28: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
-	28,  // 29: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
-	58,  // 30: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
-	65,  // 31: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
-	70,  // 32: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
-	75,  // 33: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
-	76,  // 34: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
-	78,  // 35: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
-	60,  // 36: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
-	77,  // 37: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
-	79,  // 38: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
-	80,  // 39: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
-	81,  // 40: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
-	93,  // 41: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
-	85,  // 42: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
-	21,  // 43: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
-	22,  // 44: hydrastore.fsm.v1.Command.end_identity:type_name -> hydrastore.fsm.v1.EndIdentity
-	34,  // 45: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
-	35,  // 46: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
-	57,  // 47: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
-	14,  // 48: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
-	15,  // 49: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
-	0,   // 50: hydrastore.fsm.v1.Authority.any_of:type_name -> hydrastore.fsm.v1.Role
-	17,  // 51: hydrastore.fsm.v1.Authority.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
-	16,  // 52: hydrastore.fsm.v1.CreateSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	18,  // 53: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	19,  // 54: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
-	3,   // 55: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	23,  // 56: hydrastore.fsm.v1.CreateSession.outside:type_name -> hydrastore.fsm.v1.OutsideLogin
-	18,  // 57: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
-	46,  // 58: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	16,  // 59: hydrastore.fsm.v1.DelegateSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 60: hydrastore.fsm.v1.EndIdentity.authority:type_name -> hydrastore.fsm.v1.Authority
-	36,  // 61: hydrastore.fsm.v1.OutsideLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
-	16,  // 62: hydrastore.fsm.v1.TouchSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	25,  // 63: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	16,  // 64: hydrastore.fsm.v1.PatchAttributes.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 65: hydrastore.fsm.v1.AlterSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	25,  // 66: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	25,  // 67: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	16,  // 68: hydrastore.fsm.v1.RotateSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	30,  // 69: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
-	36,  // 70: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
-	16,  // 71: hydrastore.fsm.v1.RevokeSession.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 72: hydrastore.fsm.v1.RevokeSessions.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 73: hydrastore.fsm.v1.RevokeUserSessions.authority:type_name -> hydrastore.fsm.v1.Authority
-	0,   // 74: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
-	8,   // 75: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
-	36,  // 76: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
-	37,  // 77: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
-	16,  // 78: hydrastore.fsm.v1.PutUser.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 79: hydrastore.fsm.v1.DeleteUser.authority:type_name -> hydrastore.fsm.v1.Authority
-	9,   // 80: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
-	1,   // 81: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	16,  // 82: hydrastore.fsm.v1.PutPolicy.authority:type_name -> hydrastore.fsm.v1.Authority
-	2,   // 83: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	3,   // 84: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	5,   // 85: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	4,   // 86: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
-	5,   // 87: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	16,  // 88: hydrastore.fsm.v1.PutLimits.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 89: hydrastore.fsm.v1.DeletePolicy.authority:type_name -> hydrastore.fsm.v1.Authority
-	44,  // 90: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
-	44,  // 91: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
-	46,  // 92: hydrastore.fsm.v1.GiveBackAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	16,  // 93: hydrastore.fsm.v1.ForgetAttempts.authority:type_name -> hydrastore.fsm.v1.Authority
-	63,  // 94: hydrastore.fsm.v1.AskSealKeys.keys:type_name -> hydrastore.fsm.v1.MovedSealKey
-	53,  // 95: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
-	59,  // 96: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.MovedPolicy
-	63,  // 97: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.MovedSealKey
-	64,  // 98: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.MovedLimits
-	41,  // 99: hydrastore.fsm.v1.MovedPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	61,  // 100: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.MovedRevisions
-	62,  // 101: hydrastore.fsm.v1.MovedRevisions.lifetimes:type_name -> hydrastore.fsm.v1.MovedLifetime
-	5,   // 102: hydrastore.fsm.v1.MovedLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	66,  // 103: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.MovedUser
-	18,  // 104: hydrastore.fsm.v1.MovedUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
-	67,  // 105: hydrastore.fsm.v1.MovedUser.account:type_name -> hydrastore.fsm.v1.MovedAccount
-	0,   // 106: hydrastore.fsm.v1.MovedAccount.roles:type_name -> hydrastore.fsm.v1.Role
-	68,  // 107: hydrastore.fsm.v1.MovedAccount.application:type_name -> hydrastore.fsm.v1.MovedApplication
-	69,  // 108: hydrastore.fsm.v1.MovedApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	71,  // 109: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.MovedSession
-	0,   // 110: hydrastore.fsm.v1.MovedSession.roles:type_name -> hydrastore.fsm.v1.Role
-	7,   // 111: hydrastore.fsm.v1.MovedSession.methods:type_name -> hydrastore.fsm.v1.Method
-	18,  // 112: hydrastore.fsm.v1.MovedSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	74,  // 113: hydrastore.fsm.v1.MovedSession.retired:type_name -> hydrastore.fsm.v1.MovedKey
-	73,  // 114: hydrastore.fsm.v1.MovedSession.value:type_name -> hydrastore.fsm.v1.MovedValue
-	72,  // 115: hydrastore.fsm.v1.MovedSession.device:type_name -> hydrastore.fsm.v1.MovedDevice
-	69,  // 116: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	20,  // 117: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
-	16,  // 118: hydrastore.fsm.v1.PutApplication.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 119: hydrastore.fsm.v1.DeleteApplication.authority:type_name -> hydrastore.fsm.v1.Authority
-	16,  // 120: hydrastore.fsm.v1.Transact.authority:type_name -> hydrastore.fsm.v1.Authority
-	82,  // 121: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
-	88,  // 122: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
-	83,  // 123: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
-	87,  // 124: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
-	84,  // 125: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
-	90,  // 126: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
-	92,  // 127: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
-	91,  // 128: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
-	92,  // 129: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
-	94,  // 130: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
-	86,  // 131: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
-	10,  // 132: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 133: hydrastore.fsm.v1.Refusal.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	98,  // 134: hydrastore.fsm.v1.Result.refusal:type_name -> hydrastore.fsm.v1.Refusal
-	101, // 135: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	46,  // 136: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	89,  // 137: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
-	99,  // 138: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 139: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	18,  // 140: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 141: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 142: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 143: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	144, // [144:144] is the sub-list for method output_type
-	144, // [144:144] is the sub-list for method input_type
-	144, // [144:144] is the sub-list for extension type_name
-	144, // [144:144] is the sub-list for extension extendee
-	0,   // [0:144] is the sub-list for field type_name
+	97,  // 14: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
+	29,  // 15: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
+	39,  // 16: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
+	45,  // 17: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
+	47,  // 18: hydrastore.fsm.v1.Command.give_back_attempt:type_name -> hydrastore.fsm.v1.GiveBackAttempt
+	48,  // 19: hydrastore.fsm.v1.Command.forget_attempts:type_name -> hydrastore.fsm.v1.ForgetAttempts
+	49,  // 20: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
+	50,  // 21: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
+	54,  // 22: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
+	51,  // 23: hydrastore.fsm.v1.Command.ask_seal_keys:type_name -> hydrastore.fsm.v1.AskSealKeys
+	52,  // 24: hydrastore.fsm.v1.Command.answer_seal_keys:type_name -> hydrastore.fsm.v1.AnswerSealKeys
+	98,  // 25: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
+	42,  // 26: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
+	55,  // 27: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
+	56,  // 28: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
+	27,  // 29: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
+	28,  // 30: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
+	58,  // 31: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
+	65,  // 32: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
+	70,  // 33: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
+	75,  // 34: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
+	76,  // 35: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
+	78,  // 36: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
+	60,  // 37: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
+	77,  // 38: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
+	79,  // 39: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
+	80,  // 40: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
+	81,  // 41: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
+	93,  // 42: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
+	85,  // 43: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
+	21,  // 44: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
+	22,  // 45: hydrastore.fsm.v1.Command.end_identity:type_name -> hydrastore.fsm.v1.EndIdentity
+	34,  // 46: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
+	35,  // 47: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
+	57,  // 48: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
+	14,  // 49: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
+	15,  // 50: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
+	0,   // 51: hydrastore.fsm.v1.Authority.any_of:type_name -> hydrastore.fsm.v1.Role
+	17,  // 52: hydrastore.fsm.v1.Authority.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
+	16,  // 53: hydrastore.fsm.v1.CreateSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	18,  // 54: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	19,  // 55: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
+	3,   // 56: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	23,  // 57: hydrastore.fsm.v1.CreateSession.outside:type_name -> hydrastore.fsm.v1.OutsideLogin
+	18,  // 58: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
+	46,  // 59: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	16,  // 60: hydrastore.fsm.v1.DelegateSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 61: hydrastore.fsm.v1.EndIdentity.authority:type_name -> hydrastore.fsm.v1.Authority
+	36,  // 62: hydrastore.fsm.v1.OutsideLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
+	16,  // 63: hydrastore.fsm.v1.TouchSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	25,  // 64: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	16,  // 65: hydrastore.fsm.v1.PatchAttributes.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 66: hydrastore.fsm.v1.AlterSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	25,  // 67: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	25,  // 68: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	16,  // 69: hydrastore.fsm.v1.RotateSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	30,  // 70: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
+	36,  // 71: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
+	16,  // 72: hydrastore.fsm.v1.RevokeSession.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 73: hydrastore.fsm.v1.RevokeSessions.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 74: hydrastore.fsm.v1.RevokeUserSessions.authority:type_name -> hydrastore.fsm.v1.Authority
+	0,   // 75: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
+	8,   // 76: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
+	36,  // 77: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
+	37,  // 78: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
+	16,  // 79: hydrastore.fsm.v1.PutUser.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 80: hydrastore.fsm.v1.DeleteUser.authority:type_name -> hydrastore.fsm.v1.Authority
+	9,   // 81: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
+	1,   // 82: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	16,  // 83: hydrastore.fsm.v1.PutPolicy.authority:type_name -> hydrastore.fsm.v1.Authority
+	2,   // 84: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	3,   // 85: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	5,   // 86: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	4,   // 87: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
+	5,   // 88: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	16,  // 89: hydrastore.fsm.v1.PutLimits.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 90: hydrastore.fsm.v1.DeletePolicy.authority:type_name -> hydrastore.fsm.v1.Authority
+	44,  // 91: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
+	44,  // 92: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
+	46,  // 93: hydrastore.fsm.v1.GiveBackAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	16,  // 94: hydrastore.fsm.v1.ForgetAttempts.authority:type_name -> hydrastore.fsm.v1.Authority
+	63,  // 95: hydrastore.fsm.v1.AskSealKeys.keys:type_name -> hydrastore.fsm.v1.MovedSealKey
+	53,  // 96: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
+	59,  // 97: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.MovedPolicy
+	63,  // 98: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.MovedSealKey
+	64,  // 99: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.MovedLimits
+	41,  // 100: hydrastore.fsm.v1.MovedPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	61,  // 101: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.MovedRevisions
+	62,  // 102: hydrastore.fsm.v1.MovedRevisions.lifetimes:type_name -> hydrastore.fsm.v1.MovedLifetime
+	5,   // 103: hydrastore.fsm.v1.MovedLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	66,  // 104: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.MovedUser
+	18,  // 105: hydrastore.fsm.v1.MovedUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
+	67,  // 106: hydrastore.fsm.v1.MovedUser.account:type_name -> hydrastore.fsm.v1.MovedAccount
+	0,   // 107: hydrastore.fsm.v1.MovedAccount.roles:type_name -> hydrastore.fsm.v1.Role
+	68,  // 108: hydrastore.fsm.v1.MovedAccount.application:type_name -> hydrastore.fsm.v1.MovedApplication
+	69,  // 109: hydrastore.fsm.v1.MovedApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	71,  // 110: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.MovedSession
+	0,   // 111: hydrastore.fsm.v1.MovedSession.roles:type_name -> hydrastore.fsm.v1.Role
+	7,   // 112: hydrastore.fsm.v1.MovedSession.methods:type_name -> hydrastore.fsm.v1.Method
+	18,  // 113: hydrastore.fsm.v1.MovedSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	74,  // 114: hydrastore.fsm.v1.MovedSession.retired:type_name -> hydrastore.fsm.v1.MovedKey
+	73,  // 115: hydrastore.fsm.v1.MovedSession.value:type_name -> hydrastore.fsm.v1.MovedValue
+	72,  // 116: hydrastore.fsm.v1.MovedSession.device:type_name -> hydrastore.fsm.v1.MovedDevice
+	69,  // 117: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	20,  // 118: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
+	16,  // 119: hydrastore.fsm.v1.PutApplication.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 120: hydrastore.fsm.v1.DeleteApplication.authority:type_name -> hydrastore.fsm.v1.Authority
+	16,  // 121: hydrastore.fsm.v1.Transact.authority:type_name -> hydrastore.fsm.v1.Authority
+	82,  // 122: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
+	88,  // 123: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
+	83,  // 124: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
+	87,  // 125: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
+	84,  // 126: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
+	90,  // 127: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
+	92,  // 128: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	91,  // 129: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	92,  // 130: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	94,  // 131: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
+	86,  // 132: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
+	16,  // 133: hydrastore.fsm.v1.ReportBackup.authority:type_name -> hydrastore.fsm.v1.Authority
+	10,  // 134: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 135: hydrastore.fsm.v1.Refusal.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	99,  // 136: hydrastore.fsm.v1.Result.refusal:type_name -> hydrastore.fsm.v1.Refusal
+	102, // 137: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	46,  // 138: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	89,  // 139: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	100, // 140: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 141: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	18,  // 142: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 143: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 144: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 145: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	146, // [146:146] is the sub-list for method output_type
+	146, // [146:146] is the sub-list for method input_type
+	146, // [146:146] is the sub-list for extension type_name
+	146, // [146:146] is the sub-list for extension extendee
+	0,   // [0:146] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }
@@ -9796,6 +9863,7 @@ func file_fsm_proto_init() {
 		(*Command_DeletePolicy)(nil),
 		(*Command_SetFormatLevel)(nil),
 		(*Command_NoOp)(nil),
+		(*Command_ReportBackup)(nil),
 		(*Command_RotateSession)(nil),
 		(*Command_UpgradePassword)(nil),
 		(*Command_TakeAttempt)(nil),
@@ -9844,7 +9912,7 @@ func file_fsm_proto_init() {
 	file_fsm_proto_msgTypes[32].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[46].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[60].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[89].OneofWrappers = []any{
+	file_fsm_proto_msgTypes[90].OneofWrappers = []any{
 		(*Result_Session)(nil),
 		(*Result_Count)(nil),
 		(*Result_Version)(nil),
@@ -9859,7 +9927,7 @@ func file_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_proto_rawDesc), len(file_fsm_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   91,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -5,12 +5,13 @@ import (
 	"io"
 
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
 // Replay gives m all that the data folder of a stopped node holds. See cluster.Replay.
-func Replay(dir string, m *fsm.Machine) (cluster.Replayed, error) {
-	return cluster.Replay(dir, replayed{m})
+func Replay(dir string, keys encryption.Keyring, m *fsm.Machine) (cluster.Replayed, error) {
+	return cluster.Replay(dir, keys, replayed{m})
 }
 
 // replayed is a machine whose results nobody waits for.

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -25,7 +27,8 @@ const busyPause = 10 * time.Second
 func (n *Service) Backup(ctx context.Context, c session.Call) (session.Backup, error) {
 	ctx, cancel := n.limit(ctx)
 	defer cancel()
-	if err := n.mayChangeCluster(ctx, c); err != nil {
+	by, err := n.backupAuthority(ctx, c)
+	if err != nil {
 		return nil, err
 	}
 	if n.fsm.Phase() == fsm.PhaseFilling {
@@ -38,7 +41,12 @@ func (n *Service) Backup(ctx context.Context, c session.Call) (session.Backup, e
 			Code: session.CodeOverloaded, RetryAfter: busyPause, Message: "this node is writing other backups",
 		}
 	}
-	b := &savedState{cluster: n.log.ID(), leave: func() { <-n.backups }}
+	b := &savedState{cluster: n.log.ID(), keys: n.config.BackupKeys, leave: func() { <-n.backups }}
+	report := &fsmpb.Command{Kind: &fsmpb.Command_ReportBackup{ReportBackup: &fsmpb.ReportBackup{Authority: by}}}
+	if _, _, err := n.submit(ctx, report); err != nil {
+		b.leave()
+		return nil, err
+	}
 	if err := n.log.Between(ctx, func() {
 		begun := n.config.Monotonic()
 		b.state = n.fsm.Snapshot()
@@ -50,14 +58,27 @@ func (n *Service) Backup(ctx context.Context, c session.Call) (session.Backup, e
 	return b, nil
 }
 
+// backupAuthority admits an operator even while the cluster is closed for a move.
+func (n *Service) backupAuthority(ctx context.Context, c session.Call) (*fsmpb.Authority, error) {
+	if c.Operator {
+		return &fsmpb.Authority{System: true}, n.mayChangeCluster(ctx, c)
+	}
+	p, err := n.authenticateAs(ctx, c, session.RoleAdmin)
+	if err != nil {
+		return nil, err
+	}
+	return p.authority(false, fsmpb.Role_ROLE_ADMIN), nil
+}
+
 // savedState implements session.Backup.
 type savedState struct {
 	cluster string
 	state   *fsm.Snapshot
+	keys    encryption.Keyring
 	leave   func()
 }
 
-func (b *savedState) Save(w io.Writer) error { return backup.Write(w, b.cluster, b.state) }
+func (b *savedState) Save(w io.Writer) error { return backup.Write(w, b.cluster, b.state, b.keys) }
 
 func (b *savedState) Release() {
 	b.state.Release()
@@ -97,7 +118,7 @@ func (n *Service) Restore(
 		return session.Restored{}, session.Invalid("body", "%v", err)
 	}
 	from := fsm.New(fsm.Options{})
-	if err := read.Restore(from); err != nil {
+	if err := read.Restore(from, n.config.BackupKeys); err != nil {
 		return session.Restored{}, session.Invalid("body", "%v", err)
 	}
 	if from.Phase() == fsm.PhaseFilling {
@@ -133,6 +154,7 @@ func (n *Service) Restore(
 	}
 	restored := session.Restored{
 		Time: read.Info.Time, Users: r.content.Accounts, Sessions: r.content.Sessions, TimedOut: r.content.TimedOut,
+		Regained: r.regained[:min(len(r.regained), session.MaxRegained)], RegainedTotal: len(r.regained),
 		Meta: n.writeMeta(n.log.Applied()),
 	}
 	if o.Move == session.FillForMove {

@@ -36,14 +36,23 @@ type restore struct {
 	// history is that in which the restore was asked for. If another one begins or ends meanwhile, this one is refused: it
 	// must not undo what has been done since.
 	history uint64
+
+	regained []session.RegainedAccess // set by run
 }
 
 func (r *restore) run(ctx context.Context) error {
+	if r.move == "" {
+		r.regained = r.content.RegainedAccess(r.service.fsm)
+	}
 	into, err := r.begin(ctx)
 	if err != nil || r.move == session.CheckForMove {
 		return err
 	}
 	r.service.logger.Info("a backup is being restored: the cluster serves nobody meanwhile")
+	for _, a := range r.regained { // now, because a repeated restore has nothing left to compare with
+		r.service.logger.Warn("an account regains access by the restore",
+			"user", a.User, "reasons", a.Reasons, "session_id", a.SessionID)
+	}
 	if err = r.fill(ctx, into); err == nil {
 		err = r.finish(ctx)
 	}

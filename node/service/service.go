@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/auth"
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/node/sealing"
 	"github.com/hydrastore/hydrastore/session"
@@ -45,6 +46,8 @@ type Config struct {
 	PlainCredentials bool   // credentials that sessions keep are not sealed
 	ReportFailures   bool   // failed log-ins go into the log, for the audit trail
 	Owner            string // the id of this node, if it alone serves the sessions that it makes; "" = all nodes do
+
+	BackupKeys encryption.Keyring // encrypt and authenticate backups
 
 	// History tells what the audit trail of this node has about a user or a session, both in their canonical form,
 	// whatever the log has done until now. nil = there is no trail that this node can read.

@@ -71,7 +71,7 @@ func (l *Log) readHead(ctx context.Context) (*head, error) {
 
 // begin writes the first head. Another server may be faster.
 func (l *Log) begin(ctx context.Context) error {
-	value, err := (&head{Format: headFormat, History: newID()}).encode()
+	value, err := (&head{Format: headFormat, History: newID(), Key: l.self.Key}).encode()
 	if err != nil {
 		return err
 	}
@@ -151,6 +151,9 @@ func (l *Log) followLocked(ctx context.Context, h *head) (err error) {
 func (l *Log) accept(h *head) {
 	known := l.known.Load()
 	l.known.Store(h)
+	if known != nil && known.KeyChange != 0 && h.KeyChange == 0 && h.Key == l.self.Key {
+		l.logger.Info("re-encryption finished", "key", l.config.Keys.ID())
+	}
 	if known == nil || known.Snapshot.ID == h.Snapshot.ID {
 		return
 	}
@@ -217,6 +220,9 @@ func (l *Log) restart(ctx context.Context, h *head) error {
 
 // putHead writes a head in the place of the one with a version.
 func (l *Log) putHead(ctx context.Context, h *head, was string) error {
+	if h.Key != l.self.Key {
+		h.Key, h.KeyChange = l.self.Key, h.Change
+	}
 	value, err := h.encode()
 	if err != nil {
 		return err

@@ -38,6 +38,11 @@ type head struct {
 	Writing  claim       `json:"writing"`  // who writes the next snapshot
 	SweptMS  int64       `json:"swept_ms"` // when leftovers were last looked for
 
+	// Key is the encryption key ID of the last writer; "" = none. KeyChange is the Change at which Key last changed, and
+	// 0 once all records use Key.
+	Key       string `json:"key,omitempty"`
+	KeyChange uint64 `json:"key_change,omitempty"`
+
 	Servers []server `json:"servers"`
 
 	version string // of the record; "" = it is not written yet
@@ -67,6 +72,7 @@ type server struct {
 	Version     string `json:"version,omitempty"`
 	FormatLevel uint32 `json:"format_level"`
 	Terms       string `json:"terms,omitempty"`
+	Key         string `json:"key,omitempty"` // ID of its current encryption key; "" = none
 	SeenMS      int64  `json:"seen_ms"`
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/node/batching"
@@ -20,6 +21,7 @@ import (
 // Config of a Log. It is copied by New and not changed after. All fields are needed where nothing else is said.
 type Config struct {
 	Store Store
+	Keys  encryption.Keyring // encrypt all records; the zero value = no encryption
 
 	ID         string // of this server; "" = another one at each start
 	Name       string // of this server, for operators
@@ -50,7 +52,7 @@ type Config struct {
 }
 
 // MaxBatchBytes is the largest Limits.BatchBytes: an entry must fit into one record, with the ids before it.
-const MaxBatchBytes = MaxValueBytes - 8<<10
+const MaxBatchBytes = maxPlaintextBytes - 8<<10
 
 // DefaultConfig has the values of all settings that are not the server's own.
 func DefaultConfig() Config {
@@ -105,6 +107,9 @@ type Log struct {
 	fresh     atomic.Int64           // Monotonic when it was known that nothing is missing; -1 = never
 	refusal   atomic.Pointer[error]  // why following failed last; nil = it did not
 
+	keyFailure   sync.Once
+	reencrypting atomic.Bool
+
 	waiting    sync.Map // of *write by entry id: what this server has on its way
 	snapshots  snapshots
 	seedAgain  chan struct{}
@@ -117,7 +122,7 @@ type Log struct {
 func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	c.Limits.BatchesInFlight = 1
 	l := &Log{
-		config: c, store: c.Store, hooks: h, logger: c.Logger, metrics: newMetrics(), machine: m,
+		config: c, hooks: h, logger: c.Logger, metrics: newMetrics(), machine: m,
 		self: server{
 			ID:          cmp.Or(c.ID, newID()),
 			Name:        c.Name,
@@ -127,6 +132,10 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 			FormatLevel: fsm.SupportedFormatLevel,
 		},
 		clock: &clock{monotonic: c.Monotonic}, seedAgain: make(chan struct{}, 1),
+	}
+	l.store = encryptedStore{Store: c.Store, keys: c.Keys, failed: l.decryptionFailed}
+	if c.Keys.Enabled() {
+		l.self.Key = c.Keys.ID()
 	}
 	l.fresh.Store(-1)
 	l.life, l.cancel = context.WithCancel(context.Background())

@@ -100,9 +100,9 @@ type partWriter struct {
 
 func (w *partWriter) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
-		n := min(len(rest), MaxValueBytes-len(w.part))
+		n := min(len(rest), maxPlaintextBytes-len(w.part))
 		w.part, rest = append(w.part, rest[:n]...), rest[n:]
-		if len(w.part) == MaxValueBytes {
+		if len(w.part) == maxPlaintextBytes {
 			if err := w.flush(); err != nil {
 				return 0, err
 			}

@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/hydrastore/hydrastore/encryption"
 )
 
 // MaxValueBytes is the largest value that a Store must hold.
-const MaxValueBytes = 256 << 10
+const MaxValueBytes = maxPlaintextBytes + encryption.Overhead
+
+const maxPlaintextBytes = 256 << 10
 
 // ErrChanged says that a conditional write was not done: the record has another version than the one that was given.
 var ErrChanged = errors.New("the record has changed meanwhile")

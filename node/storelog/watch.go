@@ -75,6 +75,7 @@ func (l *Log) watch() {
 		if _, err := l.rounds.Wait(l.life); err == nil {
 			l.greet()
 			l.tick()
+			l.reencryptIfDue()
 			l.compactIfWorthwhile()
 		}
 		select {

@@ -1357,6 +1357,16 @@ type Proof struct {
 	Password *string `json:"password,omitempty"`
 }
 
+// RegainedAccess defines model for RegainedAccess.
+type RegainedAccess struct {
+	// Reasons `recreated`, `enabled`, `older_password`, `more_roles` or `application_key`.
+	Reasons []string `json:"reasons"`
+
+	// SessionID The ID of the application key.
+	SessionID *string `json:"session_id,omitempty"`
+	User      string  `json:"user"`
+}
+
 // Resealed defines model for Resealed.
 type Resealed struct {
 	// Left Values in the whole cluster that earlier safe passwords still seal; null where nobody counts them.
@@ -1378,8 +1388,14 @@ type Restored struct {
 	Filling *uint64 `json:"filling,omitempty"`
 
 	// Origin With `move=fill`: for the step `finish`.
-	Origin   *string `json:"origin,omitempty"`
-	Sessions int     `json:"sessions"`
+	Origin *string `json:"origin,omitempty"`
+
+	// Regained The first 1,000 application keys and accounts that have more access than before the restore.
+	Regained []RegainedAccess `json:"regained"`
+
+	// RegainedTotal How many there are. The node logs all of them.
+	RegainedTotal int `json:"regained_total"`
+	Sessions      int `json:"sessions"`
 
 	// Time When the backup was made.
 	Time time.Time `json:"time"`
@@ -1741,7 +1757,7 @@ type ResealParams struct {
 
 // RestoreParams defines parameters for Restore.
 type RestoreParams struct {
-	// Sessions Must be given. `keep` makes the sessions of the backup good again, also those that were ended since. `drop` leaves them out.
+	// Sessions Must be given. `keep` makes the sessions of the backup good again, also those that were ended since. `drop` omits them, except application keys.
 	Sessions *RestoredSessions `form:"sessions,omitempty" json:"sessions,omitempty"`
 
 	// Extend Add the time since the backup to all deadlines of sessions. Otherwise it counts as time without use.

@@ -30,8 +30,8 @@ FILE has mode 0600 and appears when it is whole. It replaces a file of that name
 With --every the command goes on until it is stopped. It names each file by its time, and deletes the oldest of its
 files beyond --keep. A backup that fails is reported and tried again.
 
-The file holds hashes of keys and passwords and sealed attributes. Values written over the Redis protocol are
-unencrypted and can contain valid session IDs, so encrypt the file. To restore it:
+The node encrypts the file with its current encryption key. Keep a copy of that key apart from the backups. Without a
+key, the file is unencrypted and can contain valid session IDs. To restore it:
 hydrastore restore FILE`,
 	}
 	f := &connection{program: p}
@@ -79,6 +79,9 @@ func (r *remote) backUp(ctx context.Context, name string) error {
 	fmt.Fprintf(r.program.Stderr, "%s: %s, %s as of %s, %s in %v\n",
 		name, plural(info.Users, "account"), plural(info.Sessions, "session"),
 		info.Time.Format(time.RFC3339), megabytes(from.bytes), time.Since(begun).Round(time.Millisecond))
+	if info.Key == "" {
+		fmt.Fprintln(r.program.Stderr, "warning: the backup is not encrypted, because the node has no encryption.keys_file")
+	}
 	return nil
 }
 

@@ -37,7 +37,9 @@ To give the move up instead: hydrastore cluster open --socket SOCKET, at the old
 
 The new cluster must hold no users and sessions, unless --drop-target is given. Sealed attributes need the old cluster's
 tokenizer.safe_password there, at least in tokenizer.safe_password_previous. Idempotency-Keys and counts of wrong
-passwords are not moved. Settings in the environment are not read: they could not say which side they mean.`,
+passwords are not moved. Settings in the environment are not read: they could not say which side they mean.
+
+The new cluster's encryption.keys_file must contain the old cluster's current key, or "none" if that has no key.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if from == "" || to == "" {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/node"
 )
 
@@ -19,7 +21,7 @@ import (
 const peerPatience = 2 * time.Second
 
 func (p *Program) recoverCommand() *cobra.Command {
-	var dir string
+	var dir, keysFile string
 	var yes bool
 	c := &cobra.Command{
 		Use: "recover --data-dir DIR FILE", Short: "Save what a node's folder holds, when the majority is lost for good",
@@ -33,19 +35,38 @@ command refuses while the node runs, or while another member answers. It leaves 
 			if dir == "" {
 				return usagef("recover: --data-dir is needed: the node.data_dir of a node that is left")
 			}
-			return p.recover(c.Context(), dir, args[0], yes)
+			keys, err := p.recoveryKeys(keysFile)
+			if err != nil {
+				return err
+			}
+			found, err := node.Recover(dir, keys)
+			if errors.Is(err, encryption.ErrKey) {
+				return fmt.Errorf("%w, and pass that file as --encryption-keys-file", err)
+			} else if err != nil {
+				return err
+			}
+			return p.recover(c.Context(), found, args[0], yes)
 		},
 	}
 	c.Flags().StringVar(&dir, "data-dir", "", "the data folder of a node that is left")
+	c.Flags().StringVar(&keysFile, "encryption-keys-file", "", "the node's encryption.keys_file; also encrypts FILE")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
 	return c
 }
 
-func (p *Program) recover(ctx context.Context, dir, name string, yes bool) error {
-	found, err := node.Recover(dir)
-	if err != nil {
-		return err
+// recoveryKeys reads the keys from a file, or from the environment as a server does.
+func (p *Program) recoveryKeys(file string) (encryption.Keyring, error) {
+	if file = cmp.Or(file, p.getenv("HYDRASTORE_ENCRYPTION_KEYS_FILE")); file != "" {
+		return encryption.ReadFile(file)
 	}
+	keys, err := encryption.Parse(strings.Split(cmp.Or(p.getenv("HYDRASTORE_ENCRYPTION_KEYS"), encryption.None), ",")...)
+	if err != nil {
+		return keys, usagef("HYDRASTORE_ENCRYPTION_KEYS: %v", err)
+	}
+	return keys, nil
+}
+
+func (p *Program) recover(ctx context.Context, found *node.Recovered, name string, yes bool) error {
 	if at := firstReachable(ctx, found.Others); at != "" {
 		return fmt.Errorf(
 			"another member of the cluster answers at %s: start this node again, for together they may be a majority; "+
@@ -54,7 +75,8 @@ func (p *Program) recover(ctx context.Context, dir, name string, yes bool) error
 		)
 	}
 	fmt.Fprintf(p.Stderr, "%s holds %s and %s, up to entry %d of the log.\nWhat was changed after %s may be missing.\n",
-		dir, plural(found.Users, "account"), plural(found.Sessions, "session"), found.Index, found.Time.Format(time.RFC3339))
+		found.Dir, plural(found.Users, "account"), plural(found.Sessions, "session"), found.Index,
+		found.Time.Format(time.RFC3339))
 	if !yes && !p.confirmed("Are the disks of the other members lost for good? Type yes: ") {
 		return errors.New("nothing was written: recover needs a yes, or --yes")
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,9 +26,12 @@ empty or in use.
 The node verifies the whole file before it changes anything. From then on the cluster serves nobody until everything is
 there. If a restore breaks off, repeat it: it begins anew. - is standard input.
 
-A backup can hold sessions that were ended since. --sessions=keep makes their keys good again; --sessions=drop leaves
-all sessions out. The time since the backup counts as time without use, unless --extend is given. Sealed attributes
-need the tokenizer.safe_password of the cluster that made the backup.`,
+A backup can hold sessions that were ended since. --sessions=keep makes their keys good again; --sessions=drop omits
+all sessions, but keeps application keys. The time since the backup counts as time without use, unless --extend is
+given. The output lists the accounts and application keys that regain access.
+
+The node's encryption.keys_file must contain the backup's key. Sealed attributes need the tokenizer.safe_password of
+the cluster that made the backup.`,
 	}
 	c.Flags().StringVar(&sessions, "sessions", "", "keep or drop the sessions of the backup; must be given")
 	c.Flags().BoolVar(&o.Extend, "extend", false, "add the time since the backup to all deadlines of sessions")
@@ -68,9 +72,24 @@ func (r *remote) restore(ctx context.Context, name string, o session.RestoreOpti
 	}
 	fmt.Fprintf(r.program.Stderr, "took %v\n", time.Since(begun).Round(time.Millisecond))
 	return r.say(viewOfRestored(restored),
-		"restored as of %s: %s, %s; left out because they have timed out since: %d. The cluster serves again",
+		"restored as of %s: %s, %s; left out because they have timed out since: %d. The cluster serves again%s",
 		restored.Time.Format(time.RFC3339), plural(restored.Users, "account"), plural(restored.Sessions, "session"),
-		restored.TimedOut)
+		restored.TimedOut, regainedText(restored))
+}
+
+func regainedText(r session.Restored) string {
+	if r.RegainedTotal == 0 {
+		return ""
+	}
+	lines := []string{"", "Review these accounts and application keys, which regain access:"}
+	for _, a := range r.Regained {
+		reasons := strings.ReplaceAll(strings.Join(a.Reasons, ", "), "_", " ")
+		lines = append(lines, "  "+a.User+": "+strings.TrimSpace(reasons+" "+a.SessionID))
+	}
+	if more := r.RegainedTotal - len(r.Regained); more > 0 {
+		lines = append(lines, fmt.Sprintf("  and %d more, which the node's log lists", more))
+	}
+	return strings.Join(lines, "\n")
 }
 
 // notRestored names the file where the file is at fault, and says what to do where the node was lost.
@@ -94,8 +113,14 @@ type restoredView struct {
 	Users    int       `json:"users"`
 	Sessions int       `json:"sessions"`
 	TimedOut int       `json:"timed_out"`
+
+	Regained      []session.RegainedAccess `json:"regained,omitempty"`
+	RegainedTotal int                      `json:"regained_total"`
 }
 
 func viewOfRestored(r session.Restored) restoredView {
-	return restoredView{Time: r.Time, Users: r.Users, Sessions: r.Sessions, TimedOut: r.TimedOut}
+	return restoredView{
+		Time: r.Time, Users: r.Users, Sessions: r.Sessions, TimedOut: r.TimedOut,
+		Regained: r.Regained, RegainedTotal: r.RegainedTotal,
+	}
 }

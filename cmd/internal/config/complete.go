@@ -54,6 +54,7 @@ func (l *loader) complete() {
 	l.seedPolicies()
 	l.impliedPolicies()
 	l.outsideRaft()
+	l.encryption()
 	l.secretFiles()
 }
 

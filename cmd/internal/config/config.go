@@ -37,6 +37,7 @@ type Config struct {
 	Protocols     Protocols
 	OIDC          OIDC
 	Sealing       Sealing
+	Encryption    Encryption
 
 	// Home is where sessions live: raft, local, redis or dynamodb.
 	Home     string

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/encryption"
 )
 
 const root = "../../.."
@@ -41,7 +42,7 @@ func TestComposeFileIsUsable(t *testing.T) {
 		}
 		var environ []string
 		for key, value := range service.Environment {
-			value = required.ReplaceAllString(value, "MDEyMzQ1Njc4OWFiY2RlZg==")
+			value = required.ReplaceAllString(value, encryption.NewKey())
 			environ = append(environ, key+"="+value)
 		}
 		c, err := config.Load(config.Input{Environ: environ, Hostname: hostname})
@@ -50,7 +51,7 @@ func TestComposeFileIsUsable(t *testing.T) {
 			continue
 		}
 		if c.Node.Name != name || c.API.Advertise != name+":8700" || c.Gossip.Advertise != name+":8702" ||
-			len(c.Gossip.Keys) != 1 ||
+			len(c.Gossip.Keys) != 1 || !c.Encryption.Keys.Enabled() ||
 			len(c.API.TrustedProxies) != 1 {
 			t.Errorf("%s: got %+v", name, c)
 		}
@@ -135,9 +136,14 @@ func TestExamplesInTheDocumentation(t *testing.T) {
 // suggests.
 func TestTheInstalledConfigurationIsUsable(t *testing.T) {
 	t.Parallel()
-	text := string(readFile(t, "deploy/hydrastore.yaml"))
+	keys := filepath.Join(t.TempDir(), "keys")
+	if _, err := encryption.CreateFile(keys, false); err != nil {
+		t.Fatal(err)
+	}
+	text := strings.ReplaceAll(string(readFile(t, "deploy/hydrastore.yaml")), "/etc/hydrastore/encryption.keys", keys)
 	c, err := load(t, text, nil, nil)
-	if err != nil || c.DataDir() != "/var/lib/hydrastore" || !c.Audit.ToFile() || len(c.Warnings) != 0 {
+	if err != nil || c.DataDir() != "/var/lib/hydrastore" || !c.Audit.ToFile() || len(c.Warnings) != 0 ||
+		!c.Encryption.Keys.Enabled() {
 		t.Errorf("got %+v, %v", c, err)
 	}
 	more := regexp.MustCompile(`(?m)^# (api:|  \S|protocols:)`).ReplaceAllString(text, "$1")

@@ -62,6 +62,7 @@ const EnvPrefix = "HYDRASTORE_"
 func Settings() []Setting {
 	groups := [][]Setting{
 		nodeSettings(),
+		encryptionSettings(),
 		apiSettings(),
 		peerSettings(),
 		gossipSettings(),

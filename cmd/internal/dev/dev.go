@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/auth"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/node"
 )
 
@@ -86,6 +88,11 @@ func Run(ctx context.Context, o Options) (err error) {
 			return err
 		}
 	}
+	if !o.Base.Encryption.Keys.Enabled() {
+		if o.Base.Encryption.Keys, err = encryptionKeys(dir); err != nil {
+			return err
+		}
+	}
 	out := &screen{w: o.Out}
 	begin := time.Now()
 	c, err := start(ctx, o, dir)
@@ -128,6 +135,16 @@ func Run(ctx context.Context, o Options) (err error) {
 	case err := <-c.failed:
 		return err
 	}
+}
+
+// encryptionKeys reads or generates the key file beside the nodes' data directories.
+func encryptionKeys(dir string) (encryption.Keyring, error) {
+	path := filepath.Join(dir, "encryption.keys")
+	keys, err := encryption.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return encryption.CreateFile(path, false)
+	}
+	return keys, err
 }
 
 // dataFolder makes the folder; remove does nothing for one that the user named.

@@ -132,6 +132,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.unwatch = cancel
 	s.serving.Go(func() { s.comparePolicies(watching, o.Config.GivenPolicies()) })
+	warnUnencrypted(s.log, o.Config.Encryption.Keys)
 	s.log.Info("node started", "node", s.node.NodeID(), "version", o.Version, "api", s.address, "redis", s.redisAddress,
 		"peers", s.node.PeerAddress(), "data", o.Config.DataDir(), "sessions", o.Config.Home, "memory_bytes", int64(s.memory))
 	return s, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/requestlog"
 	"github.com/hydrastore/hydrastore/auth"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -19,6 +20,7 @@ func nodeConfig(c config.Config) (node.Config, error) {
 	n.Cluster.Name = c.Node.Name
 	n.Cluster.ClusterName = c.Cluster.Name
 	n.Cluster.LogStore = c.Node.LogStore
+	n.Cluster.EncryptionKeys = c.Encryption.Keys
 	n.Cluster.PeerListen, n.Cluster.PeerAdvertise = c.Peer.Listen, c.Peer.Advertise
 	n.Cluster.GossipListen, n.Cluster.GossipAdvertise = c.Gossip.Listen, c.Gossip.Advertise
 	n.Cluster.APIAddress = c.API.Advertise
@@ -91,5 +93,16 @@ func sealing(c config.Config) auth.Sealing {
 		Previous:         c.Sealing.Previous,
 		Params:           c.Sealing.Params,
 		PlainCredentials: !c.Sealing.Credentials,
+	}
+}
+
+func warnUnencrypted(log *slog.Logger, keys encryption.Keyring) {
+	switch {
+	case !keys.Enabled():
+		log.Warn("stored data and backups are not encrypted, and can contain valid session IDs: " +
+			"run `hydrastore encryption init --existing-data FILE` and set encryption.keys_file")
+	case keys.Require(encryption.None) == nil:
+		log.Warn("unencrypted data and backups are still accepted: " +
+			"remove `none` from the encryption keys when re-encryption has finished")
 	}
 }

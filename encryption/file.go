@@ -1,0 +1,112 @@
+package encryption
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+const maxFileBytes = 64 << 10
+
+// ReadFile reads a key file. See Parse for its format.
+func ReadFile(path string) (Keyring, error) {
+	r, _, err := readFile(path)
+	return r, err
+}
+
+func readFile(path string) (Keyring, string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return Keyring{}, "", fmt.Errorf("read key file: %w", err)
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
+	if err != nil {
+		return Keyring{}, "", fmt.Errorf("read key file: %w", err)
+	}
+	if len(text) > maxFileBytes {
+		return Keyring{}, "", fmt.Errorf("key file %s has more than %d bytes", path, maxFileBytes)
+	}
+	r, err := Parse(strings.Split(string(text), "\n")...)
+	if err != nil {
+		return Keyring{}, "", fmt.Errorf("key file %s: %w", path, err)
+	}
+	return r, string(text), nil
+}
+
+// CreateFile writes a key file of mode 0600 with a new key, followed by None if unencrypted data must stay readable.
+// It fails with fs.ErrExist if the file exists.
+func CreateFile(path string, unencrypted bool) (Keyring, error) {
+	previous := ""
+	if unencrypted {
+		previous = None + "\n"
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return Keyring{}, fmt.Errorf("create key file: %w", err)
+	}
+	r, err := writeKeys(file, previous)
+	if err = errors.Join(err, file.Close(), syncParent(path)); err != nil {
+		return Keyring{}, fmt.Errorf("create key file: %w", errors.Join(err, os.Remove(path)))
+	}
+	return r, nil
+}
+
+// RotateFile atomically inserts a new current key at the top of a key file. The file keeps its owner and mode.
+func RotateFile(path string) (Keyring, error) {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return Keyring{}, fmt.Errorf("read key file: %w", err)
+	}
+	// The fixed name is a lock: of two concurrent rotations, one would lose its key.
+	file, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return Keyring{}, fmt.Errorf("rotate key: %w", err)
+	}
+	r, err := writeRotated(file, path)
+	if err = errors.Join(err, file.Close()); err == nil {
+		err = os.Rename(file.Name(), path)
+	}
+	if err != nil {
+		return Keyring{}, fmt.Errorf("rotate key: %w", errors.Join(err, os.Remove(file.Name())))
+	}
+	return r, syncParent(path)
+}
+
+func writeRotated(file *os.File, path string) (Keyring, error) {
+	_, previous, err := readFile(path)
+	if err != nil {
+		return Keyring{}, err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return Keyring{}, err
+	}
+	if err := errors.Join(copyOwner(file, info), file.Chmod(info.Mode())); err != nil {
+		return Keyring{}, err
+	}
+	return writeKeys(file, previous)
+}
+
+// writeKeys writes a new key, followed by the previous content of the file.
+func writeKeys(file *os.File, previous string) (Keyring, error) {
+	text := NewKey() + "\n" + previous
+	r, err := Parse(strings.Split(text, "\n")...)
+	if err != nil {
+		return Keyring{}, err
+	}
+	_, err = fmt.Fprintf(file, "# key %s, generated %s\n%s", r.ID(), time.Now().UTC().Format(time.DateOnly), text)
+	return r, errors.Join(err, file.Sync())
+}
+
+func syncParent(path string) error {
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}

@@ -1,0 +1,124 @@
+package storelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hydrastore/hydrastore/encryption"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// reencryptRetry is the pause after a failed re-encryption. Each attempt reads the whole store.
+const reencryptRetry = 30 * time.Second
+
+// encryptedStore is a Store that encrypts values, and binds them to their record's name.
+type encryptedStore struct {
+	Store
+	keys   encryption.Keyring
+	failed func(error) // called when Get cannot decrypt a record
+}
+
+// Get implements Store. A record that cannot be decrypted is an error, never a missing record.
+func (s encryptedStore) Get(ctx context.Context, names ...string) ([]Record, time.Time, error) {
+	records, now, err := s.Store.Get(ctx, names...)
+	if err != nil {
+		return nil, now, err
+	}
+	for i, r := range records {
+		if r.Version == "" {
+			continue
+		}
+		if records[i].Value, err = s.keys.Open(r.Value, names[i]); err != nil {
+			s.failed(err)
+			return nil, now, errUndecryptable(err)
+		}
+	}
+	return records, now, nil
+}
+
+// Put implements Store.
+func (s encryptedStore) Put(ctx context.Context, name string, value []byte, was string) (string, error) {
+	return s.Store.Put(ctx, name, s.keys.Seal(value, name), was)
+}
+
+// Scan implements Store. A record that cannot be decrypted has no value, so that it does not block the sweep.
+func (s encryptedStore) Scan(ctx context.Context, after string, limit int) ([]Record, string, error) {
+	page, next, err := s.Store.Scan(ctx, after, limit)
+	for i, r := range page {
+		page[i].Value, _ = s.keys.Open(r.Value, r.Name)
+	}
+	return page, next, err
+}
+
+func errUndecryptable(cause error) error {
+	return &session.Error{
+		Code: session.CodeUnavailable, RetryAfter: time.Second, Message: "this server cannot decrypt its store", Err: cause,
+	}
+}
+
+// decryptionFailed stops a server that is starting, and makes a running one unready.
+func (l *Log) decryptionFailed(err error) {
+	l.setRefusal(errUndecryptable(err))
+	if l.known.Load() == nil {
+		l.keyFailure.Do(func() { l.config.Fatal(fmt.Errorf("the store cannot be read, and nothing was changed: %w", err)) })
+	}
+}
+
+// reencryptIfDue finishes a key rotation when all servers have the same current key. The first server does the work.
+func (l *Log) reencryptIfDue() {
+	h := l.known.Load()
+	if h.KeyChange == 0 || h.Key != l.self.Key || len(h.Servers) == 0 || h.Servers[0].ID != l.self.ID ||
+		slices.ContainsFunc(h.Servers, func(s server) bool { return s.Key != h.Key }) || l.reencrypting.Swap(true) {
+		return
+	}
+	l.background.Go(func() {
+		defer l.reencrypting.Store(false)
+		if err := l.reencrypt(l.life, h.KeyChange); err != nil && l.life.Err() == nil {
+			l.logger.Warn("re-encryption failed and will be retried: keep the previous keys", "error", err)
+			l.pause(l.life, reencryptRetry)
+		}
+	})
+}
+
+// reencrypt rewrites all records that use a previous key. It then clears the head's KeyChange, unless a server has
+// written with another key meanwhile.
+func (l *Log) reencrypt(ctx context.Context, keyChange uint64) error {
+	for after, more := "", true; more; more = after != "" {
+		page, next, err := l.config.Store.Scan(ctx, after, sweepPage)
+		if err != nil {
+			return err
+		}
+		for _, r := range page {
+			if err := l.reencryptRecord(ctx, r); err != nil {
+				return fmt.Errorf("re-encrypt %s: %w", r.Name, err)
+			}
+		}
+		after = next
+	}
+	_, err := l.changeHead(ctx, func(next *head) bool {
+		unchanged := next.KeyChange == keyChange
+		next.KeyChange = 0
+		return unchanged
+	})
+	return err
+}
+
+// reencryptRecord changes the record's version, so compaction leaves a rewritten entry to the sweep.
+func (l *Log) reencryptRecord(ctx context.Context, r Record) error {
+	if kind, _, _ := strings.Cut(r.Name, "/"); kind != "entry" && kind != "part" ||
+		encryption.KeyID(r.Value) == l.config.Keys.ID() {
+		return nil
+	}
+	value, err := l.config.Keys.Open(r.Value, r.Name)
+	if err != nil {
+		return err
+	}
+	if _, err := l.store.Put(ctx, r.Name, value, r.Version); !errors.Is(err, ErrChanged) {
+		return err
+	}
+	return nil // deleted or rewritten by another server
+}
