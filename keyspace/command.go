@@ -91,8 +91,11 @@ func Commands() []*Command {
 	return slices.SortedFunc(maps.Values(commandTable), func(a, b *Command) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// CheckArity returns Redis's [Error] if the number of arguments contradicts Arity.
+// CheckArity returns Redis's [Error] if the number of arguments contradicts Arity, or a subcommand is unknown.
 func (c *Command) CheckArity(args []string) error {
+	if c.Name == "pubsub" && len(args) > 0 {
+		return checkPubSubArity(args)
+	}
 	if n := len(args) + 1; n == c.Arity || c.Arity < 0 && n >= -c.Arity {
 		return nil
 	}

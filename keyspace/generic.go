@@ -111,6 +111,9 @@ func copyKey(tx Tx, args []string) (_ Reply, err error) {
 	if e.Value == nil || !replace && hasKey(target, to) {
 		return Int(0), nil
 	}
+	if hasKey(target, to) {
+		target.Put(to, Entry{}) // as in Redis, the copy is notified as a new key
+	}
 	target.Put(to, e)
 	target.Notify(ClassGeneric, "copy_to", to)
 	return Int(1), nil

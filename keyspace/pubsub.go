@@ -91,15 +91,22 @@ func pubsub(tx Tx, args []string) (Reply, error) {
 		channels := loadSubscriptions(tx, PubSubChannels)
 		return pairsOf(rest, Bulk, func(name string) Reply { return Int(channels.count(name)) }).as(KindArray), nil
 	case "numpat":
-		if len(rest) > 0 {
-			return Reply{}, arityError("pubsub|numpat")
-		}
 		names, err := loadSubscriptions(tx, PubSubPatterns).names(tx, "")
 		return Int(len(names)), err
-	case "shardchannels", "shardnumsub", "help":
+	default:
 		return Reply{}, unsupportedOption(name)
 	}
-	return Reply{}, UnknownSubcommand("pubsub", args[0])
+}
+
+// checkPubSubArity returns the errors that Redis reports before it queues the command in a transaction.
+func checkPubSubArity(args []string) error {
+	switch name := keyword(args[0]); {
+	case name == "numpat" && len(args) > 1:
+		return arityError("pubsub|numpat")
+	case slices.Contains([]string{"channels", "numsub", "numpat", "shardchannels", "shardnumsub", "help"}, name):
+		return nil
+	}
+	return UnknownSubcommand("pubsub", args[0])
 }
 
 // UnknownSubcommand returns the [Error] of Redis for a subcommand that does not exist.

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -132,6 +133,9 @@ func (h *scriptHost) redisCall(words []string) keyspace.Reply {
 		h.Report(session.IncidentUnsupported, commandName(words[0])+" (in a script)")
 		return errorReply(keyspace.CodeUnsupported + " Unknown Redis command called from script, or not allowed from script")
 	case command.CheckArity(args) != nil:
+		if len(args) > 0 && errors.Is(command.CheckArity(args), keyspace.UnknownSubcommand(command.Name, args[0])) {
+			return errorReply("ERR Unknown Redis command called from script")
+		}
 		return errorReply("ERR Wrong number of args calling Redis command from script")
 	case h.readOnly && command.Flags&keyspace.Write != 0:
 		return errorReply("ERR Write commands are not allowed from read-only scripts.")
