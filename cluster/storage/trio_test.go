@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/encryption"
 )
 
 // A member that was away gets what the others' logs no longer hold as one snapshot, and the rest as entries.
@@ -62,7 +63,7 @@ type stores struct {
 
 func guarded(t *testing.T, kind string) stores {
 	t.Helper()
-	s := open(t, config(t, kind))
+	s := open(t, withKeys(t, config(t, kind), encryption.NewKey()))
 	return stores{s.Log(), s.Stable(), s.Snapshots(), s.Close}
 }
 
