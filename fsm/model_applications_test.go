@@ -40,11 +40,13 @@ func (s *modelSession) isVisitor() bool { return s.value != nil && s.user.name =
 
 // forgetValue notes that a session of an application ends, for good unless it was idle.
 func (m *model) forgetValue(s *modelSession, cause fsm.Cause) {
-	switch {
-	case s.value == nil, cause == fsm.CauseIdle, cause == fsm.CauseInactive, s.isVisitor():
+	if s.value == nil || s.isVisitor() {
 		return
 	}
-	if m.endName(s); cause == fsm.CauseUser || cause == fsm.CauseRevoked || cause == fsm.CauseProvider {
+	if cause != fsm.CauseIdle && cause != fsm.CauseInactive {
+		m.endName(s)
+	}
+	if s.revoked || cause == fsm.CauseUser || cause == fsm.CauseRevoked || cause == fsm.CauseProvider {
 		m.ban(s)
 	}
 }
@@ -59,7 +61,7 @@ func (m *model) ban(s *modelSession) {
 }
 
 func (m *model) awaitsBan(s *modelSession) bool {
-	return s != nil && s.value != nil && !s.isVisitor() && !m.alive(s) && m.deathOf(s) == fsm.CauseUser
+	return s != nil && s.value != nil && !s.isVisitor() && !m.alive(s) && (s.revoked || m.deathOf(s) == fsm.CauseUser)
 }
 
 func (m *model) banRevoked() {

@@ -25,8 +25,10 @@ func (s *state) leavesTombstone(r *sessionRec, cause Cause) bool {
 	return r.ofApplication() && (!s.isVisitor(r) || s.isUnreadable(r)) && cause != CauseIdle && cause != CauseInactive
 }
 
+// leavesBan reports whether a session was revoked, even if it has expired while it awaited removal.
 func (s *state) leavesBan(r *sessionRec, cause Cause) bool {
-	return r.ofApplication() && !s.isVisitor(r) && (cause == CauseUser || cause == CauseRevoked || cause == CauseProvider)
+	return r.ofApplication() && !s.isVisitor(r) &&
+		(cause == CauseUser || cause == CauseRevoked || cause == CauseProvider || s.revoked(s.users.recs.at(r.user), r))
 }
 
 func (s *state) newTombstone(r *sessionRec) timedName {
