@@ -300,9 +300,10 @@ func (w *wire) receive() string {
 			return "null array"
 		}
 		begin, end := "[", "]"
-		if line[0] == '%' {
+		switch line[0] {
+		case '%':
 			n, begin, end = 2*n, "{", "}"
-		} else if line[0] == '>' {
+		case '>':
 			begin = ">["
 		}
 		parts := make([]string, n)

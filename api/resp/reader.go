@@ -217,7 +217,7 @@ func cutWord(line string) (word, rest string, err error) {
 }
 
 func unescape(s string) (b byte, width int) {
-	if r, _, tail, err := strconv.UnquoteChar(s, '"'); err == nil && strings.Contains("xnrtba", s[1:2]) {
+	if r, _, tail, err := strconv.UnquoteChar(s, '"'); err == nil && strings.ContainsAny(s[1:2], "xnrtba") {
 		return byte(r), len(s) - len(tail)
 	}
 	return s[1], 2

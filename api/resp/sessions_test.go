@@ -48,7 +48,7 @@ func TestLogout_IsFinal(t *testing.T) {
 			}
 			quick.do("SETEX", test.key, "1800", test.value)
 			want := `"` + test.value + `"`
-			if name == "express" {
+			if name != "phpredis" {
 				want = "null" // it never logs in under an old name: this is late, too
 			}
 			if got := quick.do("GET", test.key); got != want {

@@ -173,13 +173,13 @@ func (k *applicationKey) submit(
 	for _, out := range result.GetTransact().GetOutcomes() {
 		outcomes = append(outcomes, fsm.OutcomeOf(out))
 	}
-	for next = result.GetTransact().GetTicket(); next != 0; index++ {
+	next = result.GetTransact().GetTicket()
+	for waiting := next != 0; waiting; index++ {
 		if s.log.WaitApplied(ctx, index) != nil {
 			return append(outcomes, failed(errContended(), 1)...), 0
 		}
-		if index = s.log.Applied(); !s.fsm.MustWait(k.name, next) {
-			break
-		}
+		index = s.log.Applied()
+		waiting = s.fsm.MustWait(k.name, next)
 	}
 	return outcomes, next
 }
