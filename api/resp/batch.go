@@ -18,6 +18,9 @@ const (
 	maxBatchBytes = 512 << 10
 )
 
+// maxReplyDelay is how long replies wait for the rest of their batch, far below the read timeouts of clients.
+const maxReplyDelay = 100 * time.Millisecond
+
 // batch is the part of a pipeline that awaits execution.
 type batch struct {
 	jobs         []job
@@ -93,6 +96,9 @@ func (c *conn) executeBatch() {
 			size += keyspace.Array(result.Replies...).Size()
 		}
 		c.holdOutput(size, func() { jobs = c.finishJobs(jobs, results) })
+		if len(jobs) > 0 && time.Since(start) > maxReplyDelay {
+			c.out.flush()
+		}
 	}
 	c.account.release(b.held)
 	c.batch = batch{jobs: recycle(b.jobs), transactions: recycle(b.transactions)}

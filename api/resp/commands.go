@@ -112,6 +112,10 @@ func (c *conn) dispatch(f frame) {
 		r, err = c.server.commands.resolve(f.words)
 	}
 	r.held = f.held
+	if c.subscribing.requests > 0 &&
+		(err != nil || f.rejected != nil || !c.subscribing.continuesWith(r) || !c.keyspace.Authorized()) {
+		c.finishSubscribing()
+	}
 	local := err == nil && (r.command.run != nil || r.command.handle != nil || r.command.data.Timeout != nil)
 	queued := err == nil && c.multi != nil && r.command.flags&notQueued == 0
 	if local && !queued && r.command.flags&batched == 0 || c.batch.full() || c.subscriber != nil {

@@ -39,10 +39,11 @@ type conn struct {
 	credentials  credentials
 	failedLogins int
 
-	batch      batch
-	multi      *multi // nil outside MULTI
-	watches    watches
-	subscriber *subscriber // nil without subscriptions
+	batch       batch
+	multi       *multi // nil outside MULTI
+	watches     watches
+	subscribing subscriptionRun
+	subscriber  *subscriber // nil without subscriptions
 
 	mu     sync.Mutex // held to write client, and by other goroutines to read it
 	client clientInfo
@@ -72,6 +73,7 @@ func (c *conn) serve() {
 		f, err := c.in.next()
 		if err != nil {
 			if _, malformed := errors.AsType[protocolError](err); malformed {
+				c.finishSubscribing()
 				c.reject(request{}, err)
 			}
 			break
@@ -106,6 +108,7 @@ func (c *conn) interrupted() bool {
 
 // flush executes the batch, and sends all replies and messages.
 func (c *conn) flush() {
+	c.finishSubscribing()
 	c.executeBatch()
 	c.deliverMessages()
 	c.out.flush()

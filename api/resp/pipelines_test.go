@@ -185,3 +185,25 @@ func TestUnchangedWrite_IsATouch(t *testing.T) {
 		})
 	}
 }
+
+func TestPipeline_SharesLogEntries(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for command, reply := range map[string]string{
+		`EVAL "return redis.call('incr','n')" 0 %d`: ":%d",
+		"SUBSCRIBE c%d": `["subscribe" "c%d" :%[1]d]`,
+	} {
+		const n = 60
+		w, before, pipeline := h.open(), h.node.Log.Applied(), ""
+		for i := range n {
+			pipeline += fmt.Sprintf(command, i+1) + "\r\n"
+		}
+		w.send(pipeline)
+		for i := range n {
+			w.expect(fmt.Sprintf(reply, i+1))
+		}
+		if entries := h.node.Log.Applied() - before; entries >= n {
+			t.Errorf("%d times %s: %d entries", n, command, entries)
+		}
+	}
+}

@@ -11,10 +11,40 @@ import (
 func subscriptionCommands() []command {
 	const mode = whileSubscribed | notInMulti
 	return []command{
-		{name: "subscribe", arity: -2, flags: mode, handle: channelTopic.subscribe},
-		{name: "psubscribe", arity: -2, flags: mode, handle: patternTopic.subscribe},
-		{name: "unsubscribe", arity: -1, flags: mode, handle: channelTopic.unsubscribe},
-		{name: "punsubscribe", arity: -1, flags: mode, handle: patternTopic.unsubscribe},
+		{name: "subscribe", arity: -2, flags: mode, handle: merged(channelTopic.subscribe)},
+		{name: "psubscribe", arity: -2, flags: mode, handle: merged(patternTopic.subscribe)},
+		{name: "unsubscribe", arity: -1, flags: mode, handle: merged(channelTopic.unsubscribe)},
+		{name: "punsubscribe", arity: -1, flags: mode, handle: merged(patternTopic.unsubscribe)},
+	}
+}
+
+// subscriptionRun is a sequence of equal subscription commands that run as one, with one write to the log. Celery
+// sends a SUBSCRIBE for each task without waiting for the reply, and misses results if the connection falls behind.
+type subscriptionRun struct {
+	request  // with the arguments of all
+	requests int
+	execute  func(*conn, subscriptionRun)
+}
+
+func merged(execute func(*conn, subscriptionRun)) func(*conn, request) {
+	return func(c *conn, r request) {
+		run := &c.subscribing
+		run.command, run.execute, run.args = r.command, execute, append(run.args, r.args...)
+		if run.requests, run.held = run.requests+1, run.held+r.held; !run.continuesWith(r) {
+			c.finishSubscribing()
+		}
+	}
+}
+
+func (run *subscriptionRun) continuesWith(r request) bool {
+	return r.command == run.command && len(r.args) > 0 && len(run.args) < maxBatchJobs &&
+		subscriptionBytes(r.args) <= maxTopicBytes
+}
+
+func (c *conn) finishSubscribing() {
+	run := c.subscribing
+	if c.subscribing = (subscriptionRun{}); run.requests > 0 && c.keyspace != nil {
+		run.execute(c, run)
 	}
 }
 
@@ -51,10 +81,13 @@ func (c *conn) changes(kind topicKind, names []string, delta int) (changed []str
 	return changed, counts
 }
 
-func (kind topicKind) subscribe(c *conn, r request) {
+func (kind topicKind) subscribe(c *conn, r subscriptionRun) {
 	added, counts := c.changes(kind, r.args, 1)
 	if err := c.addSubscriptions(kind, added); err != nil {
-		c.respond(r, keyspace.Reply{}, err)
+		for range r.requests {
+			c.respond(r.request, keyspace.Reply{}, err)
+			r.held = 0
+		}
 	} else {
 		c.confirm(r, bulks(r.args...), counts)
 	}
@@ -95,7 +128,7 @@ func (c *conn) addSubscriptions(kind topicKind, names []string) error {
 
 // unsubscribe reverses the steps of addSubscriptions. It succeeds without a quorum, too: the registry is then corrected
 // by its next renewal or expires.
-func (kind topicKind) unsubscribe(c *conn, r request) {
+func (kind topicKind) unsubscribe(c *conn, r subscriptionRun) {
 	names := r.args
 	if len(names) == 0 && c.subscriber != nil {
 		names = slices.Sorted(maps.Keys(c.subscriber.topics[kind]))
@@ -148,11 +181,13 @@ func (c *conn) subscriptionsChanged() {
 	}
 }
 
-func (c *conn) confirm(r request, names []keyspace.Reply, counts []int) {
+func (c *conn) confirm(r subscriptionRun, names []keyspace.Reply, counts []int) {
 	for i, name := range names {
 		c.push(keyspace.Bulk(r.command.name), name, keyspace.Int(counts[i]))
 	}
-	c.count(r.command, "ok")
+	for range r.requests {
+		c.count(r.command, "ok")
+	}
 	c.account.release(r.held)
 }
 

@@ -77,7 +77,7 @@ func (c *connection) exec(ctx context.Context, pipeline []session.Transaction) [
 		return failed(err, 1)
 	}
 	if hasScript(pipeline[0]) {
-		return []fsm.Outcome{c.runScripts(ctx, e, pipeline[0])}
+		return c.runScripts(ctx, e, pipeline)
 	}
 	var batch []*fsmpb.Transaction
 	for _, t := range pipeline[:min(len(pipeline), maxBatchTransactions)] {

@@ -75,6 +75,9 @@ type detectedError struct {
 
 func (e detectedError) Error() string { return "detected the framework " + e.framework }
 
+// Unwrap marks the transaction as one to prepare again.
+func (detectedError) Unwrap() error { return fsm.ErrOldGeneration }
+
 // submitClassify pins a detected framework or, with "", ends a reclassification.
 func (n *Service) submitClassify(ctx context.Context, settings *fsm.Settings, framework string) error {
 	ctx, cancel := n.limit(ctx)

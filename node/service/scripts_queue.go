@@ -37,17 +37,37 @@ type keyQueues struct {
 
 // scriptJob is a transaction with scripts.
 type scriptJob struct {
-	ctx     context.Context
-	encoder encoder
-	tx      session.Transaction
-	draft   scriptRun // the latest
-	outcome chan fsm.Outcome
+	ctx      context.Context
+	encoder  encoder
+	tx       session.Transaction
+	draft    scriptRun        // the latest
+	outcome  chan fsm.Outcome // closed if the job is left to the next call
+	progress *bool            // shared by the jobs of a pipeline: one of them has finished
 }
 
-// runScripts executes a transaction with scripts.
-func (k *applicationKey) runScripts(ctx context.Context, e encoder, t session.Transaction) fsm.Outcome {
-	job := &scriptJob{ctx: ctx, encoder: e, tx: t, outcome: make(chan fsm.Outcome, 1)}
-	all, name := &k.service.scriptQueues, queueName(t)
+// runScripts executes a non-empty prefix of a pipeline whose first transaction has scripts.
+func (k *applicationKey) runScripts(
+	ctx context.Context, e encoder, pipeline []session.Transaction,
+) (outcomes []fsm.Outcome) {
+	var jobs []*scriptJob
+	progress := new(bool)
+	for _, t := range pipeline[:min(len(pipeline), maxBatchTransactions)] {
+		if !hasScript(t) {
+			break
+		}
+		jobs = append(jobs, &scriptJob{ctx: ctx, encoder: e, tx: t, outcome: make(chan fsm.Outcome, 1), progress: progress})
+	}
+	k.enqueue(queueName(pipeline[0]), jobs)
+	for _, job := range jobs {
+		if out, ok := <-job.outcome; ok {
+			outcomes = append(outcomes, out)
+		}
+	}
+	return outcomes
+}
+
+func (k *applicationKey) enqueue(name string, jobs []*scriptJob) {
+	all := &k.service.scriptQueues
 	all.mu.Lock()
 	queues := all.byKey[k.hash]
 	if queues == nil {
@@ -55,11 +75,10 @@ func (k *applicationKey) runScripts(ctx context.Context, e encoder, t session.Tr
 		all.byKey[k.hash] = queues
 	}
 	waiting, running := queues.waiting[name]
-	if queues.waiting[name] = append(waiting, job); !running {
+	if queues.waiting[name] = append(waiting, jobs...); !running {
 		go k.drain(queues, name)
 	}
 	all.mu.Unlock()
-	return <-job.outcome
 }
 
 func queueName(t session.Transaction) string {
@@ -89,9 +108,17 @@ func (k *applicationKey) drain(queues *keyQueues, name string) {
 			if out.Err == nil && !out.Aborted {
 				out.Replies = jobs[i].draft.replies
 			}
+			*jobs[i].progress = true
 			jobs[i].outcome <- out
 		}
-		jobs = slices.Delete(jobs, 0, len(outcomes))
+		// A pipeline returns after its first results, which bounds their memory, unless it holds a reservation.
+		jobs = slices.DeleteFunc(slices.Delete(jobs, 0, len(outcomes)), func(job *scriptJob) bool {
+			leave := *job.progress && (ticket == 0 || len(outcomes) > 0 && outcomes[len(outcomes)-1].Err != nil)
+			if leave {
+				close(job.outcome)
+			}
+			return leave
+		})
 	}
 }
 
