@@ -89,7 +89,7 @@ func TestCommands_RepliesWithoutReference(t *testing.T) {
 		{"EXPIRE k 7", "1"}, {"PTTL k", "7000"}, {"PEXPIRETIME k", "1700000007123"},
 		{"PEXPIREAT k 9223372036854775807", "1"}, {"EXPIRETIME k", "9223372036854776"},
 		{"SET k w IFDEQ 00", "-UNSUPPORTED option 'IFDEQ' is not supported"},
-		{"SET k w IFEQ v NX", "-ERR syntax error"},
+		{"SET k w NX IFEQ v", "-ERR syntax error"},
 		{"DELIFEQ k w", "0"}, {"DELIFEQ k v", "1"}, {"EXISTS k", "0"},
 	} {
 		if got := keyspacetest.Format(s.run(strings.Fields(step[0])...)); got != step[1] {

@@ -64,7 +64,8 @@ func putString(tx Tx, key, value string, expireAt int64) {
 
 // stringOptions are the options of SET and GETEX. Options that share a field exclude each other.
 type stringOptions struct {
-	condition, operand string // nx, xx, ifeq or ifne
+	existence          string // nx or xx; Redis 8.8 accepts it after a condition, but not before one
+	condition, operand string // ifeq or ifne
 	expiry, time       string // a timeFormat, keepttl or persist
 	get                bool
 }
@@ -77,9 +78,9 @@ func parseStringOptions(command string, args []string) (o stringOptions, err err
 		case "get":
 			o.get, valid = true, isSet
 		case "nx", "xx":
-			valid = isSet && choose(&o.condition, option)
+			valid = isSet && choose(&o.existence, option)
 		case "ifeq", "ifne", "ifdeq", "ifdne":
-			if valid = isSet && more && choose(&o.condition, option); valid {
+			if valid = isSet && more && o.existence == "" && choose(&o.condition, option); valid {
 				i++
 				o.operand = args[i]
 			}
@@ -115,11 +116,12 @@ func (o stringOptions) expireAt(tx Tx, command string) (int64, error) {
 
 // allows evaluates the condition.
 func (o stringOptions) allows(tx Tx, key string) (bool, error) {
+	if o.existence != "" && hasKey(tx, key) != (o.existence == "xx") {
+		return false, nil
+	}
 	switch o.condition {
 	case "":
 		return true, nil
-	case "nx", "xx":
-		return hasKey(tx, key) == (o.condition == "xx"), nil
 	case "ifeq", "ifne":
 		s, err := load[String](tx, key)
 		return (s.exists && string(s.value) == o.operand) == (o.condition == "ifeq"), err
@@ -129,7 +131,7 @@ func (o stringOptions) allows(tx Tx, key string) (bool, error) {
 
 func isPlainSet(args []string) bool {
 	o, err := parseStringOptions("set", args[2:])
-	return err == nil && o.condition == "" && !o.get
+	return err == nil && o.existence == "" && o.condition == "" && !o.get
 }
 
 func setString(tx Tx, args []string) (Reply, error) {

@@ -260,8 +260,12 @@ func normalize(name string, command []string, r *keyspace.Reply) {
 }
 
 // shortestScore respells a long score: Redis uses Grisu2, which sometimes picks other digits for the same float64.
+// Only in large sets does it keep the sign of zero, and pad the exponent in ZSCAN.
 func shortestScore(s string) string {
-	if len(s) > 15 {
+	if s == "-0" {
+		return "0"
+	}
+	if len(s) > 15 || strings.Contains(s, "e-0") {
 		if f, err := strconv.ParseFloat(s, 64); err == nil {
 			return keyspace.FormatFloat(f)
 		}
