@@ -87,6 +87,7 @@ func (h *history) operation(which int) (op *fsmpb.Operation) {
 	})
 	if op.Db = uint32(h.IntN(5) / 4); op.Name == "set" {
 		hint := &fsmpb.OwnerHint{Owner: pick(h, append(historyPersons, "", "ann", "bob")), FreshIds: h.chance(10)}
+		hint.LoginChangesId = h.chance(10)
 		if op.Hints = append(op.Hints, hint); h.chance(10) && h.m != nil {
 			hint.LoadedSeq = max(1, h.m.LastSeq()-h.Uint64N(5))
 		}

@@ -223,7 +223,7 @@ func (d database) Put(key string, e keyspace.Entry) {
 	case hint != nil && k.isSession && d.suppresses(c, hint):
 		c.suppressed = true
 		return
-	case hint != nil && k.isSession:
+	case hint != nil && k.isSession && !hint.Partial:
 		c.applyHint(k, hint)
 	case d.source != nil: // the key itself, or the source of COPY or MOVE
 		c.owner, c.unreadable = d.source.owner, d.source.unreadable

@@ -328,7 +328,7 @@ func (m *model) renameValue(s *modelSession, to foundKey) (rejection string) {
 func (m *model) isStale(k foundKey, hint *fsmpb.OwnerHint) bool {
 	end := m.tombstoneOf(k)
 	return end != nil && end.user == hint.Owner && (hint.LoadedSeq != 0 && hint.LoadedSeq == end.seq ||
-		k.live == nil && (!end.noticed || hint.FreshIds) ||
+		hint.LoginChangesId || k.live == nil && (!end.noticed || hint.FreshIds) ||
 		k.live != nil && k.live.user.name != hint.Owner && (!end.noticed || end.succeeded))
 }
 

@@ -136,11 +136,11 @@ func (o *overlay) suppresses(c *cell, hint *fsmpb.OwnerHint) bool {
 		return true
 	case t == nil:
 		return false
-	case hint.Unreadable: // it may be anonymous, unless the library would have taken another id for that
+	case hint.Unreadable || hint.Partial: // it may be anonymous, unless the library would have taken another id for that
 		return c.session == nil && freshIDs
 	case t.person != hashPerson([]byte(hint.Owner)):
 		return false
-	case o.tx.Imported || hint.LoadedSeq != 0 && hint.LoadedSeq == t.number:
+	case o.tx.Imported || hint.LoginChangesId || hint.LoadedSeq != 0 && hint.LoadedSeq == t.number:
 		return true
 	case c.session == nil:
 		return t.reads == 0 || freshIDs

@@ -29,6 +29,8 @@ type Profile struct {
 	Name, Title string
 	// FreshIDs: the framework never stores a new session under the id of a deleted one.
 	FreshIDs bool
+	// LoginChangesID: every login gives the session a new id.
+	LoginChangesID bool
 	// OwnConnection: a connection serves one request at a time, as in PHP.
 	OwnConnection bool
 	// SavesOncePerRead: each request reads the session once and saves it at most once, usually also when it is unchanged.
@@ -63,6 +65,7 @@ type file struct {
 	Timestamps       []string            `yaml:"timestamps"`
 	Detect           string              `yaml:"detect"`
 	FreshIDs         bool                `yaml:"fresh_ids"`
+	LoginChangesID   bool                `yaml:"login_changes_id"`
 	OwnConnection    bool                `yaml:"own_connection"`
 	SavesOncePerRead bool                `yaml:"saves_once_per_read"`
 	Caveats          []string            `yaml:"caveats"`
@@ -102,7 +105,8 @@ func parse(source string) (*Profile, error) {
 	p := &Profile{
 		Name: f.Name, Title: cmp.Or(f.Title, f.Name), Caveats: f.Caveats, source: source, file: f,
 		FreshIDs: f.FreshIDs, OwnConnection: f.OwnConnection, SavesOncePerRead: f.SavesOncePerRead,
-		Opaque: f.Opaque, NeedsUserField: !f.Opaque && len(f.User) == 0,
+		LoginChangesID: f.LoginChangesID,
+		Opaque:         f.Opaque, NeedsUserField: !f.Opaque && len(f.User) == 0,
 	}
 	var err error
 	if p.keys, err = parseAll(slices.Concat(f.Keys, f.AmbiguousKeys), parsePattern); err != nil {

@@ -55,6 +55,24 @@ func TestTombstone_SuppressesOnlyUnconditionalWritesOfTheUser(t *testing.T) {
 	}
 }
 
+// Spring saves only the fields that changed, and fails on every request whose session lacks the others.
+func TestTombstone_SuppressesPartialWrites(t *testing.T) {
+	t.Parallel()
+	w := startWith(t, session.Application{Framework: "spring", UserField: "uid"}).open()
+	key := "spring:session:sessions:" + strings.Repeat("a", 36)
+	touch := "HMSET " + key + " lastAccessedTime 1"
+	w.play(":2", "HMSET "+key+" uid 42", touch, "HLEN "+key)
+	w.play(":0", "DEL "+key, touch, "EXISTS "+key)
+}
+
+func TestTombstone_OutlastsAReadIfLoginChangesTheID(t *testing.T) {
+	t.Parallel()
+	w := startWith(t, session.Application{Framework: "adonis"}).open()
+	key := strings.Repeat("a", 24)
+	login := "SET " + key + ` {"message":{"auth_web":42}}`
+	w.play(`"{}"`, login, "SET "+key+" {}", "GET "+key, login, "GET "+key)
+}
+
 // After a read has found no session, a write is the next login, unless the library would have chosen a new id for that.
 func TestTombstone_OutlastsAReadIfIDsAreNotReused(t *testing.T) {
 	t.Parallel()

@@ -53,11 +53,9 @@ func rubyClients() []client {
 }
 
 func perlClients() []client {
-	breaks := neitherListNorClear()
-	breaks[usersAreKnown] = "nothing but Perl reads the form of the sessions"
 	return []client{{
 		name: "Catalyst 5.90, Catalyst::Plugin::Session::Store::Redis 0.900", folder: "perl/catalyst",
-		breaks: breaks, breaksOverRedis: redisStoresLateSaves(),
+		userField: "user_id", breaks: neitherListNorClear(), breaksOverRedis: redisStoresLateSaves(),
 		command: func(_ *testing.T, folder string) (*exec.Cmd, error) {
 			return fromDebian(folder, []string{"perl", "serve.pl"},
 				"perl", "-MCatalyst", "-MCatalyst::Plugin::Session::Store::Redis", "-MStarlet", "-e", "1")

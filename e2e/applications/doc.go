@@ -19,6 +19,8 @@
 // The applications of TestFrameworks also keep their caches, rate limits, locks and queues at REDIS_URL. Each has its
 // own routes and a scenario, which runs with the same expectations over Redis and over Hydrastore.
 //
+// TestLogins_LogoutAndRevokeHold drives whole login stacks and generates docs/tested-applications.md.
+//
 // scripts/ci-deps installs the libraries in pinned versions outside of the tree. A test without its runtime or
 // libraries is skipped, and fails with HYDRASTORE_E2E=require.
 //

@@ -7186,6 +7186,8 @@ type OwnerHint struct {
 	LoadedSeq        uint64                 `protobuf:"varint,4,opt,name=loaded_seq,json=loadedSeq,proto3" json:"loaded_seq,omitempty"` // the session that the writing request has read, if that is known
 	Unreadable       bool                   `protobuf:"varint,5,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                // the owner stays
 	SavesOncePerRead bool                   `protobuf:"varint,6,opt,name=saves_once_per_read,json=savesOncePerRead,proto3" json:"saves_once_per_read,omitempty"`
+	LoginChangesId   bool                   `protobuf:"varint,7,opt,name=login_changes_id,json=loginChangesId,proto3" json:"login_changes_id,omitempty"` // no login is stored under an id that was in use before
+	Partial          bool                   `protobuf:"varint,8,opt,name=partial,proto3" json:"partial,omitempty"`                                       // the write changes only fields of a hash that do not determine the owner
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -7258,6 +7260,20 @@ func (x *OwnerHint) GetUnreadable() bool {
 func (x *OwnerHint) GetSavesOncePerRead() bool {
 	if x != nil {
 		return x.SavesOncePerRead
+	}
+	return false
+}
+
+func (x *OwnerHint) GetLoginChangesId() bool {
+	if x != nil {
+		return x.LoginChangesId
+	}
+	return false
+}
+
+func (x *OwnerHint) GetPartial() bool {
+	if x != nil {
+		return x.Partial
 	}
 	return false
 }
@@ -9372,7 +9388,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04args\x18\x03 \x03(\fR\x04args\x122\n" +
 	"\x05hints\x18\x04 \x03(\v2\x1c.hydrastore.fsm.v1.OwnerHintR\x05hints\x12\x1b\n" +
-	"\tin_script\x18\x05 \x01(\bR\binScript\"\xbe\x01\n" +
+	"\tin_script\x18\x05 \x01(\bR\binScript\"\x82\x02\n" +
 	"\tOwnerHint\x12\x10\n" +
 	"\x03arg\x18\x01 \x01(\rR\x03arg\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1b\n" +
@@ -9382,7 +9398,9 @@ const file_fsm_proto_rawDesc = "" +
 	"\n" +
 	"unreadable\x18\x05 \x01(\bR\n" +
 	"unreadable\x12-\n" +
-	"\x13saves_once_per_read\x18\x06 \x01(\bR\x10savesOncePerRead\"{\n" +
+	"\x13saves_once_per_read\x18\x06 \x01(\bR\x10savesOncePerRead\x12(\n" +
+	"\x10login_changes_id\x18\a \x01(\bR\x0eloginChangesId\x12\x18\n" +
+	"\apartial\x18\b \x01(\bR\apartial\"{\n" +
 	"\bClassify\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x1e\n" +
 	"\n" +

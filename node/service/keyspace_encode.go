@@ -116,10 +116,9 @@ func (e *encoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Command, arg
 		if !written || !isSession {
 			continue
 		}
-		if hint := e.hint(content); hint != nil {
-			if hint.Arg, op.Hints = uint32(i), append(op.Hints, hint); p != nil && p.OwnConnection {
-				hint.LoadedSeq = e.loadedSeq(op.Db, key)
-			}
+		hint := e.hint(content)
+		if hint.Arg, op.Hints = uint32(i), append(op.Hints, hint); p != nil && p.OwnConnection {
+			hint.LoadedSeq = e.loadedSeq(op.Db, key)
 		}
 	}
 	return nil

@@ -51,18 +51,18 @@ func (n *Service) classifierOf(settings *fsm.Settings) (*classifier, error) {
 	return c, nil
 }
 
-// hint parses the content of a session key. It returns nil if the content does not determine the owner.
+// hint parses the content of a session key.
 func (c *classifier) hint(content profile.Content) *fsmpb.OwnerHint {
 	owner, hint := c.Owner(content), &fsmpb.OwnerHint{}
 	switch owner.Kind {
 	case profile.Unchanged:
-		return nil
+		return &fsmpb.OwnerHint{Partial: true, FreshIds: c.Profile().FreshIDs}
 	case profile.User:
 		hint.Owner = c.settings.Person(owner.ID)
 	}
 	hint.Unreadable = hint.Owner == "" && owner.Kind != profile.Anonymous
 	if p := c.Profile(); p != nil {
-		hint.FreshIds, hint.SavesOncePerRead = p.FreshIDs, p.SavesOncePerRead
+		hint.FreshIds, hint.LoginChangesId, hint.SavesOncePerRead = p.FreshIDs, p.LoginChangesID, p.SavesOncePerRead
 	}
 	return hint
 }
@@ -189,9 +189,6 @@ func (c *classifier) reclassification(k fsm.KeyInfo) *fsmpb.Operation {
 		key = fsm.SessionKey(fsm.HashName(&c.settings.Salt, name), prefix)
 	}
 	hint := c.hint(profile.Stored(k.Value))
-	if hint == nil {
-		hint = &fsmpb.OwnerHint{}
-	}
 	if wasSession && hint.Unreadable == k.Unreadable && (hint.Unreadable || hint.Owner == k.Owner) {
 		return nil
 	}

@@ -7,4 +7,4 @@ user: [_whatToTrace]
 fresh_ids: true
 caveats:
   - Handlers serve a revoked session from their local cache until it expires; shorten default_expires_in in
-    localSessionStorageOptions.
+    localSessionStorageOptions, and handlerInternalCache.

@@ -20,6 +20,7 @@ var decoders = map[string]decoder{
 	"json": readJSON, "devalue": devalue, "msgpack": msgpack, "pickle": pickle, "java": java, "gob": gob, "scs": scs,
 	"php": phpValue, "php-session": phpSession, "igbinary": igbinary, "marshal": marshal, "rails-cache": railsCache,
 	"text": text, "base64": unbase64, "zlib": unzlib, "gzip": gunzip, "django-signed": djangoSigned,
+	"storable": storable,
 }
 
 // ParseEncoding parses alternatives such as "base64 zlib json". docs/profiles.md lists the decoders.

@@ -37,6 +37,8 @@ SQLITE_TIMEOUT = 60000
 
 [security]
 INSTALL_LOCK = true
+; Fast, for tests only.
+PASSWORD_HASH_ALGO = pbkdf2\$1\$16
 
 [oauth2]
 ENABLED = false

@@ -46,6 +46,11 @@ def cached(request, key):
     return HttpResponse(cache.get_or_set(key, request.GET["value"], 600))
 
 
+def change(request):
+    request.session["n"] = request.session.get("n", 0) + 1
+    return HttpResponse()
+
+
 def count(request):
     """Increments a counter by reading and writing it under a lock."""
     with cache.lock("count-lock", timeout=120):
@@ -64,6 +69,7 @@ urlpatterns = [
     path("", lambda request: JsonResponse({"user": request.user.get_username()})),
     path("accounts/", include("allauth.urls")),
     path("cache/<key>", cached),
+    path("change", change),
     path("count", count),
     path("large", large),
 ]

@@ -1,0 +1,4 @@
+Shop.routes.draw do
+  devise_for :users
+  root "application#page"
+end

@@ -1,0 +1,28 @@
+package shop;
+
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import javax.servlet.http.HttpServlet;
+import javax.servlet.http.HttpServletRequest;
+import javax.servlet.http.HttpServletResponse;
+import org.apache.shiro.web.env.EnvironmentLoaderListener;
+import org.apache.shiro.web.servlet.ShiroFilter;
+import org.eclipse.jetty.server.Server;
+import org.eclipse.jetty.servlet.ServletContextHandler;
+
+/** Shiro's login and logout filters in Jetty, configured by shiro.ini. */
+public class Shiro extends HttpServlet {
+  public static void main(String[] args) throws Exception {
+    var server = new Server(new InetSocketAddress("127.0.0.1", Integer.parseInt(System.getenv("PORT"))));
+    var context = new ServletContextHandler(server, "/");
+    context.addEventListener(new EnvironmentLoaderListener());
+    context.addFilter(ShiroFilter.class, "/*", null);
+    context.addServlet(Shiro.class, "/");
+    server.start();
+  }
+
+  @Override
+  protected void service(HttpServletRequest request, HttpServletResponse response) throws IOException {
+    response.getWriter().print('"' + request.getRemoteUser() + '"');
+  }
+}
