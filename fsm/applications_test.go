@@ -167,3 +167,14 @@ func TestSessionKey_OfAnotherApplicationIsRejected(t *testing.T) {
 	}
 	a.wantText(1, "ann")
 }
+
+// No snapshot with a live session of a disabled account can be restored.
+func TestApplication_DisabledGetsNoKey(t *testing.T) {
+	t.Parallel()
+	a, put := newShop(t, fsm.Options{}), application("shop", 1)
+	disable := &fsmpb.PutUser{Name: "shop", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(true), Authority: system()}
+	a.must(putUser(disable))
+	put.Create, put.Salt = false, nil
+	a.wantCode(putApplication(put), session.CodeForbidden)
+	restored(t, snapshotOf(t, a.m), fsm.Options{})
+}

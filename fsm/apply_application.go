@@ -31,6 +31,8 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 		refuse(r, errLimit("applications"))
 	case !c.Create && old == nil:
 		refuse(r, session.ErrNoSuchApplication())
+	case c.Key != nil && old != nil && s.users.recs.at(slot).disabled():
+		refuse(r, session.ErrUserDisabled())
 	case c.Key != nil && s.isTaken(c.Key):
 		refuse(r, errChanged("key_hash"))
 	case c.Key != nil && s.sessions.n >= maxSessions:

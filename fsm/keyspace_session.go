@@ -233,7 +233,7 @@ func (o *overlay) validateSession(c *cell) error {
 
 // admit checks that a user may have a session under a key.
 func (o *overlay) admit(c *cell, user string) error {
-	if slot := o.s.findUser(user); slot != 0 && o.s.users.recs.at(slot).disabled() {
+	if slot := o.s.findUser(cmp.Or(user, o.app.visitors)); slot != 0 && o.s.users.recs.at(slot).disabled() {
 		return keyspace.Error("NOPERM the user of this session is disabled")
 	}
 	if o.isBanned(c, user) {

@@ -84,6 +84,9 @@ type cell struct {
 	blob         []byte // the encoded value, during commit
 }
 
+// unparsed reports whether a session key that gets this content has an unknown user. Plain values are never parsed.
+func (c *cell) unparsed() bool { return c.unreadable || !c.isSession }
+
 func (c *cell) stored() bool { return c.item != nil || c.session != nil }
 
 func (s *state) newOverlay(a *application, now int64, maxValueBytes uint32) *overlay {
@@ -225,8 +228,8 @@ func (d database) Put(key string, e keyspace.Entry) {
 		return
 	case hint != nil && k.isSession && !hint.Partial:
 		c.applyHint(k, hint)
-	case d.source != nil: // the key itself, or the source of COPY or MOVE
-		c.owner, c.unreadable = d.source.owner, d.source.unreadable
+	case d.source != nil && d.source != c: // as in COPY and MOVE
+		c.owner, c.unreadable = d.source.owner, d.source.unparsed()
 	}
 	c.renewed = c.renewed || c.Value == nil || e.ExpireAt != c.ExpireAt
 	d.write(c, key, e)
@@ -251,7 +254,7 @@ func (d database) Rename(from, to string) {
 	target.clear()
 	d.write(target, to, source.Entry)
 	target.owner, target.renewed, target.continues = source.owner, source.renewed, source.continues
-	target.unreadable = source.unreadable
+	target.unreadable = source.unparsed()
 	source.clear()
 	source.continues = nil
 }

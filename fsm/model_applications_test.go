@@ -110,6 +110,9 @@ func (m *model) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 	case !c.Create && (u == nil || u.app == nil):
 		set(r, session.CodeNotFound, "application")
 		return
+	case c.Key != nil && u != nil && u.disabled:
+		set(r, session.CodeForbidden, "user")
+		return
 	case c.Key != nil && (m.taken(c.Key.KeyHash) || m.byID(c.Key.Id) != nil):
 		set(r, session.CodeConflict, "key_hash")
 		return
@@ -337,7 +340,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 	owner, ttl, nx := op.Hints[0].Owner, m.ttlArgument(old, op), string(op.Args[len(op.Args)-1]) == "nx"
 	person := cmp.Or(owner, of.name+"/")
 	value := &modelValue{of: of, database: op.Db, prefix: k.prefix, text: string(op.Args[1])}
-	switch u := m.users[owner]; {
+	switch u := m.users[person]; {
 	case nx && old != nil:
 		return reply, ""
 	case !nx && (m.isBanned(k, owner) || m.isStale(k, op.Hints[0])):

@@ -136,6 +136,8 @@ func (o *overlay) suppresses(c *cell, hint *fsmpb.OwnerHint) bool {
 		return true
 	case t == nil:
 		return false
+	case hint.Unreadable && c.owner == "" && o.s.sessions.bans.find(o.s, banName(c.hash, t.person)) != 0:
+		return true
 	case hint.Unreadable || hint.Partial: // it may be anonymous, unless the library would have taken another id for that
 		return c.session == nil && freshIDs
 	case t.person != hashPerson([]byte(hint.Owner)):
