@@ -143,16 +143,19 @@ func applicationUses(e *env) {
 	one.expect("0", "expire", "sess:a", "1800")
 }
 
-// A request in flight during a logout restores no session; the next login under the same key works.
+// A request in flight during a logout restores no session. The next login under the same key is stored only if the
+// library reuses ids.
 func applicationLogOutIsFinal(e *env) {
-	one, other := e.keepers(session.Application{Name: "shop"})
-	one.set("a", "ann", "ann")
-	one.want("loaded", "a", "ann")
-	other.do("del", "sess:a")
-	one.set("a", "late", "ann")
-	other.want("saved by a request in flight", "a", "")
-	one.set("a", "ann again", "ann") // the application has read the key, at another service
-	other.want("the next login", "a", "ann again")
+	for framework, nextLogin := range map[string]string{"json": "ann again", "express": ""} {
+		one, other := e.keepers(session.Application{Name: framework, Framework: framework, UserField: "passport.user"})
+		one.set("a", "ann", "ann")
+		one.want(framework+": loaded", "a", "ann")
+		other.do("del", "sess:a")
+		one.set("a", "late", "ann")
+		other.want(framework+": saved by a request in flight", "a", "")
+		one.set("a", "ann again", "ann") // the application has read the key, at another service
+		other.want(framework+": the next login", "a", nextLogin)
+	}
 }
 
 // A person is listed with its sessions of all applications that share a table of users, and ends with them.
