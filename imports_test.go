@@ -16,48 +16,51 @@ import (
 
 const module = "github.com/hydrastore/hydrastore"
 
-// arrows says which folders a folder may import besides itself. A top-level folder that is missing here may not exist.
-// A deeper one belongs to the one above it, unless it is listed, too.
+// arrows lists the directories that each directory may import besides itself. Every top-level directory must be listed.
+// A subdirectory belongs to its parent unless it is listed, too.
 func arrows() map[string][]string {
 	return map[string][]string{
 		"":           {},
 		"session":    {"keyspace"},
-		"auth":       {"session"},
 		"keyspace":   {},
-		"profile":    {"keyspace", "session"},
 		"fsm":        {"keyspace", "session"},
-		"fsm/backup": {"encryption", "fsm", "keyspace", "session"},
-		"encryption": {},
-		"connlimit":  {"session"},
-		"socket":     {},
-		"cluster":    {"connlimit", "encryption", "socket"},
+		"fsm/backup": {"internal/encryption", "fsm", "keyspace", "session"},
+		"cluster":    {"internal/connlimit", "internal/encryption", "internal/socket"},
 		"node": {
 			"node/service", "node/sealing", "node/raftlog", "node/storelog", "node/batching", "node/audit",
-			"node/events", "node/webhook", "cluster", "encryption", "fsm/backup", "fsm", "auth", "keyspace", "session",
+			"node/events", "node/webhook", "cluster", "internal/encryption", "fsm/backup", "fsm", "internal/auth",
+			"keyspace", "session",
 		},
-		// over any log: neither a cluster nor Raft
+		// The service runs over any log, so it imports neither the cluster nor Raft.
 		"node/service": {
-			"node/sealing", "node/events", "encryption", "fsm/backup", "fsm", "auth", "keyspace", "profile", "session",
+			"node/sealing", "node/events", "internal/encryption", "fsm/backup", "fsm", "internal/auth", "keyspace",
+			"internal/profile", "session",
 		},
-		"node/sealing":  {"fsm", "auth", "session"},
-		"node/raftlog":  {"node/batching", "node/nodepb", "cluster", "encryption", "fsm", "session"},
-		"node/storelog": {"node/batching", "encryption", "fsm", "session"}, // it declares the store that it needs
+		"node/sealing":  {"fsm", "internal/auth", "session"},
+		"node/raftlog":  {"node/batching", "node/nodepb", "cluster", "internal/encryption", "fsm", "session"},
+		"node/storelog": {"node/batching", "internal/encryption", "fsm", "session"},
 		"node/nodepb":   {},
 		"node/batching": {"fsm", "session"},
 		"node/audit":    {"fsm", "session"},
 		"node/events":   {"fsm", "session"},
 		"node/webhook":  {"session"},
-		"api":           {"connlimit", "socket", "keyspace", "session"},
-		"store":         {"node/storelog", "session"}, // adapters of the log's store
+		"api":           {"internal/connlimit", "internal/requestlog", "internal/socket", "keyspace", "session"},
 		"client":        {"session"},
 		"cmd": {
-			"api", "node", "node/audit", "node/webhook", "store", "encryption", "fsm/backup", "auth", "client",
-			"keyspace", "profile", "session",
+			"api", "node", "node/audit", "node/webhook", "node/storelog", "fsm/backup", "client", "keyspace", "session",
+			"internal/auth", "internal/encryption", "internal/load", "internal/profile", "internal/requestlog",
 		},
-		"e2e":      {"client", "session"},
-		"internal": {}, // what tests of several packages need
+		"e2e": {"client", "session"},
 
-		"internal/dynamodbtest": {"store", "e2e"},
+		"internal":              {}, // test support
+		"internal/auth":         {"session"},
+		"internal/connlimit":    {"session"},
+		"internal/dynamodbtest": {"node/storelog", "e2e"},
+		"internal/encryption":   {},
+		"internal/load":         {"client", "session"},
+		"internal/profile":      {"keyspace", "session"},
+		"internal/requestlog":   {},
+		"internal/socket":       {},
 	}
 }
 
@@ -84,7 +87,7 @@ func places() map[string][]string {
 		"github.com/pires/go-proxyproto":      {"api"},
 		"github.com/creachadair/jrpc2":        {"api"},
 		"github.com/coreos/go-oidc":           {"api"},
-		"github.com/go-json-experiment/json":  {"api", "profile"},
+		"github.com/go-json-experiment/json":  {"api", "internal/profile"},
 		"github.com/tinylib/msgp":             {"keyspace"},
 		"github.com/yuin/gopher-lua":          {"keyspace"},
 		"github.com/KimMachineGun":            {"cmd"},
@@ -92,15 +95,15 @@ func places() map[string][]string {
 		"github.com/coreos/go-systemd":        {"cmd"},
 		"github.com/knadh/koanf":              {"cmd"},
 		"golang.org/x/term":                   {"cmd"},
-		"golang.org/x/crypto":                 {"auth", "encryption"},
-		"filippo.io/age":                      {"encryption"},
+		"golang.org/x/crypto":                 {"internal/auth", "internal/encryption"},
+		"filippo.io/age":                      {"internal/encryption"},
 		"golang.org/x/text":                   {"session"},
-		"github.com/go-ldap/ldap":             {"auth"},
-		"github.com/go-jose/go-jose":          {"auth"},
+		"github.com/go-ldap/ldap":             {"internal/auth"},
+		"github.com/go-jose/go-jose":          {"internal/auth"},
 		"google.golang.org/protobuf":          {"fsm", "cluster", "node"},
-		"github.com/redis/go-redis":           {"store", "cmd", "api", "e2e"}, // api, e2e: tests
+		"github.com/redis/go-redis":           {"node/storelog", "cmd", "api", "e2e"}, // api, e2e: tests
 		"github.com/gomodule/redigo":          {"api"},
-		"github.com/aws":                      {"store"},
+		"github.com/aws":                      {"node/storelog"},
 		"github.com/prometheus/client_golang": {"api", "node", "cluster", "cmd"},
 	}
 }
@@ -112,6 +115,8 @@ type source struct {
 	test   bool
 	code   *ast.File
 }
+
+func (s source) within(dir string) bool { return strings.HasPrefix(s.name, dir+"/") }
 
 func (s source) generated() bool { return ast.IsGenerated(s.code) }
 
@@ -214,7 +219,7 @@ func TestForeignModulesStayInTheirFolders(t *testing.T) {
 	for _, s := range sources(t) {
 		for _, name := range s.imports() {
 			for place, folders := range places() {
-				if (name == place || strings.HasPrefix(name, place+"/")) && !slices.Contains(folders, s.folder) {
+				if (name == place || strings.HasPrefix(name, place+"/")) && !slices.ContainsFunc(folders, s.within) {
 					t.Errorf("%s imports %s, which belongs to %v", s.name, name, folders)
 				}
 			}

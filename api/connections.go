@@ -6,7 +6,7 @@ import (
 
 	"github.com/pires/go-proxyproto"
 
-	"github.com/hydrastore/hydrastore/connlimit"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
 
 // operatorConnections may be open at once on the operator's socket. It is as many as the Go client keeps open.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
-	"github.com/hydrastore/hydrastore/api/requestlog"
+	"github.com/hydrastore/hydrastore/internal/requestlog"
 	"github.com/hydrastore/hydrastore/session"
 )
 

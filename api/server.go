@@ -16,11 +16,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/hydrastore/hydrastore/api/device"
-	"github.com/hydrastore/hydrastore/api/lazyconn"
-	"github.com/hydrastore/hydrastore/api/requestlog"
-	"github.com/hydrastore/hydrastore/connlimit"
+	"github.com/hydrastore/hydrastore/api/internal/lazyconn"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/requestlog"
+	"github.com/hydrastore/hydrastore/internal/socket"
 	"github.com/hydrastore/hydrastore/session"
-	"github.com/hydrastore/hydrastore/socket"
 )
 
 // Server answers HTTP for one node: the public handler on any number of listeners, and the operator's on the node's own

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hydrastore/hydrastore/client/load"
+	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
 

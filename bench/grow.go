@@ -8,10 +8,10 @@ import (
 	"os"
 
 	"github.com/hydrastore/hydrastore/client"
-	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/session"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/client"
-	"github.com/hydrastore/hydrastore/client/load"
+	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hydrastore/hydrastore/client/load"
+	"github.com/hydrastore/hydrastore/internal/load"
 )
 
 // figures are what one turn of a peer showed, or what is typical of several.

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hydrastore/hydrastore/client/load"
 	"github.com/hydrastore/hydrastore/e2e/freeport"
+	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
 

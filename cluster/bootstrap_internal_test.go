@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
-	"github.com/hydrastore/hydrastore/cluster/gossip"
+	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 )
 
 // openAlone opens a node that expects n nodes to found a cluster. The test's end

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-	"github.com/hydrastore/hydrastore/cluster/gossip"
+	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 	"github.com/hydrastore/hydrastore/cluster/link"
 	"github.com/hydrastore/hydrastore/cluster/storage"
 	"github.com/hydrastore/hydrastore/cluster/transport"

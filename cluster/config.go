@@ -7,10 +7,10 @@ import (
 	"net"
 	"time"
 
-	"github.com/hydrastore/hydrastore/cluster/gossip"
+	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 	"github.com/hydrastore/hydrastore/cluster/link"
 	"github.com/hydrastore/hydrastore/cluster/storage"
-	"github.com/hydrastore/hydrastore/encryption"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
 // Limits that are not settings: changing them needs a reason from a measurement.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
-	"github.com/hydrastore/hydrastore/cluster/gossip"
+	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 	"google.golang.org/protobuf/proto"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hydrastore/hydrastore/cluster/gossip"
+	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 )
 
 // gossipKeysFile is the name of the file in the data folder that holds the gossip keys of a node whose configuration

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/auth/slapdtest"
 	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/auth/slapdtest"
 	"github.com/hydrastore/hydrastore/internal/pausetest"
 )
 

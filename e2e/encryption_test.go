@@ -16,11 +16,11 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/internal/dynamodbtest"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/node/storelog"
-	"github.com/hydrastore/hydrastore/store/redis"
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 // theft is one server, and what a thief can copy from it.

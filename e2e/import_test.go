@@ -13,7 +13,7 @@ import (
 	"github.com/dustin/go-humanize"
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 // removal is an application on its way from a Redis to Hydrastore.

@@ -13,7 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/e2e/program"
 	"github.com/hydrastore/hydrastore/e2e/thorough"
 	"github.com/hydrastore/hydrastore/internal/testparallel"
-	"github.com/hydrastore/hydrastore/store/redis"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
 )
 
 // patience bounds waits for what a good run has within seconds; a busy machine needs more.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 	"github.com/hydrastore/hydrastore/session"
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
 )
 
 // mover runs hydrastore migrate and kills it.

@@ -147,7 +147,7 @@ func TestFairComsTutorialWithCurl(t *testing.T) {
 	c.must(0, http.StatusCreated, newProtocolUser(c.admin(), protocolPassword))
 	post := func(file string, replace ...string) []byte {
 		t.Helper()
-		body, err := os.ReadFile("../api/faircom/testdata/" + file)
+		body, err := os.ReadFile("../api/compat/faircom/testdata/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -183,7 +183,7 @@ func TestFairComsTutorialWithCurl(t *testing.T) {
 		made.AuthToken,
 	)
 	got := decodeAs[fairComAnswer](t, text)
-	example, err := os.ReadFile("../api/faircom/testdata/describe.json")
+	example, err := os.ReadFile("../api/compat/faircom/testdata/describe.json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 // startRedis starts a real Redis that has every write on disk before it answers, speaks TLS only and lets one user in.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 // TestTwoNodesOverSentinels: nodes find the master through Sentinels, all over TLS, and wait for its replica. While

@@ -19,10 +19,10 @@ import (
 	"github.com/hydrastore/hydrastore/internal/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node/raftlog"
 	"github.com/hydrastore/hydrastore/node/storelog"
-	"github.com/hydrastore/hydrastore/store/dynamodb/dynalitetest"
-	"github.com/hydrastore/hydrastore/store/memory"
-	"github.com/hydrastore/hydrastore/store/redis"
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynalitetest"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 // TestOneHistoryThroughAllLogs sends one random history through each kind of log. After each command all answers are

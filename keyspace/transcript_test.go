@@ -10,7 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 var record = flag.Bool("record", false, "rewrite testdata/*.txt with the replies of Redis")

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/auth"
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/e2e/freeport"
+	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api"
-	"github.com/hydrastore/hydrastore/api/faircom"
-	"github.com/hydrastore/hydrastore/api/netx"
+	"github.com/hydrastore/hydrastore/api/compat/faircom"
+	"github.com/hydrastore/hydrastore/api/compat/netx"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"

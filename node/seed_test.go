@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/auth"
+	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )

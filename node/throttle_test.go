@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/auth"
 	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/api/faircom"
-	"github.com/hydrastore/hydrastore/api/netx"
+	"github.com/hydrastore/hydrastore/api/compat/faircom"
+	"github.com/hydrastore/hydrastore/api/compat/netx"
 	"github.com/hydrastore/hydrastore/api/protocol"
 )
 

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hydrastore/hydrastore/connlimit"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/session"
 )
 

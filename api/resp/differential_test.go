@@ -15,7 +15,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 var (

@@ -3,7 +3,7 @@ package resp
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hydrastore/hydrastore/connlimit"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
 
 // metrics of one server. Labels have the names of supported commands only.

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hydrastore/hydrastore/connlimit"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/socket"
 	"github.com/hydrastore/hydrastore/session"
-	"github.com/hydrastore/hydrastore/socket"
 )
 
 // Service is the part of [session.Applications] that a Server needs.

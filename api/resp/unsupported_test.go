@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 func TestCommands_CoverRedis(t *testing.T) {

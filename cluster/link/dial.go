@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/hydrastore/hydrastore/socket"
+	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
 // keepAlive finds a peer that vanished from an idle Raft stream within half a minute; calls have their own probes.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hydrastore/hydrastore/cluster/loglimit"
-	"github.com/hydrastore/hydrastore/connlimit"
+	"github.com/hydrastore/hydrastore/cluster/internal/loglimit"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
 
 // Handler answers one call. It runs in its own goroutine and owns payload; the returned bytes are copied before the

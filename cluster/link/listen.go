@@ -9,8 +9,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/hydrastore/hydrastore/connlimit"
-	"github.com/hydrastore/hydrastore/socket"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
 // acceptBackoff is the wait after a failed accept (out of file descriptors, for one).

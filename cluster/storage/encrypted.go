@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hydrastore/hydrastore/encryption"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
 // encryptedLog is a raft.LogStore that encrypts the data of entries, and binds it to their index, term and type.

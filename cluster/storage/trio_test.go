@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
-	"github.com/hydrastore/hydrastore/encryption"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
 // A member that was away gets what the others' logs no longer hold as one snapshot, and the rest as entries.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/e2e/thorough"
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 // plainRedis starts a real Redis that lets in the application alone, with its name and key. The key is enough, too:

@@ -22,8 +22,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
 // Format is the version of the format that this release writes. It reads this one alone.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/e2e/thorough"
-	"github.com/hydrastore/hydrastore/store/dynamodb"
-	"github.com/hydrastore/hydrastore/store/dynamodb/dynalitetest"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynalitetest"
 )
 
 // patience is longer than the setting's default: the server runs on a machine that has much else to do.

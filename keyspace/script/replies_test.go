@@ -14,7 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/e2e/thorough"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/keyspace/script"
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 type example struct {

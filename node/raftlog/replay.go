@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"github.com/hydrastore/hydrastore/cluster"
-	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
 // Replay gives m all that the data folder of a stopped node holds. See cluster.Replay.

@@ -3,7 +3,7 @@ package sealing
 import (
 	"sync"
 
-	"github.com/hydrastore/hydrastore/auth"
+	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/session"
 )
 

@@ -3,8 +3,8 @@ package sealing
 import (
 	"time"
 
-	"github.com/hydrastore/hydrastore/auth"
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/session"
 )
 

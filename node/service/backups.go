@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hydrastore/hydrastore/encryption"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/session"
 )
 

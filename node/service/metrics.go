@@ -3,8 +3,8 @@ package service
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hydrastore/hydrastore/auth"
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/session"
 )
 

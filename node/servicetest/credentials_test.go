@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/auth"
+	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
-	"github.com/hydrastore/hydrastore/store/memory"
 )
 
 // credentialsText is in all credentials of the following: a log that keeps it anywhere keeps a secret in the clear.

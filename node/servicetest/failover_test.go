@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/store/redis"
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 func behind(g *redistest.Guarded, replicas int, timeout time.Duration) redis.Config {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/session"
-	"github.com/hydrastore/hydrastore/store/redis"
 )
 
 // outcome is what clients were told of one session.

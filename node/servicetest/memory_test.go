@@ -13,8 +13,8 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
-	"github.com/hydrastore/hydrastore/store/memory"
 )
 
 func TestBudget_FollowsTheSmallestMember(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 	"github.com/hydrastore/hydrastore/session"
-	"github.com/hydrastore/hydrastore/store/redis"
-	"github.com/hydrastore/hydrastore/store/redis/redistest"
 )
 
 const olderSafePassword = "an older safe password"

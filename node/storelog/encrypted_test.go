@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/encryption"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/node/storelog"
-	"github.com/hydrastore/hydrastore/store/memory"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
 )
 
 func startWithKeys(t *testing.T, store storelog.Store, lines ...string) *server {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/store/memory"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
 )
 
 // A failover to a replica that lacked the newest writes: no server goes on from entries that the store does not have.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hydrastore/hydrastore/encryption"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
 // MaxValueBytes is the largest value that a Store must hold.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hydrastore/hydrastore/store/memory"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
 )
 
 // faulty is a store in memory that several servers share. Tests can lose its answers.

@@ -1,4 +1,4 @@
-// Package bench is the command `hydrastore bench`: it puts client/load to work on a running cluster, and cleans up.
+// Package bench is the command `hydrastore bench`: it puts internal/load to work on a running cluster, and cleans up.
 package bench
 
 import (
@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hydrastore/hydrastore/client/load"
+	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
 

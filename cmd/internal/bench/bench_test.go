@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/client/load"
 	"github.com/hydrastore/hydrastore/cmd/internal/bench"
+	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/importer"
-	"github.com/hydrastore/hydrastore/profile"
+	"github.com/hydrastore/hydrastore/internal/profile"
 )
 
 func (p *Program) appCheckCommand() *cobra.Command {

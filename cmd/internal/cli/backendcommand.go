@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
-	"github.com/hydrastore/hydrastore/store/dynamodb"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb"
 )
 
 // tablePatience is how long a table may take to be made. DynamoDB needs some seconds.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hydrastore/hydrastore/encryption"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
 func (p *Program) encryptionCommand() *cobra.Command {

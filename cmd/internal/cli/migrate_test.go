@@ -14,8 +14,8 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 	"github.com/hydrastore/hydrastore/internal/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
-	"github.com/hydrastore/hydrastore/store/memory"
 )
 
 // overStore lets a cluster keep its log in a store instead of Raft.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hydrastore/hydrastore/auth"
+	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/session"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/auth"
+	"github.com/hydrastore/hydrastore/internal/auth"
 )
 
 const directories = `

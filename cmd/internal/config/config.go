@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/backchannel"
-	"github.com/hydrastore/hydrastore/api/faircom"
+	"github.com/hydrastore/hydrastore/api/compat/faircom"
 	"github.com/hydrastore/hydrastore/api/pages"
-	"github.com/hydrastore/hydrastore/auth"
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/session"
-	"github.com/hydrastore/hydrastore/store/dynamodb"
-	"github.com/hydrastore/hydrastore/store/redis"
 )
 
 // Config is everything that a node takes from its operator. Load returns it complete and valid: defaults are filled in,

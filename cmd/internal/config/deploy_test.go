@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
-	"github.com/hydrastore/hydrastore/encryption"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
 const root = "../../.."

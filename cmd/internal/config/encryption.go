@@ -3,7 +3,7 @@ package config
 import (
 	"path/filepath"
 
-	"github.com/hydrastore/hydrastore/encryption"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
 // Encryption configures encryption at rest.

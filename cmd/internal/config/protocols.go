@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hydrastore/hydrastore/api/faircom"
-	"github.com/hydrastore/hydrastore/api/livejournal"
+	"github.com/hydrastore/hydrastore/api/compat/faircom"
+	"github.com/hydrastore/hydrastore/api/compat/livejournal"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/api/faircom"
+	"github.com/hydrastore/hydrastore/api/compat/faircom"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/session"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/session"
-	"github.com/hydrastore/hydrastore/store/dynamodb"
-	"github.com/hydrastore/hydrastore/store/redis"
 )
 
 // stores is what the settings of the homes outside say, as they were written.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/console"
 	"github.com/hydrastore/hydrastore/api/pages"
-	"github.com/hydrastore/hydrastore/auth"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
-	"github.com/hydrastore/hydrastore/encryption"
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/node"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/node"
-	"github.com/hydrastore/hydrastore/store/dynamodb"
-	"github.com/hydrastore/hydrastore/store/redis"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
 )
 
 // openNode opens the node, with its log where tokenizer.type says.

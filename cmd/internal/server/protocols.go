@@ -7,10 +7,10 @@ import (
 	"net/netip"
 
 	"github.com/hydrastore/hydrastore/api/backchannel"
+	"github.com/hydrastore/hydrastore/api/compat/faircom"
+	"github.com/hydrastore/hydrastore/api/compat/livejournal"
+	"github.com/hydrastore/hydrastore/api/compat/netx"
 	"github.com/hydrastore/hydrastore/api/console"
-	"github.com/hydrastore/hydrastore/api/faircom"
-	"github.com/hydrastore/hydrastore/api/livejournal"
-	"github.com/hydrastore/hydrastore/api/netx"
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
 )

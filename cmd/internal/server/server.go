@@ -14,9 +14,9 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/pages"
-	"github.com/hydrastore/hydrastore/api/requestlog"
 	"github.com/hydrastore/hydrastore/api/resp"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/requestlog"
 	"github.com/hydrastore/hydrastore/node"
 )
 

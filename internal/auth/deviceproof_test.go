@@ -1,0 +1,101 @@
+package auth_test
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/devicetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// proofWith signs as a browser does, with any key, algorithm and type.
+func proofWith(t *testing.T, algorithm jose.SignatureAlgorithm, key any, kind string, claims any) string {
+	t.Helper()
+	options := (&jose.SignerOptions{EmbedJWK: true}).WithType(jose.ContentType(kind))
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key}, options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	payload, err := json.Marshal(claims)
+	if err != nil {
+		t.Fatal(err)
+	}
+	signed, err := signer.Sign(payload)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := signed.CompactSerialize()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func TestDevicesProveThemselves(t *testing.T) {
+	t.Parallel()
+	ada, eve := devicetest.New(), devicetest.New()
+	key, challenge, err := auth.NewDevice(ada.Register("first"))
+	if err != nil || challenge != "first" {
+		t.Fatalf("register: got %q, %v", challenge, err)
+	}
+	if challenge, err := auth.VerifyDevice(key, ada.Answer("second")); err != nil || challenge != "second" {
+		t.Errorf("a good proof: got %q, %v", challenge, err)
+	}
+	// The key that comes with a later proof counts for nothing.
+	for name, token := range map[string]string{
+		"another key": eve.Answer("second"), "which it brings": eve.Register("second"),
+	} {
+		if _, err := auth.VerifyDevice(key, token); err == nil {
+			t.Errorf("%s: no error", name)
+		}
+	}
+}
+
+func TestOnlyStrongProofsOfDevicesCount(t *testing.T) {
+	t.Parallel()
+	curve := func(c elliptic.Curve) *ecdsa.PrivateKey {
+		key, err := ecdsa.GenerateKey(c, rand.Reader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return key
+	}
+	strong, err := rsa.GenerateKey(rand.Reader, 2048)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const kind = "dbsc+jwt"
+	claims := map[string]string{"jti": "x"}
+	if _, _, err := auth.NewDevice(proofWith(t, jose.RS256, strong, kind, claims)); err != nil {
+		t.Errorf("RS256: %v", err)
+	}
+	p256 := curve(elliptic.P256())
+	good := proofWith(t, jose.ES256, p256, kind, claims)
+	header, rest, _ := strings.Cut(good, ".")
+	for name, token := range map[string]string{
+		"nothing":           "",
+		"another algorithm": proofWith(t, jose.ES384, curve(elliptic.P384()), kind, claims),
+		"another RSA":       proofWith(t, jose.PS256, strong, kind, claims),
+		"another type":      proofWith(t, jose.ES256, p256, "jwt", claims),
+		"no challenge":      proofWith(t, jose.ES256, p256, kind, map[string]string{}),
+		"a number for it":   proofWith(t, jose.ES256, p256, kind, map[string]int{"jti": 1}),
+		"too long": proofWith(
+			t, jose.ES256, p256, kind, map[string]string{"jti": strings.Repeat("x", session.MaxDeviceProofBytes)},
+		),
+		"no signature":    good[:strings.LastIndexByte(good, '.')+1],
+		"another payload": header + ".eyJqdGkiOiJ5In0" + rest[strings.IndexByte(rest, '.'):],
+		"no key":          devicetest.New().Answer("x"),
+	} {
+		if _, _, err := auth.NewDevice(token); err == nil {
+			t.Errorf("%s: no error", name)
+		}
+	}
+}

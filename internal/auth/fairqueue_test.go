@@ -1,0 +1,362 @@
+package auth_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func at(address string) netip.Addr { return netip.MustParseAddr(address) }
+
+// order makes callers wait, one after the other, behind one that has the only place, and returns in which order they
+// got it. An address with a star is of a known network. Of callers that may have to give way the one that came first
+// does.
+func order(t *testing.T, waiting int, addresses ...string) (served []string) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewFairQueueWith(1, waiting, func(int) int { return 0 })
+		first, err := queue.Wait(t.Context(), auth.Caller{Address: at("198.18.0.1"), User: "first"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var mu sync.Mutex
+		for i, a := range addresses {
+			go func() {
+				address, known := strings.CutSuffix(a, "*")
+				done, err := queue.Wait(t.Context(), auth.Caller{Address: at(address), User: fmt.Sprint(i), Known: known})
+				mu.Lock()
+				defer mu.Unlock()
+				if err != nil {
+					if session.CodeOf(err) != session.CodeOverloaded {
+						t.Errorf("got %v, want overloaded", err)
+					}
+					served = append(served, fmt.Sprintf("refused %d", i))
+					return
+				}
+				served = append(served, fmt.Sprint(i))
+				go done()
+			}()
+			synctest.Wait()
+		}
+		first()
+		synctest.Wait()
+		if n := queue.Waiting(); n != 0 {
+			t.Errorf("%d still wait", n)
+		}
+	})
+	return served
+}
+
+func TestPlacesGoRoundTheNetworks(t *testing.T) {
+	t.Parallel()
+	const flood, good, near = "192.0.2.1", "203.0.113.2", "192.0.2.9"
+	for name, c := range map[string]struct {
+		waiting   int
+		addresses []string
+		want      string
+	}{
+		"one network, in order":             {9, []string{flood, flood, flood}, "[0 1 2]"},
+		"another one need not wait for all": {9, []string{flood, flood, flood, flood, good}, "[0 4 1 2 3]"},
+		"a /64 of IPv6 is one": {9, []string{"2001:db8::1", "2001:db8::2", "2001:db8::3", "2001:db8:0:1::1"},
+			"[0 3 1 2]"},
+		"v4-mapped is v4": {9, []string{flood, flood, "::ffff:192.0.2.1", near}, "[0 3 1 2]"},
+		"a /48 is one, before its /64s": {9, []string{"2001:db8::1", "2001:db8:0:1::1", "2001:db8:0:2::1",
+			"2001:db8:1::1"}, "[0 3 1 2]"},
+		"so is a /24": {9, []string{flood, near, "192.0.2.3", good}, "[0 3 1 2]"},
+		"the known and others take turns": {9, []string{flood, good, "198.51.100.9", flood + "*", good + "*"},
+			"[0 3 1 4 2]"},
+		"the longest line makes way": {3, []string{flood, flood, flood, good}, "[refused 0 1 3 2]"},
+		"the greatest site makes way": {3, []string{good, "2001:db8::1", "2001:db8:0:1::1", "198.51.100.9"},
+			"[refused 1 0 2 3]"},
+		"and so it does for its own":        {3, []string{flood, flood, flood, flood}, "[refused 0 1 2 3]"},
+		"a newcomer gets a place":           {2, []string{flood, good, "198.51.100.9"}, "[refused 0 1 2]"},
+		"the known keep half of the places": {2, []string{good + "*", flood, "198.51.100.9"}, "[refused 1 0 2]"},
+		"so do the others":                  {2, []string{flood, good + "*", "198.51.100.9*"}, "[refused 1 0 2]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if got := fmt.Sprint(order(t, c.waiting, c.addresses...)); got != c.want {
+				t.Errorf("served %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+// However many callers of unknown networks there are, and however long their checks take, one of a known network begins
+// at once.
+func TestPlacesAreKeptForTheKnown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewFairQueue(8, 100)
+		var going atomic.Int64
+		ctx, stop := context.WithCancel(t.Context())
+		for i := range 300 {
+			go func() {
+				address := netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, byte(i >> 8), byte(i)}) // each of another /48
+				if done, err := queue.Wait(ctx, auth.Caller{Address: address, User: "ann"}); err == nil {
+					going.Add(1)
+					<-ctx.Done()
+					done()
+				}
+			}()
+		}
+		synctest.Wait()
+		if going.Load() != 6 {
+			t.Errorf("%d checks of unknown networks go on, want 6 of 8", going.Load())
+		}
+		begin := time.Now()
+		for i := range 2 {
+			if _, err := queue.Wait(t.Context(), auth.Caller{Address: at("192.0.2.1"), User: fmt.Sprint(i),
+				Known: true}); err != nil {
+				t.Errorf("a caller of a known network: %v", err)
+			}
+		}
+		if waited := time.Since(begin); waited != 0 {
+			t.Errorf("it waited %v", waited)
+		}
+		stop()
+		synctest.Wait()
+	})
+}
+
+// Hundreds of sites flood the queue, and each comes again as soon as it was refused. Who comes from a site of which
+// nobody has heard waits for no more than a few checks.
+func TestAFloodFromManySitesKeepsNoNewSiteOut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const checkTime, sites = 100 * time.Millisecond, 200
+		queue := auth.NewFairQueue(4, 64)
+		ctx, stop := context.WithCancel(t.Context())
+		for i := range sites {
+			go func() {
+				for n := 0; ctx.Err() == nil; n++ {
+					done, err := queue.Wait(ctx, auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 1}),
+						User: fmt.Sprint(n)})
+					if err == nil {
+						time.Sleep(checkTime)
+						done()
+					}
+					time.Sleep(checkTime / 2)
+				}
+			}()
+		}
+		time.Sleep(sites * checkTime) // long enough for a check of each
+		for i := range 16 {
+			begin := time.Now()
+			done, err := queue.Wait(t.Context(), auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, byte(i), 1}), User: "ann"})
+			if err != nil {
+				t.Errorf("site %d: %v", i, err)
+				continue
+			}
+			if waited := time.Since(begin); waited > 5*checkTime {
+				t.Errorf("site %d waited %v", i, waited)
+			}
+			time.Sleep(checkTime)
+			done()
+		}
+		stop()
+		synctest.Wait()
+		time.Sleep(time.Second)
+	})
+}
+
+// The known go first, and a crowd of them does not keep others out.
+func TestTheKnownLeaveAPartToOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const checkTime, checks = time.Second, 80
+		queue := auth.NewFairQueue(4, 1000)
+		var served [2]atomic.Int64
+		for i := range 400 {
+			go func() {
+				known := i%2 == 0
+				done, err := queue.Wait(
+					t.Context(),
+					auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 1}), User: "ann", Known: known},
+				)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				time.Sleep(checkTime)
+				served[i%2].Add(1)
+				done()
+			}()
+		}
+		synctest.Wait()
+		time.Sleep(checks*checkTime/4 + checkTime/2)
+		known, others := served[0].Load(), served[1].Load()
+		if known+others != checks || others < checks/8 || known < checks*5/8 {
+			t.Errorf(
+				"%d of known networks and %d others were served, want 5 to 7 of 8 of %d from known ones",
+				known,
+				others,
+				checks,
+			)
+		}
+		time.Sleep(400 * checkTime)
+	})
+}
+
+// Who comes when all places are taken has the same chance as who waits already.
+func TestARandomWaiterGivesWay(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewFairQueueWith(1, 8, rand.New(rand.NewPCG(1, 2)).IntN)
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		if _, err := queue.Wait(ctx, auth.Caller{User: "first"}); err != nil {
+			t.Fatal(err)
+		}
+		const callers = 200
+		var refused [callers]atomic.Bool
+		for i := range callers {
+			go func() {
+				_, err := queue.Wait(ctx, auth.Caller{Address: netip.AddrFrom4([4]byte{10, 0, byte(i), 1}), User: "ann"})
+				refused[i].Store(session.CodeOf(err) == session.CodeOverloaded)
+			}()
+			synctest.Wait()
+			if refused[i].Load() {
+				t.Fatalf("caller %d was refused when it came", i)
+			}
+		}
+		if n := queue.Waiting(); n != 8 {
+			t.Errorf("%d wait, want 8", n)
+		}
+		// Were it always the first or the last of those that waited, the rest would be the 8 newest, or 7 of the first 8.
+		newest := 0
+		for i := callers - 8; i < callers; i++ {
+			if !refused[i].Load() {
+				newest++
+			}
+		}
+		if newest == 8 || refused[callers-1].Load() {
+			t.Errorf("%d of the newest 8 wait: the oldest always gives way", newest)
+		}
+	})
+}
+
+func TestWhoLeavesTakesNoTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewFairQueue(1, 10)
+		first, err := queue.Wait(t.Context(), auth.Caller{Address: netip.Addr{}, User: "ann"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := queue.Wait(ctx, auth.Caller{Address: at("192.0.2.1"), User: "ann"}); err != context.DeadlineExceeded {
+			t.Fatalf("got %v", err)
+		}
+		first()
+		first() // a second call is none
+		second, err := queue.Wait(t.Context(), auth.Caller{Address: at("192.0.2.1"), User: "bob"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := queue.Wait(ctx, auth.Caller{Address: at("192.0.2.1"), User: "ann"}); err == nil {
+			t.Fatal("two have the only place")
+		}
+		second()
+	})
+}
+
+// Whatever comes and goes, no more than the places are taken at once, and none is lost.
+func TestPlacesAreNeitherLostNorMultiplied(t *testing.T) {
+	t.Parallel()
+	const places = 3
+	queue := auth.NewFairQueue(places, 20)
+	slots := make(chan struct{}, places)
+	var work sync.WaitGroup
+	for i := range 40 {
+		work.Go(func() {
+			for j := range 200 {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(j%5)*time.Microsecond*50)
+				done, err := queue.Wait(
+					ctx,
+					auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, 2, byte(i % 7)}), User: fmt.Sprint(i % 11)},
+				)
+				cancel()
+				if err != nil {
+					continue
+				}
+				select {
+				case slots <- struct{}{}:
+					<-slots
+				default:
+					t.Error("too many at once")
+				}
+				done()
+			}
+		})
+	}
+	work.Wait()
+	for i := range places {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		if _, err := queue.Wait(ctx, auth.Caller{Address: netip.Addr{}, User: fmt.Sprint(i)}); err != nil {
+			t.Fatalf("a place is lost: %v", err)
+		}
+		cancel()
+	}
+}
+
+// Many right log-ins of one user at once must not use up what the throttle allows: they come one after the other.
+func TestOneCheckAtATimeOfAUserFromASite(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := auth.NewFairQueue(4, 10)
+		wait := func(address, user string) func() {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			done, err := queue.Wait(ctx, auth.Caller{Address: at(address), User: user})
+			if err != nil {
+				return nil
+			}
+			return done
+		}
+		first := wait("2001:db8::1", "ann")
+		if wait("2001:db8::2", "ann") != nil {
+			t.Error("two checks of one user go on")
+		}
+		if wait("2001:db8::1", "bob") == nil || wait("192.0.2.1", "ann") == nil {
+			t.Error("another user, or another network, waits")
+		}
+		next := make(chan func(), 1)
+		go func() { next <- wait("2001:db8:0:1::2", "ann") }()
+		synctest.Wait()
+		first()
+		if done := <-next; done == nil {
+			t.Error("the next one was not let on")
+		}
+	})
+}
+
+// A user is busy from the beginning of a turn to its end, at its site and nowhere else.
+func TestBusyTellsWhoseCheckGoesOn(t *testing.T) {
+	t.Parallel()
+	queue := auth.NewFairQueue(2, 2)
+	here, near, away := at("2001:db8::1"), at("2001:db8:0:1::1"), at("2001:db8:1::1")
+	done, err := queue.Wait(t.Context(), auth.Caller{Address: here, User: "ada"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !queue.Busy(near, "ada") || queue.Busy(away, "ada") || queue.Busy(here, "bob") {
+		t.Error("another's check goes on, or not this one")
+	}
+	done()
+	done()
+	if queue.Busy(here, "ada") {
+		t.Error("the check goes on after its end")
+	}
+}

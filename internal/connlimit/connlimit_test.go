@@ -1,0 +1,108 @@
+package connlimit_test
+
+import (
+	"net"
+	"net/netip"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+)
+
+// fakeConn is a connection from an address that remembers whether it was closed.
+type fakeConn struct {
+	net.Conn
+	from   string
+	closed bool
+}
+
+func (c *fakeConn) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(c.from), 1))
+}
+
+func (c *fakeConn) Close() error { c.closed = true; return nil }
+
+// port is a Set with the connections that were made to it.
+type port struct {
+	t     *testing.T
+	set   *connlimit.Set
+	conns map[string]*fakeConn
+}
+
+func (p port) connect(name, from string) *connlimit.Conn {
+	p.conns[name] = &fakeConn{from: from}
+	return p.set.Add(p.conns[name])
+}
+
+func (p port) wantClosed(names ...string) {
+	p.t.Helper()
+	for name, c := range p.conns {
+		want := false
+		for _, n := range names {
+			want = want || n == name
+		}
+		if c.closed != want {
+			p.t.Errorf("connection %s is closed: %v, want %v", name, c.closed, want)
+		}
+	}
+}
+
+func newPort(t *testing.T, limits connlimit.Limits) port {
+	return port{t, connlimit.New(limits), map[string]*fakeConn{}}
+}
+
+func TestTheLongestWaitingOfASiteMakesRoom(t *testing.T) {
+	t.Parallel()
+	p := newPort(t, connlimit.Limits{Total: 10, PerSite: 3})
+	p.connect("other", "198.51.100.1")
+	first := p.connect("first", "192.0.2.1")
+	p.connect("second", "192.0.2.2")
+	p.connect("third", "192.0.2.3").SetInUse(true)
+	first.SetInUse(true)
+	first.SetInUse(false)
+	p.connect("fourth", "192.0.2.4")
+	p.wantClosed("second")
+	p.connect("fifth", "192.0.2.4")
+	p.wantClosed("second", "first")
+	if got := p.set.Stats(); got != (connlimit.Stats{Open: 4, Closed: 2}) {
+		t.Errorf("got %+v, want 4 open and 2 closed", got)
+	}
+}
+
+func TestConnectionsInUseAreKept(t *testing.T) {
+	t.Parallel()
+	p := newPort(t, connlimit.Limits{Total: 3, PerSite: 2})
+	one, two := p.connect("one", "2001:db8::1"), p.connect("two", "2001:db8:0:1::1")
+	one.SetInUse(true)
+	two.SetInUse(true)
+	if p.connect("three", "2001:db8:0:2::1") != nil {
+		t.Error("a site has more connections than it may")
+	}
+	p.connect("other", "2001:db8:1::1").SetInUse(true)
+	if p.connect("last", "2001:db8:2::1") != nil {
+		t.Error("there are more connections than there may be")
+	}
+	p.wantClosed("three", "last")
+	_ = one.Close()
+	if p.connect("next", "2001:db8::1") == nil {
+		t.Error("the place of a closed connection is not free")
+	}
+	if got := p.set.Stats(); got != (connlimit.Stats{Open: 3, Refused: 2}) {
+		t.Errorf("got %+v, want 3 open and 2 refused", got)
+	}
+}
+
+func TestTrustedAddressesHaveNoLimitOfTheirOwn(t *testing.T) {
+	t.Parallel()
+	proxy := netip.MustParseAddr("192.0.2.1")
+	p := newPort(t, connlimit.Limits{Total: 4, PerSite: 1, Trusted: func(a netip.Addr) bool { return a == proxy }})
+	p.connect("proxy 1", "192.0.2.1")
+	p.connect("proxy 2", "::ffff:192.0.2.1")
+	p.connect("neighbour", "192.0.2.2")
+	p.connect("stranger", "198.51.100.1")
+	p.wantClosed()
+	p.connect("proxy 3", "192.0.2.1") // closes others' before its own
+	p.connect("proxy 4", "192.0.2.1")
+	p.wantClosed("neighbour", "stranger")
+	p.connect("proxy 5", "192.0.2.1")
+	p.wantClosed("neighbour", "stranger", "proxy 1")
+}

@@ -1,0 +1,130 @@
+package load_test
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/load"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// store answers its first check after 1 ms, the next after 2 ms, the hundredth after 100 ms, and begins anew.
+// Each tenth log-out fails.
+type store struct {
+	mu      sync.Mutex
+	asked   int
+	creates int
+	logouts int
+	unknown int // checks of keys that it has not made
+	alive   map[session.Key]bool
+}
+
+var errTenth = errors.New("each tenth fails")
+
+func (s *store) wait() {
+	s.mu.Lock()
+	s.asked++
+	n := (s.asked-1)%100 + 1
+	s.mu.Unlock()
+	time.Sleep(time.Duration(n) * time.Millisecond)
+}
+
+func (s *store) Create(context.Context, string, string) (session.Key, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.creates++
+	key, err := session.NewKey(rand.Reader)
+	s.alive[key] = true
+	return key, err
+}
+
+func (s *store) Check(_ context.Context, key session.Key, _ session.Consistency) error {
+	s.wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.alive[key] {
+		s.unknown++
+	}
+	return nil
+}
+
+func (s *store) Logout(_ context.Context, key session.Key) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.alive, key)
+	if s.logouts++; s.logouts%10 == 0 {
+		return errTenth
+	}
+	return nil
+}
+
+// TestLatenciesAreTheStores: one caller checks a hundred times, and waits 1 to 100 ms.
+func TestLatenciesAreTheStores(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &store{alive: map[session.Key]bool{}}
+		l := load.Load{Work: load.Check, Stores: []load.Store{s}, Sessions: 3}
+		if err := l.Prepare(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		result := l.Run(t.Context(), 1, 5049*time.Millisecond) // over while the hundredth is under way
+		seen := result.All()
+		if seen.Count() != 100 || seen.Failed() != 0 || s.unknown != 0 || result.Elapsed != 5050*time.Millisecond {
+			t.Fatalf("got %d successes and %d failures in %v, %d keys unknown",
+				seen.Count(), seen.Failed(), result.Elapsed, s.unknown)
+		}
+		for q, ms := range map[float64]time.Duration{0.01: 1, 0.5: 50, 0.99: 99, 1: 100} {
+			want := ms * time.Millisecond
+			if got := seen.Quantile(q); got < want || got > want+want/100 {
+				t.Errorf("quantile %v: got %v, want %v to 1 %%", q, got, want)
+			}
+		}
+	})
+}
+
+// TestMixedWorkIsAsItSays: in 100 requests some 93 checks, 4 log-ins and 3 log-outs. Failures are counted apart.
+func TestMixedWorkIsAsItSays(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &store{alive: map[session.Key]bool{}}
+		l := load.Load{Work: load.Mixed, Stores: []load.Store{s}, Sessions: 3}
+		if err := l.Prepare(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		result := l.Run(t.Context(), 8, 200*time.Second)
+		all := result.All()
+		total := float64(all.Count() + all.Failed())
+		for name, want := range map[string]float64{"check": 0.93, "create": 0.04, "logout": 0.03} {
+			seen := result.Operations[name]
+			if got := float64(seen.Count()+seen.Failed()) / total; got < want-0.01 || got > want+0.01 {
+				t.Errorf("%s: got a part of %.3f, want %.2f", name, got, want)
+			}
+		}
+		if all.Failed() != uint64(s.logouts/10) || !errors.Is(all.LastError, errTenth) {
+			t.Errorf("got %d failures, the last one %v; want %d", all.Failed(), all.LastError, s.logouts/10)
+		}
+	})
+}
+
+// TestASingleCallerMeetsEveryStore: which one it asks is for whoever starts the run to say.
+func TestASingleCallerMeetsEveryStore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		stores := []*store{{alive: map[session.Key]bool{}}, {alive: map[session.Key]bool{}}}
+		l := load.Load{Work: load.Check, Stores: []load.Store{stores[0], stores[1]}, Sessions: 1}
+		if err := l.Prepare(t.Context(), 1); err != nil {
+			t.Fatal(err)
+		}
+		for l.First = range 4 {
+			l.Run(t.Context(), 1, time.Microsecond)
+		}
+		if stores[0].asked != 2 || stores[1].asked != 2 {
+			t.Errorf("got %d and %d requests, want 2 and 2", stores[0].asked, stores[1].asked)
+		}
+	})
+}

@@ -1,0 +1,173 @@
+package profile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hydrastore/hydrastore/internal/profile/payload"
+	"github.com/hydrastore/hydrastore/keyspace"
+)
+
+// rules are the parsed paths and encodings of a profile, with an application's own path of the user if it has one.
+type rules struct {
+	profile            *Profile
+	encoding           payload.Encoding
+	nested             []payload.Path // the last step of each has the encoding
+	user               []payload.Path
+	markers, loggedOut []condition
+	filter             *payload.Filter
+}
+
+// condition holds if a path exists and, unless glob is empty, has a value that matches.
+type condition struct {
+	path payload.Path
+	glob string
+}
+
+// idFields continues a path of the user that ends at a container.
+var idFields = payload.Path{{Names: []string{"id", "_id", "ID", "userId", "user_id", "sub", "username", "email"}}}
+
+func newRules(p *Profile, user []string) (r *rules, err error) {
+	r = &rules{profile: p}
+	if r.encoding, err = payload.ParseEncoding(p.file.Encodings); err != nil {
+		return nil, err
+	}
+	if r.nested, err = parseAll(slices.Sorted(maps.Keys(p.file.Nested)), r.parseNested); err != nil {
+		return nil, err
+	}
+	if r.user, err = parseAll(user, r.parsePath); err != nil {
+		return nil, err
+	}
+	conditions, err := parseAll(slices.Concat(p.file.Markers, p.file.LoggedOut), r.parseCondition)
+	if err != nil {
+		return nil, err
+	}
+	r.markers, r.loggedOut = conditions[:len(p.file.Markers)], conditions[len(p.file.Markers):]
+	paths := append([]payload.Path{idFields}, r.user...)
+	for _, c := range conditions {
+		paths = append(paths, c.path)
+	}
+	r.filter = payload.NewFilter(paths...)
+	return r, nil
+}
+
+func (r *rules) parseNested(text string) (payload.Path, error) {
+	path, err := payload.ParsePath(text)
+	if len(path) == 0 {
+		return nil, cmp.Or(err, errors.New("must name a field"))
+	}
+	if path[len(path)-1].Encoding, err = payload.ParseEncoding(r.profile.file.Nested[text]); err != nil {
+		return nil, fmt.Errorf("in nested: %w", err)
+	}
+	return path, nil
+}
+
+// parsePath parses a path and gives its steps the encodings that the profile declares for them.
+func (r *rules) parsePath(text string) (payload.Path, error) {
+	path, err := payload.ParsePath(text)
+	encoded := path
+	if r.profile.file.Detect == detectFallback && len(path) > 0 {
+		encoded = path[:len(path)-1] // only a path that continues shows that a field of an unknown framework is encoded
+	}
+	covers := func(a, b payload.Step) bool { return slices.ContainsFunc(b.Names, a.Matches) }
+	for _, nested := range r.nested {
+		if n := len(nested); n <= len(encoded) && slices.EqualFunc(nested, encoded[:n], covers) {
+			encoded[n-1].Encoding = nested[n-1].Encoding
+		}
+	}
+	return path, err
+}
+
+func (r *rules) parseCondition(text string) (c condition, err error) {
+	text, c.glob, _ = strings.Cut(text, "=")
+	c.path, err = r.parsePath(text)
+	return c, err
+}
+
+// document is content that was decoded by the rules.
+type document struct {
+	*rules
+	content Content
+	reader  *payload.Reader
+	root    any
+}
+
+// open reports false if the content does not have the profile's type and encoding.
+func (r *rules) open(content Content) (document, bool) {
+	if content.kind.String() != r.profile.file.Type {
+		return document{}, false
+	}
+	d := document{rules: r, content: content, reader: payload.NewReader(r.filter)}
+	if content.kind == keyspace.TypeHash {
+		d.root = d.reader.Hash(content.fields())
+	} else {
+		d.root = d.reader.String(content.text, r.encoding)
+	}
+	return d, d.root != payload.Unreadable{}
+}
+
+func (d document) holds(c condition) bool {
+	return slices.ContainsFunc(d.reader.Find(d.root, c.path), func(value any) bool {
+		if b, ok := value.(bool); ok {
+			value = strconv.FormatBool(b)
+		}
+		text, ok := value.(string)
+		return c.glob == "" && value != payload.Unreadable{} || ok && keyspace.Match(c.glob, text)
+	})
+}
+
+func (d document) owner() Owner {
+	switch {
+	case d.profile.Opaque:
+		return Owner{Kind: Unreadable}
+	case slices.ContainsFunc(d.loggedOut, d.holds):
+		return Owner{Kind: Anonymous}
+	case d.content.partial() && !slices.ContainsFunc(d.user, d.writes):
+		return Owner{Kind: Unchanged}
+	}
+	result := Owner{Kind: Anonymous}
+	for _, path := range d.user {
+		if len(path) > 0 && !payload.IsContainer(d.root) && !payload.IsEmpty(d.root) {
+			result.Kind = Unreadable
+		}
+		for _, value := range d.reader.Find(d.root, path) {
+			switch owner := d.ownerAt(value); owner.Kind {
+			case User:
+				return owner
+			case Unreadable:
+				result = owner
+			}
+		}
+	}
+	return result
+}
+
+// writes reports whether a partial write sets or deletes the field at which a path starts.
+func (d document) writes(path payload.Path) bool {
+	return len(path) > 0 &&
+		(slices.ContainsFunc(d.content.deleted, path[0].Matches) || len(d.reader.Find(d.root, path[:1])) > 0)
+}
+
+func (d document) ownerAt(value any) Owner {
+	if payload.IsContainer(value) {
+		// An id that is present but unreadable gives way to the next field; null ones alone mean anonymous.
+		for _, field := range slices.Backward(d.reader.Find(value, idFields)) {
+			_, found := value.(string)
+			if id, _ := field.(string); id != "" || !found {
+				value = field
+			}
+		}
+	}
+	switch id, ok := value.(string); {
+	case payload.IsEmpty(value), ok && slices.Contains(d.profile.file.Anonymous, id):
+		return Owner{Kind: Anonymous}
+	case ok:
+		return Owner{Kind: User, ID: strings.Clone(id)}
+	}
+	return Owner{Kind: Unreadable}
+}

@@ -1,0 +1,172 @@
+package redis_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// TestClusterMemberAway: without one of its members a cluster serves nothing for certain, says so, and goes on when the
+// member is back.
+func TestClusterMemberAway(t *testing.T) {
+	t.Parallel()
+	need(t)
+	c, err := redistest.StartCluster(t.Context(), filepath.Join(t.TempDir(), "cluster"), 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Stop)
+	s := open(t, quick(redis.Config{Cluster: c.Addresses()[:1], Timeout: 5 * time.Second}))
+	awaitReady(t, s)
+	versions := map[string]string{}
+	for i := range 100 {
+		id := fmt.Sprint("user ", i)
+		versions[id] = put(t, s, id, "v", "")
+	}
+	master := logMaster(t, c)
+	master.Stop()
+	eventually(t, "not ready", func() bool { return s.Ready() != nil })
+	wantCode(t, "ready", s.Ready(), session.CodeUnavailable)
+	if err := master.Resume(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Await(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	awaitReady(t, s)
+	for id, version := range versions {
+		put(t, s, id, "w", version)
+	}
+}
+
+// logMaster finds the member that has the log.
+func logMaster(t *testing.T, c *redistest.Cluster) *redistest.Server {
+	t.Helper()
+	for _, server := range c.Masters {
+		if server.Keys(t.Context()) > 0 {
+			return server
+		}
+	}
+	t.Fatal("no member has any record")
+	return nil
+}
+
+// TestClusterUser: a user with the documented permissions can do everything in a cluster.
+func TestClusterUser(t *testing.T) {
+	t.Parallel()
+	need(t)
+	c, err := redistest.StartCluster(t.Context(), filepath.Join(t.TempDir(), "cluster"), 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Stop)
+	s := open(t, redis.Config{Cluster: c.Addresses(), User: redistest.User, Password: redistest.Password})
+	awaitReady(t, s)
+	for i := range 20 {
+		id := fmt.Sprint("user ", i)
+		version := put(t, s, id, "v", "")
+		if i%2 == 0 {
+			if err := s.Delete(t.Context(), id, version); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if page, _, err := s.Scan(t.Context(), "", 100); err != nil || len(page) != 10 {
+		t.Errorf("scan: %d records, %v", len(page), err)
+	}
+}
+
+// TestPageTellsThePermissions that the tests run with.
+func TestPageTellsThePermissions(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/backends.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{redis.Permissions, redis.ClusterPermissions, redis.WaitPermissions} {
+		if !strings.Contains(string(page), text) {
+			t.Errorf("docs/backends.md does not have %q", text)
+		}
+	}
+}
+
+func startReplicated(t *testing.T) *redistest.Cluster {
+	t.Helper()
+	need(t)
+	c, err := redistest.StartReplicated(t.Context(), filepath.Join(t.TempDir(), "cluster"), 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Stop)
+	return c
+}
+
+// TestSlotMoves: when a slot has moved to another member, its records are found there at once, whether replicas are
+// waited for or not.
+func TestSlotMoves(t *testing.T) {
+	t.Parallel()
+	c := startReplicated(t)
+	s := open(t, redis.Config{Cluster: c.Addresses()})
+	waiting := open(t, redis.Config{Cluster: c.Addresses(), WaitReplicas: 1})
+	awaitReady(t, s)
+	awaitReady(t, waiting)
+	for _, store := range []*redis.Store{s, waiting} {
+		version := put(t, store, "ada", "one", get(t, store, "ada").Version)
+		moveSlot(t, c, "hydrastore:{log}:ada")
+		if r := get(t, store, "ada"); r.Version != version {
+			t.Errorf("after the move: %+v, want version %q", r, version)
+		}
+		version = put(t, store, "ada", "two", version)
+		moveSlot(t, c, "hydrastore:{log}:ada")
+		if err := store.Delete(t.Context(), "ada", version); err != nil {
+			t.Errorf("delete after another move: %v", err)
+		}
+	}
+}
+
+// moveSlot moves the slot of the one key that fits a pattern to another master.
+func moveSlot(t *testing.T, c *redistest.Cluster, pattern string) {
+	t.Helper()
+	var clients []*goredis.Client
+	from, to := -1, 0
+	var key string
+	for i, server := range c.Masters {
+		client := raw(t, &goredis.Options{Addr: server.Address()})
+		clients = append(clients, client)
+		keys, err := client.Keys(t.Context(), pattern).Result()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(keys) == 1 {
+			from, to, key = i, (i+1)%len(c.Masters), keys[0]
+		}
+	}
+	if from < 0 {
+		t.Fatalf("no key fits %s", pattern)
+	}
+	do := func(i int, words ...any) any {
+		t.Helper()
+		answer, err := clients[i].Do(t.Context(), words...).Result()
+		if err != nil {
+			t.Fatalf("%v: %v", words, err)
+		}
+		return answer
+	}
+	slot, source, target := do(from, "cluster", "keyslot", key), do(from, "cluster", "myid"), do(to, "cluster", "myid")
+	do(to, "cluster", "setslot", slot, "importing", source)
+	do(from, "cluster", "setslot", slot, "migrating", target)
+	for _, moved := range do(from, "cluster", "getkeysinslot", slot, 1000).([]any) {
+		do(from, "migrate", "127.0.0.1", c.Masters[to].Port(), moved, 0, 10_000)
+	}
+	do(to, "cluster", "setslot", slot, "node", target)
+	do(from, "cluster", "setslot", slot, "node", target)
+}

@@ -1,0 +1,252 @@
+package redis_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// startPair starts a master and its replica.
+func startPair(t testing.TB, o redistest.Options) (master, replica *redistest.Server) {
+	t.Helper()
+	master = startServer(t, o)
+	o.Master = master
+	replica = startServer(t, o)
+	for end := time.Now().Add(patience); !replica.Says(t.Context(),
+		"master_link_status:up"); <-time.After(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the replica does not follow")
+		}
+	}
+	return master, replica
+}
+
+// getAt reads from one server and lets it go, for it may be paused later.
+func getAt(t *testing.T, server *redistest.Server, id string) storelog.Record {
+	t.Helper()
+	s := open(t, redis.Config{Address: server.Address()})
+	defer s.Close()
+	return get(t, s, id)
+}
+
+// TestWaitReplicas: while the replica is silent nothing is acknowledged, and nothing that it may not have is shown;
+// when it is back, all goes on.
+func TestWaitReplicas(t *testing.T) {
+	t.Parallel()
+	master, replica := startPair(t, redistest.Options{})
+	c := quick(redis.Config{Address: master.Address(), WaitReplicas: 1, Timeout: 300 * time.Millisecond})
+	s := open(t, c)
+	eager := open(t, redis.Config{Address: master.Address()})
+	awaitReady(t, s)
+	var version, doomed string
+	eventually(t, "writes", func() (done bool) { // a busy machine may be slower than the timeout
+		var err error
+		version, err = s.Put(t.Context(), "ada", []byte("one"), get(t, eager, "ada").Version)
+		return err == nil
+	})
+	if r := getAt(t, replica, "ada"); r.Version != version {
+		t.Errorf("the replica has %q of what was acknowledged, want version %q", r.Version, version)
+	}
+	doomed = put(t, eager, "doomed", "one", "")
+
+	if err := replica.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	_, err := s.Put(t.Context(), "bob", []byte("two"), "")
+	wantSilent(t, "create", err)
+	_, err = s.Put(t.Context(), "ada", []byte("two"), version)
+	wantSilent(t, "replace", err)
+	wantSilent(t, "delete", s.Delete(t.Context(), "doomed", doomed))
+	if get(t, eager, "bob").Version == "" || get(t, eager, "ada").Version == version ||
+		get(t, eager, "doomed").Version != "" {
+		t.Error("the writes were not done at the master: this test tests nothing")
+	}
+	// Nobody concludes anything from what the replica may not have.
+	if err := s.Delete(t.Context(), "doomed", doomed); err == nil || errors.Is(err, storelog.ErrChanged) {
+		t.Errorf("delete again: %v", err)
+	}
+	_, err = s.Put(t.Context(), "ada", []byte("three"), version)
+	wantCode(t, "replace what has changed", err, session.CodeUnavailable)
+	_, _, err = s.Get(t.Context(), "doomed")
+	wantCode(t, "get", err, session.CodeUnavailable)
+	_, _, err = s.Scan(t.Context(), "", 10)
+	wantCode(t, "scan", err, session.CodeUnavailable)
+	eventually(t, "not ready", func() bool { return s.Ready() != nil })
+	wantCode(t, "ready", s.Ready(), session.CodeUnavailable)
+	if text := s.Ready().Error(); !strings.Contains(
+		text,
+		"only 0 of the 1 replicas that tokenizer.wait_replicas asks for",
+	) {
+		t.Errorf("not ready: %s", text)
+	}
+
+	if err := replica.Continue(); err != nil {
+		t.Fatal(err)
+	}
+	awaitReady(t, s)
+	eventually(t, "writes again", func() bool {
+		_, err := s.Put(t.Context(), "ada", []byte("four"), get(t, eager, "ada").Version)
+		return err == nil
+	})
+	if page, _, err := s.Scan(t.Context(), "", 10); err != nil || len(page) != 2 {
+		t.Errorf("scan: %d records, %v", len(page), err)
+	}
+}
+
+// wantSilent wants what is said of a write that the replica may not have: a slow machine's reads may be slower than
+// they may be.
+func wantSilent(t *testing.T, what string, err error) {
+	t.Helper()
+	wantCode(t, what, err, session.CodeOutcomeUnknown)
+	if err != nil && !strings.Contains(err.Error(), "its replicas are not known to have it") &&
+		!strings.Contains(err.Error(), "did not answer") {
+		t.Errorf("%s: %v", what, err)
+	}
+}
+
+// TestRepeatedWriteWaits: a write whose answer was lost recognises itself, and is acknowledged only when the replica
+// has it.
+func TestRepeatedWriteWaits(t *testing.T) {
+	t.Parallel()
+	master, replica := startPair(t, redistest.Options{})
+	way := startLossy(t, master.Address())
+	s := open(t, redis.Config{Address: way.address(), WaitReplicas: 1, Timeout: time.Second})
+	eager := open(t, redis.Config{Address: master.Address()})
+	awaitReady(t, s)
+	var first string
+	eventually(t, "a lost answer", func() bool {
+		way.loseAnswers(1, "precious", nil)
+		var err error
+		first, err = s.Put(t.Context(), "ada", []byte("precious"), get(t, eager, "ada").Version)
+		return err == nil
+	})
+	if r := getAt(t, replica, "ada"); r.Version != first {
+		t.Errorf("the replica has %q of what was acknowledged at the second try, want version %q", r.Version, first)
+	}
+	if err := replica.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	way.loseAnswers(1, "precious", nil)
+	_, err := s.Put(t.Context(), "ada", []byte("precious too"), first)
+	wantCode(t, "repeated while the replica is silent", err, session.CodeOutcomeUnknown)
+	if r := get(t, eager, "ada"); string(r.Value) != "precious too" {
+		t.Errorf("at the master: %q", r.Value)
+	}
+}
+
+// TestTooFewReplicas: a master with fewer replicas than are asked for is not ready and acknowledges nothing, and the
+// reason says why.
+func TestTooFewReplicas(t *testing.T) {
+	t.Parallel()
+	master, _ := startPair(t, redistest.Options{})
+	c := quick(redis.Config{Address: master.Address(), WaitReplicas: 2, Timeout: 300 * time.Millisecond})
+	s := open(t, c)
+	eventually(t, "the reason", func() bool {
+		err := s.Ready()
+		return err != nil && strings.Contains(err.Error(), "only 1 of the 2 replicas that tokenizer.wait_replicas asks for")
+	})
+	_, err := s.Put(t.Context(), "ada", []byte("one"), "")
+	wantCode(t, "put", err, session.CodeOutcomeUnknown)
+	_, _, err = s.Get(t.Context(), "ada")
+	wantCode(t, "get", err, session.CodeUnavailable)
+	startServer(t, redistest.Options{Master: master})
+	awaitReady(t, s)
+}
+
+// TestFullRedisWithReplicas: what waits for replicas, too, goes on reading and deleting when Redis is full.
+func TestFullRedisWithReplicas(t *testing.T) {
+	t.Parallel()
+	master, _ := startPair(t, redistest.Options{})
+	s := open(t, redis.Config{Address: master.Address(), WaitReplicas: 1})
+	awaitReady(t, s)
+	version := put(t, s, "ada", "one", "")
+	if err := raw(t, &goredis.Options{Addr: master.Address()}).ConfigSet(t.Context(), "maxmemory",
+		"1mb").Err(); err != nil {
+		t.Fatal(err)
+	}
+	_, err := s.Put(t.Context(), "bob", []byte("two"), "")
+	wantCode(t, "create", err, session.CodeOverloaded)
+	late := open(t, redis.Config{Address: master.Address(), WaitReplicas: 1})
+	awaitReady(t, late)
+	if r := get(t, late, "ada"); r.Version != version {
+		t.Errorf("got %+v", r)
+	}
+	if err := s.Delete(t.Context(), "ada", version); err != nil {
+		t.Errorf("delete: %v", err)
+	}
+}
+
+// TestUserWhoWaits: a user with the documented permissions can do everything with replicas, and one without those for
+// waiting is told so.
+func TestUserWhoWaits(t *testing.T) {
+	t.Parallel()
+	for _, waits := range []bool{true, false} {
+		master, _ := startPair(t, redistest.Options{})
+		permissions := redis.Permissions
+		if waits {
+			permissions += " " + redis.WaitPermissions
+		}
+		rules := append(
+			[]string{"on", ">" + redistest.Password, "~hydrastore:*", "resetchannels"},
+			strings.Fields(permissions)...)
+		if err := raw(t, &goredis.Options{Addr: master.Address()}).ACLSetUser(t.Context(), redistest.User,
+			rules...).Err(); err != nil {
+			t.Fatal(err)
+		}
+		s := open(
+			t,
+			redis.Config{Address: master.Address(), User: redistest.User, Password: redistest.Password, WaitReplicas: 1},
+		)
+		if !waits {
+			if err := s.Ready(); err == nil ||
+				!strings.Contains(err.Error(), "can't run this command") &&
+					!strings.Contains(err.Error(), "no permissions to run") { // Redis 7, 8
+				t.Errorf("ready without the permission to wait: %v", err)
+			}
+			continue
+		}
+		awaitReady(t, s)
+		version := put(t, s, "ada", "one", "")
+		get(t, s, "ada")
+		if err := s.Delete(t.Context(), "ada", version); err != nil {
+			t.Errorf("delete: %v", err)
+		}
+		if _, _, err := s.Scan(t.Context(), "", 10); err != nil {
+			t.Errorf("scan: %v", err)
+		}
+	}
+}
+
+// TestACutOffMaster: a master that does not know that its replica was put in its place serves nothing to those who wait
+// for replicas, and everything to others.
+func TestACutOffMaster(t *testing.T) {
+	t.Parallel()
+	master, replica := startPair(t, redistest.Options{})
+	waiting := open(t, quick(redis.Config{Address: master.Address(), WaitReplicas: 1, Timeout: 300 * time.Millisecond}))
+	eager := open(t, redis.Config{Address: master.Address()})
+	awaitReady(t, waiting)
+	version := put(t, eager, "ada", "one", "")
+	if err := raw(t, &goredis.Options{Addr: replica.Address()}).ReplicaOf(t.Context(), "no", "one").Err(); err != nil {
+		t.Fatal(err)
+	}
+	successor := open(t, redis.Config{Address: replica.Address()})
+	if err := successor.Delete(t.Context(), "ada", version); err != nil {
+		t.Fatal(err)
+	}
+	if r := get(t, eager, "ada"); r.Version != version {
+		t.Errorf("who waits for nobody finds %+v: the master is not cut off", r)
+	}
+	_, _, err := waiting.Get(t.Context(), "ada")
+	wantCode(t, "get", err, session.CodeUnavailable)
+	_, err = waiting.Put(t.Context(), "bob", []byte("one"), "")
+	wantCode(t, "put", err, session.CodeOutcomeUnknown)
+	eventually(t, "not ready", func() bool { return waiting.Ready() != nil })
+}

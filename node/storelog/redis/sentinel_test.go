@@ -1,0 +1,129 @@
+package redis_test
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func startGuarded(t *testing.T, o redistest.GuardedOptions) *redistest.Guarded {
+	t.Helper()
+	need(t)
+	g, err := redistest.StartGuarded(t.Context(), filepath.Join(t.TempDir(), "guarded"), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(g.Stop)
+	return g
+}
+
+func guarded(g *redistest.Guarded) redis.Config {
+	return quick(
+		redis.Config{
+			Sentinel:    redis.Sentinel{Master: redistest.MasterName, Addresses: g.Addresses()},
+			Timeout:     5 * time.Second,
+			DialTimeout: 5 * time.Second,
+		},
+	)
+}
+
+// TestSentinelFailover: when the master dies, the replica takes its place and the store goes on there with all that the
+// replica had. Here all speak TLS, and certificates are verified.
+func TestSentinelFailover(t *testing.T) {
+	t.Parallel()
+	g := startGuarded(t, redistest.GuardedOptions{TLS: true})
+	c := guarded(g)
+	c.User, c.Password = redistest.User, redistest.Password
+	c.TLS = trusting(t, g.Master)
+	s := open(t, c)
+	awaitReady(t, s)
+	version := put(t, s, "ada", "one", "")
+	replica := open(t, redis.Config{Address: g.Replicas[0].Address(), TLS: c.TLS})
+	eventually(t, "the replica has it", func() bool { return get(t, replica, "ada").Version == version })
+
+	g.Master.Stop()
+	eventually(t, "the store goes on at the replica", func() bool {
+		next, err := s.Put(t.Context(), "ada", []byte("two"), version)
+		if err == nil {
+			version = next
+		}
+		return err == nil
+	})
+	if r := get(t, replica, "ada"); string(r.Value) != "two" || r.Version != version {
+		t.Errorf("at the former replica: %+v, want version %q", r, version)
+	}
+	awaitReady(t, s)
+}
+
+func trusting(t *testing.T, s *redistest.Server) *tls.Config {
+	t.Helper()
+	pem, err := os.ReadFile(s.CAFile())
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(pem)
+	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+}
+
+// TestSentinelsAreVerified: neither Sentinels nor their master are believed without a certificate of the right
+// authority, and neither is spoken to in the clear.
+func TestSentinelsAreVerified(t *testing.T) {
+	t.Parallel()
+	right, other := startGuarded(t, redistest.GuardedOptions{TLS: true}), startServer(t, redistest.Options{TLS: true})
+	plain := startServer(t, redistest.Options{})
+	for what, spoil := range map[string]func(*redis.Config){
+		"Sentinels of another authority": func(c *redis.Config) { c.TLS = trusting(t, other) },
+		"no authority":                   func(c *redis.Config) { c.TLS = &tls.Config{MinVersion: tls.VersionTLS12} },
+		"no TLS":                         func(c *redis.Config) { c.TLS = nil },
+		"a Sentinel in the clear": func(c *redis.Config) {
+			c.Sentinel.Addresses,
+				c.DialTimeout = []string{plain.Address()}, time.Second
+		},
+	} {
+		c := guarded(right)
+		c.TLS = trusting(t, right.Master)
+		spoil(&c)
+		s := open(t, c)
+		_, _, err := s.Get(t.Context(), "ada")
+		wantCode(t, what, err, session.CodeUnavailable)
+		wantCode(t, what+", ready", s.Ready(), session.CodeUnavailable)
+	}
+
+	// Sentinels that are right name a master whose certificate is of another authority.
+	c := guarded(right)
+	c.TLS = trusting(t, right.Master)
+	awaitReady(t, open(t, c))
+	if err := right.Monitor(t.Context(), other); err != nil {
+		t.Fatal(err)
+	}
+	_, _, err := open(t, c).Get(t.Context(), "ada")
+	wantCode(t, "at a master of another authority", err, session.CodeUnavailable)
+}
+
+// TestFailoverIsWarnedOf at each start, as long as nobody waits for replicas.
+func TestFailoverIsWarnedOf(t *testing.T) {
+	t.Parallel()
+	for what, c := range map[string]redis.Config{
+		"Sentinels": {Sentinel: redis.Sentinel{Master: "m", Addresses: []string{"127.0.0.1:1"}}},
+		"a cluster": {Cluster: []string{"127.0.0.1:1"}},
+		"replicas":  {Cluster: []string{"127.0.0.1:1"}, WaitReplicas: 1},
+		"a server":  {Address: "127.0.0.1:1"},
+	} {
+		log := &lines{}
+		c.Logger = log.logger()
+		open(t, c)
+		if got, want := strings.Contains(log.String(), "tokenizer.wait_replicas"), what == "Sentinels" ||
+			what == "a cluster"; got != want {
+			t.Errorf("%s: warned %v, want %v: %s", what, got, want, log)
+		}
+	}
+}
