@@ -156,7 +156,8 @@ func TestAFolderIsAClusterOfOne(t *testing.T) {
 	socket, folder := filepath.Join(s.dir, "operator.sock"), filepath.Join(s.dir, "tokens")
 	run := func(want int, text string, args ...string) {
 		t.Helper()
-		if out := (command{args: args}).run(t); out.code != want || !strings.Contains(out.stdout+out.stderr, text) {
+		out := command{args: args, environ: []string{"HYDRASTORE_ENCRYPTION_KEYS=" + encryptionKey}}.run(t)
+		if out.code != want || !strings.Contains(out.stdout+out.stderr, text) {
 			t.Errorf("%v: got %d, want %d with %q\n%s%s", args, out.code, want, text, out.stdout, out.stderr)
 		}
 	}
