@@ -17,7 +17,7 @@ build:
 dev:
 	go run ./cmd/hydrastore dev
 
-# All tests that run everywhere. Those that want HAProxy or network namespaces run where these are.
+# The tests that need nothing but Go.
 test:
 	go test ./...
 
@@ -27,7 +27,7 @@ race:
 
 # The real binary from outside; what it needs must be there (scripts/ci-deps installs it).
 e2e:
-	HYDRASTORE_E2E=require go test -v ./e2e/...
+	go test -tags integration -v ./e2e/...
 
 # Go benchmarks with their figures. Takes minutes; wants an idle machine.
 bench:

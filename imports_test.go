@@ -52,15 +52,14 @@ func arrows() map[string][]string {
 		},
 		"e2e": {"client", "session"},
 
-		"internal":              {}, // test support
-		"internal/auth":         {"session"},
-		"internal/connlimit":    {"session"},
-		"internal/dynamodbtest": {"node/storelog", "e2e"},
-		"internal/encryption":   {},
-		"internal/load":         {"client", "session"},
-		"internal/profile":      {"keyspace", "session"},
-		"internal/requestlog":   {},
-		"internal/socket":       {},
+		"internal":            {}, // test support
+		"internal/auth":       {"session"},
+		"internal/connlimit":  {"session"},
+		"internal/encryption": {},
+		"internal/load":       {"client", "session"},
+		"internal/profile":    {"keyspace", "session"},
+		"internal/requestlog": {},
+		"internal/socket":     {},
 	}
 }
 
@@ -170,8 +169,10 @@ func hasModule(dir string) bool {
 	return len(found) > 0
 }
 
-// aid tells a package that runs another program for tests: it needs ports, as they do.
-func (s source) aid() bool { return strings.HasSuffix(path.Dir(s.name), "test") }
+// isTestSupport reports whether the file belongs to a package that only tests import.
+func (s source) isTestSupport() bool {
+	return strings.HasSuffix(path.Dir(s.name), "test") || s.within("internal/testutil")
+}
 
 // TestArrowsPointDown holds the order of the folders. Tests may import more: they put them together.
 func TestArrowsPointDown(t *testing.T) {
@@ -188,7 +189,7 @@ func TestArrowsPointDown(t *testing.T) {
 			if !ours || s.test {
 				continue
 			}
-			if (inside == "e2e/freeport" || strings.HasPrefix(inside, "internal/")) && s.aid() {
+			if strings.HasPrefix(inside, "internal/") && s.isTestSupport() {
 				continue
 			}
 			if to := folderOf(inside); to != folder && !slices.Contains(allowed, to) {
@@ -223,7 +224,7 @@ func TestForeignModulesStayInTheirFolders(t *testing.T) {
 					t.Errorf("%s imports %s, which belongs to %v", s.name, name, folders)
 				}
 			}
-			if !s.test && (name == "testing" || strings.HasPrefix(name, "testing/")) {
+			if !s.test && !s.isTestSupport() && (name == "testing" || strings.HasPrefix(name, "testing/")) {
 				t.Errorf("%s imports %s into the product", s.name, name)
 			}
 		}

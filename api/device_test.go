@@ -10,7 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/device"
-	"github.com/hydrastore/hydrastore/internal/devicetest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -53,7 +53,7 @@ func TestBrowsersGetTheirNextCookieByProof(t *testing.T) {
 	if !strings.HasPrefix(wanted, "(ES256 RS256);") || quoted(wanted, "path") != registerPath {
 		t.Fatalf("the browser is asked to register by %q", wanted)
 	}
-	ada := devicetest.New()
+	ada := testutil.NewDevice()
 	bound := h.do(request{method: "POST", target: registerPath, // without a cookie: the log-in may come from another site
 		headers: ofBrowser("Secure-Session-Response", ada.Register(quoted(wanted, "challenge")))})
 	name, refresh, cookie := readInstructions(t, bound)
@@ -66,7 +66,7 @@ func TestBrowsersGetTheirNextCookieByProof(t *testing.T) {
 		t.Fatalf("without proof: got %d %q", asked.StatusCode, challenge)
 	}
 	text, _, _ := strings.Cut(strings.TrimPrefix(challenge, `"`), `"`)
-	proof := request{method: "POST", target: refresh, headers: ofBrowser("Secure-Session-Response", ada.Answer(text))}
+	proof := request{method: "POST", target: refresh, headers: ofBrowser("Secure-Session-Response", ada.Refresh(text))}
 	next := h.do(proof)
 	if again, _, other := readInstructions(t, next); again != name || other.Value == cookie.Value {
 		t.Errorf("the binding is called %q, then %q", name, again)
@@ -120,7 +120,7 @@ func TestApplicationsPassProofsOn(t *testing.T) {
 		}
 	}
 	decode(r)
-	eve := devicetest.New()
+	eve := testutil.NewDevice()
 	send := func(target, proof string) (int, http.Header) {
 		t.Helper()
 		r := h.do(request{method: "POST", target: target, headers: map[string]string{"Secure-Session-Response": proof}})
@@ -141,7 +141,7 @@ func TestApplicationsPassProofsOn(t *testing.T) {
 	}
 	second := login.Key
 	challenge := strings.Trim(header.Get("Secure-Session-Challenge"), `"`)
-	if status, _ := send(refresh, eve.Answer(challenge)); status != http.StatusOK || login.Key == second {
+	if status, _ := send(refresh, eve.Refresh(challenge)); status != http.StatusOK || login.Key == second {
 		t.Errorf("refresh: got %d", status)
 	}
 	if status, _ := send("/v1/device/refresh", ""); status != http.StatusBadRequest {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -177,7 +178,7 @@ func TestForwardAuthIsAUse(t *testing.T) {
 	before := h.service.LastUse(h.user)
 	h.advance(5 * time.Minute)
 	h.forward("GET", "", map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal()})
-	eventually(t, "the use is written", func() bool { return h.service.LastUse(h.user).Sub(before) >= 5*time.Minute })
+	testutil.Eventually(t, "the use is written", func() bool { return h.service.LastUse(h.user).Sub(before) >= 5*time.Minute })
 }
 
 // TestForwardAuthWaitsForNoBody: nginx announces the length of the body that it holds back.

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/http2"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -214,7 +215,7 @@ func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net:
 // TestHTTP2Settings: one connection may have few requests under way, and little that no handler has asked for.
 func TestHTTP2Settings(t *testing.T) {
 	t.Parallel()
-	certificate, key, pool := selfSigned(t)
+	certificate, key, pool := testutil.LoopbackCert(t)
 	h := newHouse(t, func(c *api.Config) { c.TLSCertFile, c.TLSKeyFile = certificate, key })
 	conn, err := tls.Dial("tcp", serve(t, h), &tls.Config{RootCAs: pool, NextProtos: []string{"h2"}})
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -142,7 +143,7 @@ func TestProxyProtocol(t *testing.T) {
 // TestProxyProtocolBeforeTLS: the header comes before the handshake, as balancers of TCP send it.
 func TestProxyProtocolBeforeTLS(t *testing.T) {
 	t.Parallel()
-	certFile, keyFile, pool := selfSigned(t)
+	certFile, keyFile, pool := testutil.LoopbackCert(t)
 	address, seen := proxiedHouse(
 		t,
 		"127.0.0.1/32",

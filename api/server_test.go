@@ -3,21 +3,14 @@ package api_test
 import (
 	"bufio"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
-	"math/big"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -25,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -51,15 +45,6 @@ func serve(t *testing.T, h *house) string {
 		}
 	})
 	return l.Addr().String()
-}
-
-func eventually(t *testing.T, what string, fact func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(bound); !fact(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", bound, what)
-		}
-	}
 }
 
 // TestDrain: readyz says no at once, requests are served through the delay, the one under way is finished and told to
@@ -114,14 +99,14 @@ func TestDrain(t *testing.T) {
 	begin := time.Now()
 	stopped := make(chan error, 1)
 	go func() { stopped <- h.server.Shutdown(context.Background()) }()
-	eventually(t, "readyz says no", func() bool {
+	testutil.Eventually(t, "readyz says no", func() bool {
 		r, err := ask("GET", "/readyz")
 		return err == nil && r.StatusCode == 503
 	})
 	if r, err := ask("GET", "/v1/session"); err != nil || r.StatusCode != 200 || r.Close {
 		t.Errorf("in the delay: got %v, %v, want it served as ever", r, err)
 	}
-	eventually(t, "the listener is closed", func() bool {
+	testutil.Eventually(t, "the listener is closed", func() bool {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {
 			_ = conn.Close()
@@ -240,7 +225,7 @@ func TestSlowHeadersAreCutOff(t *testing.T) {
 
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	certificate, key, pool := selfSigned(t)
+	certificate, key, pool := testutil.LoopbackCert(t)
 	h := newHouse(t, func(c *api.Config) { c.TLSCertFile, c.TLSKeyFile = certificate, key })
 	address := serve(t, h)
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}, ForceAttemptHTTP2: true}
@@ -257,37 +242,6 @@ func TestTLS(t *testing.T) {
 	if err == nil {
 		t.Error("TLS 1.1 was taken")
 	}
-}
-
-func selfSigned(t *testing.T) (certificateFile, keyFile string, pool *x509.CertPool) {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1),
-		NotAfter:     time.Now().Add(time.Hour),
-		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	certificateFile, keyFile = filepath.Join(t.TempDir(), "c.pem"), filepath.Join(t.TempDir(), "k.pem")
-	certificatePEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	err = errors.Join(os.WriteFile(certificateFile, certificatePEM, 0o600),
-		os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
-	pool = x509.NewCertPool()
-	pool.AppendCertsFromPEM(certificatePEM)
-	return certificateFile, keyFile, pool
 }
 
 func TestConfigIsValidated(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/freeport"
 	"github.com/hydrastore/hydrastore/internal/load"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -114,7 +114,7 @@ func (l *lab) addresses(n int) ([]string, error) {
 	all := make([]string, n)
 	for i := range all {
 		var err error
-		if all[i], err = freeport.Address(); err != nil {
+		if all[i], err = testutil.FreeAddress(); err != nil {
 			return nil, err
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/client"
-	"github.com/hydrastore/hydrastore/e2e/freeport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -359,7 +359,7 @@ func TestLostConnections(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	t.Cleanup(breaking.Close)
-	closed, err := freeport.Address() // which refuses, and is nobody's in the meantime
+	closed, err := testutil.FreeAddress() // which refuses, and is nobody's in the meantime
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/internal/leaktest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-func TestMain(m *testing.M) { os.Exit(leaktest.Verify(m)) }
+func TestMain(m *testing.M) { os.Exit(testutil.VerifyNoLeaks(m)) }

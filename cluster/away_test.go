@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // follower watches what the other nodes send to one of them, and can keep the log from it.
@@ -89,7 +90,7 @@ func TestTheLogComesWithTheFirstHeartbeats(t *testing.T) {
 	nodes, _, away, f := watched(t, net)
 	net.isolate(away)
 	left := time.Now()
-	eventually(t, "it was away for long", func() bool {
+	testutil.Eventually(t, "it was away for long", func() bool {
 		write(t, 1, others(nodes, away)...)
 		return time.Since(left) > awayFor
 	})
@@ -109,12 +110,12 @@ func TestAMemberWithoutTheLogIsNotHealthy(t *testing.T) {
 	t.Parallel()
 	nodes, _, behind, f := watched(t, nil)
 	keepsUp := func() bool { return healthy(leaderOf(t, nodes...), behind) }
-	eventually(t, "it keeps up", keepsUp)
+	testutil.Eventually(t, "it keeps up", keepsUp)
 	f.starve(true)
 	write(t, 1, nodes...)
-	eventually(t, "the leader says that it does not", func() bool { return !keepsUp() })
+	testutil.Eventually(t, "the leader says that it does not", func() bool { return !keepsUp() })
 	f.starve(false)
-	eventually(t, "it keeps up again", keepsUp)
+	testutil.Eventually(t, "it keeps up again", keepsUp)
 }
 
 // healthy is what a node says of a member.
@@ -132,9 +133,9 @@ func TestNobodyHandsOverToAMemberThatIsAway(t *testing.T) {
 	leader := leaderOf(t, nodes...)
 	away := others(nodes, leader)[0]
 	rest := others(nodes, away)
-	eventually(t, "it keeps up", func() bool { return healthy(leaderOf(t, nodes...), away) })
+	testutil.Eventually(t, "it keeps up", func() bool { return healthy(leaderOf(t, nodes...), away) })
 	net.isolate(away)
-	eventually(t, "the leader misses it", func() bool {
+	testutil.Eventually(t, "the leader misses it", func() bool {
 		leader = leaderOf(t, rest...)
 		return !healthy(leader, away)
 	})

@@ -12,13 +12,12 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
-	"github.com/hydrastore/hydrastore/internal/leaktest"
-	"github.com/hydrastore/hydrastore/internal/testparallel"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
-	testparallel.Run(4)
-	os.Exit(leaktest.Verify(m))
+	testutil.SetParallel(4)
+	os.Exit(testutil.VerifyNoLeaks(m))
 }
 
 func TestBootstrapOfThree(t *testing.T) {
@@ -65,7 +64,7 @@ func TestBootstrapWaitsForTheLateOne(t *testing.T) {
 			nodes := trio(t, nil)
 			nodes[order[0]].start()
 			nodes[order[1]].start()
-			eventually(t, "two nodes that have found each other", func() bool {
+			testutil.Eventually(t, "two nodes that have found each other", func() bool {
 				return strings.Contains(nodes[order[0]].Status().Reason, "2 are here") &&
 					strings.Contains(nodes[order[1]].Status().Reason, "2 are here")
 			})
@@ -197,7 +196,7 @@ func TestContradictingProposals(t *testing.T) {
 		n.start()
 	}
 	for _, n := range nodes[:2] {
-		eventually(t, "the contradiction told", func() bool {
+		testutil.Eventually(t, "the contradiction told", func() bool {
 			return strings.Contains(n.Status().Reason, "empty their data folders")
 		})
 		if n.ClusterID() != "" {
@@ -238,7 +237,7 @@ func TestTwoClustersDoNotMerge(t *testing.T) {
 	cfg.BootstrapExpect = 0
 	cfg.Join = []string{one[0].PeerAddress(), two[0].PeerAddress()}
 	lost := open(t, nil, cfg).start()
-	eventually(t, "the new node says that it cannot choose", func() bool {
+	testutil.Eventually(t, "the new node says that it cannot choose", func() bool {
 		return strings.Contains(lost.Status().Reason, "different clusters")
 	})
 	for _, n := range one {
@@ -266,7 +265,7 @@ func TestClusterNamesDiffer(t *testing.T) {
 	nodes[1].reopen()
 	nodes[0].start()
 	nodes[1].start()
-	eventually(t, "the difference told", func() bool {
+	testutil.Eventually(t, "the difference told", func() bool {
 		return strings.Contains(nodes[0].Status().Reason, "named") || strings.Contains(nodes[1].Status().Reason, "named")
 	})
 	for _, n := range nodes {
@@ -283,7 +282,7 @@ func TestNameInUse(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.Name, cfg.BootstrapExpect, cfg.Join = nodes[0].cfg.Name, 0, []string{nodes[1].PeerAddress()}
 	rival := open(t, nil, cfg).start()
-	eventually(
+	testutil.Eventually(
 		t,
 		"the conflict told",
 		func() bool { return strings.Contains(rival.Status().Reason, "give this node another name") },
@@ -318,7 +317,7 @@ func TestOtherTermsAreRefused(t *testing.T) {
 	nodes[2].cfg.Terms = "colour: red"
 	nodes[2].reopen()
 	nodes[2].start()
-	eventually(t, "the terms of the restarted node known", func() bool {
+	testutil.Eventually(t, "the terms of the restarted node known", func() bool {
 		return slices.ContainsFunc(
 			nodes[0].Members(),
 			func(m cluster.Member) bool { return m.ID == nodes[2].NodeID() && m.Terms == "colour: red" },

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // copyOf makes a node at an address of its own from a copy of n's data folder. n does not run.
@@ -62,7 +63,7 @@ func TestACopyOfADataFolderIsRefused(t *testing.T) {
 			second.cfg.Fatal = testConfig(t).Fatal
 			second.reopen() // a second time: it has counted more starts than the node
 			second.start()
-			eventually(
+			testutil.Eventually(
 				t,
 				"the copy is the member",
 				func() bool { return addressAt(leaderOf(t, others(nodes, n)...), n) == second.PeerAddress() },
@@ -70,7 +71,7 @@ func TestACopyOfADataFolderIsRefused(t *testing.T) {
 			second.kill()
 			n.reopen()
 			n.start()
-			eventually(
+			testutil.Eventually(
 				t,
 				"the node is the member again",
 				func() bool { return addressAt(leaderOf(t, nodes...), n) == n.PeerAddress() },

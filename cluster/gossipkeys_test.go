@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // keysFileOf is where a node without configured keys has its own.
@@ -61,7 +62,7 @@ func TestALoneNodeDrawsItsKey(t *testing.T) {
 		return open(t, nil, cfg).start(), book
 	}
 	stranger, book := join(cluster.NewGossipKey())
-	eventually(
+	testutil.Eventually(
 		t,
 		"the stranger is told which file to change",
 		func() bool { return strings.Contains(book.String(), keysFileOf(stranger.cfg)) },

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // TestALeaderWithAHungDiskStandsAside: its disk hangs for longer than this test waits, and the node does not end
@@ -29,7 +31,7 @@ func TestALeaderWithAHungDiskStandsAside(t *testing.T) {
 	began := time.Now()
 	index := write(t, 3, rest...)
 	t.Logf("another node took a write after %v", time.Since(began))
-	eventually(t, "the node names its disk", func() bool {
+	testutil.Eventually(t, "the node names its disk", func() bool {
 		err := hung.HungDisk()
 		return err != nil && strings.Contains(err.Error(), "disk does not answer: it was to append to the log")
 	})
@@ -38,6 +40,6 @@ func TestALeaderWithAHungDiskStandsAside(t *testing.T) {
 	if err := hung.WaitApplied(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the disk is forgiven", func() bool { return hung.HungDisk() == nil })
+	testutil.Eventually(t, "the disk is forgiven", func() bool { return hung.HungDisk() == nil })
 	consistent(t, 3, nodes...)
 }

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // consistent waits until all nodes have applied v and then compares their states.
 func consistent(t *testing.T, v uint64, nodes ...*node) {
 	t.Helper()
-	eventually(t, "the last write everywhere", func() bool {
+	testutil.Eventually(t, "the last write everywhere", func() bool {
 		for _, n := range nodes {
 			if n.sm.last() != v {
 				return false
@@ -91,7 +92,7 @@ func TestFourthNodeJoinsIsPromotedAndRemoved(t *testing.T) {
 		cfg.Join = append(cfg.Join, n.PeerAddress())
 	}
 	fourth := open(t, nil, cfg).start()
-	eventually(t, "the fourth node a voter", func() bool { return fourth.Status().Voter })
+	testutil.Eventually(t, "the fourth node a voter", func() bool { return fourth.Status().Voter })
 	all := append(nodes, fourth)
 	waitReady(t, all...)
 	write(t, 2, all...)
@@ -99,10 +100,10 @@ func TestFourthNodeJoinsIsPromotedAndRemoved(t *testing.T) {
 
 	asked := others(nodes, leaderOf(t, all...))[0]
 	succeeds(t, "remove the fourth", func() error { return asked.RemoveMember(t.Context(), fourth.NodeID()) })
-	eventually(t, "the fourth node says that it is removed", func() bool {
+	testutil.Eventually(t, "the fourth node says that it is removed", func() bool {
 		return fourth.Status().State == cluster.StateRemoved
 	})
-	eventually(t, "three members", func() bool { return len(asked.Members()) == 3 })
+	testutil.Eventually(t, "three members", func() bool { return len(asked.Members()) == 3 })
 	succeeds(t, "remove it again", func() error { return asked.RemoveMember(t.Context(), fourth.NodeID()) })
 	write(t, 3, nodes...)
 	consistent(t, 3, nodes...)
@@ -131,7 +132,7 @@ func TestRemovalKeepsQuorumAndMinimum(t *testing.T) {
 	dead := rest[0].NodeID()
 	rest[0].kill()
 	succeeds(t, "removal of a dead member", remove(rest[1], dead))
-	eventually(t, "two members", func() bool { return len(leader.Members()) == 2 })
+	testutil.Eventually(t, "two members", func() bool { return len(leader.Members()) == 2 })
 	refuses(t, "removal of a living member", cluster.ErrQuorum, remove(leader, rest[1].NodeID()))
 }
 
@@ -149,7 +150,7 @@ func TestWipedNodeComesBackUnderNewID(t *testing.T) {
 	if wiped.NodeID() == old {
 		t.Fatal("the wiped node has its old id")
 	}
-	eventually(t, "the new id a voter, the old one gone", func() bool {
+	testutil.Eventually(t, "the new id a voter, the old one gone", func() bool {
 		s := leader.Status()
 		if len(s.Members) != 3 {
 			return false
@@ -178,7 +179,7 @@ func TestAdvertisedAddressOfAnother(t *testing.T) {
 	cfg.Name, cfg.BootstrapExpect = "newcomer", 0
 	cfg.PeerAdvertise, cfg.Join = restarting.cfg.PeerListen, []string{leader.PeerAddress()}
 	newcomer := open(t, nil, cfg).start()
-	eventually(t, "a refusal that names the mistake", func() bool {
+	testutil.Eventually(t, "a refusal that names the mistake", func() bool {
 		return strings.Contains(newcomer.Status().Reason, "does not answer there")
 	})
 	restarting.reopen()
@@ -366,7 +367,7 @@ func TestNodeAtNewAddress(t *testing.T) {
 	moved.cfg.PeerListen = freeAddress(t)
 	moved.reopen()
 	moved.start()
-	eventually(t, "the new address in the member table", func() bool {
+	testutil.Eventually(t, "the new address in the member table", func() bool {
 		for _, m := range leaderOf(t, nodes...).Members() {
 			if m.ID == id && m.PeerAddress == moved.PeerAddress() && m.Suffrage == cluster.Voter {
 				return true
@@ -385,7 +386,7 @@ func TestNodeAtNewAddress(t *testing.T) {
 	cfg.Name, cfg.PeerListen, cfg.BootstrapExpect = "n4", left, 0
 	cfg.Join = []string{nodes[0].PeerAddress(), moved.PeerAddress()}
 	newcomer := open(t, nil, cfg).start()
-	eventually(t, "a voter at the address that the moved node has left", func() bool { return newcomer.Status().Voter })
+	testutil.Eventually(t, "a voter at the address that the moved node has left", func() bool { return newcomer.Status().Voter })
 	if members := leaderOf(t, nodes...).Members(); len(members) != 4 {
 		t.Errorf("the members are %+v, want the three and the newcomer", members)
 	}
@@ -420,5 +421,5 @@ func TestInvitedNodeJoins(t *testing.T) {
 	if err := nodes[0].Join(t.Context(), guest.PeerAddress()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the guest knows its cluster", func() bool { return guest.ClusterID() == nodes[0].ClusterID() })
+	testutil.Eventually(t, "the guest knows its cluster", func() bool { return guest.ClusterID() == nodes[0].ClusterID() })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/cluster/link"
 	"github.com/hydrastore/hydrastore/cluster/storage"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestMembersSayWhatTheyAre(t *testing.T) {
@@ -23,7 +24,7 @@ func TestMembersSayWhatTheyAre(t *testing.T) {
 			t.Log(wrong)
 		}
 	}()
-	eventually(
+	testutil.Eventually(
 		t,
 		"what they are known everywhere",
 		func() bool { // for a moment a busy machine makes a member look dead, or another one lead
@@ -112,10 +113,10 @@ func TestDeadMemberIsRemovedInTime(t *testing.T) {
 	cfg := nodes[0].cfg
 	cfg.Dir, cfg.PeerListen, cfg.Name, cfg.BootstrapExpect = t.TempDir(), "127.0.0.1:0", "n4", 3
 	fourth := open(t, nodes[0].net, cfg).start()
-	eventually(t, "four voters", func() bool { return fourth.Status().Voter })
+	testutil.Eventually(t, "four voters", func() bool { return fourth.Status().Voter })
 	id := fourth.NodeID()
 	fourth.kill()
-	eventually(t, "the dead member removed", func() bool {
+	testutil.Eventually(t, "the dead member removed", func() bool {
 		return !slices.ContainsFunc(leaderOf(t, nodes...).Members(), func(m cluster.Member) bool { return m.ID == id })
 	})
 	// The next one stays: three were expected.
@@ -123,7 +124,7 @@ func TestDeadMemberIsRemovedInTime(t *testing.T) {
 	third := others(nodes, leader)[0]
 	third.kill()
 	died := time.Now()
-	eventually(t, "more than dead_after has passed", func() bool { return time.Since(died) > 2*deadAfter })
+	testutil.Eventually(t, "more than dead_after has passed", func() bool { return time.Since(died) > 2*deadAfter })
 	if got := len(leader.Members()); got != 3 {
 		t.Errorf("%d members, want 3: fewer than bootstrap_expect never stay", got)
 	}
@@ -137,7 +138,7 @@ func TestLeaderIsRemoved(t *testing.T) {
 	cfg.BootstrapExpect = 3
 	fourth := open(t, nil, cfg).start()
 	all := append(nodes, fourth)
-	eventually(t, "four voters", func() bool { return fourth.Status().Voter })
+	testutil.Eventually(t, "four voters", func() bool { return fourth.Status().Voter })
 	leader := leaderOf(t, all...)
 	succeeds(
 		t,
@@ -145,7 +146,7 @@ func TestLeaderIsRemoved(t *testing.T) {
 		func() error { return others(all, leader)[0].RemoveMember(t.Context(), leader.NodeID()) },
 	)
 	rest := others(all, leader)
-	eventually(
+	testutil.Eventually(
 		t,
 		"the leader says that it is removed",
 		func() bool { return leader.Status().State == cluster.StateRemoved },
@@ -242,7 +243,7 @@ func TestLeaderWithFailedDisk(t *testing.T) {
 	if err := p.Err(); !errors.Is(err, cluster.ErrOutcomeUnknown) {
 		t.Errorf("write on the failed disk: %v, want ErrOutcomeUnknown", err)
 	}
-	eventually(t, "the failure is fatal", func() bool { return fatals[leader].count() == 1 })
+	testutil.Eventually(t, "the failure is fatal", func() bool { return fatals[leader].count() == 1 })
 	leader.closeFailed()
 	rest := others(nodes, leader)
 	write(t, 3, rest...)

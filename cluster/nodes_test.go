@@ -13,7 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/cluster/storage"
 	"github.com/hydrastore/hydrastore/cluster/transport"
-	"github.com/hydrastore/hydrastore/e2e/freeport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // node is a Cluster with its state and its place, which it can be started at
@@ -157,7 +157,7 @@ func bootstrapped(t *testing.T, net *network) []*node {
 // waitReady waits until all nodes know all members with their records.
 func waitReady(t *testing.T, nodes ...*node) {
 	t.Helper()
-	eventually(t, "all members known everywhere", func() bool {
+	testutil.Eventually(t, "all members known everywhere", func() bool {
 		for _, n := range nodes {
 			known := 0
 			for _, m := range n.Members() {
@@ -177,7 +177,7 @@ func waitReady(t *testing.T, nodes ...*node) {
 func leaderOf(t *testing.T, nodes ...*node) *node {
 	t.Helper()
 	var leader *node
-	eventually(t, "a leader", func() bool {
+	testutil.Eventually(t, "a leader", func() bool {
 		for _, n := range nodes {
 			if n.dead {
 				continue
@@ -196,7 +196,7 @@ func leaderOf(t *testing.T, nodes ...*node) *node {
 func write(t *testing.T, v uint64, nodes ...*node) uint64 {
 	t.Helper()
 	var index uint64
-	eventually(t, fmt.Sprintf("%d written", v), func() bool {
+	testutil.Eventually(t, fmt.Sprintf("%d written", v), func() bool {
 		p := leaderOf(t, nodes...).Propose(number(v))
 		select {
 		case <-p.Done():
@@ -222,7 +222,7 @@ func others(nodes []*node, n *node) []*node {
 
 func freeAddress(t testing.TB) string {
 	t.Helper()
-	address, err := freeport.Address()
+	address, err := testutil.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}

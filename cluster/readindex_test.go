@@ -11,6 +11,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // TestReadIndexNeedsVoters: a leader that reaches two non-voters and no other
@@ -96,7 +97,7 @@ func TestReadIndexOfDeposedLeader(t *testing.T) {
 	}
 	leaderOf(t, nodes...)
 	waitReady(t, nodes...)
-	eventually(t, "the slow node leads and reads what was written", func() bool {
+	testutil.Eventually(t, "the slow node leads and reads what was written", func() bool {
 		if _, ok := old.Leading(); !ok {
 			_ = leaderOf(t, nodes...).TransferLeadership(t.Context(), old.NodeID())
 			return false
@@ -115,7 +116,7 @@ func TestReadIndexOfDeposedLeader(t *testing.T) {
 		_, _, err := old.ReadIndex(ctx)
 		early <- err
 	}()
-	eventually(t, "the early read asks", func() bool { return cluster.WaitingReads(old.Cluster) == 1 })
+	testutil.Eventually(t, "the early read asks", func() bool { return cluster.WaitingReads(old.Cluster) == 1 })
 	write(t, 2, rest...)
 	if s := old.Status(); s.State != cluster.StateLeader {
 		t.Fatalf("the old leader is %s: the test shows nothing", s.State)
@@ -127,7 +128,7 @@ func TestReadIndexOfDeposedLeader(t *testing.T) {
 		_, _, err := old.ReadIndex(ctx)
 		late <- err
 	}()
-	eventually(t, "the late read waits for the next round", func() bool { return cluster.WaitingReads(old.Cluster) == 2 })
+	testutil.Eventually(t, "the late read waits for the next round", func() bool { return cluster.WaitingReads(old.Cluster) == 2 })
 	net.release(old)
 	time.AfterFunc(2*electionTimeout, cancel)
 	if err := <-late; err == nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // logBook keeps what a node logs at the normal level.
@@ -57,9 +58,9 @@ func TestAWrongJoinListSaysWhy(t *testing.T) {
 		"another key":       {"level=WARN", "address=" + other.PeerAddress(), "gossip keys"},
 		"what it waits for": {"level=INFO", "waiting for 3 nodes", "no-such-host.invalid:8701 does not answer"},
 	} {
-		eventually(t, "the log to tell of "+name, func() bool { return book.has(texts...) })
+		testutil.Eventually(t, "the log to tell of "+name, func() bool { return book.has(texts...) })
 	}
-	eventually(
+	testutil.Eventually(
 		t,
 		"the status to say it, too",
 		func() bool { return strings.Contains(n.Status().Reason, closed+" does not answer") },
@@ -73,7 +74,7 @@ func TestARefusedNodeSaysWhy(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.Name = "first"
 	first := open(t, nil, cfg).start()
-	eventually(t, "the first node to serve", func() bool { return len(first.Members()) == 1 })
+	testutil.Eventually(t, "the first node to serve", func() bool { return len(first.Members()) == 1 })
 	for name, test := range map[string]struct {
 		change func(*cluster.Config)
 		want   string
@@ -88,7 +89,7 @@ func TestARefusedNodeSaysWhy(t *testing.T) {
 			cfg.Logger = slog.New(slog.NewTextHandler(book, nil))
 			test.change(&cfg)
 			open(t, nil, cfg).start()
-			eventually(t, "a warning", func() bool { return book.has("level=WARN", test.want) })
+			testutil.Eventually(t, "a warning", func() bool { return book.has("level=WARN", test.want) })
 		})
 	}
 }

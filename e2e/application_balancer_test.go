@@ -13,6 +13,8 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // appBehindBalancer starts three nodes with HAProxy in front, and returns the options of an application's library
@@ -94,7 +96,7 @@ func shop(t *testing.T, library *goredis.Client, users int, meanwhile func()) []
 			from = append(from, s.rounds.Load())
 		}
 		for i, s := range all {
-			eventually(t, s.name+" to go on", func() error {
+			testutil.Eventually(t, s.name+" to go on", func() error {
 				if n := s.rounds.Load() - from[i]; n < 20 {
 					return fmt.Errorf("%d requests", n)
 				}
@@ -183,7 +185,7 @@ func TestNodeOfAnApplicationStops(t *testing.T) {
 		c.nodes[0].terminate()
 	}()
 	closed := 0
-	eventually(t, "the node to close its connection", func() error {
+	testutil.Eventually(t, "the node to close its connection", func() error {
 		for i, conn := range open {
 			if conn == nil || conn.Ping(t.Context()).Err() == nil {
 				continue

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // auditLine is what these tests read of a line of the audit trail.
@@ -39,7 +41,7 @@ func (s *server) rotateAudit(to string) {
 	if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		s.t.Fatal(err)
 	}
-	eventually(s.t, s.name+" to open the audit file again", func() error {
+	testutil.Eventually(s.t, s.name+" to open the audit file again", func() error {
 		_, err := os.Stat(s.auditFile())
 		return err
 	})
@@ -95,7 +97,7 @@ func TestAuditThroughKillsAndRotation(t *testing.T) {
 	last := c.must(0, http.StatusCreated, vouch(service, "audited", nil)).body.ID
 	var first []byte
 	for _, s := range c.nodes {
-		eventually(t, s.name+" to write the last line", func() error {
+		testutil.Eventually(t, s.name+" to write the last line", func() error {
 			if !bytes.Contains(s.auditText(), []byte(last)) {
 				return fmt.Errorf("it is not there")
 			}

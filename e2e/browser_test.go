@@ -12,6 +12,8 @@ import (
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 var pictures = flag.Bool("pictures", false, "write the pictures that docs/ has")
@@ -26,7 +28,7 @@ type browser struct {
 func startBrowser(t *testing.T) *browser {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(need(t, "chromium")), chromedp.NoSandbox, // a container's root has no other way
+		chromedp.ExecPath(testutil.RequireProgram(t, "chromium")), chromedp.NoSandbox, // a container's root has no other way
 		chromedp.UserAgent("Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 "+
 			"Safari/537.36")) // the pages name it, and it is in their pictures
 	ctx, stop := context.WithTimeout(t.Context(), patience)
@@ -49,7 +51,7 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 // wantPage waits until the browser shows a page of this address, whose text has a part.
 func (b *browser) wantPage(address, part string) {
 	b.t.Helper()
-	eventually(b.t, address, func() error {
+	testutil.Eventually(b.t, address, func() error {
 		// A question about a page that the browser is just leaving may never be answered.
 		ctx, stop := context.WithTimeout(b.ctx, 5*time.Second)
 		defer stop()

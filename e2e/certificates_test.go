@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // TestCertificatesOfTheCommand makes a CA and three nodes' certificates as an operator does, starts the nodes with
@@ -52,7 +54,7 @@ func TestCertificatesOfTheCommand(t *testing.T) {
 // awaitReadyOverTLS waits with the command that health checks use.
 func (c *cluster) awaitReadyOverTLS(o *operator, s *server) {
 	c.t.Helper()
-	eventually(c.t, s.name+" to be ready", func() error {
+	testutil.Eventually(c.t, s.name+" to be ready", func() error {
 		if s.hasExited() {
 			c.t.Fatalf("%s ended: %v", s.name, s.cmd.ProcessState)
 		}

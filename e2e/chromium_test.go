@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // chromiumPage does in the browser what the test asks for, one request after the other.
@@ -65,7 +67,7 @@ type chromium struct {
 // those of Chromium's own tests, and may change with it.
 func startChromium(t *testing.T, dir, server string) *chromium {
 	t.Helper()
-	program := need(t, "chromium")
+	program := testutil.RequireProgram(t, "chromium")
 	b := &chromium{t: t, steps: make(chan browserStep), answers: make(chan browserAnswer, 1)}
 	b.to.Store(&server)
 	origin := httptest.NewTLSServer(b)
@@ -79,7 +81,7 @@ func startChromium(t *testing.T, dir, server string) *chromium {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { // its processes may write for a moment after its end
-		eventually(t, "the profile to be gone", func() error { return os.RemoveAll(profile) })
+		testutil.Eventually(t, "the profile to be gone", func() error { return os.RemoveAll(profile) })
 	})
 	startProcess(t, dir, "chromium", environment("HOME="+profile), program,
 		"--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
@@ -154,7 +156,7 @@ func (b *chromium) awaitDevice(path string, status int) (cookie string) {
 // page sends some.
 func (b *chromium) awaitNext(path, page string) (cookie string) {
 	b.t.Helper()
-	eventually(b.t, "the next cookie", func() error {
+	testutil.Eventually(b.t, "the next cookie", func() error {
 		var found bool
 		if cookie, found = b.ofDevice(path, http.StatusOK); found {
 			return nil

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/e2e/program"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const (
@@ -109,7 +109,7 @@ func (c *cluster) configure(i int, join []string, expect int) {
 		"authenticator": cheapHashing(),
 		"encryption":    fields{"keys": []string{encryptionKey}},
 	}
-	if program.Race() { // which is too slow for the default
+	if testutil.RaceBinary() { // which is too slow for the default
 		settings["cluster"].(fields)["heartbeat_timeout"] = "2s"
 		settings["limits"] = fields{"request_timeout": "20s"}
 	}
@@ -172,7 +172,7 @@ func (s *server) awaitReady() {
 	s.t.Helper()
 	l := newLine(s.api)
 	defer l.close()
-	eventually(s.t, s.name+" to be ready", func() error {
+	testutil.Eventually(s.t, s.name+" to be ready", func() error {
 		if s.hasExited() {
 			s.t.Fatalf("%s ended: %v", s.name, s.cmd.ProcessState)
 		}
@@ -217,7 +217,7 @@ func (c *cluster) service(admin string) string {
 func (c *cluster) leader(admin string) int {
 	c.t.Helper()
 	at := -1
-	eventually(c.t, "a leader", func() error {
+	testutil.Eventually(c.t, "a leader", func() error {
 		for i, s := range c.nodes {
 			if s.process == nil || s.hasExited() {
 				continue
@@ -249,7 +249,7 @@ func (c *cluster) awaitMembers(i int, admin string, roles ...string) []member {
 	c.t.Helper()
 	var members []member
 	slices.Sort(roles)
-	eventually(c.t, fmt.Sprintf("%s to see the members %v", c.nodes[i].name, roles), func() error {
+	testutil.Eventually(c.t, fmt.Sprintf("%s to see the members %v", c.nodes[i].name, roles), func() error {
 		status, err := c.status(i, admin)
 		if err != nil {
 			return err

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const (
@@ -71,7 +73,7 @@ func TestComposeUp(t *testing.T) {
 	if err := compose(ctx, "kill", "hydrastore1"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "two containers to serve the session", func() error {
+	testutil.Eventually(t, "two containers to serve the session", func() error {
 		a, err := l.expect(http.StatusOK, clusterStatus(issued.body.Key))
 		if err == nil && len(a.body.Members) != 3 {
 			err = errors.New("it does not see three members")
@@ -126,6 +128,7 @@ func fromPage(t *testing.T, text string, changes ...string) {
 // needDocker skips the test where no Docker engine answers, or docker has no compose.
 func needDocker(t *testing.T) {
 	t.Helper()
+	testutil.RequireExternal(t, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	for _, question := range [][]string{{"info", "--format", "{{.ServerVersion}}"}, {"compose", "version"}} {

@@ -19,6 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/console"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -327,7 +328,7 @@ func (b *browser) click(part, text string) {
 // wantGone waits until the page at an address has a text no more.
 func (b *browser) wantGone(address, text string) {
 	b.t.Helper()
-	eventually(b.t, text+" to go", func() error {
+	testutil.Eventually(b.t, text+" to go", func() error {
 		at, err := chromedp.Run(b.ctx, chromedp.Location())
 		if err != nil {
 			return err

@@ -13,8 +13,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/e2e/program"
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const crawledNodeMiB = 700
@@ -22,7 +21,7 @@ const crawledNodeMiB = 700
 // The peak resident memory of a node, which the kernel records, stands in for a cgroup: tests have no right to create
 // one. HYDRASTORE_CRAWL_MB sets the volume.
 func TestCrawler_ExhaustsOnlyItsOwnQuota(t *testing.T) {
-	volume := int64(thorough.Setting(t, "HYDRASTORE_CRAWL_MB", 300, 500)) * 1e6
+	volume := int64(testutil.CountFromEnv(t, "HYDRASTORE_CRAWL_MB", 300, 500)) * 1e6
 	c := (&cluster{t: t, dir: shortDir(t), redis: true, changes: func(_ int, settings fields) {
 		settings["limits"].(fields)["memory"] = fmt.Sprint(crawledNodeMiB, "MiB")
 		defaultHashing(settings)
@@ -124,7 +123,7 @@ func (c *crawler) until(what string, done func() bool) {
 		if c.t.Failed() || before-from > maxBytes {
 			c.t.Fatalf("gave up waiting for %s after %d bytes", what, before-from)
 		}
-		eventually(c.t, "the crawler to advance", func() error {
+		testutil.Eventually(c.t, "the crawler to advance", func() error {
 			if c.bytes.Load() < before+1e6 {
 				return errors.New("it is stuck")
 			}
@@ -141,7 +140,7 @@ func (c *crawler) checkMemory() {
 			continue // an unexpected exit fails the test at its end
 		}
 		c.peakMiB[i] = max(c.peakMiB[i], peakMemory(c.t, s.cmd.Process.Pid)>>20)
-		if c.peakMiB[i] > crawledNodeMiB && !program.Race() { // the race detector multiplies memory
+		if c.peakMiB[i] > crawledNodeMiB && !testutil.RaceBinary() { // the race detector multiplies memory
 			c.t.Fatalf("%s has used %d MiB, want at most %d", s.name, c.peakMiB[i], crawledNodeMiB)
 		}
 	}

@@ -12,8 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/program"
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const (
@@ -23,14 +22,14 @@ const (
 )
 
 // crowdConnections come from one network to one port. Even the smaller number is more than a node lets a network have.
-func crowdConnections() int { return thorough.Count(6_000, 16_000) }
+func crowdConnections() int { return testutil.Count(6_000, 16_000) }
 
 // TestCrowdsOfStrangers: one network opens thousands of connections to each port of a node and leaves them idle, and
 // sends 2,000 packets that mean nothing. Others are served meanwhile, the node needs no more than 768 MiB, and its log
 // stays readable.
 func TestCrowdsOfStrangers(t *testing.T) {
 	t.Parallel()
-	if program.Race() {
+	if testutil.RaceBinary() {
 		t.Skip("the race detector takes several times the memory that is judged here")
 	}
 	if !inOwnNetwork(t) {

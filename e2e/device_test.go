@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const (
@@ -46,14 +46,14 @@ func TestABrowserIsBoundToItsDevice(t *testing.T) {
 	if next := b.awaitNext(refreshPath, "/v1/session"); next == copied || next == "" {
 		t.Errorf("the proof brought no other cookie")
 	}
-	eventually(t, "the copied cookie to end", func() error {
+	testutil.Eventually(t, "the copied cookie to end", func() error {
 		a := c.ask(third, look(copied))
 		if a.status != http.StatusUnauthorized {
 			return fmt.Errorf("it answers %d", a.status)
 		}
 		return nil
 	})
-	eventually(t, "the audit trail to tell of the copy", func() error {
+	testutil.Eventually(t, "the audit trail to tell of the copy", func() error {
 		if !bytes.Contains(c.nodes[other].auditText(), []byte(`"key_refused"`)) {
 			return fmt.Errorf("it does not")
 		}
@@ -73,7 +73,7 @@ func TestABrowserIsBoundToItsDevice(t *testing.T) {
 // wantIn wants that the browser is logged in. A request may find no leader, or come at the last moment of a cookie.
 func (b *chromium) wantIn(when, path string) {
 	b.t.Helper()
-	eventually(b.t, when, func() error {
+	testutil.Eventually(b.t, when, func() error {
 		if a := b.do(http.MethodGet, path, ""); a.Status != http.StatusOK {
 			return fmt.Errorf("%d %s", a.Status, a.Text)
 		}
@@ -84,7 +84,7 @@ func (b *chromium) wantIn(when, path string) {
 // TestPageBindsAnApplicationsSessions: the application in docs/device-bound.md works as it stands there.
 func TestPageBindsAnApplicationsSessions(t *testing.T) {
 	t.Parallel()
-	node, packages := need(t, "node"), expressPackages(t)
+	node, packages := testutil.RequireProgram(t, "node"), expressPackages(t)
 	page, err := os.ReadFile("../docs/device-bound.md")
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func TestPageBindsAnApplicationsSessions(t *testing.T) {
 	}
 	startProcess(t, c.dir, "shop", environment("NODE_PATH="+packages, "PORT="+port,
 		"HYDRASTORE_URL=http://"+c.nodes[0].api, "HYDRASTORE_KEY="+c.service(c.admin())), node, "shop.cjs")
-	eventually(t, "the application", func() error {
+	testutil.Eventually(t, "the application", func() error {
 		l := newLine(address)
 		defer l.close()
 		_, err := l.expect(http.StatusUnauthorized, request{method: http.MethodGet, path: "/me"})
@@ -131,13 +131,8 @@ func TestPageBindsAnApplicationsSessions(t *testing.T) {
 // expressPackages is where scripts/ci-deps has installed Express.
 func expressPackages(t *testing.T) string {
 	t.Helper()
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		t.Fatal(err)
-	}
-	packages := filepath.Join(cache, "hydrastore-tools", "applications", "node", "express", "node_modules")
-	if _, err := os.Stat(filepath.Join(packages, "express")); err != nil {
-		thorough.Processes(t, fmt.Errorf("%w: scripts/ci-deps installs it", err))
-	}
+	packages := testutil.ToolPath("applications", "node", "express", "node_modules")
+	_, err := os.Stat(filepath.Join(packages, "express"))
+	testutil.RequireExternal(t, err)
 	return packages
 }

@@ -6,16 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
 	"github.com/hydrastore/hydrastore/internal/auth/slapdtest"
-	"github.com/hydrastore/hydrastore/internal/pausetest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // startSlapd starts a real directory, which goes with the test.
 func startSlapd(t *testing.T) *slapdtest.Server {
 	t.Helper()
 	_, err := slapdtest.Path()
-	thorough.Processes(t, err)
+	testutil.RequireExternal(t, err)
 	s, err := slapdtest.Start(t.Context(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +74,7 @@ func TestLogInThroughADirectory(t *testing.T) {
 	c.must(0, http.StatusOK, check(issued.Key)) // groups are judged at log-in
 
 	bob := logIn("bob", "bob"+slapdtest.Password)
-	if err := pausetest.Pause(s.Process()); err != nil {
+	if err := testutil.Pause(s.Process()); err != nil {
 		t.Fatal(err)
 	}
 	begin := time.Now()

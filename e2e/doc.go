@@ -2,14 +2,14 @@
 // load balancer in front, and faults that are real too (kill -9, a wiped disk, a wrong join list). It holds tests
 // alone.
 //
-// go test ./e2e builds the binary once and runs everything that this machine can run. The environment says more:
+// go test ./e2e builds the binary once and runs the tests that need nothing else. With -tags integration it also uses
+// the programs that scripts/ci-deps installs, repeats faults more often, and runs timing-sensitive tests alone.
+// These environment variables apply:
 //
-//	HYDRASTORE_E2E=require      what scripts/ci-deps installs (HAProxy) must be there: what is missing fails a test.
-//	                            Faults and load are repeated more often. Tests that judge times run alone.
-//	HYDRASTORE_DOCKER=require   the same for a Docker engine
+//	HYDRASTORE_DOCKER=require   fails the Compose tests if there is no Docker engine, instead of skipping them
 //	HYDRASTORE_E2E_BINARY=PATH  tests this binary in place of building one
 //	HYDRASTORE_E2E_RACE=1       builds the binary with the race detector; limits of time are then printed, not judged
-//	HYDRASTORE_E2E_KILLS=N      how often TestKillLeaderUnderLoad kills the leader (6; 20 where all is required)
+//	HYDRASTORE_E2E_KILLS=N      how often TestKillLeaderUnderLoad kills the leader (6; 20 with the integration tag)
 //
 // With -short every test that starts a process is skipped.
 //

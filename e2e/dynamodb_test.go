@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/internal/dynamodbtest"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 )
 
 // TestTwoNodesOverOneDynamoDB: the table is made by the command, with what both nodes are told known to both.

@@ -16,9 +16,10 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/internal/dynamodbtest"
 	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
@@ -130,7 +131,7 @@ func (x *theft) run(want int, line string) string {
 
 func (x *theft) awaitLog(text string) {
 	x.t.Helper()
-	eventually(x.t, text, func() error {
+	testutil.Eventually(x.t, text, func() error {
 		if !strings.Contains(x.nodes[0].log(), text) {
 			return errors.New("not logged")
 		}
@@ -200,7 +201,7 @@ func (x *theft) forceSnapshot() {
 	for i := range 65 {
 		x.do("SET", "filler", fmt.Sprint(i)+strings.Repeat(".", 1<<20))
 	}
-	eventually(x.t, "a snapshot", func() error {
+	testutil.Eventually(x.t, "a snapshot", func() error {
 		if done, _ := filepath.Glob(x.nodes[0].dir + "/snapshots/*[0-9]"); len(done) == 0 {
 			return fs.ErrNotExist
 		}
@@ -213,7 +214,7 @@ func (x *theft) rotateTo(file string) {
 	keys, err := encryption.ReadFile(file)
 	x.check(err)
 	x.start(fields{"keys_file": file}).awaitReady()
-	eventually(x.t, "re-encryption", func() error {
+	testutil.Eventually(x.t, "re-encryption", func() error {
 		for line := range strings.Lines(x.nodes[0].log()) {
 			if strings.Contains(line, "re-encryption finished") && strings.Contains(line, keys.ID()) {
 				return nil

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/client"
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -24,7 +24,7 @@ import (
 // order, with its cause. So has the receiver of a webhook, when it drops what comes again.
 func TestFollowersHearEverythingThroughFailovers(t *testing.T) {
 	t.Parallel()
-	kills := thorough.Setting(t, "HYDRASTORE_E2E_KILLS", 3, 10)
+	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 3, 10)
 	told := &journal{t: t}
 	receiver := httptest.NewServer(told)
 	t.Cleanup(receiver.Close)
@@ -40,7 +40,7 @@ func TestFollowersHearEverythingThroughFailovers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a sender of webhooks", func() error { // what happens before there ever was one is not sent
+	testutil.Eventually(t, "a sender of webhooks", func() error { // what happens before there ever was one is not sent
 		c.must(0, http.StatusCreated, vouch(admin, "early", nil))
 		return told.any()
 	})
@@ -70,7 +70,7 @@ func TestFollowersHearEverythingThroughFailovers(t *testing.T) {
 	for ended := a.sessions(); !heard.has(ended); {
 		heard.read(events, 1)
 	}
-	eventually(t, "the last webhook", func() error {
+	testutil.Eventually(t, "the last webhook", func() error {
 		if !told.has(a.sessions()) {
 			return errors.New("some sessions have not ended for the receiver")
 		}

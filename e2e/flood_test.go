@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const (
@@ -24,14 +24,14 @@ const (
 // see docs/performance.md.
 func TestWrongPasswordsFromManyNetworksKeepNobodyOut(t *testing.T) {
 	t.Parallel()
-	rounds := thorough.Count(1, 4)
+	rounds := testutil.Count(1, 4)
 	for name, network := range map[string]string{
 		"of one site":    "2001:db8:0:%x::1",
 		"of other sites": "2001:db8:%x::1",
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := startCluster(t, 1, func(_ int, settings fields) {
-				if thorough.Wanted() {
+				if testutil.Integration {
 					defaultHashing(settings) // what docs/performance.md tells of
 				}
 			})
@@ -44,7 +44,7 @@ func TestWrongPasswordsFromManyNetworksKeepNobodyOut(t *testing.T) {
 			quiet := logInTogether(c.nodes[0].api, "198.18.%d.7", "known-", rounds)
 			f := startFlood(c.nodes[0].api, network)
 			defer f.stop()
-			eventually(t, "the flood to come from all its networks", f.isWhole)
+			testutil.Eventually(t, "the flood to come from all its networks", f.isWhole)
 			// Log-ins from new networks have no place of their own in a flood from everywhere, so their refusal is no failure.
 			unknown := logInTogether(c.nodes[0].api, "198.19.%d.7", "new-", 1)
 			known := logInTogether(c.nodes[0].api, "198.18.%d.7", "known-", rounds)

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // proxy is one that protects a site, with its files of deploy/forward-auth.
@@ -29,7 +31,7 @@ const aloneNginx = "daemon off; master_process off; pid nginx.pid;"
 
 func proxies() []proxy {
 	of := func(program string) func(*testing.T) string {
-		return func(t *testing.T) string { t.Helper(); return need(t, program) }
+		return func(t *testing.T) string { t.Helper(); return testutil.RequireProgram(t, program) }
 	}
 	return []proxy{
 		{"nginx", of("nginx"), []string{"-p", ".", "-c", "nginx.conf", "-g", aloneNginx}},
@@ -47,18 +49,14 @@ func proxies() []proxy {
 func packaged(pattern string) func(*testing.T) string {
 	return func(t *testing.T) string {
 		t.Helper()
-		cache, err := os.UserCacheDir()
-		if err != nil {
-			t.Fatal(err)
-		}
-		found, err := filepath.Glob(filepath.Join(cache, "hydrastore-tools", "proxies", "venv", pattern))
+		found, err := filepath.Glob(testutil.ToolPath("proxies", "venv", pattern))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if len(found) == 0 {
-			return need(t, filepath.Base(pattern))
+			return testutil.RequireProgram(t, filepath.Base(pattern))
 		}
-		return found[0]
+		return testutil.RequireProgram(t, found[0])
 	}
 }
 
@@ -121,7 +119,7 @@ func startProxy(t *testing.T, c *cluster, p proxy, behind string) *line {
 	process := startProcess(t, dir, p.name, environment("XDG_DATA_HOME="+dir, "XDG_CONFIG_HOME="+dir), program, p.args...)
 	l := newLine(strings.Replace(address, "127.0.0.1", "localhost", 1)) // as people write it
 	t.Cleanup(l.close)
-	eventually(t, p.name+" to answer", func() error {
+	testutil.Eventually(t, p.name+" to answer", func() error {
 		if process.hasExited() {
 			t.Fatalf("%s ended: %v", p.name, process.cmd.ProcessState)
 		}
@@ -150,11 +148,11 @@ func TestProxiesProtectASite(t *testing.T) {
 			t.Run(p.name, func(t *testing.T) {
 				t.Parallel()
 				l := startProxy(t, c, p, behind)
-				eventually(t, "the first check", func() error {
+				testutil.Eventually(t, "the first check", func() error {
 					_, err := l.expect(http.StatusUnauthorized, script("/"))
 					return err
 				})
-				eventually(t, "the log-in page", func() error {
+				testutil.Eventually(t, "the log-in page", func() error {
 					_, err := l.expect(http.StatusOK, request{method: http.MethodGet, path: loginPage})
 					return err
 				})
@@ -179,7 +177,7 @@ func TestProxiesProtectASite(t *testing.T) {
 				l := startProxy(t, c, p, behind)
 				for _, path := range []string{"/secret", loginPage} {
 					r := request{method: http.MethodGet, path: path, headers: map[string]string{"Cookie": cookie}}
-					eventually(t, "the proxy to notice", func() error {
+					testutil.Eventually(t, "the proxy to notice", func() error {
 						_, err := l.expect(http.StatusServiceUnavailable, r)
 						return err
 					})
@@ -290,7 +288,7 @@ func wantCookiesFiltered(t *testing.T, l *line, cookie string) {
 // TestPageProtectsASite: the lines that docs/protect-a-site.md has for nginx work as they stand there.
 func TestPageProtectsASite(t *testing.T) {
 	t.Parallel()
-	nginx := need(t, "nginx")
+	nginx := testutil.RequireProgram(t, "nginx")
 	page, err := os.ReadFile("../docs/protect-a-site.md")
 	if err != nil {
 		t.Fatal(err)
@@ -311,7 +309,7 @@ func TestPageProtectsASite(t *testing.T) {
 	startProcess(t, dir, "nginx", environment(), nginx, "-p", ".", "-c", "nginx.conf", "-g", aloneNginx)
 	l := newLine(address)
 	defer l.close()
-	eventually(t, "the log-in page", func() error {
+	testutil.Eventually(t, "the log-in page", func() error {
 		a, err := l.expect(http.StatusUnauthorized, request{method: http.MethodGet, path: "/secret", headers: lies()})
 		if err == nil && !strings.Contains(string(a.text), "<h1>Log in</h1>") {
 			err = fmt.Errorf("got %q", a.text)

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // healthChecks are the ways in which people write HAProxy's HTTP check: without a path, with one, and with another
@@ -20,7 +22,7 @@ func healthChecks() []string {
 // from the others.
 func TestHAProxyChecks(t *testing.T) {
 	t.Parallel()
-	haproxy := need(t, "haproxy")
+	haproxy := testutil.RequireProgram(t, "haproxy")
 	c := startCluster(t, 3, nil)
 	var config strings.Builder
 	config.WriteString("global\n    log stdout format raw local0\ndefaults\n    mode http\n" +
@@ -41,7 +43,7 @@ func TestHAProxyChecks(t *testing.T) {
 	defer l.close()
 	await := func(result string) {
 		t.Helper()
-		eventually(t, "all checks to end with "+result, func() error {
+		testutil.Eventually(t, "all checks to end with "+result, func() error {
 			a, err := l.expect(http.StatusOK, request{method: http.MethodGet, path: "/;csv"})
 			if err == nil && strings.Count(string(a.text), ","+result+",") != len(healthChecks()) {
 				err = fmt.Errorf("HAProxy says:\n%s", a.text)

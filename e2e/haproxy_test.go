@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // startHAProxy puts HAProxy in front of the first three nodes, or of two, with the configuration that people deploy,
@@ -19,7 +21,7 @@ func startHAProxy(t *testing.T, c *cluster) string {
 // startBalancer also returns the address for the Redis protocol.
 func startBalancer(t *testing.T, c *cluster) (api, redis string) {
 	t.Helper()
-	path := need(t, "haproxy")
+	path := testutil.RequireProgram(t, "haproxy")
 	config, err := filepath.Abs("../deploy/haproxy.cfg")
 	if err != nil {
 		t.Fatal(err)
@@ -34,7 +36,7 @@ func startBalancer(t *testing.T, c *cluster) (api, redis string) {
 		environ = append(environ, fmt.Sprintf("NODE%d=%s", i+1, s.api), fmt.Sprintf("REDIS%d=%s", i+1, s.redis))
 	}
 	p := startProcess(t, c.dir, "haproxy", environ, path, "-db", "-f", config)
-	eventually(t, "HAProxy to answer", func() error {
+	testutil.Eventually(t, "HAProxy to answer", func() error {
 		if p.hasExited() {
 			t.Fatalf("haproxy ended: %v", p.cmd.ProcessState)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/dustin/go-humanize"
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
@@ -32,7 +33,7 @@ const oldPassword = "Harbour/3@violet"
 // startRemoval starts a Redis, a node with an application, and writes both addresses into files.
 func startRemoval(t *testing.T) *removal {
 	t.Helper()
-	need(t, "redis-server")
+	testutil.RequireProgram(t, "redis-server")
 	old, err := redistest.Start(t.Context(), t.TempDir(), redistest.Options{Lines: []string{"requirepass " + oldPassword}})
 	if err != nil {
 		t.Fatal(err)

@@ -10,15 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/program"
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // failoverLimit is the promise for the 95th percentile of failovers, with the default heartbeat timeout of 500 ms, on a
 // machine that does nothing else: what it does else is measured meanwhile and does not count. Beside other packages'
 // tests only the default request timeout is judged: requests must outlast elections.
 func failoverLimit() time.Duration {
-	if thorough.Wanted() {
+	if testutil.Integration {
 		return 2 * time.Second
 	}
 	return 5 * time.Second
@@ -28,7 +27,7 @@ func failoverLimit() time.Duration {
 // was acknowledged is lost, nothing is applied twice, and the two nodes that live fail no request.
 func TestKillLeaderUnderLoad(t *testing.T) {
 	judgesTimes(t)
-	kills := thorough.Setting(t, "HYDRASTORE_E2E_KILLS", 6, 20)
+	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 6, 20)
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
 	service := c.service(admin)
@@ -76,7 +75,7 @@ func TestKillLeaderUnderLoad(t *testing.T) {
 		quantile(raw, 0.95),
 		raw,
 	)
-	if limit := failoverLimit(); p95 > limit && !program.Race() {
+	if limit := failoverLimit(); p95 > limit && !testutil.RaceBinary() {
 		t.Errorf("the p95 of failover is %v, want at most %v", p95, limit)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 // part is logged out through HAProxy again, and refused by every node in the first read after that answer.
 func TestEveryKeyKnownAtEveryNode(t *testing.T) {
 	t.Parallel()
-	logIns := thorough.Setting(t, "HYDRASTORE_E2E_LOGINS", 1_000, 10_000)
+	logIns := testutil.CountFromEnv(t, "HYDRASTORE_E2E_LOGINS", 1_000, 10_000)
 	c := startCluster(t, 3, nil)
 	address := startHAProxy(t, c)
 	admin := c.admin()

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const (
@@ -56,7 +56,7 @@ func (c *cluster) runClient(program string, args ...string) {
 // TestLiveJournalByOtherClients: XML-RPC clients of Python and Perl, which nobody wrote for this server.
 func TestLiveJournalByOtherClients(t *testing.T) {
 	t.Parallel()
-	python, perl := need(t, "python3"), need(t, "perl")
+	python, perl := testutil.RequireProgram(t, "python3"), testutil.RequireProgram(t, "perl")
 	needPerl(t, perl, "XMLRPC::Lite")
 	c := startJournal(t)
 	c.runClient(python, "testdata/livejournal.py")
@@ -66,10 +66,9 @@ func TestLiveJournalByOtherClients(t *testing.T) {
 // needPerl makes sure of a module of Perl that scripts/ci-deps installs.
 func needPerl(t *testing.T, perl, module string) {
 	t.Helper()
-	if exec.CommandContext(t.Context(), perl, "-M"+module, "-e", "1").Run() == nil {
-		return
+	if err := exec.CommandContext(t.Context(), perl, "-M"+module, "-e", "1").Run(); err != nil {
+		t.Fatalf("load the Perl module %s: %v: scripts/ci-deps installs it", module, err)
 	}
-	thorough.Processes(t, fmt.Errorf("Perl's %s is not installed: scripts/ci-deps installs it", module))
 }
 
 // curl asks node i in the flat protocol, with the options that LiveJournal's documentation has for its clients.
@@ -79,7 +78,7 @@ func (c *cluster) curl(i int, data string, headers ...string) map[string]string 
 	for _, h := range headers {
 		args = append(args, "--header", h)
 	}
-	text, err := exec.CommandContext(c.t.Context(), need(c.t, "curl"), append(args, c.urls()[i]+"/interface/flat")...).
+	text, err := exec.CommandContext(c.t.Context(), testutil.RequireProgram(c.t, "curl"), append(args, c.urls()[i]+"/interface/flat")...).
 		CombinedOutput()
 	if err != nil {
 		c.t.Fatalf("curl: %v\n%s", err, text)

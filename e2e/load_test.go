@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // load is clients that create, check, change and end sessions until they are stopped, each in a closed loop with a
@@ -82,7 +84,7 @@ func (l *load) stop() {
 func (l *load) await(n int64) {
 	l.t.Helper()
 	goal := l.done.Load() + n
-	eventually(l.t, fmt.Sprintf("%d more requests to succeed", n), func() error {
+	testutil.Eventually(l.t, fmt.Sprintf("%d more requests to succeed", n), func() error {
 		if now := l.done.Load(); now < goal {
 			return fmt.Errorf("%d are missing", goal-now)
 		}

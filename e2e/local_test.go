@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // folderSession is what a client was told of a session that a server keeps in a folder.
@@ -103,7 +103,7 @@ func (c *folderClient) verify(t *testing.T, l *line, s *folderSession) {
 // Nothing that was acknowledged is lost, and nothing that was ended comes back. HYDRASTORE_E2E_KILLS says how often.
 func TestKillsOfAServerWithAFolder(t *testing.T) {
 	t.Parallel()
-	kills := thorough.Setting(t, "HYDRASTORE_E2E_KILLS", 10, 40)
+	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 10, 40)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 1))

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // TestLogoutHoldsEverywhere ends sessions in every way there is, while they are used and changed at all nodes. From the
@@ -55,7 +55,7 @@ func TestLogoutHoldsEverywhere(t *testing.T) {
 			}, http.StatusOK
 		},
 	}
-	rounds := thorough.Count(4, 12)
+	rounds := testutil.Count(4, 12)
 	var wg sync.WaitGroup
 	for place, way := range slices.Sorted(maps.Keys(ways)) {
 		wg.Go(func() {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // TestWipedNodeComesBackUnderANewID loses the disk of a follower, and then the leader too. The wiped node comes back at
@@ -64,7 +66,7 @@ func (c *cluster) awaitAlive(i int) {
 	c.t.Helper()
 	l := newLine(c.nodes[i].api)
 	defer l.close()
-	eventually(c.t, c.nodes[i].name+" to answer", func() error {
+	testutil.Eventually(c.t, c.nodes[i].name+" to answer", func() error {
 		_, err := l.expect(http.StatusOK, request{method: http.MethodGet, path: "/livez"})
 		return err
 	})
@@ -116,7 +118,7 @@ func (c *cluster) awaitOut(s *server, key string) {
 	c.t.Helper()
 	l := newLine(s.api)
 	defer l.close()
-	eventually(c.t, s.name+" to know that it is out", func() error {
+	testutil.Eventually(c.t, s.name+" to know that it is out", func() error {
 		if s.hasExited() {
 			return nil
 		}

@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/program"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const (
@@ -38,7 +38,7 @@ func TestUnfinishedBodies(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the peak of a process's memory is read from Linux's /proc")
 	}
-	if program.Race() {
+	if testutil.RaceBinary() {
 		t.Skip("the race detector takes several times the memory that is judged here")
 	}
 	s, client := startWithTLS(t)
@@ -88,7 +88,7 @@ func startWithTLS(t *testing.T) (*server, *http.Client) {
 	c.configure(0, nil, 1)
 	s.start()
 	client := lender.Client()
-	eventually(t, "the node to be ready", func() error {
+	testutil.Eventually(t, "the node to be ready", func() error {
 		response, err := client.Get("https://" + s.api + "/readyz")
 		if err != nil {
 			return err

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/client"
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -43,7 +43,7 @@ func (m *mover) move(from, to string, n, attempts int, harm func() (mend func())
 	begun := time.Now()
 	for i := range attempts {
 		p := start()
-		eventually(m.t, "the first line of the command", func() error {
+		testutil.Eventually(m.t, "the first line of the command", func() error {
 			if strings.Count(p.log(), "closing the old cluster") <= i && !p.hasExited() {
 				return errors.New("it has said nothing yet")
 			}
@@ -169,7 +169,7 @@ func makeSessions(t *testing.T, s *server, n int) *tokens {
 // was logged out on the way, and none is there twice. HYDRASTORE_E2E_MOVED says how many there are.
 func TestMovesThroughStorage(t *testing.T) {
 	t.Parallel()
-	n := thorough.Setting(t, "HYDRASTORE_E2E_MOVED", 1_000, 3_000)
+	n := testutil.CountFromEnv(t, "HYDRASTORE_E2E_MOVED", 1_000, 3_000)
 	redis := startRedis(t)
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 2))

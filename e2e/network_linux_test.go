@@ -9,7 +9,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const ownNetworkVariable = "HYDRASTORE_E2E_OWN_NETWORK"
@@ -24,13 +24,13 @@ func inOwnNetwork(t *testing.T) bool {
 	}
 	again := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+regexp.QuoteMeta(t.Name())+"$")
 	again.Env = append(os.Environ(), ownNetworkVariable+"=1", "HYDRASTORE_E2E_BINARY="+mustBinary(t))
-	again.SysProcAttr = endWithParent()
+	again.SysProcAttr = testutil.KillWithParent()
 	again.SysProcAttr.Cloneflags = syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET
 	again.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
 	again.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}
 	output, err := again.CombinedOutput()
 	if again.Process == nil {
-		if thorough.Wanted() {
+		if testutil.Integration {
 			t.Fatalf("this test needs a network namespace of its own: %v", err)
 		}
 		t.Skipf("this machine allows no network namespace, so this test cannot run: %v", err)

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // process is a program that a test has started, with its output in a file. It ends with the test, and is expected to
@@ -40,7 +42,7 @@ func startProcess(t *testing.T, dir, name string, environ []string, path string,
 	p.cmd.Dir = dir
 	p.cmd.Env = environ
 	p.cmd.Stdout, p.cmd.Stderr = out, out
-	p.cmd.SysProcAttr = endWithParent()
+	p.cmd.SysProcAttr = testutil.KillWithParent()
 	if err := p.cmd.Start(); err != nil {
 		t.Fatalf("start %s: %v", name, err)
 	}

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const prometheusFolder = "../deploy/prometheus"
@@ -20,7 +22,7 @@ const prometheusFolder = "../deploy/prometheus"
 // TestAlerts: each alert fires when it should, by Prometheus' own tester.
 func TestAlerts(t *testing.T) {
 	t.Parallel()
-	promtool := need(t, "promtool")
+	promtool := testutil.RequireProgram(t, "promtool")
 	for _, args := range [][]string{{"check", "config", "prometheus.yml"}, {"test", "rules", "alerts_test.yml"}} {
 		cmd := exec.CommandContext(t.Context(), promtool, args...)
 		cmd.Dir = prometheusFolder
@@ -34,13 +36,13 @@ func TestAlerts(t *testing.T) {
 // waits for nothing. The dashboard's charts have data, and the alerts fire when a node is killed.
 func TestPrometheusTellsOfADeadNode(t *testing.T) {
 	t.Parallel()
-	need(t, "prometheus")
+	testutil.RequireProgram(t, "prometheus")
 	c := (&cluster{t: t, dir: shortDir(t), redis: true}).bootstrap(3)
 	c.admin()
 	c.addApplication("shop")
 	p := startPrometheus(t, c)
 	for _, chart := range dashboard(t) {
-		eventually(t, "data for the chart "+chart.title, func() error {
+		testutil.Eventually(t, "data for the chart "+chart.title, func() error {
 			result, err := p.query(chart.expression)
 			if err == nil && len(result) == 0 {
 				err = fmt.Errorf("%s has no result", chart.expression)
@@ -88,7 +90,7 @@ func startPrometheus(t *testing.T, c *cluster) *prometheus {
 			t.Fatal(err)
 		}
 	}
-	startProcess(t, dir, "prometheus", environment(), need(t, "prometheus"), "--config.file=prometheus.yml",
+	startProcess(t, dir, "prometheus", environment(), testutil.RequireProgram(t, "prometheus"), "--config.file=prometheus.yml",
 		"--storage.tsdb.path=data", "--web.listen-address="+p.address)
 	return p
 }
@@ -125,7 +127,7 @@ func (p *prometheus) query(expression string) ([]sample, error) {
 // awaitAlerts waits until each of these alerts fires that often.
 func (p *prometheus) awaitAlerts(want map[string]int) {
 	p.t.Helper()
-	eventually(p.t, "alerts", func() error {
+	testutil.Eventually(p.t, "alerts", func() error {
 		firing, err := p.query(`ALERTS{alertstate="firing"}`)
 		got := map[string]int{}
 		for _, a := range firing {

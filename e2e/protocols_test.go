@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const (
@@ -142,7 +144,7 @@ func TestProtocolsBesideREST(t *testing.T) {
 // finds the members of its answer.
 func TestFairComsTutorialWithCurl(t *testing.T) {
 	t.Parallel()
-	curl := need(t, "curl")
+	curl := testutil.RequireProgram(t, "curl")
 	c := startCluster(t, 1, speaksProtocols(true))
 	c.must(0, http.StatusCreated, newProtocolUser(c.admin(), protocolPassword))
 	post := func(file string, replace ...string) []byte {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // balancer forwards TCP without looking into it, from an address that the nodes know it by.
@@ -24,7 +26,7 @@ listen nodes
 // TestClientsBehindATCPBalancer are known by their own addresses.
 func TestClientsBehindATCPBalancer(t *testing.T) {
 	t.Parallel()
-	haproxy := need(t, "haproxy")
+	haproxy := testutil.RequireProgram(t, "haproxy")
 	c := startCluster(t, 1, func(_ int, settings fields) {
 		api := settings["api"].(fields)
 		api["trusted_proxies"], api["proxy_protocol"] = []string{"127.0.0.2"}, true
@@ -35,7 +37,7 @@ func TestClientsBehindATCPBalancer(t *testing.T) {
 	}
 	startProcess(t, c.dir, "haproxy", environment(), haproxy, "-db", "-f", config)
 	var got answer
-	eventually(t, "a log-in through the balancer", func() (err error) {
+	testutil.Eventually(t, "a log-in through the balancer", func() (err error) {
 		l := newLine(address)
 		defer l.close()
 		got, err = l.expect(http.StatusCreated, logIn(adminName, adminPassword))

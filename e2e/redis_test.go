@@ -10,13 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 // startRedis starts a real Redis that has every write on disk before it answers, speaks TLS only and lets one user in.
 func startRedis(t *testing.T) *redistest.Server {
 	t.Helper()
-	need(t, "redis-server")
+	testutil.RequireProgram(t, "redis-server")
 	s, err := redistest.Start(t.Context(), t.TempDir(), redistest.Options{AppendOnly: true, TLS: true, WithUser: true})
 	if err != nil {
 		t.Fatal(err)
@@ -96,7 +97,7 @@ func TestTwoNodesOverOneRedis(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.awaitReady()
-		eventually(t, "HAProxy to see both nodes", func() error { return expectOnce(address, http.StatusOK, ready()) })
+		testutil.Eventually(t, "HAProxy to see both nodes", func() error { return expectOnce(address, http.StatusOK, ready()) })
 		down.end(0)
 	}
 	l.await(200)
@@ -114,7 +115,7 @@ func TestTwoNodesOverOneRedis(t *testing.T) {
 func awaitUnready(t *testing.T, c *cluster) {
 	t.Helper()
 	for _, s := range c.nodes {
-		eventually(t, s.name+" to notice", func() error { return expectOnce(s.api, http.StatusServiceUnavailable, ready()) })
+		testutil.Eventually(t, s.name+" to notice", func() error { return expectOnce(s.api, http.StatusServiceUnavailable, ready()) })
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -66,7 +67,7 @@ func TestBackup_IsAuditedOnEveryNode(t *testing.T) {
 	defer backup.Close()
 	want := regexp.MustCompile(`"event":"backup_started".*"actor":"admin".*"actor_ip":"127.0.0.1"`)
 	for _, s := range c.nodes {
-		eventually(t, "the audit event", func() error {
+		testutil.Eventually(t, "the audit event", func() error {
 			if !want.Match(s.auditText()) {
 				return errors.New("not written")
 			}

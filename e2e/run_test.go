@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // command is one run of the command line, from start to end.
@@ -37,7 +39,7 @@ func (c command) run(t *testing.T) outcome {
 	cmd := exec.CommandContext(ctx, mustBinary(t), c.args...)
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.dir, strings.NewReader(c.stdin), &stdout, &stderr
 	cmd.Env = append(environment("HOME="+c.dir), c.environ...)
-	cmd.SysProcAttr = endWithParent()
+	cmd.SysProcAttr = testutil.KillWithParent()
 	err := cmd.Run()
 	if ctx.Err() != nil {
 		t.Fatalf("hydrastore %q runs on after %v\n%s", c.args, commandTimeout, &stderr)

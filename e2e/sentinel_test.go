@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
@@ -17,7 +18,7 @@ import (
 // killed master's place, and that one is back as its replica, they serve what was acknowledged, without a restart.
 func TestTwoNodesOverSentinels(t *testing.T) {
 	t.Parallel()
-	need(t, "redis-server")
+	testutil.RequireProgram(t, "redis-server")
 	g, err := redistest.StartGuarded(t.Context(), filepath.Join(t.TempDir(), "redis"), redistest.GuardedOptions{TLS: true})
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +65,7 @@ func TestTwoNodesOverSentinels(t *testing.T) {
 	c.must(1, http.StatusNoContent, logOut(ended))
 
 	g.Master.Stop()
-	eventually(t, "the replica to take the master's place", func() error {
+	testutil.Eventually(t, "the replica to take the master's place", func() error {
 		if master, _ := g.Roles(t.Context()); master != g.Replicas[0] {
 			return errors.New("the Sentinels name another one")
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // step is one question of a time line, since the log-in. The times leave room for a busy machine: the exact ones are
@@ -196,9 +196,9 @@ func TestTimeLinesInRealTime(t *testing.T) {
 			)
 		},
 	}
-	if !thorough.Wanted() {
+	if !testutil.Integration {
 		for _, name := range []string{"netx, only tickles", "netx, the answer to the prompt"} {
-			t.Logf("%s: not walked, since it lasts more than a minute: HYDRASTORE_E2E=require walks it", name)
+			t.Logf("%s: not walked, since it lasts more than a minute: -tags integration walks it", name)
 			delete(walks, name)
 		}
 	}

@@ -13,13 +13,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hydrastore/hydrastore/cluster"
-	"github.com/hydrastore/hydrastore/e2e/thorough"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/internal/dynamodbtest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/raftlog"
 	"github.com/hydrastore/hydrastore/node/storelog"
-	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynalitetest"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
@@ -123,7 +122,7 @@ func alignLogs(t *testing.T, logs []*follower) {
 func startLogs(t *testing.T, clock *setClock) []*follower {
 	t.Helper()
 	logs := []*follower{overRaft(t, clock), overStore(t, "a store in memory", memory.New(clock.Wall), clock)}
-	if _, err := redistest.Path(); mayStart(t, err) {
+	if testutil.Integration {
 		server, err := redistest.Start(t.Context(), t.TempDir(), redistest.Options{})
 		if err != nil {
 			t.Fatal(err)
@@ -138,11 +137,9 @@ func startLogs(t *testing.T, clock *setClock) []*follower {
 		}
 		t.Cleanup(func() { _ = store.Close() })
 		logs = append(logs, overStore(t, "Redis", timedStore{store, clock}, clock))
-	}
-	if mayStart(t, dynalitetest.Available()) {
-		store := dynamodbtest.Open(t, dynamodbtest.Start(t).Table(t))
-		t.Cleanup(func() { _ = store.Close() })
-		logs = append(logs, overStore(t, "DynamoDB", timedStore{store, clock}, clock))
+		table := dynamodbtest.Open(t, dynamodbtest.Start(t).Table(t))
+		t.Cleanup(func() { _ = table.Close() })
+		logs = append(logs, overStore(t, "DynamoDB", timedStore{table, clock}, clock))
 	}
 	for _, l := range logs {
 		if err := l.log.Start(t.Context()); err != nil {
@@ -151,18 +148,6 @@ func startLogs(t *testing.T, clock *setClock) []*follower {
 		t.Cleanup(func() { _ = l.log.Close(context.Background()) })
 	}
 	return logs
-}
-
-// mayStart reports whether the history goes through a server, too. The error says why that is not installed.
-func mayStart(t *testing.T, missing error) bool {
-	t.Helper()
-	if missing != nil && thorough.Wanted() {
-		t.Fatal(missing)
-	}
-	if missing != nil {
-		t.Logf("without it: %v", missing)
-	}
-	return missing == nil && !testing.Short()
 }
 
 // timedStore tells the test's time.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/session"
@@ -59,7 +60,7 @@ func auditLines(t *testing.T, path string) (lines []auditLine) {
 // awaitAudit waits until node i's trail holds a line that ok accepts.
 func awaitAudit(t *testing.T, path string, what string, ok func(auditLine) bool) {
 	t.Helper()
-	eventually(t, what, func() error {
+	testutil.Eventually(t, what, func() error {
 		if slices.ContainsFunc(auditLines(t, path), ok) {
 			return nil
 		}
@@ -323,7 +324,7 @@ func TestASnapshotLeavesOneGapLine(t *testing.T) {
 // awaitSnapshot waits until the data folder holds a snapshot of an index behind after.
 func awaitSnapshot(t *testing.T, dir string, after uint64) {
 	t.Helper()
-	eventually(t, "a snapshot", func() error {
+	testutil.Eventually(t, "a snapshot", func() error {
 		found, err := filepath.Glob(filepath.Join(dir, "snapshots", "*"))
 		for _, name := range found {
 			var term, index uint64

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -23,7 +24,7 @@ func TestAServicesWritesKeepItsOwnKeyAlive(t *testing.T) {
 		if _, err := c.nodes[round%3].Login(t.Context(), app, session.Login{User: "bob", Vouched: true}); err != nil {
 			t.Fatalf("round %d: %v", round, err)
 		}
-		eventually(t, "the replicated clock to follow", func() error {
+		testutil.Eventually(t, "the replicated clock to follow", func() error {
 			_, err := c.nodes[0].Look(t.Context(), app)
 			return err
 		})
@@ -193,7 +194,7 @@ func TestANodeWithoutALeaderStops(t *testing.T) {
 		_, err := n.Login(t.Context(), operator, session.Login{User: "ada", Vouched: true})
 		answer <- err
 	}()
-	eventually(t, "the write to wait", func() error {
+	testutil.Eventually(t, "the write to wait", func() error {
 		if n.WritesWaiting() == 0 {
 			return fmt.Errorf("it has not come yet")
 		}
@@ -218,7 +219,7 @@ func TestAfterALongOutageNothingOverdueOpens(t *testing.T) {
 		c.isolate(i)
 	}
 	for i, n := range c.nodes {
-		eventually(t, "every node to have lost the majority", func() error {
+		testutil.Eventually(t, "every node to have lost the majority", func() error {
 			local := with(issued.Key)
 			local.Consistency = session.Local
 			if _, err := n.Look(t.Context(), local); session.CodeOf(err) != session.CodeTooStale {

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodepb"
 	"github.com/hydrastore/hydrastore/session"
@@ -106,7 +107,7 @@ func writeFolder(t *testing.T) {
 	operator, keys := session.Call{Operator: true}, []string{}
 	for i := range savedSessions {
 		if i == beforeSnapshot {
-			eventually(t, "a snapshot", func() error {
+			testutil.Eventually(t, "a snapshot", func() error {
 				found, err := filepath.Glob(filepath.Join(c.dirs[0], "snapshots", "*", "state.bin"))
 				if err == nil && len(found) == 0 {
 					return errors.New("there is none")

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -38,7 +39,7 @@ func TestCreatesAreAppliedOnceWhileLeadershipMoves(t *testing.T) {
 	}
 	for range moves {
 		enough := total.Load() + 300
-		eventually(t, "creates under this leader", func() error {
+		testutil.Eventually(t, "creates under this leader", func() error {
 			if total.Load() < enough {
 				return fmt.Errorf("%d of %d", total.Load(), enough)
 			}

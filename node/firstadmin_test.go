@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 )
 
@@ -26,7 +27,7 @@ func (b *logBook) Write(line []byte) (int, error) {
 // says waits for a line that holds all of the texts.
 func (b *logBook) says(t *testing.T, texts ...string) {
 	t.Helper()
-	eventually(t, "the log to say "+strings.Join(texts, ", "), func() error { return b.has(texts...) })
+	testutil.Eventually(t, "the log to say "+strings.Join(texts, ", "), func() error { return b.has(texts...) })
 }
 
 // has looks for a line that holds all of the texts.

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -25,7 +26,7 @@ func TestALoneNodeWithAFullDiskReadsOn(t *testing.T) {
 	}
 
 	free.Store(full)
-	eventually(t, "log-ins are refused because of the disk", func() error {
+	testutil.Eventually(t, "log-ins are refused because of the disk", func() error {
 		err := logIn()
 		if session.CodeOf(err) != session.CodeUnavailable || !strings.Contains(err.Error(), "15 MiB are free") {
 			return fmt.Errorf("got %w", err)
@@ -43,5 +44,5 @@ func TestALoneNodeWithAFullDiskReadsOn(t *testing.T) {
 	}
 
 	free.Store(empty)
-	eventually(t, "log-ins go on", logIn)
+	testutil.Eventually(t, "log-ins go on", logIn)
 }

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
-	"github.com/hydrastore/hydrastore/e2e/freeport"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -125,14 +125,14 @@ func (c *trio) stopWithin(ctx context.Context, i int) {
 
 func (c *trio) awaitReady(i int) {
 	c.t.Helper()
-	eventually(c.t, "node "+strconv.Itoa(i+1)+" is ready", func() error { return c.nodes[i].Ready(false) })
+	testutil.Eventually(c.t, "node "+strconv.Itoa(i+1)+" is ready", func() error { return c.nodes[i].Ready(false) })
 }
 
 // leader waits for a node that leads among those running and returns its place.
 func (c *trio) leader() int {
 	c.t.Helper()
 	found := -1
-	eventually(c.t, "a leader", func() error {
+	testutil.Eventually(c.t, "a leader", func() error {
 		for i, n := range c.nodes {
 			if n == nil {
 				continue
@@ -169,7 +169,7 @@ func (c *trio) admin(i int) session.Call {
 func (c *trio) login(i int, user, password string) session.Call {
 	c.t.Helper()
 	var issued session.Issued
-	eventually(c.t, "log-in of "+user, func() (err error) {
+	testutil.Eventually(c.t, "log-in of "+user, func() (err error) {
 		issued, err = c.nodes[i].Login(c.t.Context(), from("192.0.2.1"), session.Login{User: user, Password: password})
 		return err
 	})
@@ -196,25 +196,9 @@ func with(k session.Key) session.Call {
 	return session.Call{Key: k, Address: netip.MustParseAddr("192.0.2.1")}
 }
 
-// eventually asks again until there is no error, at most for patience.
-func eventually(t *testing.T, what string, ask func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
-		err := ask()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %v for %s: %v", patience, what, err)
-		}
-		time.Sleep(pause)
-	}
-}
-
 func freeAddress(t testing.TB) string {
 	t.Helper()
-	address, err := freeport.Address()
+	address, err := testutil.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // held is a request that a test has sent, and that waits for something.
@@ -27,7 +29,7 @@ func hold(ctx context.Context, name string, request func(ctx context.Context) er
 // before.
 func (h *held) awaitIn(t *testing.T, functions ...string) {
 	t.Helper()
-	eventually(t, h.name+" to wait", func() error {
+	testutil.Eventually(t, h.name+" to wait", func() error {
 		select {
 		case err := <-h.done:
 			h.done <- err

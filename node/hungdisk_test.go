@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -44,7 +45,7 @@ func TestLogInsGoOnWhenTheLeadersDiskHangs(t *testing.T) {
 		}
 		return nil
 	}
-	eventually(
+	testutil.Eventually(
 		t,
 		"the node to be out of use",
 		func() error { return namesDisk(errors.Join(c.nodes[lead].Ready(false), errors.New("ready"))) },

@@ -17,6 +17,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -119,7 +120,7 @@ func (h *keyHistory) client(ctx context.Context, id int) {
 
 func (h *keyHistory) awaitProgress() {
 	target := h.done.Load() + 100
-	eventually(h.t, "progress", func() error {
+	testutil.Eventually(h.t, "progress", func() error {
 		if left := target - h.done.Load(); left > 0 {
 			return fmt.Errorf("%d operations to go", left)
 		}
@@ -135,7 +136,7 @@ func (c *trio) application(t *testing.T) (connect func(node int) session.Keyspac
 		t.Fatal(err)
 	}
 	return func(node int) (k session.Keyspace) {
-		eventually(t, "a connection", func() (err error) {
+		testutil.Eventually(t, "a connection", func() (err error) {
 			k, err = c.nodes[node].OpenKeyspace(t.Context(), with(created.Key), "")
 			return err
 		})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -143,7 +144,7 @@ func TestSessionsAreLinearizable(t *testing.T) {
 	for round := 0; round < rounds || round < 20*rounds && !enough(); round++ {
 		leader := c.leader()
 		c.isolate(leader)
-		eventually(t, "another leader", func() error {
+		testutil.Eventually(t, "another leader", func() error {
 			s, err := c.nodes[(leader+1)%3].ClusterStatus(t.Context(), session.Call{Operator: true})
 			if err == nil && (s.LeaderID == "" || s.LeaderID == c.nodes[leader].NodeID()) {
 				return fmt.Errorf("the leader is %q", s.LeaderID)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -120,7 +121,7 @@ func TestLocalAttributesStayAtTheirNode(t *testing.T) {
 	}
 	for i, n := range c.nodes {
 		want := map[int]int{1: 1, 2: 1}[i] // the bearer's, and those of the last one
-		eventually(t, fmt.Sprintf("node %d to forget what has ended", i+1), func() error {
+		testutil.Eventually(t, fmt.Sprintf("node %d to forget what has ended", i+1), func() error {
 			if got := n.LocalAttributes(); got != want {
 				return fmt.Errorf("it has attributes of %d sessions, want %d", got, want)
 			}
@@ -228,7 +229,7 @@ func TestLocalAttributesGoWithTheirSession(t *testing.T) {
 	c.policy(0, "desk", session.PolicyChange{Attributes: ptr(session.AttributesLocal), IdleTimeout: ptr(time.Hour)})
 	holds := func(want int) {
 		t.Helper()
-		eventually(t, fmt.Sprintf("%d sessions with local attributes", want), func() error {
+		testutil.Eventually(t, fmt.Sprintf("%d sessions with local attributes", want), func() error {
 			if got := c.nodes[1].LocalAttributes(); got != want {
 				return fmt.Errorf("there are %d", got)
 			}
@@ -415,7 +416,7 @@ func TestLocalAttributesGoWithSessionsThatASnapshotHasNotAnyMore(t *testing.T) {
 	}
 	awaitSnapshot(t, c.dirs[0], status.Applied-50)
 	c.heal()
-	eventually(t, "node 3 to forget the session that has ended", func() error {
+	testutil.Eventually(t, "node 3 to forget the session that has ended", func() error {
 		if got := c.nodes[2].LocalAttributes(); got != 1 {
 			return fmt.Errorf("it has attributes of %d", got)
 		}

@@ -4,10 +4,10 @@ import (
 	"os"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/internal/testparallel"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
-	testparallel.Run(8)
+	testutil.SetParallel(8)
 	os.Exit(m.Run())
 }

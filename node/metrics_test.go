@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/session"
@@ -25,7 +26,7 @@ func TestMetricsTellWhatTheClusterDoes(t *testing.T) {
 	if _, err := c.nodes[0].Look(t.Context(), c.admin(0)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "all figures to have moved", func() error {
+	testutil.Eventually(t, "all figures to have moved", func() error {
 		families, err := registry.Gather()
 		if err != nil {
 			return err
@@ -82,7 +83,7 @@ func TestMetricsForAlarmsAreRightAtEveryNode(t *testing.T) {
 	everywhere := func(what, name, label string, want float64) {
 		t.Helper()
 		for i, r := range registries {
-			eventually(t, fmt.Sprintf("node %d: %s", i+1, what), func() error {
+			testutil.Eventually(t, fmt.Sprintf("node %d: %s", i+1, what), func() error {
 				if got := series(t, r, name, label); got != want {
 					return fmt.Errorf("%s is %v, want %v", name, got, want)
 				}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -70,7 +71,7 @@ func (c *trio) filled(i int, file []byte) session.MoveStep {
 func (c *trio) wantClosed(phase session.MovePhase, when string, says ...string) {
 	c.t.Helper()
 	for i, n := range c.nodes {
-		eventually(c.t, fmt.Sprintf("node %d to be %s %s", i+1, phase, when), func() error {
+		testutil.Eventually(c.t, fmt.Sprintf("node %d to be %s %s", i+1, phase, when), func() error {
 			status, err := n.ClusterStatus(c.t.Context(), byOperator)
 			if err != nil || status.Phase != phase || time.Since(status.PhaseSince).Abs() > time.Hour {
 				return fmt.Errorf("its status is %s since %v, %w", status.Phase, status.PhaseSince, err)
@@ -122,7 +123,7 @@ func TestWhatIsSealedOpensAtEveryNodeAfterAMove(t *testing.T) {
 		c.wantSealed(i, user, secret)
 	}
 	// The nodes make a new key of their present password, though it had one before the move: the newest seals.
-	eventually(t, "the present password to seal", func() error {
+	testutil.Eventually(t, "the present password to seal", func() error {
 		resealed, err := c.nodes[1].Reseal(t.Context(), byOperator, "")
 		if err == nil && (resealed.Count != 1 || resealed.Left != 0) {
 			err = fmt.Errorf("got %+v", resealed)
@@ -215,7 +216,7 @@ func TestAMoveBeginsANewHistory(t *testing.T) {
 	if session.CodeOf(err) != session.CodeHistoryMismatch {
 		t.Errorf("a token of before: %v", err)
 	}
-	eventually(t, "the policy of the configuration", func() error {
+	testutil.Eventually(t, "the policy of the configuration", func() error {
 		_, err := c.nodes[0].GetPolicy(t.Context(), byOperator, "mine")
 		return err
 	})
@@ -277,7 +278,7 @@ func TestARestoreWaitsForALateClock(t *testing.T) {
 	t.Parallel()
 	old := startTrio(t, 1, nil)
 	old.advance(time.Second)
-	eventually(t, "the time to be in the log", func() error {
+	testutil.Eventually(t, "the time to be in the log", func() error {
 		status, err := old.nodes[0].ClusterStatus(t.Context(), byOperator)
 		if err == nil && time.Until(status.Time) < 0 {
 			_, err = old.nodes[0].Login(t.Context(), byOperator, session.Login{User: "ada", Vouched: true})
@@ -293,7 +294,7 @@ func TestARestoreWaitsForALateClock(t *testing.T) {
 	old.step(0, session.MoveStep{Kind: session.MoveReopen})
 	old.awaitReady(0)
 	old.advance(time.Hour)
-	eventually(t, "an hour to be in the log", func() error {
+	testutil.Eventually(t, "an hour to be in the log", func() error {
 		_, err := old.nodes[0].Login(t.Context(), byOperator, session.Login{User: "ada", Vouched: true})
 		status, errStatus := old.nodes[0].ClusterStatus(t.Context(), byOperator)
 		if err == nil && errStatus == nil && time.Until(status.Time) < time.Minute {
@@ -325,7 +326,7 @@ func TestAClosedClusterCanLoseAMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.stop(2)
-	eventually(t, "the lost server to be removed", func() error {
+	testutil.Eventually(t, "the lost server to be removed", func() error {
 		_, err := c.nodes[0].RemoveMember(t.Context(), byOperator, status.NodeID)
 		return err
 	})

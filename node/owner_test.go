@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -207,7 +208,7 @@ func TestResealReachesSessionsOfAllNodes(t *testing.T) {
 		c.start(i)
 		c.awaitReady(i)
 	}
-	eventually(t, "every node to hold the new key", func() error {
+	testutil.Eventually(t, "every node to hold the new key", func() error {
 		resealed, err := c.nodes[1].Reseal(t.Context(), operator, "")
 		if err == nil && (resealed.Count != 1 || resealed.Left != 0) {
 			err = fmt.Errorf("resealed %+v, want the value of node 1's session", resealed)
@@ -260,7 +261,7 @@ func TestTheSettingChangesNodeByNode(t *testing.T) {
 	owned := c.loginAt(2, session.Login{User: "ann"})
 	c.wantGoodAt("made before the change", shared.Key, 0, 1, 2)
 	c.wantGoodAt("made after the change", owned.Key, 2)
-	eventually(t, "a warning that names the other nodes", func() error {
+	testutil.Eventually(t, "a warning that names the other nodes", func() error {
 		text := warned.String()
 		if !strings.Contains(text, "user.sessionPersistence: false") || !strings.Contains(text, "n1") {
 			return fmt.Errorf("the log has %q", text)

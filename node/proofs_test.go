@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -44,7 +44,7 @@ func answer(challenge, password string) *session.Digest {
 // addMD5User makes a user who may log in by MD5.
 func (c *trio) addMD5User(name, password string) {
 	c.t.Helper()
-	eventually(c.t, "user "+name, func() error { // once all nodes have said that they hold the seal key
+	testutil.Eventually(c.t, "user "+name, func() error { // once all nodes have said that they hold the seal key
 		_, err := c.nodes[0].CreateUser(
 			c.t.Context(),
 			operator,
@@ -57,7 +57,7 @@ func (c *trio) addMD5User(name, password string) {
 func (c *trio) challenge(i int) string {
 	c.t.Helper()
 	var got session.Challenge
-	eventually(c.t, "a challenge", func() (err error) {
+	testutil.Eventually(c.t, "a challenge", func() (err error) {
 		got, err = c.nodes[i].IssueChallenge(c.t.Context(), session.Call{})
 		return err
 	})
@@ -133,7 +133,7 @@ func TestAChallengeIsTooOldAfterAMinute(t *testing.T) {
 	c.clocks[0].advance(500 * time.Millisecond)
 	for _, d := range []*session.Digest{answer(old.Text, oldPassword), answer(old.Text, "wrong-password"),
 		answer(young.Text, oldPassword)} {
-		eventually(t, "the challenge to be too old", func() error {
+		testutil.Eventually(t, "the challenge to be too old", func() error {
 			err := c.byDigest(0, "ada", d)
 			var e *session.Error
 			if errors.As(err, &e) && e.Code == session.CodeUnauthenticated && e.Field == session.FieldChallenge {
@@ -156,7 +156,7 @@ func TestAChallengeSurvivesALeaderAndItsUseToo(t *testing.T) {
 	}
 	c.isolate(leader)
 	others := []int{(leader + 1) % 3, (leader + 2) % 3}
-	eventually(t, "a log-in under another leader", func() error {
+	testutil.Eventually(t, "a log-in under another leader", func() error {
 		err := c.byDigest(others[0], "ada", answer(text, oldPassword))
 		if session.CodeOf(err) == session.CodeUnauthenticated {
 			t.Fatalf("%v: the challenge was used up by an attempt that did not become known", err)
@@ -168,7 +168,7 @@ func TestAChallengeSurvivesALeaderAndItsUseToo(t *testing.T) {
 		wantWrong(t, "one that the old leader took", c.byDigest(i, "ada", answer(used, oldPassword)))
 	}
 	c.heal()
-	eventually(t, "the old leader to know", func() error {
+	testutil.Eventually(t, "the old leader to know", func() error {
 		if err := c.byDigest(leader, "ada", answer(text, oldPassword)); session.CodeOf(err) != session.CodeUnauthenticated {
 			return fmt.Errorf("got %w", err)
 		}
@@ -179,7 +179,7 @@ func TestAChallengeSurvivesALeaderAndItsUseToo(t *testing.T) {
 // The same answer at two nodes at the same moment is taken once.
 func TestOneAnswerAtTwoNodesIsTakenOnce(t *testing.T) {
 	t.Parallel()
-	rounds := thorough.Count(200, 1000)
+	rounds := testutil.Count(200, 1000)
 	if electionTimeout > time.Second { // under the race detector
 		rounds = 100
 	}
@@ -240,13 +240,13 @@ func TestLoginsByMD5(t *testing.T) {
 	yes, no, other := true, false, "other-password"
 	c.addUser("ada", oldPassword)
 	wantWrong(t, "not allowed", byMD5(oldPassword))
-	eventually(t, "MD5 to be allowed", func() error {
+	testutil.Eventually(t, "MD5 to be allowed", func() error {
 		_, err := c.nodes[0].UpdateUser(t.Context(), operator, "ada", session.UserChange{MD5Login: &yes})
 		return err
 	})
 	wantWrong(t, "allowed, and nothing known yet", byMD5(oldPassword))
 	c.wantTry(0, "ada", oldPassword, "192.0.2.7", "")
-	eventually(t, "the log-in to have brought the verifier", func() error { return byMD5(oldPassword) })
+	testutil.Eventually(t, "the log-in to have brought the verifier", func() error { return byMD5(oldPassword) })
 	wantWrong(t, "another password", byMD5(other))
 	update(session.UserChange{Password: &other})
 	wantWrong(t, "the old password", byMD5(oldPassword))
@@ -308,7 +308,7 @@ func TestDigestsAreThrottled(t *testing.T) {
 		}
 	}
 	c.advance(31 * time.Second)
-	eventually(
+	testutil.Eventually(
 		t,
 		"the same challenge to be good later",
 		func() error { return c.byDigest(2, "ada", answer(text, oldPassword)) },
@@ -441,7 +441,7 @@ func TestVerifiersAreSealedAnew(t *testing.T) {
 	c.start(0)
 	c.awaitReady(0)
 	var done int
-	eventually(t, "everything to be sealed anew", func() error {
+	testutil.Eventually(t, "everything to be sealed anew", func() error {
 		for cursor := ""; ; {
 			r, err := c.nodes[0].Reseal(t.Context(), operator, cursor)
 			if err != nil {
@@ -492,7 +492,7 @@ func TestChallengesOutliveASafePassword(t *testing.T) {
 		c.start(0)
 		c.awaitReady(0)
 		if len(next.Previous) > 0 {
-			eventually(t, "the verifier to be sealed anew", func() error {
+			testutil.Eventually(t, "the verifier to be sealed anew", func() error {
 				for cursor := ""; ; {
 					r, err := c.nodes[0].Reseal(t.Context(), operator, cursor)
 					if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/storage"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -94,7 +95,7 @@ func readsWhileOthersRemove(t *testing.T) bool {
 	// time that goes on is brought into the log while the removals last, and a node whose disk hangs cannot learn it
 	c.freeze()
 	c.advance(2 * time.Hour)
-	eventually(t, "the leader has removed all that ended", func() error {
+	testutil.Eventually(t, "the leader has removed all that ended", func() error {
 		if n := c.nodes[lead].Recorded(); n > ending/2 {
 			return fmt.Errorf("%d sessions are left", n)
 		}

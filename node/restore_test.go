@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -91,7 +92,7 @@ func (c *lostLeader) wantWhole(r session.Restored) {
 	c.heal()
 	for i := range c.nodes {
 		for _, key := range c.keys {
-			eventually(c.t, "a session of the backup", func() error {
+			testutil.Eventually(c.t, "a session of the backup", func() error {
 				_, err := c.nodes[i].Look(c.t.Context(), session.Call{Key: key})
 				return err
 			})
@@ -163,7 +164,7 @@ func testRestoresAtOnce(t *testing.T, third bool) {
 		t.Fatal(err)
 	}
 	other := (leads + 1) % 3
-	eventually(t, "the other node has the session", func() error {
+	testutil.Eventually(t, "the other node has the session", func() error {
 		if c.nodes[other].Recorded() == 0 {
 			return errors.New("it has none")
 		}
@@ -215,7 +216,7 @@ func TestARestoreThatDiesIsRepeated(t *testing.T) {
 	}
 
 	other := (c.leads + 1) % 3
-	eventually(t, "another leader", func() error {
+	testutil.Eventually(t, "another leader", func() error {
 		_, err := c.nodes[other].Look(t.Context(), session.Call{Key: c.keys[0]})
 		if session.CodeOf(err) == session.CodeUnavailable && strings.Contains(err.Error(), "repeat `hydrastore restore`") {
 			return nil

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -139,7 +140,7 @@ func TestASpentKeyThatCannotBeWrittenIsNoUnknownOne(t *testing.T) {
 		t.Errorf("got %v, want %s", err, session.CodeOutcomeUnknown)
 	}
 	c.heal()
-	eventually(t, "the session to end", func() error {
+	testutil.Eventually(t, "the session to end", func() error {
 		if _, err := c.nodes[lead].Look(t.Context(), with(issued.Key)); session.CodeOf(
 			err,
 		) != session.CodeUnauthenticated {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -179,7 +180,7 @@ func TestOneUseAfterTheGraceEndsTheSession(t *testing.T) {
 			t.Errorf("%s: the answer is %v, to an unknown key %v", name, got, want)
 		}
 		if name == "local look" || name == "status page" { // these do not wait for a majority
-			eventually(t, name+" to end the session", func() error {
+			testutil.Eventually(t, name+" to end the session", func() error {
 				if _, err := c.nodes[at%3].Look(t.Context(), with(next[name])); err == nil {
 					return errors.New("it lives")
 				}
@@ -213,14 +214,14 @@ func TestReuseIsWrittenThoughTheCallerIsGone(t *testing.T) {
 	gone, cancel := context.WithCancel(t.Context())
 	local := with(old)
 	local.Consistency = session.Local
-	eventually(t, "the key to be refused", func() error {
+	testutil.Eventually(t, "the key to be refused", func() error {
 		if _, err := c.nodes[2].Look(gone, local); session.CodeOf(err) == session.CodeUnauthenticated {
 			cancel()
 			return nil
 		}
 		return errors.New("it works still")
 	})
-	eventually(t, "the session to end", func() error {
+	testutil.Eventually(t, "the session to end", func() error {
 		if _, err := c.nodes[0].Look(t.Context(), with(issued.Key)); err == nil {
 			return errors.New("it lives")
 		}
@@ -442,7 +443,7 @@ func TestALateTouchIsNoReuse(t *testing.T) {
 	}
 	rotations.Wait()
 	c.heal()
-	eventually(t, "the touches to be written", func() error {
+	testutil.Eventually(t, "the touches to be written", func() error {
 		if n := away.TouchesWaiting(); n > 0 {
 			return fmt.Errorf("%d are on their way", n)
 		}
@@ -500,7 +501,7 @@ func TestRequestsUnderWayOutliveAProof(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "the requests to be written", func() error {
+	testutil.Eventually(t, "the requests to be written", func() error {
 		if n := c.nodes[away].WritesWaiting(); n < len(requests) {
 			return fmt.Errorf("%d wait, want %d", n, len(requests))
 		}

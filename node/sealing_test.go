@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -235,7 +236,7 @@ func (c *trio) restartWith(i int, s node.Sealing) (fatal chan error) {
 
 func (c *trio) wantSealed(i int, user session.Call, want session.Attributes) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("node %d to show the sealed attributes", i+1), func() error {
+	testutil.Eventually(c.t, fmt.Sprintf("node %d to show the sealed attributes", i+1), func() error {
 		seen, err := c.nodes[i].Look(c.t.Context(), user)
 		if err == nil && fmt.Sprintf("%s", seen.Sealed) != fmt.Sprintf("%s", want) {
 			err = fmt.Errorf("got %s", seen.Sealed)
@@ -275,8 +276,8 @@ func TestTheSafePasswordIsChangedNodeByNode(t *testing.T) {
 			return err
 		}
 	}
-	eventually(t, "the new password to seal the 2 old values anew", reseal(2))
-	eventually(t, "all nodes to seal with the new password", func() error {
+	testutil.Eventually(t, "the new password to seal the 2 old values anew", reseal(2))
+	testutil.Eventually(t, "all nodes to seal with the new password", func() error {
 		for n := range 30 {
 			login := session.Login{User: fmt.Sprint("u", n), Vouched: true, Sealed: values("n", fmt.Sprint(n))}
 			if _, err := c.nodes[n%3].Login(t.Context(), app, login); err != nil {
@@ -426,7 +427,7 @@ func TestLivingHoldersOfSealKeysAreNotForgotten(t *testing.T) {
 		}
 	}
 	for i, n := range c.nodes {
-		eventually(t, fmt.Sprintf("node %d to seal again", i+1), func() error {
+		testutil.Eventually(t, fmt.Sprintf("node %d to seal again", i+1), func() error {
 			_, err := n.Login(t.Context(), app, session.Login{User: "bob", Vouched: true, Sealed: values("n", "1")})
 			return err
 		})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -238,7 +239,7 @@ func TestWithoutQuorumNothingIsPretended(t *testing.T) {
 	lone := (c.leader() + 1) % 3
 	local := admin
 	local.Consistency = session.Local
-	eventually(t, "the lone node knows the session", func() error {
+	testutil.Eventually(t, "the lone node knows the session", func() error {
 		_, err := c.nodes[lone].Look(ctx, local)
 		return err
 	})
@@ -255,7 +256,7 @@ func TestWithoutQuorumNothingIsPretended(t *testing.T) {
 	if took := time.Since(started); took > patience/2 {
 		t.Errorf("two refusals after 2 s each took %v", took)
 	}
-	eventually(t, "local reads to stop after max_stale", func() error {
+	testutil.Eventually(t, "local reads to stop after max_stale", func() error {
 		_, err := c.nodes[lone].Look(ctx, local)
 		if session.CodeOf(err) == session.CodeTooStale {
 			return nil
@@ -263,7 +264,7 @@ func TestWithoutQuorumNothingIsPretended(t *testing.T) {
 		return fmt.Errorf("local check: %v", err)
 	})
 	c.heal()
-	eventually(t, "the node to come back", func() error {
+	testutil.Eventually(t, "the node to come back", func() error {
 		_, err := c.nodes[lone].Check(ctx, admin)
 		return err
 	})
@@ -326,7 +327,7 @@ func TestLosingTheLeaderIsLatencyAndNothingTwice(t *testing.T) {
 		}
 	}
 	c.heal()
-	eventually(t, "the old leader to follow", func() error {
+	testutil.Eventually(t, "the old leader to follow", func() error {
 		_, err := c.nodes[leader].Look(ctx, app)
 		return err
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 )
 
@@ -19,7 +20,7 @@ func TestStatusIsCompleteAtEveryNode(t *testing.T) {
 	c := startTrio(t, 3, nil)
 	c.admin(0)
 	for i, n := range c.nodes {
-		eventually(t, fmt.Sprintf("node %d to know all", i+1), func() error {
+		testutil.Eventually(t, fmt.Sprintf("node %d to know all", i+1), func() error {
 			s, err := n.ClusterStatus(t.Context(), operator)
 			if err != nil {
 				return err
@@ -49,7 +50,7 @@ func TestStatusWithoutAMajority(t *testing.T) {
 	c := startTrio(t, 4, nil)
 	c.admin(0)
 	for i := range c.nodes {
-		eventually(t, fmt.Sprintf("node %d to know all", i+1), func() error {
+		testutil.Eventually(t, fmt.Sprintf("node %d to know all", i+1), func() error {
 			if s, err := c.nodes[i].ClusterStatus(t.Context(), operator); err != nil || !s.Healthy || s.Failures != 1 {
 				return fmt.Errorf("healthy %v, %d may be lost, %v", s.Healthy, s.Failures, err)
 			}
@@ -58,7 +59,7 @@ func TestStatusWithoutAMajority(t *testing.T) {
 	}
 	c.isolate(2)
 	c.isolate(3)
-	eventually(t, "node 1 to know no leader, and what node 2 says of itself", func() error {
+	testutil.Eventually(t, "node 1 to know no leader, and what node 2 says of itself", func() error {
 		s, err := c.nodes[0].ClusterStatus(t.Context(), operator)
 		if err != nil || s.LeaderID != "" {
 			return fmt.Errorf("leader %q, %v", s.LeaderID, err)
@@ -104,7 +105,7 @@ func TestAMemberThatIsCutOffIsNotHealthy(t *testing.T) {
 		if i == away {
 			want, healthy = 1, 0
 		}
-		eventually(t, fmt.Sprintf("node %d to know who is cut off", i+1), func() error {
+		testutil.Eventually(t, fmt.Sprintf("node %d to know who is cut off", i+1), func() error {
 			s, err := n.ClusterStatus(t.Context(), operator)
 			if err != nil {
 				return err
@@ -173,7 +174,7 @@ func TestAMemberAtAnotherAddressNeedsNoGossip(t *testing.T) {
 		return nil
 	}
 	for i := range c.nodes {
-		eventually(t, fmt.Sprintf("node %d to know that all is well", i+1), func() error { return allWell(i) })
+		testutil.Eventually(t, fmt.Sprintf("node %d to know that all is well", i+1), func() error { return allWell(i) })
 	}
 }
 
@@ -197,7 +198,7 @@ func TestAMemberWithoutTheLogIsNoReserve(t *testing.T) {
 	tolerated := func(want int) {
 		t.Helper()
 		for i, n := range c.nodes {
-			eventually(t, fmt.Sprintf("node %d to say that %d may be lost", i+1, want), func() error {
+			testutil.Eventually(t, fmt.Sprintf("node %d to say that %d may be lost", i+1, want), func() error {
 				s, err := n.ClusterStatus(t.Context(), operator)
 				if err != nil || s.Failures != want || s.Healthy != (want == 1) {
 					return fmt.Errorf("%d may be lost, healthy %v, %v", s.Failures, s.Healthy, err)

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -70,7 +70,7 @@ func TestWrongPasswordsAreCountedOverAllNodes(t *testing.T) {
 		c.wantTry(i, "ada", "ada-password", "192.0.2.8", "")
 	}
 	c.advance(10 * time.Minute)
-	eventually(t, "one attempt to have come back", func() error {
+	testutil.Eventually(t, "one attempt to have come back", func() error {
 		_, err := c.nodes[0].Login(t.Context(), from("192.0.2.7"), session.Login{User: "ada", Password: "ada-password"})
 		return err
 	})
@@ -365,7 +365,7 @@ func TestAFloodStopsNobodyElse(t *testing.T) {
 			t.Fatalf("a check in the flood: %v", err)
 		}
 	}
-	eventually(t, "the flood to meet its limits", func() error {
+	testutil.Eventually(t, "the flood to meet its limits", func() error {
 		if throttled.Load() < 1000 {
 			return fmt.Errorf("%d throttled", throttled.Load())
 		}
@@ -406,7 +406,7 @@ func TestAFloodFromManySitesLeavesKnownNetworksTheirPlaces(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "the flood to take all places", func() error {
+	testutil.Eventually(t, "the flood to take all places", func() error {
 		if n := refused.Load(); n < 100 {
 			return fmt.Errorf("%d were refused", n)
 		}
@@ -425,7 +425,7 @@ func TestAFloodFromManySitesLeavesKnownNetworksTheirPlaces(t *testing.T) {
 func TestLoginRacingWithDisablingLeavesNoSession(t *testing.T) {
 	t.Parallel()
 	const workers = 20
-	tries := thorough.Count(200, 1000)
+	tries := testutil.Count(200, 1000)
 	c := startTrio(t, 3, nil)
 	var work sync.WaitGroup
 	var in, out atomic.Int64

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -32,7 +33,7 @@ func (c *trio) vouch(app session.Call, i int, policy string) session.Issued {
 // moveLeader hands leadership to node i.
 func (c *trio) moveLeader(i int) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("leadership of node %d", i+1), func() error {
+	testutil.Eventually(c.t, fmt.Sprintf("leadership of node %d", i+1), func() error {
 		if c.leader() == i {
 			return nil
 		}
@@ -137,7 +138,7 @@ func TestAWrongClockIsNamed(t *testing.T) {
 	// The leader compares clocks every ten seconds. What passes here while a node's answer is on its way is taken off what
 	// that node's clock is ahead, so the warning may say less than an hour.
 	member := "member=" + c.nodes[2].NodeID()
-	eventually(t, "the node with the wrong clock is named", func() error {
+	testutil.Eventually(t, "the node with the wrong clock is named", func() error {
 		c.advance(10 * time.Second)
 		return log.has("level=WARN", "the clock of a node is wrong", member, "ahead=")
 	})

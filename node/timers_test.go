@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -265,7 +266,7 @@ func TestPermanentSessions(t *testing.T) {
 	if _, err := c.nodes[1].Look(ctx, other); session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("the other session a month later: %v, want unauthenticated", err)
 	}
-	eventually(t, "the last use to be recorded", func() error {
+	testutil.Eventually(t, "the last use to be recorded", func() error {
 		now, err := c.nodes[2].GetSession(ctx, session.Call{Operator: true}, key.ID)
 		if err == nil && now.LastUsedAt.Sub(key.CreatedAt) < 29*24*time.Hour {
 			return errors.New("not yet")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -278,7 +279,7 @@ func TestHashesAreMadeAnewAtLogin(t *testing.T) {
 		t.Errorf("a wrong password has replaced the hash")
 	}
 	c.admin(0)
-	eventually(t, "the new hash", func() error {
+	testutil.Eventually(t, "the new hash", func() error {
 		if got := c.nodes[0].PasswordHash("admin"); !strings.Contains(got, "m=64,t=3") {
 			return errors.New(got)
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 )
 
@@ -28,7 +29,7 @@ func TestANodeWithAnotherKeySaysSo(t *testing.T) {
 	if err := n.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the status to name the key", func() error {
+	testutil.Eventually(t, "the status to name the key", func() error {
 		_, err := n.ClusterStatus(t.Context(), operator)
 		for _, err := range []error{err, n.Ready(false)} {
 			if err == nil || !strings.Contains(err.Error(), "gossip keys") {

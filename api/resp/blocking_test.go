@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // block returns a new client that is blocked in a command.
@@ -17,7 +19,7 @@ func (h *fixture) block(line string) *wire {
 	w.do("CLIENT", "SETNAME", name)
 	w.send(line + "\r\n")
 	observer, blocked := h.open(), regexp.MustCompile("name="+name+" .*flags=b")
-	eventually(h.t, line+" blocks", func() bool { return blocked.MatchString(observer.line("CLIENT LIST")) })
+	testutil.Eventually(h.t, line+" blocks", func() bool { return blocked.MatchString(observer.line("CLIENT LIST")) })
 	return w
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api/resp"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -106,7 +107,7 @@ func (h *fixture) incidents() []session.Incident {
 
 func (h *fixture) awaitIncident(kind session.IncidentKind, detail string) {
 	h.t.Helper()
-	eventually(h.t, "the incident "+detail, func() bool {
+	testutil.Eventually(h.t, "the incident "+detail, func() bool {
 		return slices.ContainsFunc(h.incidents(), func(i session.Incident) bool {
 			return i.Kind == kind && i.Detail == detail
 		})
@@ -122,15 +123,6 @@ func (h *fixture) held() float64 {
 		}
 	}
 	return -1
-}
-
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(waitLimit); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for: %.200s", what)
-		}
-	}
 }
 
 // peer starts another server over the same state.
@@ -248,7 +240,7 @@ func (w *wire) play(want string, lines ...string) {
 // await repeats a command until it has the wanted reply.
 func (w *wire) await(want, line string) {
 	w.t.Helper()
-	eventually(w.t, want+" from "+line, func() bool { return matches(w.line(line), want) })
+	testutil.Eventually(w.t, want+" from "+line, func() bool { return matches(w.line(line), want) })
 }
 
 func (w *wire) expect(replies ...string) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // calls opens a served link with the methods and a client for it.
@@ -27,8 +28,8 @@ func calls(t *testing.T, server, client link.Config, methods map[string]link.Han
 
 func TestCallsAreMultiplexed(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t)
-	files := ca.issue(t, t.TempDir(), "node.blue", ca)
+	ca := testutil.NewCA()
+	files := issue(t, ca, t.TempDir(), "node.blue", ca)
 	for name, cfg := range map[string]link.Config{
 		"key": {GossipKey: keyA},
 		"tls": {TLS: files, ClusterName: "blue"},
@@ -81,7 +82,7 @@ func TestSlowHandlerDelaysNobody(t *testing.T) {
 		_, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "slow", nil)
 		slow <- err
 	}()
-	eventually(t, "the slow handler runs", func() bool { return s.Stats().HandlersRunning == 1 })
+	testutil.Eventually(t, "the slow handler runs", func() bool { return s.Stats().HandlersRunning == 1 })
 	if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "echo", nil); err != nil {
 		t.Errorf("call beside a slow one: %v", err)
 	}
@@ -232,7 +233,7 @@ func TestCancelReachesTheHandler(t *testing.T) {
 		_, err := c.Call(ctx, s.Addr(), link.PurposeRPC, "wait", nil)
 		failed <- err
 	}()
-	eventually(t, "the handler runs", func() bool { return s.Stats().HandlersRunning == 1 })
+	testutil.Eventually(t, "the handler runs", func() bool { return s.Stats().HandlersRunning == 1 })
 	cancel()
 	if err := <-failed; !errors.Is(err, link.ErrUnknownOutcome) || !errors.Is(err, context.Canceled) {
 		t.Errorf("error = %v, want ErrUnknownOutcome and Canceled", err)

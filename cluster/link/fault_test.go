@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // pingInterval makes dead connections known in a second; a live one, whose pongs are held up by a busy machine, needs
@@ -79,14 +80,14 @@ func TestServerRestart(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the dead connection is noticed", func() bool { return c.Stats().Connections == 0 })
+	testutil.Eventually(t, "the dead connection is noticed", func() bool { return c.Stats().Connections == 0 })
 	if _, err := c.Call(bounded(t), addr, link.PurposeRPC, "echo", nil); !errors.Is(err, link.ErrUnreachable) {
 		t.Errorf("error while the server is down = %v, want ErrUnreachable", err)
 	}
 	again := open(t, link.Config{Listen: addr, Identity: as("b", "c1")})
 	again.Handle("echo", link.PurposeRPC, echo)
 	again.Serve()
-	eventually(t, "calls reach the restarted server", func() bool {
+	testutil.Eventually(t, "calls reach the restarted server", func() bool {
 		_, err := c.Call(bounded(t), addr, link.PurposeRPC, "echo", nil)
 		return err == nil
 	})
@@ -152,7 +153,7 @@ func TestLostConnectionMidCallIsUnknown(t *testing.T) {
 		_, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "wait", nil)
 		failed <- err
 	}()
-	eventually(t, "the handler runs", func() bool { return s.Stats().HandlersRunning == 1 })
+	testutil.Eventually(t, "the handler runs", func() bool { return s.Stats().HandlersRunning == 1 })
 	f.last().Close()
 	if err := <-failed; !errors.Is(err, link.ErrUnknownOutcome) || errors.Is(err, link.ErrUnreachable) {
 		t.Errorf("error = %v, want ErrUnknownOutcome alone", err)
@@ -218,9 +219,9 @@ func TestProbesKeepASilentCallAlive(t *testing.T) {
 		_, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "slow", nil)
 		failed <- err
 	}()
-	eventually(t, "the handler runs", func() bool { return s.Stats().HandlersRunning == 1 })
+	testutil.Eventually(t, "the handler runs", func() bool { return s.Stats().HandlersRunning == 1 })
 	before := s.Stats().BytesRead
-	eventually(
+	testutil.Eventually(
 		t,
 		"as many probes arrived as a dead connection would have lost",
 		func() bool { return s.Stats().BytesRead >= before+4*13 },
@@ -244,7 +245,7 @@ func TestAcceptorDropsASilentDialer(t *testing.T) {
 	if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "echo", nil); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the silent connection is closed", func() bool { return s.Stats().Connections == 0 })
+	testutil.Eventually(t, "the silent connection is closed", func() bool { return s.Stats().Connections == 0 })
 }
 
 func TestStrangersOnThePort(t *testing.T) {
@@ -273,7 +274,7 @@ func TestStrangersOnThePort(t *testing.T) {
 			conn.Close()
 		}
 	}
-	eventually(t, "all sixteen are counted", func() bool { return s.Stats().HandshakesRefused == 16 })
+	testutil.Eventually(t, "all sixteen are counted", func() bool { return s.Stats().HandshakesRefused == 16 })
 	if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "echo", nil); err != nil {
 		t.Errorf("call after strangers: %v", err)
 	}
@@ -300,7 +301,7 @@ func TestGarbageAfterTheHandshake(t *testing.T) {
 			if _, err := io.WriteString(conn, garbage); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "the server closes the connection", func() bool { return s.Stats().Connections == 0 })
+			testutil.Eventually(t, "the server closes the connection", func() bool { return s.Stats().Connections == 0 })
 			if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "echo", nil); err != nil {
 				t.Errorf("call over a new connection: %v", err)
 			}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 var (
@@ -145,7 +146,7 @@ func TestHandshakeRefuses(t *testing.T) {
 					t.Errorf("error %q does not say %q", err, want)
 				}
 				for side, log := range map[string]*logBook{"server": p.serverLog, "client": p.clientLog} {
-					eventually(t, fmt.Sprintf("%s logs %q", side, want), func() bool { return strings.Contains(log.String(), want) })
+					testutil.Eventually(t, fmt.Sprintf("%s logs %q", side, want), func() bool { return strings.Contains(log.String(), want) })
 				}
 			}
 			noKeys(t, err.Error()+p.serverLog.String()+p.clientLog.String())
@@ -174,7 +175,7 @@ func TestRefusedSentenceIsNotRepeated(t *testing.T) {
 			t.Fatalf("error = %v, want ErrRefused", err)
 		}
 	}
-	eventually(t, "five refusals are counted", func() bool { return p.server.Stats().HandshakesRefused == 5 })
+	testutil.Eventually(t, "five refusals are counted", func() bool { return p.server.Stats().HandshakesRefused == 5 })
 	for side, log := range map[string]*logBook{"server": p.serverLog, "client": p.clientLog} {
 		if got := bytes.Count([]byte(log.String()), []byte("\n")); got != 1 {
 			t.Errorf("the %s wrote %d lines, want 1", side, got)

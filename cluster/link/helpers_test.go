@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/link"
-	"github.com/hydrastore/hydrastore/e2e/freeport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // waitLimit bounds every wait for a fact. It is for what hangs: megabytes in a thousand calls take long on a machine
@@ -28,7 +28,7 @@ func open(tb testing.TB, cfg link.Config) *link.Link {
 		cfg.GossipKey = keyA
 	}
 	if cfg.Listen == "" {
-		address, err := freeport.Address() // nobody takes it before a restart
+		address, err := testutil.FreeAddress() // nobody takes it before a restart
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -55,18 +55,6 @@ func bounded(tb testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	tb.Cleanup(cancel)
 	return ctx
-}
-
-// eventually waits until ok, looking again and again.
-func eventually(tb testing.TB, what string, ok func() bool) {
-	tb.Helper()
-	deadline := time.Now().Add(waitLimit)
-	for !ok() {
-		if time.Now().After(deadline) {
-			tb.Fatalf("did not happen within %v: %s", waitLimit, what)
-		}
-		time.Sleep(time.Millisecond)
-	}
 }
 
 // logBook is a log that a test can read while it is written.

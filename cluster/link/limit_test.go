@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // blocking returns a handler that waits for release, whatever its context says.
@@ -29,7 +30,7 @@ func occupy(t *testing.T, s, c *link.Link, n int) (results chan error) {
 			results <- err
 		}()
 	}
-	eventually(t, "the handlers run", func() bool { return s.Stats().HandlersRunning == int64(n) })
+	testutil.Eventually(t, "the handlers run", func() bool { return s.Stats().HandlersRunning == int64(n) })
 	return results
 }
 
@@ -105,7 +106,7 @@ func TestStrangersMakeRoomForPeers(t *testing.T) {
 			}
 			t.Cleanup(func() { stranger.Close() })
 		}
-		eventually(t, "as many strangers are connected as may be", func() bool { return s.Stats().Connections == 3 })
+		testutil.Eventually(t, "as many strangers are connected as may be", func() bool { return s.Stats().Connections == 3 })
 	}
 	crowd()
 	call()
@@ -137,7 +138,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 		}
 		t.Cleanup(func() { stranger.Close() })
 	}
-	eventually(t, "all are turned away", func() bool { return s.Stats().HandshakesRefused == strangers })
+	testutil.Eventually(t, "all are turned away", func() bool { return s.Stats().HandshakesRefused == strangers })
 	if n := strings.Count(book.String(), "\n"); n < 1 || n > 5 {
 		t.Errorf("%d lines, want 1 to 5:\n%s", n, book.String())
 	}
@@ -158,7 +159,7 @@ func TestCloseLetsHandlersAnswer(t *testing.T) {
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close() }()
 	var err error
-	eventually(t, "calls that come while closing are refused as not executed", func() bool {
+	testutil.Eventually(t, "calls that come while closing are refused as not executed", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		defer cancel()
 		_, err = c.Call(ctx, s.Addr(), link.PurposeRPC, "block", nil)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // relay stands on the way between two nodes and passes on, and keeps, every byte that it can read.
@@ -139,7 +140,7 @@ func TestRelayBetweenTwoTLSConnections(t *testing.T) {
 				t.Error("the relay did not read the server's hello: it tested nothing")
 			}
 			for side, log := range map[string]*logBook{"server": p.serverLog, "client": p.clientLog} {
-				eventually(
+				testutil.Eventually(
 					t,
 					side+" says what it may be",
 					func() bool { return strings.Contains(log.String(), "somebody on the way") },
@@ -149,7 +150,7 @@ func TestRelayBetweenTwoTLSConnections(t *testing.T) {
 				t.Errorf("the server served %d calls", n)
 			}
 			r = startRelay(t, p.server.Addr(), nil)
-			eventually(t, "a relay that only passes on is none's business", func() bool { return reach(t, p, purpose) == nil })
+			testutil.Eventually(t, "a relay that only passes on is none's business", func() bool { return reach(t, p, purpose) == nil })
 		})
 	}
 }
@@ -172,10 +173,10 @@ func reach(t *testing.T, p pair, purpose link.Purpose) error {
 func TestNothingCanBeReadOnTheWay(t *testing.T) {
 	t.Parallel()
 	const secret = "hs_a-key-of-a-session-that-nobody-may-read"
-	ca := newAuthority(t)
+	ca := testutil.NewCA()
 	for name, cfg := range map[string]link.Config{
 		"key":          {GossipKey: keyA},
-		"certificates": {TLS: ca.issue(t, t.TempDir(), "node.blue", ca), ClusterName: "blue"},
+		"certificates": {TLS: issue(t, ca, t.TempDir(), "node.blue", ca), ClusterName: "blue"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -236,7 +237,7 @@ func TestLoopbackAsksForTheKeyToo(t *testing.T) {
 		if answer, _ := io.ReadAll(conn); len(answer) > 0 {
 			t.Errorf("answer = %q, want none", answer)
 		}
-		eventually(t, "the node says what to do", func() bool { return strings.Contains(book.String(), "older release") })
+		testutil.Eventually(t, "the node says what to do", func() bool { return strings.Contains(book.String(), "older release") })
 	})
 	t.Run("over TLS", func(t *testing.T) {
 		conn := dialSelfSigned(t, s.Addr())

@@ -1,15 +1,9 @@
 package link_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
-	"math/big"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,100 +13,41 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// authority signs certificates for tests.
-type authority struct {
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-}
-
-func newAuthority(t *testing.T) *authority {
+// issue writes a node's files to dir: a certificate for san from issuer, and the CA that the node trusts.
+func issue(t *testing.T, issuer *testutil.CA, dir, san string, trusted *testutil.CA) *link.TLSFiles {
 	t.Helper()
-	key := newKey(t)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test CA"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
+	files, err := issuer.Issue(dir, san, time.Now().Add(time.Hour))
+	if err := errors.Join(err, os.WriteFile(files.CA, trusted.PEM(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &authority{cert, key}
-}
-
-func newKey(t *testing.T) *ecdsa.PrivateKey {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return key
-}
-
-// issue writes a node's files into dir: a certificate that names san, signed by a, and trusting trust.
-func (a *authority) issue(t *testing.T, dir, san string, trust *authority) *link.TLSFiles {
-	t.Helper()
-	key := newKey(t)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(2), DNSNames: []string{san},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		KeyUsage:    x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, &key.PublicKey, a.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	private, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	files := &link.TLSFiles{
-		CA:   filepath.Join(dir, "ca.pem"),
-		Cert: filepath.Join(dir, "cert.pem"),
-		Key:  filepath.Join(dir, "key.pem"),
-	}
-	writePEM(t, files.CA, "CERTIFICATE", trust.cert.Raw)
-	writePEM(t, files.Cert, "CERTIFICATE", der)
-	writePEM(t, files.Key, "EC PRIVATE KEY", private)
-	return files
-}
-
-func writePEM(t *testing.T, name, kind string, der []byte) {
-	t.Helper()
-	if err := os.WriteFile(name, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	return &link.TLSFiles{CA: files.CA, Cert: files.Cert, Key: files.Key}
 }
 
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	ca, other := newAuthority(t), newAuthority(t)
+	ca, other := testutil.NewCA(), testutil.NewCA()
 	const name, san = "blue", "node.blue"
 	secured := func(node string, files *link.TLSFiles) link.Config {
 		return link.Config{Identity: as(node, "c1"), TLS: files, ClusterName: name}
 	}
-	good := func(node string) link.Config { return secured(node, ca.issue(t, t.TempDir(), san, ca)) }
+	good := func(node string) link.Config { return secured(node, issue(t, ca, t.TempDir(), san, ca)) }
 	for _, tc := range []struct {
 		name           string
 		server, client link.Config
 		ok             bool
 	}{
 		{"both good", good("b"), good("a"), true},
-		{"server of another CA", secured("b", other.issue(t, t.TempDir(), san, ca)), good("a"), false},
-		{"client of another CA", good("b"), secured("a", other.issue(t, t.TempDir(), san, ca)), false},
+		{"server of another CA", secured("b", issue(t, other, t.TempDir(), san, ca)), good("a"), false},
+		{"client of another CA", good("b"), secured("a", issue(t, other, t.TempDir(), san, ca)), false},
 		{"server without certificates", link.Config{Identity: as("b", "c1")}, good("a"), false},
 		{"client without certificates", good("b"), link.Config{Identity: as("a", "c1")}, false},
 		{"server of another cluster name", link.Config{Identity: as("b", "c1"), ClusterName: "red",
-			TLS: ca.issue(t, t.TempDir(), "node.red", ca)}, good("a"), false},
+			TLS: issue(t, ca, t.TempDir(), "node.red", ca)}, good("a"), false},
 		{"client of another cluster name", good("b"), link.Config{Identity: as("a", "c1"), ClusterName: "red",
-			TLS: ca.issue(t, t.TempDir(), "node.red", ca)}, false},
+			TLS: issue(t, ca, t.TempDir(), "node.red", ca)}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -130,15 +65,15 @@ func TestTLS(t *testing.T) {
 // The SAN is checked by each side itself, not only by the other's choice of a server name.
 func TestTLSWrongSANIsToldOnBothSides(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t)
-	server := link.Config{Identity: as("b", "c1"), ClusterName: "blue", TLS: ca.issue(t, t.TempDir(), "node.blue", ca)}
-	client := link.Config{Identity: as("a", "c1"), ClusterName: "red", TLS: ca.issue(t, t.TempDir(), "node.red", ca)}
+	ca := testutil.NewCA()
+	server := link.Config{Identity: as("b", "c1"), ClusterName: "blue", TLS: issue(t, ca, t.TempDir(), "node.blue", ca)}
+	client := link.Config{Identity: as("a", "c1"), ClusterName: "red", TLS: issue(t, ca, t.TempDir(), "node.red", ca)}
 	p := openPair(t, server, client)
 	err := p.call(t, link.PurposeRPC)
 	if !errors.Is(err, link.ErrRefused) || !strings.Contains(err.Error(), "node.red") {
 		t.Errorf("error = %v, want a refusal that names the wanted SAN", err)
 	}
-	eventually(t, "both sides log", func() bool {
+	testutil.Eventually(t, "both sides log", func() bool {
 		return strings.Contains(p.serverLog.String(), "node.blue") && strings.Contains(p.clientLog.String(), "node.red")
 	})
 }
@@ -146,12 +81,12 @@ func TestTLSWrongSANIsToldOnBothSides(t *testing.T) {
 // One node has certificates and the other one has none: both say so, whoever dials.
 func TestCertificatesOnOneSide(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t)
+	ca := testutil.NewCA()
 	certified := func(node string) link.Config {
 		return link.Config{
 			Identity:    as(node, "c1"),
 			ClusterName: "blue",
-			TLS:         ca.issue(t, t.TempDir(), "node.blue", ca),
+			TLS:         issue(t, ca, t.TempDir(), "node.blue", ca),
 			GossipKey:   keyA,
 		}
 	}
@@ -169,7 +104,7 @@ func TestCertificatesOnOneSide(t *testing.T) {
 					t.Errorf("%s: error = %v, want a refusal that says %q", purpose, err, want)
 				}
 			}
-			eventually(t, "both sides say so", func() bool {
+			testutil.Eventually(t, "both sides say so", func() bool {
 				return strings.Contains(p.serverLog.String(), want) && strings.Contains(p.clientLog.String(), want)
 			})
 		})
@@ -178,28 +113,28 @@ func TestCertificatesOnOneSide(t *testing.T) {
 
 func TestTLSWrongClientSANIsRefusedByTheServer(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t)
+	ca := testutil.NewCA()
 	dir := t.TempDir()
-	client := link.Config{Identity: as("a", "c1"), ClusterName: "blue", TLS: ca.issue(t, dir, "node.blue", ca)}
-	server := link.Config{Identity: as("b", "c1"), ClusterName: "blue", TLS: ca.issue(t, t.TempDir(), "node.blue", ca)}
+	client := link.Config{Identity: as("a", "c1"), ClusterName: "blue", TLS: issue(t, ca, dir, "node.blue", ca)}
+	server := link.Config{Identity: as("b", "c1"), ClusterName: "blue", TLS: issue(t, ca, t.TempDir(), "node.blue", ca)}
 	p := openPair(t, server, client)
-	intruder := ca.issue(t, t.TempDir(), "web.blue", ca)
+	intruder := issue(t, ca, t.TempDir(), "web.blue", ca)
 	conn := dialTLS(t, p.server.Addr(), intruder, "node.blue")
 	if _, err := conn.Read(make([]byte, 1)); err == nil {
 		t.Error("a certificate that does not name node.blue was let in")
 	}
-	eventually(t, "the server says why", func() bool { return strings.Contains(p.serverLog.String(), "node.blue") })
+	testutil.Eventually(t, "the server says why", func() bool { return strings.Contains(p.serverLog.String(), "node.blue") })
 }
 
 func TestTLSNeedsItsOwnSAN(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t)
+	ca := testutil.NewCA()
 	_, err := link.Open(
 		link.Config{
 			Listen:      "127.0.0.1:0",
 			Identity:    as("a", "c1"),
 			ClusterName: "blue",
-			TLS:         ca.issue(t, t.TempDir(), "node.red", ca),
+			TLS:         issue(t, ca, t.TempDir(), "node.red", ca),
 		},
 	)
 	if err == nil || !strings.Contains(err.Error(), "node.blue") {
@@ -209,11 +144,11 @@ func TestTLSNeedsItsOwnSAN(t *testing.T) {
 
 func TestCertificatesAreReadAgain(t *testing.T) {
 	t.Parallel()
-	oldCA, newCA := newAuthority(t), newAuthority(t)
+	oldCA, newCA := testutil.NewCA(), testutil.NewCA()
 	serverDir, clientDir := t.TempDir(), t.TempDir()
 	p := openPair(t,
-		link.Config{Identity: as("b", "c1"), ClusterName: "blue", TLS: oldCA.issue(t, serverDir, "node.blue", oldCA)},
-		link.Config{Identity: as("a", "c1"), ClusterName: "blue", TLS: oldCA.issue(t, clientDir, "node.blue", oldCA)})
+		link.Config{Identity: as("b", "c1"), ClusterName: "blue", TLS: issue(t, oldCA, serverDir, "node.blue", oldCA)},
+		link.Config{Identity: as("a", "c1"), ClusterName: "blue", TLS: issue(t, oldCA, clientDir, "node.blue", oldCA)})
 	dial := func() error {
 		conn, err := p.client.RaftStreams().Dial(raft.ServerAddress(p.server.Addr()), waitLimit)
 		if err == nil {
@@ -225,9 +160,9 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	renew := func(dir string) {
-		newCA.issue(t, dir, "node.blue", newCA)
+		issue(t, newCA, dir, "node.blue", newCA)
 		stamp := time.Now().Add(time.Minute) // a coarse file clock must not hide the change
-		for _, f := range []string{"ca.pem", "cert.pem", "key.pem"} {
+		for _, f := range []string{"ca.pem", "server.pem", "server.key"} {
 			if err := os.Chtimes(filepath.Join(dir, f), stamp, stamp); err != nil {
 				t.Fatal(err)
 			}
@@ -241,7 +176,7 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	if err := dial(); err != nil {
 		t.Errorf("both renewed: %v", err)
 	}
-	if err := os.WriteFile(filepath.Join(serverDir, "cert.pem"), []byte("half writ"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(serverDir, "server.pem"), []byte("half writ"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := dial(); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // machine is a state machine that remembers what it applied.
@@ -136,21 +137,11 @@ func stop(t *testing.T, members ...*member) {
 	}
 }
 
-// eventually waits for a fact, for a minute at most.
-func eventually(t *testing.T, what string, fact func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !fact(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("never happened: %s", what)
-		}
-	}
-}
-
 // leader waits for one of the members to lead.
 func leader(t *testing.T, members ...*member) *member {
 	t.Helper()
 	var found *member
-	eventually(t, "a leader", func() bool {
+	testutil.Eventually(t, "a leader", func() bool {
 		for _, m := range members {
 			if m.State() == raft.Leader {
 				found = m

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // slowLog is a log whose writes take time.
@@ -146,7 +147,7 @@ func TestAFollowerGetsWhatItMissedEarly(t *testing.T) {
 			}
 			network.Heal()
 		}
-		eventually(t, "the follower has all", func() bool { return late.state.last() == string([]byte{19}) })
+		testutil.Eventually(t, "the follower has all", func() bool { return late.state.last() == string([]byte{19}) })
 	})
 }
 
@@ -175,7 +176,7 @@ func TestAFollowerThatLostItsLogGetsItAgain(t *testing.T) {
 		if err := lead.Apply([]byte("after"), time.Second).Error(); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the follower has all", func() bool { return again.state.all() == lead.state.all() })
+		testutil.Eventually(t, "the follower has all", func() bool { return again.state.all() == lead.state.all() })
 	})
 }
 
@@ -229,7 +230,7 @@ func TestALeaderThatDiesWhileItWrites(t *testing.T) {
 		if lost.Error() == nil {
 			t.Error("the entry of the old leader is called done")
 		}
-		eventually(t, "one history", func() bool {
+		testutil.Eventually(t, "one history", func() bool {
 			for _, m := range members {
 				if m.state.last() != "after it" {
 					return false

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 var (
@@ -155,7 +156,7 @@ func (h *history) replace(s *server) {
 }
 
 func (h *history) change(done func() bool, do func(lead *life)) {
-	eventually(h.T, "the members have changed", func() bool {
+	testutil.Eventually(h.T, "the members have changed", func() bool {
 		if lead := h.leader(); !done() && lead != nil {
 			do(lead)
 			time.Sleep(time.Second / 2)
@@ -183,7 +184,7 @@ func (h *history) leader() *life {
 // agree waits until all have applied the same, and checks it.
 func (h *history) agree() {
 	const last = "last"
-	eventually(h.T, "one history", func() bool {
+	testutil.Eventually(h.T, "one history", func() bool {
 		if lead := h.leader(); lead != nil {
 			lead.Apply([]byte(last), time.Second)
 		}

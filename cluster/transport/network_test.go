@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestPartitionAndHeal(t *testing.T) {
@@ -31,7 +32,7 @@ func TestPartitionAndHeal(t *testing.T) {
 			t.Error("the minority took a write")
 		}
 		network.Heal()
-		eventually(t, "the old leader catches up", func() bool { return old.state.last() == "kept" })
+		testutil.Eventually(t, "the old leader catches up", func() bool { return old.state.last() == "kept" })
 	})
 }
 
@@ -48,7 +49,7 @@ func TestNodeComesBackUnderItsAddress(t *testing.T) {
 		}
 		back := start(t, network.Join(gone.addr), nil)
 		defer stop(t, append(without(members, gone), back)...)
-		eventually(t, "the node catches up", func() bool { return back.state.last() == "meanwhile" })
+		testutil.Eventually(t, "the node catches up", func() bool { return back.state.last() == "meanwhile" })
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // hashicorp/consul#6852, hashicorp/vault#8547: raft reports its leadership from its main loop. The guard takes each
@@ -48,9 +49,9 @@ func TestNoReportIsLostWhileTheConsumerStalls(t *testing.T) {
 		for i := range uint64(changes) {
 			leader(t, observed)
 			network.Isolate("a")
-			eventually(t, "the leader steps down", func() bool { return observed.State() != raft.Leader })
+			testutil.Eventually(t, "the leader steps down", func() bool { return observed.State() != raft.Leader })
 			network.Heal()
-			eventually(t, "the reports", func() bool { _, count := notifications.Leading(); return count >= 2*i+2 })
+			testutil.Eventually(t, "the reports", func() bool { _, count := notifications.Leading(); return count >= 2*i+2 })
 		}
 		leader(t, observed)
 		synctest.Wait()

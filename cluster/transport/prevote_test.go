@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // A node that is cut off must not raise its term: when it came back it would unseat the leader. Raft's pre-vote sees to
@@ -30,7 +31,7 @@ func TestPreVoteStaysOn(t *testing.T) {
 				first := leader(t, members...)
 				lost := without(members, first)[0]
 				term := first.CurrentTerm()
-				eventually(t, "the term everywhere", func() bool { return lost.CurrentTerm() == term })
+				testutil.Eventually(t, "the term everywhere", func() bool { return lost.CurrentTerm() == term })
 
 				network.Isolate(lost.addr)
 				time.Sleep(time.Minute)

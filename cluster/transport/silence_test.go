@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // awayFor is long enough for raft's pauses to reach their greatest length, 10.24 s: they double from 10 ms.
@@ -48,7 +49,7 @@ func TestAFollowerThatWasAwayGetsTheLogAtOnce(t *testing.T) {
 		if took := time.Since(back); took > time.Second {
 			t.Errorf("the first write took %v", took)
 		}
-		eventually(t, "the member that is back has all", func() bool { return away.state.last() == "last" })
+		testutil.Eventually(t, "the member that is back has all", func() bool { return away.state.last() == "last" })
 	})
 }
 
@@ -67,7 +68,7 @@ func TestNobodyWaitsForAFollowerInVain(t *testing.T) {
 		},
 		"leadership is lost": func(t *testing.T, n *transport.Network, lead, _, _ *member) error {
 			n.Isolate(lead.addr)
-			eventually(t, "the leader steps down", func() bool { return lead.State() != raft.Leader })
+			testutil.Eventually(t, "the leader steps down", func() bool { return lead.State() != raft.Leader })
 			return nil
 		},
 	} {

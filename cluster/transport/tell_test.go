@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // Without further entries a follower learns of a commit after CommitTimeout; a leader that tells it does not wait for
@@ -36,7 +37,7 @@ func TestTellCommitDoesNotWaitForCommitTimeout(t *testing.T) {
 				if tell {
 					transports[lead.addr].TellCommit(lead.CurrentTerm(), lead.CommitIndex())
 				}
-				eventually(t, "all have applied", func() bool {
+				testutil.Eventually(t, "all have applied", func() bool {
 					for _, m := range members {
 						if m.state.last() != "one" {
 							return false

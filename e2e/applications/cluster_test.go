@@ -1,3 +1,5 @@
+//go:build integration
+
 package applications_test
 
 import (
@@ -13,13 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/freeport"
-	"github.com/hydrastore/hydrastore/e2e/program"
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // hydrastore is the path of the program under test, built when the first test asks.
-var hydrastore = sync.OnceValues(func() (string, error) { return program.Hydrastore(programs) })
+var hydrastore = sync.OnceValues(func() (string, error) { return testutil.BuildHydrastore(programs) })
 
 // cluster is nodes of Hydrastore that speak the Redis protocol. They end with the test.
 type cluster struct {
@@ -44,7 +44,7 @@ func startCluster(t *testing.T, n int) *cluster {
 
 func startClusterWith(t *testing.T, n int, heartbeatTimeout time.Duration) *cluster {
 	t.Helper()
-	thorough.Processes(t, nil)
+	testutil.SkipIfShort(t)
 	c := &cluster{t: t, nodes: make([]server, n), heartbeatTimeout: heartbeatTimeout}
 	var peers []string
 	for i := range c.nodes {
@@ -72,7 +72,7 @@ func (n *server) start(t *testing.T) {
 
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	address, err := freeport.Address()
+	address, err := testutil.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,8 +21,5 @@
 //
 // TestLogins_LogoutAndRevokeHold drives whole login stacks and generates docs/tested-applications.md.
 //
-// scripts/ci-deps installs the libraries in pinned versions outside of the tree. A test without its runtime or
-// libraries is skipped, and fails with HYDRASTORE_E2E=require.
-//
-// HYDRASTORE_E2E_USERS says how many users a shop has while nodes are killed (50; 200 where all is required).
+// scripts/ci-deps installs the libraries in pinned versions outside of the tree. The tests need -tags integration.
 package applications

@@ -1,3 +1,5 @@
+//go:build integration
+
 package applications_test
 
 import (
@@ -15,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // TestLeaderDiesUnderAShop kills the leader, and later another node, under users of an Express shop behind HAProxy.
@@ -30,13 +32,10 @@ func TestLeaderDiesUnderAShop(t *testing.T) {
 		{"node/express", 1},         // node-redis does not
 	} {
 		t.Run(c.folder, func(t *testing.T) {
-			if !thorough.Wanted() { // CI measures times, one after the other
-				t.Parallel()
-			}
 			nodes := startClusterWith(t, 3, 500*time.Millisecond)
 			address := behindHAProxy(t, nodes, nodes.add(t, "shop")[0])
 			shop := clientOf(t, c.folder).start(t, []string{address, address})
-			crowd := startCrowd(t, shop, thorough.Setting(t, "HYDRASTORE_E2E_USERS", 50, 200))
+			crowd := startCrowd(t, shop, 200)
 			crowd.awaitClicks(3)
 			var kills []time.Time
 			for range 2 {
@@ -84,7 +83,7 @@ func behindHAProxy(t *testing.T, c *cluster, application string) string {
 	if err != nil {
 		path, err = exec.LookPath("/usr/sbin/haproxy")
 	}
-	thorough.Processes(t, err)
+	testutil.RequireExternal(t, err)
 	config, err := filepath.Abs("../../deploy/haproxy.cfg")
 	if err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package applications_test
 
 import (
@@ -11,7 +13,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // framework is an application that keeps everything at one Redis URL: sessions, cache, rate limits, locks and queues.
@@ -98,7 +100,7 @@ func TestFrameworks_OverHydrastore(t *testing.T) {
 func (f framework) run(t *testing.T, urls []string) {
 	t.Helper()
 	command, err := f.command(t, f.folder)
-	thorough.Processes(t, err)
+	testutil.RequireExternal(t, err)
 	command.Env = slices.Concat(command.Environ(), f.env, []string{"TMPDIR=" + t.TempDir()})
 	f.scenario(t, startSite(t, command, urls[:f.processes]))
 }
@@ -155,7 +157,7 @@ func (a *application) incidents(t *testing.T, urls []string) (others []incident)
 			t.Fatal("XLEN is supported: choose another marker")
 		}
 	}
-	eventually(t, func() error {
+	testutil.Eventually(t, "the expected state", func() error {
 		var shown struct {
 			Usage struct{ Incidents []incident }
 		}

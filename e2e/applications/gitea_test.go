@@ -1,3 +1,5 @@
+//go:build integration
+
 package applications_test
 
 import (
@@ -8,15 +10,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // gitea starts the unmodified Gitea that scripts/ci-deps has installed.
 func gitea(_ *testing.T, folder string) (*exec.Cmd, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return nil, err
-	}
-	bin := filepath.Join(cache, "hydrastore-tools", "gitea", "bin")
+	bin := testutil.ToolPath("gitea", "bin")
 	for _, program := range []string{filepath.Join(bin, "gitea"), "curl"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return nil, fmt.Errorf("%w: scripts/ci-deps installs it", err)
@@ -51,7 +51,7 @@ func giteaScenario(t *testing.T, s *site) {
 	for _, title := range []string{"apples", "oranges"} {
 		b.wantContains(form("/ann/shop/issues/new", "title=Order+"+title), "/ann/shop/issues/")
 	}
-	eventually(t, func() error { // issues reach the search index through a queue
+	testutil.Eventually(t, "the expected state", func() error { // issues reach the search index through a queue
 		found := b.wantContains("GET /api/v1/repos/ann/shop/issues?q=oranges", "[")
 		if !strings.Contains(found, "Order oranges") || strings.Contains(found, "Order apples") {
 			return fmt.Errorf("search: got %s, want the issue about oranges only", found)

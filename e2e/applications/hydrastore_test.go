@@ -1,3 +1,5 @@
+//go:build integration
+
 package applications_test
 
 import (
@@ -11,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // TestClientsOverHydrastore runs each application once for each node of a cluster. Every page comes from the next node.
@@ -181,6 +183,6 @@ func (c client) flags() (flags []string) {
 func (c client) start(t *testing.T, addresses []string) *site {
 	t.Helper()
 	command, err := c.command(t, c.folder)
-	thorough.Processes(t, err)
+	testutil.RequireExternal(t, err)
 	return startSite(t, command, addresses)
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package applications_test
 
 import (
@@ -5,16 +7,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // installed returns the folder outside of the tree where scripts/ci-deps has installed the packages of an application.
 // lock is the file with their versions. It must be the same in both places.
 func installed(folder, lock string) (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(cache, "hydrastore-tools", "applications", folder)
+	dir := testutil.ToolPath("applications", folder)
 	want, err := os.ReadFile(filepath.Join("testdata", folder, lock))
 	if err != nil {
 		return "", err

@@ -1,3 +1,5 @@
+//go:build integration
+
 package applications_test
 
 import (
@@ -15,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // The states of a browser, as the table shows them.
@@ -59,7 +61,7 @@ func (s loginStack) deploy(t *testing.T, storeURL string) *deployment {
 func (d *deployment) serve(launch launcher, env []string) *site {
 	d.t.Helper()
 	command, err := launch(d.t)
-	thorough.Processes(d.t, err)
+	testutil.RequireExternal(d.t, err)
 	address := freeAddress(d.t)
 	_, port, _ := strings.Cut(address, ":")
 	command.Env = append(append(command.Environ(), env...), "PORT="+port, "TMPDIR="+d.t.TempDir())

@@ -1,12 +1,15 @@
+//go:build integration
+
 package applications_test
 
 import (
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // loginStack is an application or framework with its own login code. Requests have the syntax of browser.follow.
@@ -180,10 +183,9 @@ func shared(command func(*testing.T, string) (*exec.Cmd, error), folder string) 
 // script starts a file of testdata/logins with the packages that scripts/test-applications has installed.
 func script(file string) launcher {
 	return func(*testing.T) (*exec.Cmd, error) {
-		cache, err := os.UserCacheDir()
-		packages := filepath.Join(cache, "hydrastore-tools", "applications", "logins", filepath.Dir(file))
+		packages := testutil.ToolPath("applications", "logins", filepath.Dir(file))
 		command := exec.Command("sh", "../run.sh", filepath.Base(file), packages)
 		command.Dir = filepath.Join("testdata", "logins", filepath.Dir(file))
-		return command, err
+		return command, nil
 	}
 }

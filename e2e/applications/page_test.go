@@ -1,3 +1,5 @@
+//go:build integration
+
 package applications_test
 
 import (
@@ -32,7 +34,7 @@ func TestLibrariesPage(t *testing.T) {
 		return
 	}
 	if string(text) != want {
-		t.Errorf("the table is not what is tested. Run: go test ./e2e/applications -run TestLibrariesPage -update\n%s",
+		t.Errorf("the table is not what is tested. Run: go test -tags integration ./e2e/applications -run TestLibrariesPage -update\n%s",
 			librariesTable())
 	}
 }

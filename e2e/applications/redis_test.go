@@ -1,10 +1,12 @@
+//go:build integration
+
 package applications_test
 
 import (
 	"slices"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
@@ -13,7 +15,7 @@ import (
 func plainRedis(t *testing.T) []string {
 	t.Helper()
 	_, err := redistest.Path()
-	thorough.Processes(t, err)
+	testutil.RequireExternal(t, err)
 	const name, key = "shop", "harbour-4-quartz-linnet"
 	server, err := redistest.Start(t.Context(), t.TempDir(), redistest.Options{
 		Lines: []string{"user default on >" + key + " ~* &* +@all", "user " + name + " on >" + key + " ~* &* +@all"},

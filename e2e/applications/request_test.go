@@ -1,3 +1,5 @@
+//go:build integration
+
 package applications_test
 
 import (
@@ -7,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"testing"
-	"time"
 )
 
 // response is the final one, after redirects. If there was none, status is 0 and body is the error.
@@ -106,20 +106,6 @@ func (b *browser) wantUser(user string) {
 	for range b.site.addresses {
 		if got := b.view().User; got != user {
 			b.t.Fatalf("got user %q, want %q", got, user)
-		}
-	}
-}
-
-// eventually polls until check returns nil.
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
 		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package applications_test
 
 import (
@@ -6,6 +8,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const defaultLogin, defaultLogout = "POST /login?user=%s", "POST /logout"
@@ -128,7 +132,7 @@ func springScenario(t *testing.T, s *site) {
 	awaitEvents := func(want string) {
 		t.Helper()
 		for i := range s.addresses {
-			eventually(t, func() error { return b.pinned(i).compare("GET /events", want) })
+			testutil.Eventually(t, "the expected state", func() error { return b.pinned(i).compare("GET /events", want) })
 		}
 	}
 	awaitEvents("SessionDeletedEvent bob")

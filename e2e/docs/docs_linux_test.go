@@ -11,8 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/program"
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // stays matches commands that run until they are stopped, and says whether they listen.
@@ -31,8 +30,10 @@ var leftOut = map[string]int{
 // TestPages runs every command of each page.
 func TestPages(t *testing.T) {
 	t.Parallel()
-	thorough.Processes(t, missing(t, "ip ss ps curl"))
-	binary, err := program.Hydrastore(t.TempDir())
+	for _, program := range []string{"ip", "ss", "ps", "curl", "node", "prometheus", "redis-server"} {
+		testutil.RequireProgram(t, program)
+	}
+	binary, err := testutil.BuildHydrastore(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,11 +88,6 @@ type server struct {
 
 func (r *reader) read() {
 	blocks := readPage(r.t, r.path)
-	for _, b := range blocks {
-		if b.language == "sh" || b.language == "console" {
-			thorough.Processes(r.t, missing(r.t, b.text))
-		}
-	}
 	var b block
 	for _, b = range blocks {
 		switch {

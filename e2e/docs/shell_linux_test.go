@@ -8,14 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // patience bounds one command; a busy machine needs more than a good run.
@@ -46,7 +45,7 @@ func startShell(t *testing.T, binary string) *shell {
 		t.Fatal(err)
 	}
 	bash := exec.Command("bash", "--noprofile", "--norc", "-c", shellScript, "bash", repository, s.folder)
-	bash.Env = append(goEnvironment(t), "LC_ALL=C.UTF-8", "TOOLS="+tools(t),
+	bash.Env = append(goEnvironment(t), "LC_ALL=C.UTF-8", "TOOLS="+testutil.ToolPath(),
 		"PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	bash.ExtraFiles = []*os.File{codes}
 	bash.SysProcAttr = &syscall.SysProcAttr{
@@ -61,7 +60,7 @@ func startShell(t *testing.T, binary string) *shell {
 		t.Fatal(err)
 	}
 	if err := bash.Start(); err != nil {
-		thorough.Processes(t, fmt.Errorf("this machine allows no namespaces, so pages cannot run: %w", err))
+		t.Skipf("this machine allows no namespaces, so pages cannot run: %v", err)
 	}
 	codes.Close()
 	s.typed = typed
@@ -98,37 +97,6 @@ func goEnvironment(t *testing.T) []string {
 		environ = append(environ, names[i]+"="+value)
 	}
 	return environ
-}
-
-// tools is the folder of what scripts/ci-deps has installed.
-func tools(t *testing.T) string {
-	t.Helper()
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return filepath.Join(cache, "hydrastore-tools")
-}
-
-// missing looks for programs that commands name, and that not every machine has. It returns an error that says what to
-// do if one is not installed.
-func missing(t *testing.T, commands string) error {
-	t.Helper()
-	for _, program := range []string{"ip", "ss", "ps", "curl", "node", "prometheus", "redis-server"} {
-		if !regexp.MustCompile(`(?m)(^|\s)` + program + `(\s|$)`).MatchString(commands) {
-			continue
-		}
-		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("%w: scripts/ci-deps installs it", err)
-		}
-	}
-	folders := map[string]string{"npm install": "applications/node/express", "dynalite": "dynalite-4.0.0"}
-	for command, folder := range folders {
-		if _, err := os.Stat(filepath.Join(tools(t), folder)); err != nil && strings.Contains(commands, command) {
-			return fmt.Errorf("%w: scripts/ci-deps installs it", err)
-		}
-	}
-	return nil
 }
 
 // run types a command. It returns the exit code, and the file with the output.

@@ -12,7 +12,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
-	"github.com/hydrastore/hydrastore/internal/devicetest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -41,17 +41,17 @@ func proofWith(t *testing.T, algorithm jose.SignatureAlgorithm, key any, kind st
 
 func TestDevicesProveThemselves(t *testing.T) {
 	t.Parallel()
-	ada, eve := devicetest.New(), devicetest.New()
+	ada, eve := testutil.NewDevice(), testutil.NewDevice()
 	key, challenge, err := auth.NewDevice(ada.Register("first"))
 	if err != nil || challenge != "first" {
 		t.Fatalf("register: got %q, %v", challenge, err)
 	}
-	if challenge, err := auth.VerifyDevice(key, ada.Answer("second")); err != nil || challenge != "second" {
+	if challenge, err := auth.VerifyDevice(key, ada.Refresh("second")); err != nil || challenge != "second" {
 		t.Errorf("a good proof: got %q, %v", challenge, err)
 	}
 	// The key that comes with a later proof counts for nothing.
 	for name, token := range map[string]string{
-		"another key": eve.Answer("second"), "which it brings": eve.Register("second"),
+		"another key": eve.Refresh("second"), "which it brings": eve.Register("second"),
 	} {
 		if _, err := auth.VerifyDevice(key, token); err == nil {
 			t.Errorf("%s: no error", name)
@@ -92,7 +92,7 @@ func TestOnlyStrongProofsOfDevicesCount(t *testing.T) {
 		),
 		"no signature":    good[:strings.LastIndexByte(good, '.')+1],
 		"another payload": header + ".eyJqdGkiOiJ5In0" + rest[strings.IndexByte(rest, '.'):],
-		"no key":          devicetest.New().Answer("x"),
+		"no key":          testutil.NewDevice().Refresh("x"),
 	} {
 		if _, _, err := auth.NewDevice(token); err == nil {
 			t.Errorf("%s: no error", name)

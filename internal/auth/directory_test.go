@@ -16,10 +16,9 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/auth/slapdtest"
-	"github.com/hydrastore/hydrastore/internal/pausetest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -27,7 +26,7 @@ import (
 func startSlapd(t *testing.T) *slapdtest.Server {
 	t.Helper()
 	_, err := slapdtest.Path()
-	thorough.Processes(t, err)
+	testutil.RequireExternal(t, err)
 	s, err := slapdtest.Start(t.Context(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -287,7 +286,7 @@ func TestAFrozenServerIsPassedOver(t *testing.T) {
 	if err := login(); err != nil {
 		t.Fatal(err)
 	}
-	if err := pausetest.Pause(one.Process()); err != nil {
+	if err := testutil.Pause(one.Process()); err != nil {
 		t.Fatal(err)
 	}
 	if err := login(); err != nil {
@@ -388,11 +387,11 @@ func TestASlowDirectoryIsBounded(t *testing.T) {
 	warm := openLDAP(t, stopped)
 	warm.Timeout = timeout
 	frozen := newDirectory(t, warm)
-	eventually(t, func() bool {
+	testutil.Eventually(t, "the expected state", func() bool {
 		_, err := frozen.Authenticate(t.Context(), "ada", "ada"+slapdtest.Password)
 		return err == nil
 	})
-	if err := pausetest.Pause(stopped.Process()); err != nil {
+	if err := testutil.Pause(stopped.Process()); err != nil {
 		t.Fatal(err)
 	}
 	silent := func(c auth.DirectoryConfig, scheme string) *auth.Directory {
@@ -415,15 +414,6 @@ func TestASlowDirectoryIsBounded(t *testing.T) {
 		cancel()
 		if _, err := d.Authenticate(ctx, "ada", "x"); outcome(err) != "unknown" {
 			t.Errorf("%s, caller gone: got %s (%v)", name, outcome(err), err)
-		}
-	}
-}
-
-func eventually(t *testing.T, ask func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !ask(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("waited in vain")
 		}
 	}
 }

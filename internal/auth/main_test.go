@@ -4,11 +4,10 @@ import (
 	"os"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/internal/leaktest"
-	"github.com/hydrastore/hydrastore/internal/testparallel"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
-	testparallel.Run(8)
-	os.Exit(leaktest.Verify(m))
+	testutil.SetParallel(8)
+	os.Exit(testutil.VerifyNoLeaks(m))
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/keyspace/script"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
@@ -158,7 +158,7 @@ func TestRun_MatchesExamples(t *testing.T) {
 func TestExamples_MatchRedis(t *testing.T) {
 	t.Parallel()
 	_, err := redistest.Path()
-	thorough.Processes(t, err)
+	testutil.RequireExternal(t, err)
 	server, err := redistest.Start(t.Context(), t.TempDir(), redistest.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -94,16 +95,6 @@ func readFile(t *testing.T, path string) []byte {
 		t.Fatal(err)
 	}
 	return text
-}
-
-// eventually waits for a condition that another goroutine makes true.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not after 30 s", what)
-		}
-	}
 }
 
 // some are a few places from i on.
@@ -237,7 +228,7 @@ func live(t *testing.T, r *rand.Rand, dir string, sizes []int, from, to uint64, 
 		}
 	}
 	if r.IntN(2) == 0 { // let some of it be written
-		eventually(t, "the queue to empty", func() bool { return trail.Metrics().Waiting == 0 })
+		testutil.Eventually(t, "the queue to empty", func() bool { return trail.Metrics().Waiting == 0 })
 	}
 	if gracefully {
 		closeTrail(t, trail)
@@ -394,7 +385,7 @@ func TestWhatDoesNotFitIsCountedInAGap(t *testing.T) {
 		t.Errorf("%d lines wait, at most %d may", w, most)
 	}
 	v.set(false)
-	eventually(
+	testutil.Eventually(
 		t,
 		"the gap",
 		func() bool { return bytes.Contains(v.bytes(), []byte(`"gap"`)) && trail.Metrics().Waiting == 0 },
@@ -430,7 +421,7 @@ func TestAFailedWriteIsTriedAgain(t *testing.T) {
 	c.File, c.Output = audit.Stdout, v
 	trail := open(t, c)
 	trail.Entry(1, start, events(1, 3))
-	eventually(t, "the lines", func() bool { return trail.Metrics().Written == 3 })
+	testutil.Eventually(t, "the lines", func() bool { return trail.Metrics().Written == 3 })
 	closeTrail(t, trail)
 	wantPlaces(t, linesOf(t, v.bytes()), []place{{1, 0}, {1, 1}, {1, 2}})
 	if f := trail.Metrics(); f.Failed != 3 || f.Lost != 0 {
@@ -481,7 +472,7 @@ func TestAfterEachRestartOnStandardOutput(t *testing.T) {
 			want = append(want, place{index, 0})
 		}
 		// No good end: what a killed process leaves is on disk once the mark is.
-		eventually(t, "the mark", func() bool { return markOf(t, filepath.Dir(c.Mark)).Index == 5*(run+1) })
+		testutil.Eventually(t, "the mark", func() bool { return markOf(t, filepath.Dir(c.Mark)).Index == 5*(run+1) })
 		defer func() { closeTrail(t, trail) }()
 	}
 	wantPlaces(t, linesOf(t, v.bytes()), want)
@@ -495,7 +486,7 @@ func TestReopenLetsGoOfARenamedFile(t *testing.T) {
 	trail := open(t, c)
 	trail.Entry(1, start, events(1, 2))
 	old := filepath.Join(dir, "audit.log.1")
-	eventually(t, "the first lines", func() bool { return trail.Metrics().Written == 2 })
+	testutil.Eventually(t, "the first lines", func() bool { return trail.Metrics().Written == 2 })
 	if err := os.Rename(c.File, old); err != nil {
 		t.Fatal(err)
 	}

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -43,7 +43,7 @@ func TestARevocationOfManySaysWhatMayBeDone(t *testing.T) {
 			answer := make(chan error, 1)
 			go func() { answer <- failed(m.RevokeListed(ctx, ids)) }()
 			if test.ended > 0 {
-				eventually(t, "the first one to be done", func() error {
+				testutil.Eventually(t, "the first one to be done", func() error {
 					if m.Live() > 0 {
 						return errors.New("its session lives")
 					}
@@ -91,25 +91,10 @@ func failed[T any](_ T, err error) error { return err }
 // awaitWaiting waits until so many commands wait for an answer, and others to be sent.
 func awaitWaiting(t *testing.T, l *nodetest.Log, sent, queued int) {
 	t.Helper()
-	eventually(t, "the commands to wait", func() error {
+	testutil.Eventually(t, "the commands to wait", func() error {
 		if a, b := l.Waiting(); a != sent || b != queued {
 			return errors.New(fmt.Sprint(a, " wait for an answer and ", b, " to be sent"))
 		}
 		return nil
 	})
-}
-
-// eventually asks again until there is no error, at most for patience.
-func eventually(t *testing.T, what string, ask func() error) {
-	t.Helper()
-	const patience = time.Minute
-	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
-		err := ask()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("waited %v for %s: %v", patience, what, err)
-		}
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -241,7 +242,7 @@ func policiesInUse(e *env) {
 	e.code("delete it again", err, session.CodeNotFound)
 	_, err = e.s.Logout(e.Context(), with(i))
 	e.ok("log out", err)
-	eventually(e, "deletion after the last session has ended", func() bool {
+	testutil.Eventually(e, "deletion after the last session has ended", func() bool {
 		_, err := e.s.DeletePolicy(e.Context(), e.admin, "web")
 		return err == nil
 	})

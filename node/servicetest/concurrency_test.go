@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -112,7 +113,7 @@ func (e *env) users(i session.Issued) (stop func()) {
 			}
 		})
 	}
-	eventually(e, "uses under way", func() bool { return uses.Load() > 12 })
+	testutil.Eventually(e, "uses under way", func() bool { return uses.Load() > 12 })
 	return func() { cancel(); work.Wait() }
 }
 

@@ -3,14 +3,14 @@ package servicetest_test
 import (
 	"time"
 
-	"github.com/hydrastore/hydrastore/internal/devicetest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // cookieLife is how long the cookie of a bound session lives here.
 const cookieLife = session.DefaultDeviceCookie
 
-func (e *env) bindTo(d *devicetest.Device, i session.Issued) session.Issued {
+func (e *env) bindTo(d *testutil.Device, i session.Issued) session.Issued {
 	e.Helper()
 	bound, err := e.other.BindDevice(e.Context(), session.Call{}, session.DeviceProof{Token: d.Register(i.Registration)})
 	e.ok("bind the session", err)
@@ -22,7 +22,7 @@ func (e *env) bindTo(d *devicetest.Device, i session.Issued) session.Issued {
 }
 
 // refresh asks for the next key as a browser does: without a proof first.
-func (e *env) refresh(on session.Service, d *devicetest.Device, i session.Issued) session.Issued {
+func (e *env) refresh(on session.Service, d *testutil.Device, i session.Issued) session.Issued {
 	e.Helper()
 	asked, err := on.RefreshDevice(e.Context(), session.Call{}, session.DeviceProof{Session: i.ID})
 	e.ok("ask for a challenge", err)
@@ -30,7 +30,7 @@ func (e *env) refresh(on session.Service, d *devicetest.Device, i session.Issued
 		e.Fatalf("an answer without proof: %+v", asked)
 	}
 	answer, err := on.RefreshDevice(
-		e.Context(), session.Call{}, session.DeviceProof{Session: i.ID, Token: d.Answer(asked.Challenge)},
+		e.Context(), session.Call{}, session.DeviceProof{Session: i.ID, Token: d.Refresh(asked.Challenge)},
 	)
 	e.ok("refresh", err)
 	if answer.Challenge != "" || answer.ID != i.ID {
@@ -41,7 +41,7 @@ func (e *env) refresh(on session.Service, d *devicetest.Device, i session.Issued
 
 func boundDevices(e *env) {
 	e.policy("web", session.PolicyChange{DeviceBound: ptr(session.DeviceOffer), IdleTimeout: ptr(2 * time.Hour)})
-	device := devicetest.New()
+	device := testutil.NewDevice()
 	first := e.under("ada", "web")
 	second := e.bindTo(device, first)
 	e.alive("the log-in's key, in requests under way", first)
@@ -80,7 +80,7 @@ func wrongDevices(e *env) {
 	if plain := e.vouched(session.Login{User: "ada"}); plain.Registration != "" {
 		e.Errorf("a session of another policy can be bound")
 	}
-	device, thief := devicetest.New(), devicetest.New()
+	device, thief := testutil.NewDevice(), testutil.NewDevice()
 	i := e.under("ada", "web")
 	refused := func(what, token string) {
 		e.Helper()
@@ -95,10 +95,10 @@ func wrongDevices(e *env) {
 
 	asked, err := e.s.RefreshDevice(e.Context(), session.Call{}, session.DeviceProof{Session: i.ID})
 	e.ok("ask for a challenge", err)
-	stolen := session.DeviceProof{Session: i.ID, Token: thief.Answer(asked.Challenge)}
+	stolen := session.DeviceProof{Session: i.ID, Token: thief.Refresh(asked.Challenge)}
 	_, err = e.s.RefreshDevice(e.Context(), session.Call{}, stolen)
 	e.code("another device's proof", err, session.CodeUnauthenticated)
-	proof := session.DeviceProof{Session: i.ID, Token: device.Answer(asked.Challenge)}
+	proof := session.DeviceProof{Session: i.ID, Token: device.Refresh(asked.Challenge)}
 	answer, err := e.s.RefreshDevice(e.Context(), session.Call{}, proof)
 	e.ok("refresh", err)
 	again, err := e.other.RefreshDevice(e.Context(), session.Call{}, proof) // as a browser does that got no answer
@@ -110,7 +110,7 @@ func wrongDevices(e *env) {
 	e.alive("the key before", bound)
 	e.pass(session.DeviceChallengeLifetime)
 	late, err := e.s.RefreshDevice(
-		e.Context(), session.Call{}, session.DeviceProof{Session: i.ID, Token: device.Answer(again.Challenge)},
+		e.Context(), session.Call{}, session.DeviceProof{Session: i.ID, Token: device.Refresh(again.Challenge)},
 	)
 	e.ok("an old challenge", err)
 	if late.Challenge == "" {
@@ -121,7 +121,7 @@ func wrongDevices(e *env) {
 func requiredDevices(e *env) {
 	e.policy("web", session.PolicyChange{DeviceBound: ptr(session.DeviceRequire)})
 	able, unable := e.under("ada", "web"), e.under("bob", "web")
-	bound := e.bindTo(devicetest.New(), able)
+	bound := e.bindTo(testutil.NewDevice(), able)
 	e.alive("before the time to register is over", unable)
 	e.pass(session.DeviceRegistrationTime)
 	e.alive("a bound session", bound)

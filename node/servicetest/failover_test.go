@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
@@ -57,7 +58,7 @@ func TestFailoverWithAReplicaToSpare(t *testing.T) {
 	l := startLedger(t, behind(g, 1, 500*time.Millisecond))
 	l.await(t, "load", &l.logouts, 20)
 	g.Master.Stop()
-	eventually(t, "a replica takes the master's place", func() bool {
+	testutil.Eventually(t, "a replica takes the master's place", func() bool {
 		master, _ := g.Roles(t.Context())
 		return master != nil && master != g.Master
 	})
@@ -99,7 +100,7 @@ func TestClusterFailover(t *testing.T) {
 		l.await(t, "load", &l.logouts, 20)
 		master, replica := logMembers(t, c)
 		master.Stop()
-		eventually(t, "the replica takes the master's place", func() bool { return replica.Says(t.Context(), "role:master") })
+		testutil.Eventually(t, "the replica takes the master's place", func() bool { return replica.Says(t.Context(), "role:master") })
 		if replicas == 0 {
 			l.await(t, "load without the killed one", &l.logouts, 20)
 		}
@@ -130,7 +131,7 @@ func logMembers(t *testing.T, c *redistest.Cluster) (master, replica *redistest.
 
 func awaitFailover(t *testing.T, g *redistest.Guarded, to *redistest.Server) {
 	t.Helper()
-	eventually(
+	testutil.Eventually(
 		t,
 		"the replica takes the master's place",
 		func() bool { master, _ := g.Roles(t.Context()); return master == to },

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/session"
@@ -130,7 +131,7 @@ func (l *ledger) refuse(ctx context.Context, err error) {
 func (l *ledger) await(t *testing.T, what string, count *atomic.Int64, more int64) {
 	t.Helper()
 	from := count.Load()
-	eventually(t, what, func() bool { return count.Load() >= from+more })
+	testutil.Eventually(t, what, func() bool { return count.Load() >= from+more })
 }
 
 // lost counts the acknowledged log-ins and log-outs that are not so. Call it when no call is under way.
@@ -139,7 +140,7 @@ func (l *ledger) lost(t *testing.T) (logins, logouts int) {
 	for _, f := range l.outcomes {
 		var answers [2]session.Code
 		for i, n := range l.nodes {
-			eventually(t, "an answer", func() bool { // a replica may be away for a moment again
+			testutil.Eventually(t, "an answer", func() bool { // a replica may be away for a moment again
 				_, err := n.Look(t.Context(), session.Call{Key: f.issued.Key})
 				answers[i] = session.CodeOf(err)
 				return err == nil || answers[i] == session.CodeUnauthenticated

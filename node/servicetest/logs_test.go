@@ -11,13 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/freeport"
-	"github.com/hydrastore/hydrastore/e2e/thorough"
 	"github.com/hydrastore/hydrastore/internal/auth"
-	"github.com/hydrastore/hydrastore/internal/dynamodbtest"
-	"github.com/hydrastore/hydrastore/internal/testparallel"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
@@ -30,7 +28,7 @@ const (
 
 func TestMain(m *testing.M) {
 	redis.LogTo(slog.New(slog.DiscardHandler))
-	testparallel.Run(thorough.Count(16, 8)) // they wait for the disk most of the time, but not under CI's race detector
+	testutil.SetParallel(testutil.Count(16, 8)) // they wait for the disk most of the time, but not under CI's race detector
 	os.Exit(m.Run())
 }
 
@@ -159,7 +157,7 @@ func raft(n int) starter {
 		t.Helper()
 		var addresses []string
 		for range n {
-			address, err := freeport.Address()
+			address, err := testutil.FreeAddress()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -227,7 +225,7 @@ func ready(t testing.TB, clock *clock, nodes ...*node.Node) servers {
 	})
 	on := servers{clock: clock}
 	for _, n := range nodes {
-		eventually(t, "ready", func() bool { return n.Ready(false) == nil })
+		testutil.Eventually(t, "ready", func() bool { return n.Ready(false) == nil })
 		on.services = append(on.services, n)
 	}
 	return on
@@ -269,17 +267,7 @@ func startReplicated(t *testing.T) *redistest.Cluster {
 // need skips a test where a program is not installed, unless all must run.
 func need(t testing.TB, installed func() error) {
 	t.Helper()
-	thorough.Processes(t, installed())
-}
-
-// eventually waits for a fact.
-func eventually(t testing.TB, what string, fact func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !fact(); pause(breathing) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v", what, patience)
-		}
-	}
+	testutil.RequireExternal(t, installed())
 }
 
 func pause(d time.Duration) { <-time.After(d) }

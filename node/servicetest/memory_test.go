@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
@@ -30,13 +31,13 @@ func TestBudget_FollowsTheSmallestMember(t *testing.T) {
 		status, err := large.ClusterStatus(t.Context(), session.Call{Operator: true})
 		return err == nil && status.MemoryBudgetBytes == mib<<20
 	}
-	eventually(t, "the budget of the large node", func() bool { return budgetIs(256) })
+	testutil.Eventually(t, "the budget of the large node", func() bool { return budgetIs(256) })
 	small := start(700)
-	eventually(t, "the budget of the small node", func() bool { return budgetIs(148) })
+	testutil.Eventually(t, "the budget of the small node", func() bool { return budgetIs(148) })
 	if err := small.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the budget to grow again", func() bool {
+	testutil.Eventually(t, "the budget to grow again", func() bool {
 		clock.advance(5 * time.Second)
 		return budgetIs(256)
 	})
@@ -60,7 +61,7 @@ func (e *env) described(name string) session.Application {
 func withBudget(t *testing.T) *env {
 	t.Helper()
 	e := newEnv(t, inMemory(t, func(c *node.Config) { c.MemoryBytes = 16 << 20 }))
-	eventually(t, "a budget", func() bool {
+	testutil.Eventually(t, "a budget", func() bool {
 		status, err := e.s.ClusterStatus(t.Context(), byOperator)
 		return err == nil && status.MemoryBudgetBytes == 1<<20
 	})

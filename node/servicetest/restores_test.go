@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
@@ -82,7 +83,7 @@ func sealedBackup(t *testing.T) (session.Key, []byte) {
 		User: "ada", Vouched: true, Sealed: session.Attributes{"token": json.RawMessage(`"sesame"`)},
 	}
 	var issued session.Issued
-	eventually(t, "sealed with a key that both servers have", func() bool {
+	testutil.Eventually(t, "sealed with a key that both servers have", func() bool {
 		var err error
 		issued, err = s.Login(t.Context(), byOperator, login)
 		return err == nil

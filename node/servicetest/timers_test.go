@@ -3,6 +3,7 @@ package servicetest_test
 import (
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -71,7 +72,7 @@ func windowCovers(e *env) {
 		}
 	}
 	var last session.Checked
-	eventually(e, "what is written without waiting", func() bool {
+	testutil.Eventually(e, "what is written without waiting", func() bool {
 		last = e.use("the last use", i) // again: nobody waits for such a write, and it may fail
 		return last.LastUsedAt.Sub(e.alive("a look", i).LastUsedAt) <= window/2+time.Second
 	})
@@ -224,7 +225,7 @@ func consistency(e *env) {
 	i := e.under("ada", "web")
 	local := with(i)
 	local.Consistency = session.Local
-	eventually(e, "a local read", func() bool {
+	testutil.Eventually(e, "a local read", func() bool {
 		c, err := e.s.Check(e.Context(), local)
 		return err == nil && c.Age >= 0
 	})

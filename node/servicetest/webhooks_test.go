@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -65,7 +66,7 @@ func TestWebhooksGoOnAtAnotherServer(t *testing.T) {
 				e.ok("log out", err)
 				want = append(want, issued.ID)
 			}
-			eventually(t, "the first event", func() bool { // until then nobody has promised anything
+			testutil.Eventually(t, "the first event", func() bool { // until then nobody has promised anything
 				want = nil
 				comeAndGo()
 				return len(to.sessions()) > 0
@@ -81,7 +82,7 @@ func TestWebhooksGoOnAtAnotherServer(t *testing.T) {
 			e.ok("stop", <-stopped)
 			comeAndGo()
 			last := want[len(want)-1]
-			eventually(t, "the last log-out", func() bool { return slices.Contains(to.sessions(), last) })
+			testutil.Eventually(t, "the last log-out", func() bool { return slices.Contains(to.sessions(), last) })
 			got := to.sessions()
 			if got = got[slices.Index(got, want[0]):]; !slices.Equal(got, want) {
 				t.Errorf("got the ends of %d sessions, want %d in order:\n%v\n%v", len(got), len(want), got, want)

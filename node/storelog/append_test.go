@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -181,7 +182,7 @@ func TestSessionsEndWhenNobodyWrites(t *testing.T) {
 		servers[i%3].submit(t, login(named("user", i), "short"))
 	}
 	for i, s := range servers {
-		eventually(t, fmt.Sprintf("server %d ends all sessions", i), func() error {
+		testutil.Eventually(t, fmt.Sprintf("server %d ends all sessions", i), func() error {
 			if n := s.machine.Stats().Sessions; n != 0 {
 				return fmt.Errorf("%d are left", n)
 			}

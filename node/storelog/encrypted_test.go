@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 )
@@ -26,7 +27,7 @@ func startWithKeys(t *testing.T, store storelog.Store, lines ...string) *server 
 // awaitRecords waits until all records use one key, and "planted" is readable in exactly these kinds of them.
 func awaitRecords(t *testing.T, store storelog.Store, want map[string]bool) {
 	t.Helper()
-	eventually(t, "the stored records", func() error {
+	testutil.Eventually(t, "the stored records", func() error {
 		records, _, err := store.Scan(t.Context(), "", 1000)
 		readable, keys := map[string]bool{}, map[string]bool{}
 		for _, r := range records {
@@ -79,7 +80,7 @@ func TestEncryption_RunningServerWithoutTheNewKeyBecomesUnready(t *testing.T) {
 	stale.submit(t, policy("before"))
 	rotated := startWithKeys(t, store, encryption.NewKey(), previous)
 	rotated.submit(t, policy("after"))
-	eventually(t, "the stale server", func() error {
+	testutil.Eventually(t, "the stale server", func() error {
 		if !errors.Is(stale.Ready(), encryption.ErrKey) {
 			return errors.New("it does not report the missing key")
 		}

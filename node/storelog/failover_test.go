@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 )
 
@@ -49,7 +50,7 @@ func TestNoServerGoesOnFromALostHistory(t *testing.T) {
 			history,
 		)
 	}
-	eventually(t, "first values are written again", func() error {
+	testutil.Eventually(t, "first values are written again", func() error {
 		if a.seeds.Load() < 2 {
 			return errors.New("the hook ran once")
 		}

@@ -100,20 +100,6 @@ func (s *server) knows(policy string) bool {
 	return known
 }
 
-// eventually waits until ok returns nil.
-func eventually(t *testing.T, what string, ok func() error) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(2 * time.Millisecond) {
-		err := ok()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%s: %v", what, err)
-		}
-	}
-}
-
 // state is the snapshot of a server that knows all there is. Nothing may be written meanwhile.
 func (s *server) state(t *testing.T) []byte {
 	t.Helper()

@@ -14,6 +14,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -65,7 +66,7 @@ func TestRandomHistoriesGiveEqualStates(t *testing.T) {
 	}
 	work.Wait()
 	store.setFault(nil)
-	eventually(t, "short sessions end", func() error {
+	testutil.Eventually(t, "short sessions end", func() error {
 		if _, some := servers[0].machine.NextDeadlineMS(); some && servers[0].machine.Stats().Sessions > 50 {
 			return errors.New("some are left")
 		}
@@ -139,7 +140,7 @@ func TestASlowFollowerStartsFromTheSnapshot(t *testing.T) {
 	slow := start(t, store, func(c *configuration) { c.Poll = time.Hour })
 	a := start(t, store, small)
 	a.submit(t, policy("web"))
-	eventually(t, "the slow server has done all that it does by itself", func() error {
+	testutil.Eventually(t, "the slow server has done all that it does by itself", func() error {
 		if slow.confirm(t); len(slow.Members()) != 2 {
 			return errors.New("it is not on the list")
 		}
@@ -150,7 +151,7 @@ func TestASlowFollowerStartsFromTheSnapshot(t *testing.T) {
 	})
 	at := slow.Applied()
 	user := 0
-	eventually(t, "entries that the slow server needs are deleted", func() error {
+	testutil.Eventually(t, "entries that the slow server needs are deleted", func() error {
 		for range 50 {
 			user++
 			a.submit(t, login(named("user", user), "web"))
@@ -181,7 +182,7 @@ func TestLeftoversAreSwept(t *testing.T) {
 		}
 	}
 	user := 0
-	eventually(t, "leftovers are swept", func() error {
+	testutil.Eventually(t, "leftovers are swept", func() error {
 		for range 50 {
 			user++
 			a.submit(t, login(named("user", user), "web"))
@@ -230,13 +231,13 @@ func TestNobodyWaitsForASnapshotThatWasGivenUp(t *testing.T) {
 					s.submit(t, login(named("user", user), "web"))
 				}
 			}
-			eventually(t, "a snapshot fails", func() error {
+			testutil.Eventually(t, "a snapshot fails", func() error {
 				if more(a); !failed.Load() {
 					return errors.New("none was begun")
 				}
 				return nil
 			})
-			eventually(t, "what was written is deleted", func() error {
+			testutil.Eventually(t, "what was written is deleted", func() error {
 				if store.count("part/") > 0 {
 					return errors.New("some parts are there")
 				}
@@ -244,7 +245,7 @@ func TestNobodyWaitsForASnapshotThatWasGivenUp(t *testing.T) {
 			})
 			next := c.after(t, store, a)
 			store.setFault(nil)
-			eventually(t, "entries are deleted", func() error {
+			testutil.Eventually(t, "entries are deleted", func() error {
 				if more(next); store.count("entry/") >= user {
 					return errors.New("all are there")
 				}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/node/webhook"
 	"github.com/hydrastore/hydrastore/session"
@@ -61,15 +62,6 @@ func (r *receiver) got() []string {
 	return slices.Clone(r.requests)
 }
 
-func eventually(t *testing.T, what string, fact func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !fact(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not within a minute", what)
-		}
-	}
-}
-
 // TestWhatIsNotTakenComesAgain with the same id, before anything else. A redirect is no acknowledgement.
 func TestWhatIsNotTakenComesAgain(t *testing.T) {
 	t.Parallel()
@@ -99,12 +91,12 @@ func TestWhatIsNotTakenComesAgain(t *testing.T) {
 		}
 		return " session_ended logout " + issued.ID.String()
 	}
-	eventually(t, "a follower", func() bool { // that has begun, and so misses nothing from here on
+	testutil.Eventually(t, "a follower", func() bool { // that has begun, and so misses nothing from here on
 		comeAndGo()
 		return len(to.got()) > 0
 	})
 	last := comeAndGo()
-	eventually(t, "the last event", func() bool {
+	testutil.Eventually(t, "the last event", func() bool {
 		got := to.got()
 		return strings.HasSuffix(got[len(got)-1], last) && sender.Metrics().Delivered+2 == uint64(len(got))
 	})
@@ -127,7 +119,7 @@ func TestWhatIsNotTakenComesAgain(t *testing.T) {
 	ctx, stop = context.WithCancel(t.Context())
 	defer stop()
 	run()
-	eventually(t, "the next event", func() bool { return len(to.got()) > before })
+	testutil.Eventually(t, "the next event", func() bool { return len(to.got()) > before })
 	if next := to.got()[before]; !strings.HasSuffix(next, last) {
 		t.Errorf("got %q, want the end of%s", next, last)
 	}
@@ -156,7 +148,7 @@ func TestTheBeginningIsNotedBeforeTheFirstEvent(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { sender.Run(ctx) })
-	eventually(t, "the first event", func() bool {
+	testutil.Eventually(t, "the first event", func() bool {
 		_, err := server.Service.Login(t.Context(), session.Call{Key: admin}, session.Login{User: "ada", Vouched: true})
 		if err != nil {
 			t.Fatal(err)

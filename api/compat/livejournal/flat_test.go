@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/compat/livejournal"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -148,7 +149,7 @@ func TestFlatChallengeExpires(t *testing.T) {
 	right := form(append([]string{"mode", "login", "user", "test"}, s.byChallenge(password)...)...)
 	wrong := form(append([]string{"mode", "login", "user", "test"}, s.byChallenge("wrong")...)...)
 	s.clock.advance(time.Minute)
-	s.eventually("a minute to pass", func() error {
+	testutil.Eventually(s.t, "a minute to pass", func() error {
 		s.wantFail("Challenge expired", right)
 		return nil
 	})
@@ -172,7 +173,7 @@ func TestFlatBan(t *testing.T) {
 	s.wantFail(banned, challenge)
 	s.wantOK(challenge, "from", "198.51.100.7") // it was not touched
 	s.clock.advance(5 * time.Minute)
-	s.eventually("the ban to end", func() error {
+	testutil.Eventually(s.t, "the ban to end", func() error {
 		s.wantOK("mode=login&user=test&password=" + password)
 		return nil
 	})

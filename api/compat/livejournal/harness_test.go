@@ -18,8 +18,8 @@ import (
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/compat/livejournal"
 	"github.com/hydrastore/hydrastore/api/protocol"
-	"github.com/hydrastore/hydrastore/e2e/freeport"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -79,7 +79,7 @@ type site struct {
 
 func newSite(t *testing.T, setups ...func(*node.Config)) *site {
 	t.Helper()
-	peer, err := freeport.Address()
+	peer, err := testutil.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,9 +110,9 @@ func newSite(t *testing.T, setups ...func(*node.Config)) *site {
 			t.Logf("stop: %v", err)
 		}
 	})
-	s.eventually("the node to be ready", func() error { return s.node.Ready(false) })
+	testutil.Eventually(s.t, "the node to be ready", func() error { return s.node.Ready(false) })
 	s.serve(s.node)
-	s.eventually("the user test", func() error {
+	testutil.Eventually(s.t, "the user test", func() error {
 		_, err := s.node.CreateUser(t.Context(), operator, session.NewUser{
 			Name: "test", Password: password, MD5Login: c.Sealing.Password != "", Policies: []string{"default",
 				session.PresetLiveJournalShort, session.PresetLiveJournalLong},
@@ -133,19 +133,6 @@ func (s *site) serve(service session.Service) {
 		s.t.Fatal(err)
 	}
 	s.handler = server.Handler(false)
-}
-
-func (s *site) eventually(what string, ask func() error) {
-	s.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(2 * time.Millisecond) {
-		err := ask()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			s.t.Fatalf("waited %v for %s: %v", patience, what, err)
-		}
-	}
 }
 
 // send sends one request from an address.

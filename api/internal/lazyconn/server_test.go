@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/internal/lazyconn"
-	"github.com/hydrastore/hydrastore/internal/leaktest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-func TestMain(m *testing.M) { os.Exit(leaktest.Verify(m)) }
+func TestMain(m *testing.M) { os.Exit(testutil.VerifyNoLeaks(m)) }
 
 // bound is how long a test waits for a fact before it gives up.
 const bound = time.Minute

@@ -16,12 +16,11 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
-	"github.com/hydrastore/hydrastore/e2e/freeport"
-	"github.com/hydrastore/hydrastore/internal/leaktest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // TestMain fails the package when a goroutine outlives the pools that the tests shut down.
-func TestMain(m *testing.M) { os.Exit(leaktest.Verify(m)) }
+func TestMain(m *testing.M) { os.Exit(testutil.VerifyNoLeaks(m)) }
 
 // waitLimit bounds every wait for a fact.
 const waitLimit = time.Minute
@@ -35,7 +34,7 @@ var (
 func start(t *testing.T, cfg gossip.Config) *gossip.Pool {
 	t.Helper()
 	if cfg.BindAddr == "" {
-		address, err := freeport.Address() // nobody takes it before a restart
+		address, err := testutil.FreeAddress() // nobody takes it before a restart
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api"
-	"github.com/hydrastore/hydrastore/e2e/freeport"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -33,7 +33,7 @@ func clusterHome(t *testing.T, change func(*node.Config)) (file string, n *node.
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	config := node.DefaultConfig()
-	address, err := freeport.Address()
+	address, err := testutil.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}

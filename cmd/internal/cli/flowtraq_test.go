@@ -13,8 +13,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
-	"github.com/hydrastore/hydrastore/e2e/freeport"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -62,7 +62,7 @@ func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skip
 	t.Helper()
 	clock = &skippingClock{Clock: node.SystemClock(), begun: time.Now()}
 	config := node.DefaultConfig()
-	address, err := freeport.Address()
+	address, err := testutil.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}

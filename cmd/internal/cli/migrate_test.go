@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
-	"github.com/hydrastore/hydrastore/internal/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
 )

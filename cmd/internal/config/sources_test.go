@@ -101,7 +101,7 @@ func TestEnvironmentOfOthersIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	environ := []string{
 		"HYDRASTORE_SERVICE_HOST=10.0.0.1", "HYDRASTORE_SERVICE_PORT_API=8700", "HYDRASTORE_PORT=tcp://10.0.0.1:8700",
-		"HYDRASTORE_PORT_8700_TCP_ADDR=10.0.0.1", "HYDRASTORE_E2E=require", "HYDRASTORE_ADMIN_PASSWORD=secret",
+		"HYDRASTORE_PORT_8700_TCP_ADDR=10.0.0.1", "HYDRASTORE_E2E_RACE=1", "HYDRASTORE_ADMIN_PASSWORD=secret",
 		"HYDRASTORE_ADDRESS=a:1", "PATH=/bin",
 	}
 	if _, err := load(t, "", environ, nil); err != nil {

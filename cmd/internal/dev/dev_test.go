@@ -16,7 +16,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/dev"
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func options(t *testing.T, out io.Writer) dev.Options {
@@ -31,7 +31,7 @@ func options(t *testing.T, out io.Writer) dev.Options {
 
 // unhurried is for a busy machine, and for CI's race detector: nothing here judges time.
 func unhurried(c *config.Config) {
-	c.Cluster.HeartbeatTimeout = time.Duration(thorough.Count(1, 2)) * time.Second
+	c.Cluster.HeartbeatTimeout = time.Duration(testutil.Count(1, 2)) * time.Second
 	c.Limits.RequestTimeout = 20 * time.Second
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/server"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // seedFile is the seed's block for local tokens, as it stands there but for the folder.
@@ -55,7 +56,7 @@ func startLocal(t *testing.T, c config.Config) *server.Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "ready", func() bool { return s.Ready() == nil })
+	testutil.Eventually(t, "ready", func() bool { return s.Ready() == nil })
 	return s
 }
 

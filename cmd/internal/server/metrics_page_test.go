@@ -3,16 +3,11 @@ package server_test
 import (
 	"bufio"
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"log/slog"
 	"maps"
-	"math/big"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -29,6 +24,7 @@ import (
 	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/server"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
@@ -99,7 +95,7 @@ func scrapeWith(t *testing.T, home string, settings map[string]string) string {
 
 func addApplication(t *testing.T, s *server.Server, socket string) {
 	t.Helper()
-	eventually(t, "ready", func() bool { return s.Ready() == nil })
+	testutil.Eventually(t, "ready", func() bool { return s.Ready() == nil })
 	operator, err := client.New(client.Config{Socket: socket})
 	if err != nil {
 		t.Fatal(err)
@@ -256,7 +252,11 @@ func TestSeriesBeginAtZero(t *testing.T) {
 func TestTheEndOfCertificatesIsShown(t *testing.T) {
 	t.Parallel()
 	end := time.Now().Add(time.Hour).Truncate(time.Second)
-	cert, key := selfSigned(t, end)
+	files, err := testutil.NewCA().Issue(t.TempDir(), "node.hydrastore", end)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, key := files.Cert, files.Key
 	api := map[string]string{"api.tls.cert_file": cert, "api.tls.key_file": key}
 	want := func(scrape, of, value string) {
 		t.Helper()
@@ -268,38 +268,8 @@ func TestTheEndOfCertificatesIsShown(t *testing.T) {
 	scrape, seconds := scrapeWith(t, config.HomeRaft, api), strconv.FormatFloat(float64(end.Unix()), 'g', -1, 64)
 	want(scrape, "api", seconds)
 	want(scrape, "peer", "+Inf")
-	peer := map[string]string{"peer.tls.ca_file": cert, "peer.tls.cert_file": cert, "peer.tls.key_file": key}
+	peer := map[string]string{"peer.tls.ca_file": files.CA, "peer.tls.cert_file": cert, "peer.tls.key_file": key}
 	scrape = scrapeWith(t, config.HomeRaft, peer)
 	want(scrape, "api", "+Inf")
 	want(scrape, "peer", seconds)
-}
-
-// selfSigned writes a certificate that any node of a cluster may have, and its key.
-func selfSigned(t *testing.T, end time.Time) (cert, key string) {
-	t.Helper()
-	public, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), DNSNames: []string{"node.hydrastore"}, NotAfter: end,
-		IsCA: true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, key = filepath.Join(t.TempDir(), "node.pem"), filepath.Join(t.TempDir(), "node.key")
-	for file, block := range map[string]*pem.Block{
-		cert: {Type: "CERTIFICATE", Bytes: der}, key: {Type: "PRIVATE KEY", Bytes: keyDER},
-	} {
-		if err := os.WriteFile(file, pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return cert, key
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/server"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // TestAFileThatIsNotInForceIsSaid: the file gives first values. When the cluster has others, its node says so at its
@@ -41,14 +42,14 @@ func TestAFileThatIsNotInForceIsSaid(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
-		eventually(t, c.name+": the node is ready", func() bool { return s.Ready() == nil })
+		testutil.Eventually(t, c.name+": the node is ready", func() bool { return s.Ready() == nil })
 		const sentence = "hydrastore policy apply --from-config FILE"
 		if c.warns != "" {
-			eventually(t, "a warning", func() bool {
+			testutil.Eventually(t, "a warning", func() bool {
 				return strings.Contains(log.String(), sentence) && strings.Contains(log.String(), c.warns)
 			})
 		} else if len(c.settings.GivenPolicies()) > 0 {
-			eventually(t, c.name+": the comparison", func() bool {
+			testutil.Eventually(t, c.name+": the comparison", func() bool {
 				return strings.Contains(log.String(),
 					"are those of the configuration")
 			})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/cmd/internal/server"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -25,7 +26,7 @@ func TestRedisProtocol(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "ready", func() bool { return s.Ready() == nil })
+	testutil.Eventually(t, "ready", func() bool { return s.Ready() == nil })
 	operator, err := client.New(client.Config{Socket: c.API.Socket})
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ import (
 	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/server"
-	"github.com/hydrastore/hydrastore/e2e/freeport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -83,22 +83,6 @@ func (j *journal) String() string {
 	return j.text.String()
 }
 
-// eventually asks again until ok or a minute has passed.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	const patience = time.Minute
-	every := time.NewTicker(10 * time.Millisecond)
-	defer every.Stop()
-	deadline := time.After(patience)
-	for !ok() {
-		select {
-		case <-every.C:
-		case <-deadline:
-			t.Fatalf("%s: not after %v", what, patience)
-		}
-	}
-}
-
 func do(t *testing.T, method, url, body string) (int, map[string]any) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
@@ -147,8 +131,8 @@ func TestOneNodeServesAndStops(t *testing.T) {
 		t.Fatal(err)
 	}
 	base := "http://" + s.Address()
-	eventually(t, "ready", func() bool { return s.Ready() == nil })
-	eventually(t, "the first admin's log-in", func() bool {
+	testutil.Eventually(t, "ready", func() bool { return s.Ready() == nil })
+	testutil.Eventually(t, "the first admin's log-in", func() bool {
 		status, _ := do(t, "POST", base+"/v1/sessions", `{"user":"admin","password":"`+adminPassword+`"}`)
 		return status == http.StatusCreated
 	})
@@ -189,12 +173,12 @@ func TestStopDrainsFirst(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "ready", func() bool { return s.Ready() == nil })
+	testutil.Eventually(t, "ready", func() bool { return s.Ready() == nil })
 	ctx, goOn := context.WithCancel(t.Context())
 	stopped := make(chan error, 1)
 	go func() { stopped <- s.Shutdown(ctx) }()
 	base := "http://" + s.Address()
-	eventually(t, "readyz 503", func() bool {
+	testutil.Eventually(t, "readyz 503", func() bool {
 		status, _ := do(t, "GET", base+"/readyz", "")
 		return status == http.StatusServiceUnavailable
 	})
@@ -220,7 +204,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	go func() {
 		ended <- server.Run(ctx, server.Options{Config: c, Logger: server.NewLogger(&log, c.Log)})
 	}()
-	eventually(t, "started", func() bool { return strings.Contains(log.String(), "node started") })
+	testutil.Eventually(t, "started", func() bool { return strings.Contains(log.String(), "node started") })
 	cancel()
 	if err := <-ended; err != nil {
 		t.Errorf("got %v, want an end in good order", err)
@@ -250,7 +234,7 @@ func TestRunEndsWhenTheNodeCannotGoOn(t *testing.T) {
 		ended <- server.Run(t.Context(), server.Options{Config: first, Logger: server.NewLogger(&log, c.Log),
 			Fatal: func(err error) { told <- err }})
 	}()
-	eventually(t, "started", func() bool { return strings.Contains(log.String(), "node started") })
+	testutil.Eventually(t, "started", func() bool { return strings.Contains(log.String(), "node started") })
 	taken, err := net.Listen("tcp", free[2])
 	if err != nil {
 		t.Fatal(err)
@@ -280,7 +264,7 @@ func freeAddresses(t *testing.T, n int) []string {
 	t.Helper()
 	var all []string
 	for range n {
-		address, err := freeport.Address()
+		address, err := testutil.FreeAddress()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -381,7 +365,7 @@ func TestLongAttributesComeThroughTheAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	var issued session.Issued
-	eventually(t, "the first admin's log-in", func() bool {
+	testutil.Eventually(t, "the first admin's log-in", func() bool {
 		issued, err = admin.Login(t.Context(), session.Login{User: "admin", Password: adminPassword})
 		return err == nil
 	})

@@ -35,7 +35,7 @@ suffix "%s"
 rootdn "%s"
 rootpw %s
 directory %s
-`, modules, s.path("slapd.pid"), s.certificate.file, s.path("server.pem"), s.path("server.key"), BaseDN, rootDN, rootPassword, s.path("data"))
+`, modules, s.path("slapd.pid"), s.certs.CA, s.certs.Cert, s.certs.Key, BaseDN, rootDN, rootPassword, s.path("data"))
 	return out.String()
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"github.com/hydrastore/hydrastore/e2e/freeport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // What the directory holds.
@@ -36,13 +36,13 @@ const (
 
 // Server is one slapd. Its data stay when it is stopped.
 type Server struct {
-	dir         string
-	plain, tls  string // host:port
-	certificate certificate
-	mu          sync.Mutex
-	process     *exec.Cmd
-	output      bytes.Buffer
-	ended       chan struct{}
+	dir        string
+	plain, tls string // host:port
+	certs      testutil.CertFiles
+	mu         sync.Mutex
+	process    *exec.Cmd
+	output     bytes.Buffer
+	ended      chan struct{}
 }
 
 // Path finds slapd; an error says how to get it.
@@ -59,7 +59,7 @@ func Path() (string, error) {
 func Start(ctx context.Context, dir string) (*Server, error) {
 	s := &Server{dir: dir}
 	var err error
-	if s.certificate, err = newCertificate(dir); err != nil {
+	if s.certs, err = testutil.NewCA().Issue(dir, "127.0.0.1", time.Now().Add(24*time.Hour)); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Join(dir, "data"), 0o700); err != nil {
@@ -90,7 +90,7 @@ func (s *Server) URL() string { return "ldap://" + s.plain }
 func (s *Server) URLTLS() string { return "ldaps://" + s.tls }
 
 // CAFile has the PEM certificate of the authority that signed the server's.
-func (s *Server) CAFile() string { return s.certificate.file }
+func (s *Server) CAFile() string { return s.certs.CA }
 
 // Process is the running process, nil when none runs.
 func (s *Server) Process() *os.Process {
@@ -124,7 +124,7 @@ func (s *Server) Resume(ctx context.Context) error {
 		"0",
 	)
 	s.process.Stderr = &s.output
-	s.process.SysProcAttr = endWithParent()
+	s.process.SysProcAttr = testutil.KillWithParent()
 	if err := s.process.Start(); err != nil {
 		return fmt.Errorf("start slapd: %w", err)
 	}
@@ -217,9 +217,9 @@ func (s *Server) fill(ctx context.Context) error {
 }
 
 func freeAddresses() (plain, tls string, err error) {
-	if plain, err = freeport.Address(); err != nil {
+	if plain, err = testutil.FreeAddress(); err != nil {
 		return "", "", err
 	}
-	tls, err = freeport.Address()
+	tls, err = testutil.FreeAddress()
 	return plain, tls, err
 }

@@ -5,9 +5,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/internal/leaktest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
-	os.Exit(leaktest.Verify(m, http.DefaultClient.CloseIdleConnections))
+	os.Exit(testutil.VerifyNoLeaks(m, http.DefaultClient.CloseIdleConnections))
 }

@@ -15,9 +15,10 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
-	"github.com/hydrastore/hydrastore/internal/dynamodbtest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/storelog/dynamodb"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -213,13 +214,13 @@ func TestAway(t *testing.T) {
 	if took := time.Since(begin); took > patience/2 {
 		t.Errorf("three calls took %v", took)
 	}
-	eventually(t, "not ready", func() bool { return s.Ready() != nil })
+	testutil.Eventually(t, "not ready", func() bool { return s.Ready() != nil })
 	late := open(t, c) // a node that starts while it is away
 	wantCode(t, "ready", late.Ready(), session.CodeUnavailable)
 
 	back := restartWay(t, y, address)
 	defer back()
-	eventually(t, "ready again", func() bool { return s.Ready() == nil && late.Ready() == nil })
+	testutil.Eventually(t, "ready again", func() bool { return s.Ready() == nil && late.Ready() == nil })
 	put(t, s, "ada", "v", "")
 }
 
@@ -348,15 +349,6 @@ func TestValidate(t *testing.T) {
 		if s, err := dynamodb.Open(t.Context(), c); err == nil {
 			_ = s.Close()
 			t.Errorf("%s: opened", what)
-		}
-	}
-}
-
-func eventually(t *testing.T, what string, fact func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !fact(); <-time.After(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v", what, patience)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 	"github.com/hydrastore/hydrastore/session"
@@ -34,7 +35,7 @@ func TestClusterMemberAway(t *testing.T) {
 	}
 	master := logMaster(t, c)
 	master.Stop()
-	eventually(t, "not ready", func() bool { return s.Ready() != nil })
+	testutil.Eventually(t, "not ready", func() bool { return s.Ready() != nil })
 	wantCode(t, "ready", s.Ready(), session.CodeUnavailable)
 	if err := master.Resume(t.Context()); err != nil {
 		t.Fatal(err)

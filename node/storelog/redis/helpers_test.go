@@ -13,7 +13,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
@@ -26,7 +26,7 @@ const patience = 30 * time.Second // for what should happen soon, on a machine t
 func need(t testing.TB) {
 	t.Helper()
 	_, err := redistest.Path()
-	thorough.Processes(t, err)
+	testutil.RequireExternal(t, err)
 }
 
 func startServer(t testing.TB, o redistest.Options) *redistest.Server {
@@ -71,19 +71,10 @@ func raw(t testing.TB, o *goredis.Options) *goredis.Client {
 	return c
 }
 
-func eventually(t *testing.T, what string, fact func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !fact(); <-time.After(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v", what, patience)
-		}
-	}
-}
-
 func awaitReady(t *testing.T, s *redis.Store) {
 	t.Helper()
 	var err error
-	eventually(t, "ready", func() bool { err = s.Ready(); return err == nil })
+	testutil.Eventually(t, "ready", func() bool { err = s.Ready(); return err == nil })
 }
 
 func put(t *testing.T, s *redis.Store, id, value string, was string) string {

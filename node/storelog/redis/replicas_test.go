@@ -8,6 +8,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
@@ -47,7 +48,7 @@ func TestWaitReplicas(t *testing.T) {
 	eager := open(t, redis.Config{Address: master.Address()})
 	awaitReady(t, s)
 	var version, doomed string
-	eventually(t, "writes", func() (done bool) { // a busy machine may be slower than the timeout
+	testutil.Eventually(t, "writes", func() (done bool) { // a busy machine may be slower than the timeout
 		var err error
 		version, err = s.Put(t.Context(), "ada", []byte("one"), get(t, eager, "ada").Version)
 		return err == nil
@@ -79,7 +80,7 @@ func TestWaitReplicas(t *testing.T) {
 	wantCode(t, "get", err, session.CodeUnavailable)
 	_, _, err = s.Scan(t.Context(), "", 10)
 	wantCode(t, "scan", err, session.CodeUnavailable)
-	eventually(t, "not ready", func() bool { return s.Ready() != nil })
+	testutil.Eventually(t, "not ready", func() bool { return s.Ready() != nil })
 	wantCode(t, "ready", s.Ready(), session.CodeUnavailable)
 	if text := s.Ready().Error(); !strings.Contains(
 		text,
@@ -92,7 +93,7 @@ func TestWaitReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitReady(t, s)
-	eventually(t, "writes again", func() bool {
+	testutil.Eventually(t, "writes again", func() bool {
 		_, err := s.Put(t.Context(), "ada", []byte("four"), get(t, eager, "ada").Version)
 		return err == nil
 	})
@@ -122,7 +123,7 @@ func TestRepeatedWriteWaits(t *testing.T) {
 	eager := open(t, redis.Config{Address: master.Address()})
 	awaitReady(t, s)
 	var first string
-	eventually(t, "a lost answer", func() bool {
+	testutil.Eventually(t, "a lost answer", func() bool {
 		way.loseAnswers(1, "precious", nil)
 		var err error
 		first, err = s.Put(t.Context(), "ada", []byte("precious"), get(t, eager, "ada").Version)
@@ -149,7 +150,7 @@ func TestTooFewReplicas(t *testing.T) {
 	master, _ := startPair(t, redistest.Options{})
 	c := quick(redis.Config{Address: master.Address(), WaitReplicas: 2, Timeout: 300 * time.Millisecond})
 	s := open(t, c)
-	eventually(t, "the reason", func() bool {
+	testutil.Eventually(t, "the reason", func() bool {
 		err := s.Ready()
 		return err != nil && strings.Contains(err.Error(), "only 1 of the 2 replicas that tokenizer.wait_replicas asks for")
 	})
@@ -248,5 +249,5 @@ func TestACutOffMaster(t *testing.T) {
 	wantCode(t, "get", err, session.CodeUnavailable)
 	_, err = waiting.Put(t.Context(), "bob", []byte("one"), "")
 	wantCode(t, "put", err, session.CodeOutcomeUnknown)
-	eventually(t, "not ready", func() bool { return waiting.Ready() != nil })
+	testutil.Eventually(t, "not ready", func() bool { return waiting.Ready() != nil })
 }

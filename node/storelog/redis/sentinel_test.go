@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 	"github.com/hydrastore/hydrastore/session"
@@ -47,10 +48,10 @@ func TestSentinelFailover(t *testing.T) {
 	awaitReady(t, s)
 	version := put(t, s, "ada", "one", "")
 	replica := open(t, redis.Config{Address: g.Replicas[0].Address(), TLS: c.TLS})
-	eventually(t, "the replica has it", func() bool { return get(t, replica, "ada").Version == version })
+	testutil.Eventually(t, "the replica has it", func() bool { return get(t, replica, "ada").Version == version })
 
 	g.Master.Stop()
-	eventually(t, "the store goes on at the replica", func() bool {
+	testutil.Eventually(t, "the store goes on at the replica", func() bool {
 		next, err := s.Put(t.Context(), "ada", []byte("two"), version)
 		if err == nil {
 			version = next

@@ -13,6 +13,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
@@ -95,7 +96,7 @@ func TestTLSAndUser(t *testing.T) {
 	if err := server.Resume(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the record is there after a restart", func() bool {
+	testutil.Eventually(t, "the record is there after a restart", func() bool {
 		got, _, err := s.Get(t.Context(), "ada")
 		return err == nil && got[0].Version == version
 	})
@@ -207,7 +208,7 @@ func TestRedisAway(t *testing.T) {
 		if took := time.Since(begin); took > patience/2 {
 			t.Errorf("%s: four calls took %v", what, took)
 		}
-		eventually(t, what+": not ready", func() bool { return s.Ready() != nil })
+		testutil.Eventually(t, what+": not ready", func() bool { return s.Ready() != nil })
 	}
 
 	if err := server.Pause(); err != nil {
@@ -220,7 +221,7 @@ func TestRedisAway(t *testing.T) {
 	awaitReady(t, s)
 
 	server.Stop()
-	eventually(t, "not ready", func() bool { return s.Ready() != nil }) // pooled connections are found dead before that
+	testutil.Eventually(t, "not ready", func() bool { return s.Ready() != nil }) // pooled connections are found dead before that
 	calls("gone", session.CodeUnavailable)
 	late := open(t, c) // a node that starts while Redis is away
 	wantCode(t, "opened while Redis is away", late.Ready(), session.CodeUnavailable)
@@ -234,7 +235,7 @@ func TestRedisAway(t *testing.T) {
 	}
 	// in as little time as before
 	for what, back := range map[string]*redis.Store{"the one that saw it go": s, "the late one": late} {
-		eventually(t, what+" writes again", func() bool {
+		testutil.Eventually(t, what+" writes again", func() bool {
 			_, err := back.Put(t.Context(), "ada", []byte("three"), get(t, steady, "ada").Version)
 			return err == nil
 		})
@@ -269,7 +270,7 @@ func TestTransactionsLeftOut(t *testing.T) {
 	head, last := put(t, s, "head", "one", ""), put(t, s, "entry/1", "one", "")
 	head = put(t, s, "head", "two", head)
 	server.Stop()
-	eventually(t, "not ready", func() bool { return s.Ready() != nil })
+	testutil.Eventually(t, "not ready", func() bool { return s.Ready() != nil })
 	if err := server.Resume(t.Context()); err != nil {
 		t.Fatal(err)
 	}

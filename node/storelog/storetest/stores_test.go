@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/e2e/thorough"
-	"github.com/hydrastore/hydrastore/internal/dynamodbtest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
@@ -122,5 +122,5 @@ func TestDynamoDB(t *testing.T) {
 // need skips a test where a program is not installed, unless all must run.
 func need(t *testing.T, installed func() error) {
 	t.Helper()
-	thorough.Processes(t, installed())
+	testutil.RequireExternal(t, installed())
 }

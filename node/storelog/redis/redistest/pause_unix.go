@@ -7,11 +7,11 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/hydrastore/hydrastore/internal/pausetest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // Pause makes the server silent: it neither answers nor closes connections until Continue.
-func (s *Server) Pause() error { return s.running(pausetest.Pause) }
+func (s *Server) Pause() error { return s.running(testutil.Pause) }
 
 // Continue is Pause undone.
 func (s *Server) Continue() error {

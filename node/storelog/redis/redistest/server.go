@@ -16,11 +16,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/e2e/freeport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 )
 
@@ -75,27 +76,9 @@ func Path() (string, error) {
 	return path, nil
 }
 
-// T is the part of testing.TB that StartReference needs.
-type T interface {
-	Context() context.Context
-	TempDir() string
-	Cleanup(func())
-	Fatal(args ...any)
-	Skip(args ...any)
-}
-
-// StartReference runs the pinned Redis 8 that specifies the Redis port until the test ends, and returns its address. If
-// it is not installed, the test is skipped, or fails under HYDRASTORE_E2E=require.
-func StartReference(t T) string {
-	cache, _ := os.UserCacheDir()
-	program, err := exec.LookPath(filepath.Join(cache, "hydrastore-tools", "redis", "bin", "redis-server"))
-	if err != nil {
-		const missing = "Redis 8 is not installed: scripts/ci-deps installs it"
-		if os.Getenv("HYDRASTORE_E2E") == "require" {
-			t.Fatal(missing)
-		}
-		t.Skip(missing)
-	}
+// StartReference runs the pinned Redis 8 that specifies the Redis port until the test ends, and returns its address.
+func StartReference(t testing.TB) string {
+	program := testutil.RequireProgram(t, testutil.ToolPath("redis", "bin", "redis-server"))
 	s, err := Start(t.Context(), t.TempDir(), Options{Program: program})
 	if err != nil {
 		t.Fatal(err)
@@ -130,7 +113,7 @@ func Start(ctx context.Context, dir string, o Options) (*Server, error) {
 		authority = dir
 		if o.Master != nil {
 			authority = o.Master.authority
-		} else if err := writeCertificates(dir); err != nil {
+		} else if _, err := testutil.NewCA().Issue(dir, "127.0.0.1", time.Now().Add(24*time.Hour)); err != nil {
 			return nil, err
 		}
 	}
@@ -246,7 +229,7 @@ func (s *Server) Resume(ctx context.Context) error {
 	}
 	s.process = exec.CommandContext(context.WithoutCancel(ctx), path, args...)
 	s.process.Stdout, s.process.Stderr = &s.output, &s.output
-	s.process.SysProcAttr = endWithParent()
+	s.process.SysProcAttr = testutil.KillWithParent()
 	if err := s.process.Start(); err != nil {
 		s.process = nil
 		return fmt.Errorf("start redis-server: %w", err)
@@ -291,7 +274,7 @@ func (s *Server) Stop() {
 }
 
 func freePort() (string, error) {
-	address, err := freeport.Address()
+	address, err := testutil.FreeAddress()
 	if err != nil {
 		return "", err
 	}

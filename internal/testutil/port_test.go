@@ -1,22 +1,22 @@
-package freeport_test
+package testutil_test
 
 import (
 	"net"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/e2e/freeport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-func TestAddressesAreFreeAndDealtOnce(t *testing.T) {
+func TestFreeAddress_IsFreeAndUnique(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for range 50 {
-		address, err := freeport.Address()
+		address, err := testutil.FreeAddress()
 		if err != nil {
 			t.Fatal(err)
 		}
 		if seen[address] {
-			t.Fatalf("%s is dealt twice", address)
+			t.Fatalf("%s was returned twice", address)
 		}
 		seen[address] = true
 		l, err := net.Listen("tcp", address)
@@ -27,13 +27,13 @@ func TestAddressesAreFreeAndDealtOnce(t *testing.T) {
 	}
 }
 
-// The tests of several packages run at once, each in its own process. Between the look for a free port and the start of
-// the node that listens there, no other process may get the same one.
-func TestProcessesShareNoAddress(t *testing.T) {
+// The tests of several packages run at once, each in its own process. No other process may get a port between its
+// allocation and the start of the node that binds it.
+func TestFreeAddress_DiffersBetweenProcesses(t *testing.T) {
 	t.Parallel()
 	owner := map[string]int{}
 	for process := range 8 {
-		address, end, err := freeport.AsAnotherProcess()
+		address, end, err := testutil.AsAnotherProcess()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,5 +1,4 @@
-// Package devicetest signs what browsers sign for device-bound sessions.
-package devicetest
+package testutil
 
 import (
 	"crypto/ecdsa"
@@ -10,19 +9,13 @@ import (
 	"encoding/json"
 )
 
-// Device has a private key, as a browser has one for each session.
+// Device signs challenges as a browser does for a device-bound session.
 type Device struct{ key *ecdsa.PrivateKey }
 
-// New draws a device's key.
-func New() *Device {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		panic(err) // there is no randomness
-	}
-	return &Device{key}
-}
+// NewDevice generates the key of a device.
+func NewDevice() *Device { return &Device{must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))} }
 
-// Register answers the challenge with which a session is bound: it brings the public key.
+// Register returns the JWT that binds a session to the device. It includes the public key.
 func (d *Device) Register(challenge string) string {
 	point, err := d.key.PublicKey.Bytes() // 4, then both coordinates
 	if err != nil {
@@ -34,8 +27,8 @@ func (d *Device) Register(challenge string) string {
 	}}, challenge)
 }
 
-// Answer answers a later challenge.
-func (d *Device) Answer(challenge string) string {
+// Refresh returns the JWT for a later challenge.
+func (d *Device) Refresh(challenge string) string {
 	return d.sign(map[string]any{"alg": "ES256", "typ": "dbsc+jwt"}, challenge)
 }
 

@@ -1,18 +1,18 @@
-package leaktest_test
+package testutil_test
 
 import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/internal/leaktest"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// tests are what a package's would be.
+// tests stands in for testing.M.
 type tests func() int
 
 func (t tests) Run() int { return t() }
 
-func TestVerifyWaitsForWhatIsEnding(t *testing.T) {
+func TestVerifyNoLeaks_WaitsForExitingGoroutines(t *testing.T) {
 	end := make(chan struct{})
 	later := tests(func() int {
 		go func() { <-end }()
@@ -20,13 +20,13 @@ func TestVerifyWaitsForWhatIsEnding(t *testing.T) {
 		return 0
 	})
 	cleaned := false
-	if code := leaktest.Verify(later, func() { cleaned = true }); code != 0 || !cleaned {
+	if code := testutil.VerifyNoLeaks(later, func() { cleaned = true }); code != 0 || !cleaned {
 		t.Errorf("exit code %d, cleaned up: %v; want 0, true", code, cleaned)
 	}
 }
 
-func TestVerifyKeepsAFailure(t *testing.T) {
-	if code := leaktest.Verify(tests(func() int { return 3 })); code != 3 {
+func TestVerifyNoLeaks_KeepsExitCode(t *testing.T) {
+	if code := testutil.VerifyNoLeaks(tests(func() int { return 3 })); code != 3 {
 		t.Errorf("exit code %d, want the tests' 3", code)
 	}
 }

@@ -1,6 +1,4 @@
-// Package dynalitetest runs dynalite, a server that speaks DynamoDB's protocol, for tests, on a port of its own and in
-// memory.
-package dynalitetest
+package dynamodbtest
 
 import (
 	"bufio"
@@ -9,17 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // version of dynalite that scripts/ci-deps installs.
 const version = "4.0.0"
-
-const patience = 30 * time.Second // until it serves, on a machine that has much else to do
 
 // program serves on a free port and prints where. It ends with its standard input, which is open as long as the tests
 // run: a killed test run leaves nothing behind. Tables are there soon. dynalite itself would end when a request is
@@ -31,11 +28,12 @@ const s = require('dynalite')({createTableMs: 100})
 s.listen(0, '127.0.0.1', () => console.log('http://127.0.0.1:' + s.address().port))
 `
 
-// Server is one dynalite.
+// Server is a running dynalite, an in-memory implementation of the DynamoDB protocol.
 type Server struct {
 	// Endpoint is its URL.
 	Endpoint string
 
+	tables  atomic.Int64
 	process *exec.Cmd
 	stdin   io.Closer // kept, so that it stays open
 	output  bytes.Buffer
@@ -43,34 +41,9 @@ type Server struct {
 	end     error
 }
 
-// folder finds dynalite; an error says how to get it.
-func folder() (string, error) {
-	cache, err := os.UserCacheDir()
-	if err == nil {
-		dir := filepath.Join(cache, "hydrastore-tools", "dynalite-"+version)
-		if _, err = os.Stat(filepath.Join(dir, "package-lock.json")); err == nil {
-			_, err = exec.LookPath("node")
-		}
-		if err == nil {
-			return dir, nil
-		}
-	}
-	return "", errors.New("dynalite or node is not installed, so this test cannot run: scripts/ci-deps installs them")
-}
-
-// Available tells how to get what Start needs; nil = it is there.
-func Available() error {
-	_, err := folder()
-	return err
-}
-
-// Start runs an empty server. Call Stop at the end.
-func Start(ctx context.Context) (*Server, error) {
-	dir, err := folder()
-	if err != nil {
-		return nil, err
-	}
-	s := &Server{
+// startDynalite runs an empty server from the packages in dir.
+func startDynalite(ctx context.Context, dir string) (s *Server, err error) {
+	s = &Server{
 		process: exec.CommandContext(context.WithoutCancel(ctx), "node", "-e", program),
 		ended:   make(chan struct{}),
 	}
@@ -99,14 +72,14 @@ func Start(ctx context.Context) (*Server, error) {
 			return s, nil
 		}
 		err = errors.New("it ended")
-	case <-time.After(patience):
+	case <-time.After(testutil.Timeout):
 		err = errors.New("it does not serve")
 	}
-	return nil, fmt.Errorf("start dynalite: %w", errors.Join(err, s.Stop()))
+	return nil, fmt.Errorf("start dynalite: %w", errors.Join(err, s.stop()))
 }
 
-// Stop kills the server, and all data are gone. It says so when the server had ended by itself.
-func (s *Server) Stop() error {
+// stop kills the server. It returns an error if the server had already exited.
+func (s *Server) stop() error {
 	select {
 	case <-s.ended:
 		return fmt.Errorf("dynalite has ended by itself: %w\n%s", s.end, s.output.String())
