@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# phpredis 5.3.7 (PHP 8.2.36, Redis 7.0.15): a request that cannot lock its session runs anyway and loses its changes.
+# phpredis 5.3.7 (PHP 8.2.37, Redis 7.0.15): a request that cannot lock its session runs anyway and loses its changes.
 #
 # PHP's own session files make a visitor's second request wait until the first has ended.
 # `redis.session.locking_enabled` promises the same for sessions in Redis. But it waits for 20 ms only.
@@ -18,7 +18,7 @@ folder=$(mktemp -d)
 server=
 trap '[[ -z $server ]] || { kill "$server"; wait "$server" || true; }; rm -rf "$folder"' EXIT
 cd "$folder"
-apt-get download -qq php8.2-cli=8.2.36-1~deb12u1 php8.2-redis=5.3.7+4.3.0-3 php8.2-igbinary=3.2.13-1 \
+apt-get download -qq php8.2-cli=8.2.37-1~deb12u1 php8.2-redis=5.3.7+4.3.0-3 php8.2-igbinary=3.2.13-1 \
     redis-tools=5:7.0.15-1~deb12u10 libargon2-1 libsodium23 libedit2 libmagic1 libxml2 libpcre2-8-0 \
     libatomic1 libjemalloc2 liblzf1 2> /dev/null
 for package in *.deb; do dpkg -x "$package" .; done
