@@ -87,13 +87,13 @@ func startShell(t *testing.T, binary string) *shell {
 // goEnvironment lets go build from what the machine has already.
 func goEnvironment(t *testing.T) []string {
 	t.Helper()
-	names := []string{"GOCACHE", "GOMODCACHE", "GOTOOLCHAIN", "GOROOT"}
+	names := []string{"GOFLAGS", "GOCACHE", "GOMODCACHE", "GOTOOLCHAIN", "GOROOT"}
 	values, err := exec.Command("go", append([]string{"env"}, names...)...).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	environ := []string{"GOPROXY=off", "GOFLAGS=-mod=mod"}
-	for i, value := range strings.Split(strings.TrimSpace(string(values)), "\n") {
+	environ := []string{"GOPROXY=off"}
+	for i, value := range strings.Split(strings.TrimSuffix(string(values), "\n"), "\n") {
 		environ = append(environ, names[i]+"="+value)
 	}
 	return environ
