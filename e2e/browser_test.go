@@ -173,7 +173,7 @@ func (b *browser) wantReadable(name string) {
 			if err != nil || bad != "" {
 				b.t.Errorf("%s, %s, %s: %s %v", name, screen, scheme, bad, err)
 			}
-			b.picture(fmt.Sprintf("../docs/%s-%s-%s.png", name, screen, scheme))
+			b.picture(fmt.Sprintf("../docs/images/%s-%s-%s.png", name, screen, scheme))
 		}
 	}
 }

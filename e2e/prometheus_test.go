@@ -32,7 +32,7 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// TestPrometheusTellsOfADeadNode starts a real Prometheus as docs/watching.md says, only that it asks more often and
+// TestPrometheusTellsOfADeadNode starts a real Prometheus as docs/monitoring.md says, only that it asks more often and
 // waits for nothing. The dashboard's charts have data, and the alerts fire when a node is killed.
 func TestPrometheusTellsOfADeadNode(t *testing.T) {
 	t.Parallel()

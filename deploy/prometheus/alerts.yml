@@ -1,4 +1,4 @@
-# What an operator of log-ins wants to know. docs/watching.md says for each alert what to do.
+# What an operator of log-ins wants to know. docs/monitoring.md says for each alert what to do.
 #
 #   critical   people cannot log in, or one more failure stops the cluster: wake somebody
 #   warning    look at it today

@@ -1,4 +1,4 @@
-# Prometheus asks each node for its metrics, and judges the alerts in alerts.yml. docs/watching.md says how to start it.
+# Prometheus asks each node for its metrics, and judges the alerts in alerts.yml. docs/monitoring.md says how to start it.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -188,7 +188,7 @@ func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	scrape := firstScrape(t, config.HomeRaft)
 	for _, name := range []string{
 		"deploy/prometheus/alerts.yml", "deploy/prometheus/alerts_test.yml", "deploy/grafana/hydrastore.json",
-		"docs/watching.md",
+		"docs/monitoring.md",
 	} {
 		text, err := os.ReadFile(filepath.Join("../../..", name))
 		if err != nil {
@@ -209,7 +209,7 @@ func TestEachAlertHasAChapter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../../docs/watching.md")
+	page, err := os.ReadFile("../../../docs/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,7 +221,7 @@ func TestEachAlertHasAChapter(t *testing.T) {
 	}
 	there, told := names(alerts, ` +- alert: `), names(page, "### ")
 	if len(there) == 0 || !slices.Equal(there, told) {
-		t.Errorf("the alerts are\n%q, and docs/watching.md has chapters for\n%q", there, told)
+		t.Errorf("the alerts are\n%q, and docs/monitoring.md has chapters for\n%q", there, told)
 	}
 }
 
