@@ -44,11 +44,12 @@ func arrows() map[string][]string {
 		"node/audit":    {"fsm", "session"},
 		"node/events":   {"fsm", "session"},
 		"node/webhook":  {"session"},
-		"api":           {"internal/connlimit", "internal/requestlog", "internal/socket", "keyspace", "session"},
-		"client":        {"session"},
+		"api":           {"api/apiv1", "internal/connlimit", "internal/requestlog", "internal/socket", "keyspace", "session"},
+		"api/apiv1":     {"session"}, // the client imports it, so it must not import the server
+		"client":        {"api/apiv1", "session"},
 		"cmd": {
 			"api", "node", "node/audit", "node/webhook", "node/storelog", "fsm/backup", "client", "keyspace", "session",
-			"internal/auth", "internal/encryption", "internal/load", "internal/profile", "internal/requestlog",
+			"api/apiv1", "internal/auth", "internal/encryption", "internal/load", "internal/profile", "internal/requestlog",
 		},
 		"e2e": {"client", "session"},
 

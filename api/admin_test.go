@@ -131,7 +131,7 @@ func TestPolicies(t *testing.T) {
 	}
 	r := h.do(change("PUT", `{"idle_timeout_s":64.5}`, ""))
 	got := read[policyAnswer](t, r, 200)
-	want := policyAnswer{"web.app", 64.5, 43200, -1, 2.015, "service", 0, 0, 0, "refuse", false, got.Version}
+	want := policyAnswer{"web.app", 64.5, 43200, -1, 2.015, "service", 0, 0, 0, "reject", false, got.Version}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -142,7 +142,7 @@ func TestPolicies(t *testing.T) {
 		),
 		200,
 	)
-	want = policyAnswer{"web.app", 64.5, 0, 0, 0, "bearer", 0, 0, 0, "refuse", false, got.Version}
+	want = policyAnswer{"web.app", 64.5, 0, 0, 0, "bearer", 0, 0, 0, "reject", false, got.Version}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -242,11 +242,11 @@ func TestClusterLimits(t *testing.T) {
 		return r
 	}
 	r := h.do(request{method: "GET", target: "/v1/limits", key: h.admin})
-	if got := read[limitsAnswer](t, r, 200); got != (limitsAnswer{OnLimit: "refuse"}) {
+	if got := read[limitsAnswer](t, r, 200); got != (limitsAnswer{OnLimit: "reject"}) {
 		t.Errorf("got %+v", got)
 	}
 	got := read[limitsAnswer](t, h.do(change(`{"max_sessions":1000}`, r.Header.Get("ETag"))), 200)
-	if got.InAll != 1000 || got.OnLimit != "refuse" || got.Version == 0 {
+	if got.InAll != 1000 || got.OnLimit != "reject" || got.Version == 0 {
 		t.Errorf("got %+v", got)
 	}
 	wantProblem(t, h.do(change(`{}`, r.Header.Get("ETag"))), 412, session.CodeVersionMismatch)

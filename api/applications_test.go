@@ -16,7 +16,7 @@ type applicationAnswer struct {
 	Patterns  []string `json:"session_patterns"`
 	Policy    string   `json:"policy"`
 	UserField string   `json:"user_field"`
-	People    string   `json:"people"`
+	People    string   `json:"realm"`
 	Sessions  int      `json:"sessions"`
 	Key       string   `json:"key"`
 	Address   *string  `json:"address"`
@@ -42,7 +42,7 @@ func TestApplications(t *testing.T) {
 	wantProblem(t, h.do(ask("POST", "", `{"name":"a/b"}`)), 400, session.CodeInvalid)
 	wantProblem(t, h.do(ask("POST", "", `{}`)), 400, session.CodeInvalid)
 
-	changed := read[applicationAnswer](t, h.do(ask("PATCH", "/STORE", `{"people":"customers","session_patterns":[]}`)), 200)
+	changed := read[applicationAnswer](t, h.do(ask("PATCH", "/STORE", `{"realm":"customers","session_patterns":[]}`)), 200)
 	if got := changed.settings(); got != "store[]applicationuser.idcustomers" {
 		t.Errorf("changed: %s", got)
 	}
@@ -63,7 +63,7 @@ func TestApplications(t *testing.T) {
 	nodetest.SaveSession(t, h.service, keyOf(t, another.Key), "b", "")
 	type kept struct {
 		User, Application string
-		Visitor           bool
+		Anonymous         bool
 	}
 	list := func(target string) string {
 		items := read[page[kept]](t, h.do(request{method: "GET", target: target, key: h.admin}), 200).Items
@@ -128,7 +128,7 @@ func TestApplications_ValidateAndKeepQuotaSettings(t *testing.T) {
 		Usage    struct {
 			Quota int64 `json:"quota_bytes"`
 		}
-	}](t, h.do(patch(`{"people":"customers"}`)), 200)
+	}](t, h.do(patch(`{"realm":"customers"}`)), 200)
 	if got.Eviction != "noeviction" || got.Scripts || got.Usage.Quota != 5<<30 {
 		t.Errorf("got %+v, want the settings of the creation", got)
 	}

@@ -405,7 +405,7 @@ func TestAnAPIKeyLeavesTheBrowserItsSession(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, func(c *api.Config) { c.CookieName = "sid" })
 	headers := map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal(), "Sec-Fetch-Site": "same-origin"}
-	h.do(request{method: "PATCH", target: "/v1/policies/default", body: `{"permanent_allowed":true}`, key: h.admin})
+	h.do(request{method: "PATCH", target: "/v1/policies/default", body: `{"allow_permanent":true}`, key: h.admin})
 	r := h.do(
 		request{
 			method:  "POST",
@@ -527,7 +527,7 @@ func TestClientAddress(t *testing.T) {
 }
 
 // behind is a node that has not heard yet of the end of a service's session: its reads without the leader take the key.
-type behind struct{ session.Service }
+type behind struct{ nodetest.Service }
 
 func (s behind) Identify(ctx context.Context, c session.Call) (session.Identified, error) {
 	if c.Consistency != session.Local {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/client"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -75,7 +76,7 @@ func TestRestoresThatAreRefused(t *testing.T) {
 
 // slowRestore takes longer than a body may.
 type slowRestore struct {
-	session.Service
+	nodetest.Service
 	takes time.Duration
 }
 

@@ -13,12 +13,13 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // stillService answers every check at once with the same session, so that only the API is measured.
 type stillService struct {
-	session.Service
+	nodetest.Service
 	checked session.Checked
 	issued  session.Issued
 }

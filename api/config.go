@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api/certfile"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -147,8 +148,8 @@ func (c Config) validateTLS() error {
 }
 
 func (c Config) validateCookie() error {
-	name := strings.TrimPrefix(c.CookieName, cookiePrefix)
-	if c.CookieName != "" && (name == "" || strings.Trim(name, cookieNameAlphabet) != "" || len(name) > 64) {
+	name := strings.TrimPrefix(c.CookieName, httpx.CookiePrefix)
+	if c.CookieName != "" && (name == "" || strings.Trim(name, httpx.TokenAlphabet) != "" || len(name) > 64) {
 		return errors.New("api: a cookie name has 1 to 64 letters, digits, '-' and '_'")
 	}
 	return nil

@@ -1,6 +1,5 @@
-// Package api serves Hydrastore over HTTP with Echo: the REST API of openapi.yaml, health, and metrics.
+// Package api serves Hydrastore over HTTP with Echo. It owns the listeners and the middleware, and mounts the REST API
+// (package rest), forward auth (package forwardauth) and the other HTTP protocols (package protocol).
 //
-// It speaks to a session.Service and knows nothing of Raft. It turns a request into a session.Call, an answer into
-// JSON, and an error into a problem document; it decides nothing about sessions itself. DESIGN.md tells how a request
-// passes through and why.
+// It knows nothing of Raft and makes no decisions about sessions. DESIGN.md describes the path of a request.
 package api

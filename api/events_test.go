@@ -117,7 +117,7 @@ func TestFollowersHearOfEveryChange(t *testing.T) {
 	h := newHouse(t)
 	bob := h.login(t, "bob")
 	s := h.follow(t, "/v1/events?state=true", "", h.admin)
-	if e := s.want("reset", "", ""); e.Data.Reason != "asked" || e.ID != "" {
+	if e := s.want("reset", "", ""); e.Data.Reason != "requested" || e.ID != "" {
 		t.Errorf("got %+v", e)
 	}
 	known := map[string]string{}
@@ -132,7 +132,7 @@ func TestFollowersHearOfEveryChange(t *testing.T) {
 	}
 	carl := h.login(t, "carl")
 	h.logout(t, bob.Key)
-	if e := s.want("login", "carl", ""); e.Data.SessionID != carl.ID.String() || e.Data.Method != "vouched" {
+	if e := s.want("login", "carl", ""); e.Data.SessionID != carl.ID.String() || e.Data.Method != "trusted" {
 		t.Errorf("got %+v", e)
 	}
 	last := s.want("session_ended", "bob", "logout")
@@ -154,7 +154,7 @@ func TestWhatIsNotKeptBeginsWithTheState(t *testing.T) {
 	for range 800 { // more than nodetest's service keeps
 		h.logout(t, h.login(t, "bob").Key)
 	}
-	if e := h.follow(t, "/v1/events", begin, h.admin).want("reset", "", ""); e.Data.Reason != "not_kept" {
+	if e := h.follow(t, "/v1/events", begin, h.admin).want("reset", "", ""); e.Data.Reason != "compacted" {
 		t.Errorf("events that made room: %+v", e)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/labstack/echo/v4"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/session"
@@ -122,7 +123,7 @@ func (m *metrics) allSeries(routes []*echo.Route) map[seriesKey]series {
 		}
 		known := series{duration: m.duration.WithLabelValues(r.Path, r.Method), statuses: new(sync.Map)}
 		for _, code := range watchedCodes() {
-			status, _ := problemOf(&session.Error{Code: code})
+			status, _ := httpx.ProblemOf(&session.Error{Code: code})
 			known.statuses.Store(status, m.requests.WithLabelValues(r.Path, r.Method, strconv.Itoa(status)))
 		}
 		all[seriesKey{r.Path, r.Method}] = known
@@ -130,7 +131,7 @@ func (m *metrics) allSeries(routes []*echo.Route) map[seriesKey]series {
 	return all
 }
 
-func (h *handlers) count(route, method string, status int, took time.Duration) {
+func (h *router) count(route, method string, status int, took time.Duration) {
 	m, method := h.server.metrics, knownMethod(method)
 	known, found := h.series[seriesKey{route, method}]
 	if !found { // 404 and 405

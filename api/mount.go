@@ -10,6 +10,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -43,7 +44,7 @@ func validateProtocols(protocols []protocol.Protocol) error {
 
 // mount puts the protocols' routes on a router, in every method: whoever comes with a wrong one is told in the
 // protocol's words.
-func (h *handlers) mount(e *echo.Echo, protocols []protocol.Protocol) {
+func (h *router) mount(e *echo.Echo, protocols []protocol.Protocol) {
 	h.mounted = map[string]*mounted{}
 	for _, p := range protocols {
 		for _, r := range p.Routes {
@@ -66,25 +67,26 @@ func (h *handlers) mount(e *echo.Echo, protocols []protocol.Protocol) {
 }
 
 // speak hands one request to its protocol.
-func (h *handlers) speak(c echo.Context, m *mounted) error {
+func (h *router) speak(c echo.Context, m *mounted) error {
 	r := c.Request()
 	if !slices.Contains(m.Methods, r.Method) {
-		c.Response().Header().Set(echo.HeaderAllow, strings.Join(m.Methods, ", "))
-		return &statusError{http.StatusMethodNotAllowed, session.Invalid("", "takes %s only", strings.Join(m.Methods, ", "))}
+		allowed := strings.Join(m.Methods, ", ")
+		c.Response().Header().Set(echo.HeaderAllow, allowed)
+		return &httpx.StatusError{Status: http.StatusMethodNotAllowed, Coded: session.Invalid("", "takes %s only", allowed)}
 	}
-	if encoding := r.Header.Get(echo.HeaderContentEncoding); encoding != "" && encoding != "identity" {
-		return unsupported(echo.HeaderContentEncoding, "compressed bodies are not taken")
+	if err := httpx.RequireUncompressed(r); err != nil {
+		return err
 	}
-	buffer := h.server.buffers.get()
-	defer h.server.buffers.put(buffer)
-	if err := readAll(r, buffer, h.server.config.MaxKeylessBodyBytes); err != nil {
+	buffer := h.bodies.Buffer()
+	defer h.bodies.Recycle(buffer)
+	if err := httpx.ReadAll(r, buffer, h.server.config.MaxKeylessBodyBytes); err != nil {
 		return err
 	}
 	response, err := m.Serve(r.Context(), &protocol.Request{
 		Method: r.Method, Query: r.URL.RawQuery, Header: r.Header, Body: *buffer,
-		ID:     c.Response().Header().Get(headerRequestID),
-		Call:   session.Call{Address: h.server.addresses.client(r), UserAgent: session.CutUserAgent(r.UserAgent())},
-		Cookie: h.server.cookies.parsed(r), SameOrigin: sameOrigin(r),
+		ID:     c.Response().Header().Get(httpx.HeaderRequestID),
+		Call:   session.Call{Address: h.addresses.Client(r), UserAgent: session.CutUserAgent(r.UserAgent())},
+		Cookie: h.server.cookies.Key(r), SameOrigin: httpx.SameOrigin(r),
 	})
 	if err != nil {
 		return err
@@ -98,22 +100,22 @@ func (h *handlers) speak(c echo.Context, m *mounted) error {
 // failureKey is where the code of a failure waits that a protocol has told itself.
 const failureKey = "hydrastore.failure"
 
-func (h *handlers) noteFailure(c echo.Context, err error) {
-	_, shown := problemOf(err)
+func (h *router) noteFailure(c echo.Context, err error) {
+	_, shown := httpx.ProblemOf(err)
 	h.logDefect(c, shown, err)
-	setRetryAfter(c, shown)
+	httpx.SetRetryAfter(c, shown)
 	c.Set(failureKey, shown.Code)
 }
 
 // fail answers an error in the protocol's own form.
-func (h *handlers) failSpoken(c echo.Context, m *mounted, status int, shown *session.Error, err error) error {
+func (h *router) failSpoken(c echo.Context, m *mounted, status int, shown *session.Error, err error) error {
 	told := *shown
-	told.Field, told.Message, told.Err = redact(told.Field), redact(told.Message), nil
-	setRetryAfter(c, shown)
+	told.Field, told.Message, told.Err = httpx.Redact(told.Field), httpx.Redact(told.Message), nil
+	httpx.SetRetryAfter(c, shown)
 	return h.writeSpoken(c, m, m.Fail(protocol.Failure{Err: err, Shown: &told, Status: status}))
 }
 
-func (h *handlers) writeSpoken(c echo.Context, m *mounted, r protocol.Response) error {
+func (h *router) writeSpoken(c echo.Context, m *mounted, r protocol.Response) error {
 	operation := protocol.OtherOperation
 	if slices.Contains(m.operations, r.Operation) {
 		operation = r.Operation
@@ -121,13 +123,13 @@ func (h *handlers) writeSpoken(c echo.Context, m *mounted, r protocol.Response) 
 	c.Set(spokenKey, operation)
 	header := c.Response().Header()
 	if r.Cookie != nil {
-		h.server.cookies.set(header, c.Request(), r.Cookie)
+		h.server.cookies.Set(header, c.Request(), r.Cookie)
 	}
 	for name, values := range r.Header {
 		header[http.CanonicalHeaderKey(name)] = values
 	}
 	header.Set(echo.HeaderContentType, r.ContentType)
-	return h.send(c, r.Status, r.Body)
+	return h.bodies.Send(c, r.Status, r.Body)
 }
 
 // resultOK is what metrics call an operation without an error.
@@ -135,7 +137,7 @@ const resultOK = "ok"
 
 // countSpoken counts a protocol's operations: their HTTP statuses tell little, most protocols answer 200 whatever
 // happens.
-func (h *handlers) countSpoken(c echo.Context, m *mounted, code session.Code) []slog.Attr {
+func (h *router) countSpoken(c echo.Context, m *mounted, code session.Code) []slog.Attr {
 	operation, _ := c.Get(spokenKey).(string)
 	if operation == "" {
 		operation = protocol.OtherOperation

@@ -83,7 +83,7 @@ paths:
             schema: {$ref: "#/components/schemas/LoginRequest"}
             examples:
               password: {value: {user: ada, password: correct horse battery staple}}
-              visitor: {value: {visitor: true, attributes: {cart: [17]}}}
+              anonymous: {value: {anonymous: true, attributes: {cart: [17]}}}
               service: {value: {user: ada, client_ip: 203.0.113.7, attributes: {cart: [17, 4]}}}
       responses:
         "201":
@@ -132,7 +132,7 @@ paths:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
       responses:
-        "200": {$ref: "#/components/responses/SessionPageAnswer"}
+        "200": {$ref: "#/components/responses/SessionPageResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -159,7 +159,7 @@ paths:
             End every session of the cluster that is not permanent. Where only its node serves a session, of the asked node.
           schema: {type: boolean}
       responses:
-        "200": {$ref: "#/components/responses/RevokedAnswer"}
+        "200": {$ref: "#/components/responses/RevokedResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -195,7 +195,7 @@ paths:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
       responses:
-        "200": {$ref: "#/components/responses/CheckedSessionAnswer"}
+        "200": {$ref: "#/components/responses/CheckedSessionResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "503": {$ref: "#/components/responses/NotDone"}
@@ -307,7 +307,7 @@ paths:
         - $ref: "#/components/parameters/SubjectClientIP"
         - $ref: "#/components/parameters/SubjectUserAgent"
       responses:
-        "200": {$ref: "#/components/responses/CheckedSessionAnswer"}
+        "200": {$ref: "#/components/responses/CheckedSessionResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "503": {$ref: "#/components/responses/NotDone"}
@@ -332,7 +332,7 @@ paths:
         - $ref: "#/components/parameters/SubjectClientIP"
         - $ref: "#/components/parameters/SubjectUserAgent"
       responses:
-        "200": {$ref: "#/components/responses/IssuedSessionAnswer"}
+        "200": {$ref: "#/components/responses/IssuedSessionResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -353,7 +353,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/DeviceProof"
       responses:
-        "200": {$ref: "#/components/responses/IssuedSessionAnswer"}
+        "200": {$ref: "#/components/responses/IssuedSessionResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -377,7 +377,7 @@ paths:
           schema: {type: string}
         - $ref: "#/components/parameters/DeviceProof"
       responses:
-        "200": {$ref: "#/components/responses/IssuedSessionAnswer"}
+        "200": {$ref: "#/components/responses/IssuedSessionResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/DeviceChallenge"}
@@ -401,12 +401,12 @@ paths:
         required: true
         content:
           application/json:
-            schema: {$ref: "#/components/schemas/Proof"}
+            schema: {$ref: "#/components/schemas/Credentials"}
             examples:
               password: {value: {password: correct horse battery staple}}
               service: {value: {}}
       responses:
-        "200": {$ref: "#/components/responses/IssuedSessionAnswer"}
+        "200": {$ref: "#/components/responses/IssuedSessionResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -484,7 +484,7 @@ paths:
           application/merge-patch+json:
             schema: {$ref: "#/components/schemas/AttributePatch"}
       responses:
-        "200": {$ref: "#/components/responses/CheckedSessionAnswer"}
+        "200": {$ref: "#/components/responses/CheckedSessionResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -518,7 +518,7 @@ paths:
           application/merge-patch+json:
             schema: {$ref: "#/components/schemas/AttributePatch"}
       responses:
-        "200": {$ref: "#/components/responses/CheckedSessionAnswer"}
+        "200": {$ref: "#/components/responses/CheckedSessionResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -547,7 +547,7 @@ paths:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
       responses:
-        "200": {$ref: "#/components/responses/CheckedSessionAnswer"}
+        "200": {$ref: "#/components/responses/CheckedSessionResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "404": {$ref: "#/components/responses/NotFound"}
@@ -569,7 +569,7 @@ paths:
 
   /v1/identity/logout:
     post:
-      operationId: endIdentity
+      operationId: logoutIdentity
       tags: [sessions]
       summary: End the sessions of somebody whom an identity provider has logged out
       description: |
@@ -579,9 +579,9 @@ paths:
         required: true
         content:
           application/json:
-            schema: {$ref: "#/components/schemas/EndedIdentity"}
+            schema: {$ref: "#/components/schemas/IdentityLogout"}
       responses:
-        "200": {$ref: "#/components/responses/RevokedAnswer"}
+        "200": {$ref: "#/components/responses/RevokedResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -606,7 +606,7 @@ paths:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
       responses:
-        "200": {$ref: "#/components/responses/SessionPageAnswer"}
+        "200": {$ref: "#/components/responses/SessionPageResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -626,7 +626,7 @@ paths:
           description: "`current` spares the called session."
           schema: {type: string, enum: [current]}
       responses:
-        "200": {$ref: "#/components/responses/RevokedAnswer"}
+        "200": {$ref: "#/components/responses/RevokedResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -739,7 +739,7 @@ paths:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
       responses:
-        "200": {$ref: "#/components/responses/UserAnswer"}
+        "200": {$ref: "#/components/responses/UserResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -752,7 +752,7 @@ paths:
       summary: Change a user
       description: |
         Absent members stay. A new password ends the user's sessions other than the called one, permanent ones only with
-        `end_permanent`; disabling ends all of them. A new password also lets the user log in at once where it was throttled.
+        `revoke_permanent`; disabling ends all of them. A new password also lets the user log in at once where it was throttled.
         A user whom only a service or a directory knows, and who has a session, becomes an account by this: so it can be disabled.
         For admins; users may change their own password, with `current_password`. The last enabled admin stays one: 409.
       parameters:
@@ -765,7 +765,7 @@ paths:
           application/merge-patch+json:
             schema: {$ref: "#/components/schemas/UserChange"}
       responses:
-        "200": {$ref: "#/components/responses/UserAnswer"}
+        "200": {$ref: "#/components/responses/UserResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -918,7 +918,7 @@ paths:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
       responses:
-        "200": {$ref: "#/components/responses/PolicyAnswer"}
+        "200": {$ref: "#/components/responses/PolicyResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -938,7 +938,7 @@ paths:
           application/json:
             schema: {$ref: "#/components/schemas/PolicySettings"}
       responses:
-        "200": {$ref: "#/components/responses/PolicyAnswer"}
+        "200": {$ref: "#/components/responses/PolicyResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -964,7 +964,7 @@ paths:
           application/merge-patch+json:
             schema: {$ref: "#/components/schemas/PolicySettings"}
       responses:
-        "200": {$ref: "#/components/responses/PolicyAnswer"}
+        "200": {$ref: "#/components/responses/PolicyResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1069,7 +1069,7 @@ paths:
             examples:
               shop: {value: {name: shop}}
       responses:
-        "201": {$ref: "#/components/responses/IssuedApplicationAnswer"}
+        "201": {$ref: "#/components/responses/IssuedApplicationResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1091,7 +1091,7 @@ paths:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
       responses:
-        "200": {$ref: "#/components/responses/ApplicationAnswer"}
+        "200": {$ref: "#/components/responses/ApplicationResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1111,7 +1111,7 @@ paths:
           application/merge-patch+json:
             schema: {$ref: "#/components/schemas/ApplicationChange"}
       responses:
-        "200": {$ref: "#/components/responses/ApplicationAnswer"}
+        "200": {$ref: "#/components/responses/ApplicationResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1128,7 +1128,7 @@ paths:
       description: |
         Ends its keys and all of its sessions, and removes its account. If the answer is an error, ask again: that does the rest.
       responses:
-        "200": {$ref: "#/components/responses/RevokedAnswer"}
+        "200": {$ref: "#/components/responses/RevokedResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1148,7 +1148,7 @@ paths:
       description: |
         Earlier keys work until somebody ends them: they are permanent sessions of the application's account.
       responses:
-        "201": {$ref: "#/components/responses/IssuedApplicationAnswer"}
+        "201": {$ref: "#/components/responses/IssuedApplicationResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1166,7 +1166,7 @@ paths:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
       responses:
-        "200": {$ref: "#/components/responses/LimitsAnswer"}
+        "200": {$ref: "#/components/responses/LimitsResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1187,7 +1187,7 @@ paths:
           application/merge-patch+json:
             schema: {$ref: "#/components/schemas/LimitsChange"}
       responses:
-        "200": {$ref: "#/components/responses/LimitsAnswer"}
+        "200": {$ref: "#/components/responses/LimitsResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1358,12 +1358,12 @@ paths:
           in: query
           description: Add the time since the backup to all deadlines of sessions. Otherwise it counts as time without use.
           schema: {type: boolean}
-        - name: move
+        - name: migration
           in: query
           description: |
             For `hydrastore migrate`. `check` reads the file, answers what stands in the way of a move, and changes nothing. `fill` brings everything; the
             cluster serves after the step `finish`. 409 `exists`: it was moved here before.
-          schema: {$ref: "#/components/schemas/RestoreMove"}
+          schema: {$ref: "#/components/schemas/RestoreMigration"}
         - name: replace
           in: query
           description: "With `move`: forget what the cluster holds. Otherwise it must be empty."
@@ -1391,9 +1391,9 @@ paths:
         "504": {$ref: "#/components/responses/Unknown"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
-  /v1/cluster/move:
+  /v1/cluster/migration:
     get:
-      operationId: moving
+      operationId: getMigration
       tags: [cluster]
       summary: Does the cluster serve, or are its sessions being moved?
       description: For operators at the node's own socket, as all routes of a move; `hydrastore migrate` uses them.
@@ -1404,7 +1404,7 @@ paths:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/Moving"}
+              schema: {$ref: "#/components/schemas/Migration"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1414,7 +1414,7 @@ paths:
         default: {$ref: "#/components/responses/AnyProblem"}
 
     post:
-      operationId: move
+      operationId: stepMigration
       tags: [cluster]
       summary: Take a step of a move
       description: |
@@ -1429,7 +1429,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: {$ref: "#/components/schemas/MoveStep"}
+            schema: {$ref: "#/components/schemas/MigrationStep"}
       responses:
         "200":
           description: Where the move stands now.
@@ -1437,7 +1437,7 @@ paths:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/Moving"}
+              schema: {$ref: "#/components/schemas/Migration"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1457,7 +1457,7 @@ paths:
       description: "`HEAD` and `OPTIONS` get the same status. Unknown query parameters are ignored."
       security: []
       responses:
-        "200": {$ref: "#/components/responses/HealthAnswer"}
+        "200": {$ref: "#/components/responses/HealthResponse"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
   /readyz:
@@ -1479,7 +1479,7 @@ paths:
           description: "`local` asks for local reads alone: they go on without a leader until the data is too old."
           schema: {type: string, enum: [local]}
       responses:
-        "200": {$ref: "#/components/responses/HealthAnswer"}
+        "200": {$ref: "#/components/responses/HealthResponse"}
         "503": {$ref: "#/components/responses/NotDone"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
@@ -1663,7 +1663,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-    IssuedSessionAnswer:
+    IssuedSessionResponse:
       description: The session with its new key.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
@@ -1671,7 +1671,7 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/IssuedSession"}
-    CheckedSessionAnswer:
+    CheckedSessionResponse:
       description: The session is alive.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
@@ -1681,7 +1681,7 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/CheckedSession"}
-    SessionPageAnswer:
+    SessionPageResponse:
       description: A page of sessions.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
@@ -1690,14 +1690,14 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/SessionPage"}
-    RevokedAnswer:
+    RevokedResponse:
       description: All are ended.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Revoked"}
-    UserAnswer:
+    UserResponse:
       description: The user.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
@@ -1707,7 +1707,7 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/User"}
-    LimitsAnswer:
+    LimitsResponse:
       description: The cluster's limits.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
@@ -1717,7 +1717,7 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Limits"}
-    PolicyAnswer:
+    PolicyResponse:
       description: The policy.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
@@ -1727,7 +1727,7 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Policy"}
-    ApplicationAnswer:
+    ApplicationResponse:
       description: The application.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
@@ -1736,7 +1736,7 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Application"}
-    IssuedApplicationAnswer:
+    IssuedApplicationResponse:
       description: The application with its new key.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
@@ -1747,7 +1747,7 @@ components:
       description: Done.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
-    HealthAnswer:
+    HealthResponse:
       description: Yes.
       content:
         application/json:
@@ -1854,7 +1854,7 @@ components:
       additionalProperties: false
       properties:
         user: {type: string, description: "Case does not matter. Needed, unless it is a `visitor`."}
-        visitor:
+        anonymous:
           type: boolean
           description: |
             Nobody has logged in yet: the service makes a session without a user. A log-in that comes with its key in `Hydrastore-Session`
@@ -1875,7 +1875,7 @@ components:
           minimum: 0
           description: |
             Idle timeout of this session alone; 0 = none. Left out, the policy's. A longer one than that is for services and admins.
-        ends:
+        revoke_session_id:
           type: string
           description: |
             The id of another session of the user's. It ends in the same moment, if the log-in is taken. So the user can choose what makes
@@ -1904,7 +1904,7 @@ components:
         issuer: {type: string, description: The claim `iss`.}
         subject: {type: string, description: The claim `sub`.}
         sid: {type: string, description: "The claim `sid`, if there is one."}
-    EndedIdentity:
+    IdentityLogout:
       type: object
       additionalProperties: false
       required: [issuer]
@@ -1946,14 +1946,14 @@ components:
         application: {type: string, description: The application that keeps the session over the Redis protocol.}
         client_ip: {type: string, description: Where the user logged in. For admins.}
         user_agent: {type: string, description: What the client said that it is. For admins.}
-        method: {type: string, description: "How a log-in was proved: `password`, `directory`, `vouched` by a service, `application`."}
+        method: {type: string, description: "How a log-in was proved: `password`, `directory`, `trusted` by a service, `application`."}
         cause: {type: string, description: "Why the session ended, as in the audit trail: `logout`, `idle`, `absolute`, `revoked` …"}
         permanent: {type: boolean, description: The sessions are permanent ones.}
         disabled: {type: boolean, description: The user may not log in.}
         reason:
           type: string
           description: "Why there is a `reset`: `asked`; `not_kept`, as the events since are gone; `history`, as the cluster was restored."
-    Proof:
+    Credentials:
       type: object
       additionalProperties: false
       properties:
@@ -2000,7 +2000,7 @@ components:
           items: {$ref: "#/components/schemas/Method"}
           description: How it has, since log-in.
         application: {type: string, description: The application that keeps the session over the Redis protocol. Absent for other sessions.}
-        visitor: {type: boolean, description: Nobody has logged in yet. Absent otherwise.}
+        anonymous: {type: boolean, description: Nobody has logged in yet. Absent otherwise.}
         label: {type: string, description: What its user calls the session. Absent when that is nothing.}
         parent_id: {type: string, description: The session that this one acts for and ends with. Absent unless it is a program's.}
         device_bound: {type: boolean, description: "Its keys end soon, and only its user's device gets the next one. Absent otherwise."}
@@ -2067,11 +2067,11 @@ components:
         resealed: {type: integer, description: Values of this page that were sealed anew.}
         left: {type: integer, nullable: true, description: Values in the whole cluster that earlier safe passwords still seal; null where nobody counts them.}
         next_cursor: {type: string, nullable: true, description: Null on the last page.}
-    Moving:
+    Migration:
       type: object
       required: [phase, origin, target, number, at, users, sessions]
       properties:
-        phase: {$ref: "#/components/schemas/MovePhase"}
+        phase: {$ref: "#/components/schemas/MigrationPhase"}
         origin: {type: string, nullable: true, description: "The backup or cluster that fills this one, or has filled it."}
         target: {type: string, nullable: true, description: "The cluster that serves the sessions; null unless they were moved."}
         number: {type: integer, format: uint64, nullable: true, description: "Which filling or closing it is, of all; null while open."}
@@ -2081,9 +2081,9 @@ components:
     RestoredSessions:
       type: string
       enum: [keep, drop]
-    RestoreMove:
+    RestoreMigration:
       type: string
-      enum: [check, fill]
+      enum: [check, import]
     Restored:
       type: object
       required: [time, users, sessions, timed_out, regained, regained_total]
@@ -2098,7 +2098,7 @@ components:
         sessions: {type: integer}
         timed_out: {type: integer, description: Sessions left out because they have timed out since the backup.}
         origin: {type: string, description: "With `move=fill`: for the step `finish`."}
-        filling: {type: integer, format: uint64, description: "With `move=fill`: the number for the step `finish`."}
+        number: {type: integer, format: uint64, description: "With `move=fill`: the number for the step `finish`."}
     RegainedAccess:
       type: object
       required: [user, reasons]
@@ -2109,7 +2109,7 @@ components:
           type: array
           description: "`recreated`, `enabled`, `older_password`, `more_roles` or `application_key`."
           items: {type: string}
-    MoveStep:
+    MigrationStep:
       type: object
       required: [step]
       properties:
@@ -2213,11 +2213,11 @@ components:
             Let the user log in by the MD5 of its password, or by an answer to a challenge, where a protocol beside this one takes that. The
             cluster then keeps that MD5, sealed with `tokenizer.safe_password`, without which this is refused with `conflict`. It keeps it from
             the user's next log-in with the password, or change of it, on, and removes it with `false`.
-        end_permanent: {type: boolean, description: Let a new password end permanent sessions too.}
+        revoke_permanent: {type: boolean, description: Let a new password end permanent sessions too.}
     Application:
       type: object
       required:
-        [name, framework, profile, warnings, session_patterns, max_memory_bytes, eviction, scripts, policy, user_field, people, sessions, usage, created_at]
+        [name, framework, profile, warnings, session_patterns, max_memory_bytes, eviction, scripts, policy, user_field, realm, sessions, usage, created_at]
       properties:
         name: {type: string}
         framework: {$ref: "#/components/schemas/Framework"}
@@ -2228,7 +2228,7 @@ components:
         scripts: {type: boolean, description: Whether it may run Lua scripts. True for a new application.}
         policy: {type: string}
         user_field: {type: string, description: "Empty: as in the profile."}
-        people: {type: string}
+        realm: {type: string}
         sessions: {type: integer, description: Live sessions.}
         created_at: {type: string, format: date-time}
         usage: {$ref: "#/components/schemas/ApplicationUsage"}
@@ -2318,7 +2318,7 @@ components:
           type: string
           description: |
             Where a session's value names its user, such as `passport.user`. Left out, as in the profile. `none`: nowhere.
-        people:
+        realm:
           type: string
           description: |
             Whose users they are. Applications that share a table of users say the same here. Left out, the application's own; `cluster`: the
@@ -2338,12 +2338,12 @@ components:
           type: string
           description: |
             Where a session's value names its user, such as `passport.user`. Left out, as in the profile. `none`: nowhere.
-        people:
+        realm:
           type: string
           description: |
             Whose users they are. Applications that share a table of users say the same here. Left out, the application's own; `cluster`: the
             users of this cluster.
-    AttributesPlace:
+    AttributesLocation:
       type: string
       enum: [shared, local]
       description: |
@@ -2388,8 +2388,8 @@ components:
             After so long without activity (touches are none) a session prompts, and a minute later it ends. 0, the default, = none.
         no_tickle: {type: boolean, description: Touches move no timer. Default false.}
         bind_address: {$ref: "#/components/schemas/BindAddress"}
-        permanent_allowed: {type: boolean, description: Permanent sessions may be made. Default false.}
-        longer_idle_allowed:
+        allow_permanent: {type: boolean, description: Permanent sessions may be made. Default false.}
+        allow_longer_idle:
           type: boolean
           description: |
             Users may ask for sessions with a longer idle timeout than the policy's, or with none. Default false: services and admins only.
@@ -2400,7 +2400,7 @@ components:
           description: |
             A use within this time of the last recorded one needs no write; a session may live so much longer for it. 0 = every
             use is written. -1, the default, = a 32nd of the shorter one of idle and inactivity timeout, at most 60.
-        attributes: {$ref: "#/components/schemas/AttributesPlace"}
+        attributes: {$ref: "#/components/schemas/AttributesLocation"}
         attributes_write: {$ref: "#/components/schemas/AttributesWrite"}
         rotate_grace_s:
           type: number
@@ -2428,14 +2428,14 @@ components:
           description: Sessions that may live under this policy in all. 0, the default, = no such limit.
         on_limit: {$ref: "#/components/schemas/OnLimit"}
         single_session: {type: boolean, description: A log-in ends the user's other sessions under this policy. Default false.}
-        permanent_counted:
+        count_permanent:
           type: boolean
           description: |
             Permanent sessions count towards this policy's limits, and are refused at them. Nothing evicts them: where they alone fill a
             limit, log-ins are refused. Default false.
     OnLimit:
       type: string
-      enum: [refuse, evict_oldest, evict_idle]
+      enum: [reject, evict_oldest, evict_idle]
       description: |
         What a log-in does that would exceed a limit. `refuse`, the default: it fails with `session_limit`. `evict_oldest`: it ends the
         session created first. `evict_idle`: the one used longest ago, exact to the touch window.
@@ -2456,8 +2456,8 @@ components:
       type: object
       required:
         [name, idle_timeout_s, absolute_lifetime_s, inactivity_timeout_s, no_tickle, touch_window_s, effective_touch_window_s,
-         bind_address, attributes, attributes_write, permanent_allowed, longer_idle_allowed, rotate_grace_s, key_format, device_bound, version, max_sessions_per_user, max_sessions_per_address,
-         max_sessions, on_limit, single_session, permanent_counted]
+         bind_address, attributes, attributes_write, allow_permanent, allow_longer_idle, rotate_grace_s, key_format, device_bound, version, max_sessions_per_user, max_sessions_per_address,
+         max_sessions, on_limit, single_session, count_permanent]
       properties:
         name: {type: string}
         idle_timeout_s: {type: number, format: double}
@@ -2467,9 +2467,9 @@ components:
         touch_window_s: {type: number, format: double, description: As set; -1 = default.}
         effective_touch_window_s: {type: number, format: double, description: What holds.}
         bind_address: {$ref: "#/components/schemas/BindAddress"}
-        permanent_allowed: {type: boolean}
-        longer_idle_allowed: {type: boolean}
-        attributes: {$ref: "#/components/schemas/AttributesPlace"}
+        allow_permanent: {type: boolean}
+        allow_longer_idle: {type: boolean}
+        attributes: {$ref: "#/components/schemas/AttributesLocation"}
         attributes_write: {$ref: "#/components/schemas/AttributesWrite"}
         rotate_grace_s: {type: number, format: double}
         key_format: {$ref: "#/components/schemas/KeyFormat"}
@@ -2479,16 +2479,16 @@ components:
         max_sessions: {type: integer}
         on_limit: {$ref: "#/components/schemas/OnLimit"}
         single_session: {type: boolean}
-        permanent_counted: {type: boolean}
+        count_permanent: {type: boolean}
         version: {type: integer, format: uint64}
     PolicyPreview:
       type: object
-      required: [policy, sessions, end_now, end_sooner]
+      required: [policy, sessions, expire_now, expire_sooner]
       properties:
         policy: {$ref: "#/components/schemas/Policy"}
         sessions: {type: integer, description: "Live sessions of the policy, permanent ones included."}
-        end_now: {type: integer, description: "Of them, those that would end at once."}
-        end_sooner: {type: integer, description: "Of them, those that would end earlier than now, but not at once."}
+        expire_now: {type: integer, description: "Of them, those that would end at once."}
+        expire_sooner: {type: integer, description: "Of them, those that would end earlier than now, but not at once."}
     Activity:
       type: object
       required: [step_s, items]
@@ -2500,12 +2500,12 @@ components:
           items: {$ref: "#/components/schemas/ActivityStep"}
     ActivityStep:
       type: object
-      required: [begin, logins, refused, ends, sessions]
+      required: [begin, logins, failed_logins, ended, sessions]
       properties:
         begin: {type: string, format: date-time}
         logins: {type: integer, description: Sessions that began. Those of an application's visitors are left out.}
-        refused: {type: integer, description: "Wrong passwords, as far as the login throttle counts them."}
-        ends:
+        failed_logins: {type: integer, description: "Wrong passwords, as far as the login throttle counts them."}
+        ended:
           type: object
           description: "Sessions that ended, by cause: `logout`, `idle` and so on, as in the audit trail."
           additionalProperties: {type: integer}
@@ -2527,11 +2527,11 @@ components:
     HistoryEvent:
       type: object
       description: An event of the audit trail. What does not apply is left out.
-      required: [time, event, text]
+      required: [time, event, message]
       properties:
         time: {type: string, format: date-time}
         event: {type: string, description: "`login`, `login_failed`, `session_ended` and all others that the audit trail has."}
-        text: {type: string, description: "What happened, for people."}
+        message: {type: string, description: "What happened, for people."}
         user: {type: string}
         session_id: {type: string}
         number: {type: integer, format: uint64, description: The session's number among the user's.}
@@ -2582,14 +2582,14 @@ components:
         memory_budget_bytes: {type: integer, format: int64, description: The limit of memory_bytes. 0 until a node has reported its memory.}
         healthy: {type: boolean, description: There is a leader and all voters are healthy.}
         failures_tolerated: {type: integer, description: Servers that may still be lost while a majority stays. 0 without a leader.}
-        phase: {$ref: "#/components/schemas/MovePhase"}
+        phase: {$ref: "#/components/schemas/MigrationPhase"}
         phase_since: {type: string, format: date-time, nullable: true, description: Null while it is open.}
         members:
           type: array
           items: {$ref: "#/components/schemas/Member"}
-    MovePhase:
+    MigrationPhase:
       type: string
-      enum: [open, filling, closed, moved]
+      enum: [open, restoring, closed, migrated]
       description: |
         Whether the cluster serves: `open`. It serves nobody while a backup or another cluster's sessions are brought into it (`filling`), while its own
         sessions are being moved (`closed`), and after that (`moved`).

@@ -6,16 +6,18 @@ import (
 	"time"
 
 	"github.com/pires/go-proxyproto"
+
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 )
 
 // proxied makes connections from trusted proxies those of the clients that their PROXY protocol header (version 2)
 // names. Such a connection must begin with one: if it were optional, a proxy that sends none would pass on what its
 // clients make up. Other connections are left as they are, so that a header on them is no HTTP.
-func (a addresses) proxied(l net.Listener, patience time.Duration) net.Listener {
+func proxied(l net.Listener, a httpx.Addresses, patience time.Duration) net.Listener {
 	return &proxyproto.Listener{
 		Listener: l, ReadHeaderTimeout: patience, ValidateHeader: namesTheClient,
 		ConnPolicy: func(c proxyproto.ConnPolicyOptions) (proxyproto.Policy, error) {
-			if a.isTrusted(peer(c.Upstream.String())) {
+			if a.IsTrusted(httpx.Peer(c.Upstream.String())) {
 				return proxyproto.REQUIRE, nil
 			}
 			return proxyproto.SKIP, nil

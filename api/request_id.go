@@ -9,13 +9,11 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-const (
-	headerRequestID   = "X-Request-Id"
-	maxRequestIDBytes = 128
-)
+const maxRequestIDBytes = 128
 
 // requestIDs makes ids that are unique over nodes and restarts: eight random bytes of this server, and a count.
 type requestIDs struct {
@@ -33,7 +31,7 @@ func newRequestIDs() (*requestIDs, error) {
 
 // of takes over the id that came with the request when it can do no harm in a log, else makes one.
 func (ids *requestIDs) of(r *http.Request) string {
-	if given := r.Header[headerRequestID]; len(given) == 1 && isSaneRequestID(given[0]) {
+	if given := r.Header[httpx.HeaderRequestID]; len(given) == 1 && isSaneRequestID(given[0]) {
 		return given[0]
 	}
 	var room [32]byte
@@ -42,7 +40,7 @@ func (ids *requestIDs) of(r *http.Request) string {
 
 // isSaneRequestID also keeps out whatever looks like a session key: ids go to the log.
 func isSaneRequestID(id string) bool {
-	return id != "" && len(id) <= maxRequestIDBytes && strings.Trim(id, cookieNameAlphabet+".") == "" &&
+	return id != "" && len(id) <= maxRequestIDBytes && strings.Trim(id, httpx.TokenAlphabet+".") == "" &&
 		!strings.Contains(id, session.KeyPrefix) &&
-		!isKey(id)
+		!httpx.IsKey(id)
 }

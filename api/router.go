@@ -5,62 +5,61 @@ import (
 	"net/http"
 
 	"github.com/labstack/echo/v4"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/hydrastore/hydrastore/api/internal/rest"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/api/forwardauth"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/api/rest"
 )
 
-// handlers implements the generated server interface, one file per noun.
-type handlers struct {
-	server   *Server
-	service  session.Service
-	operator bool // behind the node's own socket
-	bodies   budget
-	series   map[seriesKey]series // of this router's routes; not changed after newRouter
-	mounted  map[string]*mounted  // protocols beside REST, by path; not changed after newRouter
+// router serves one listener: the public one, or the operator socket.
+type router struct {
+	server    *Server
+	operator  bool // behind the operator socket
+	addresses httpx.Addresses
+	bodies    httpx.Budget
+	rest      *rest.Handler
+	series    map[seriesKey]series // of this router's routes; not changed after newRouter
+	mounted   map[string]*mounted  // protocols beside REST, by path; not changed after newRouter
 }
 
-var _ rest.ServerInterface = (*handlers)(nil)
-
-func newRouter(h *handlers) *echo.Echo {
-	h.bodies.limit = h.server.config.MaxHeldBytes
+func newRouter(s *Server, operator bool) *echo.Echo {
+	c := &s.config
+	h := &router{server: s, operator: operator, addresses: s.addresses, bodies: httpx.Budget{Limit: c.MaxHeldBytes}}
+	h.addresses.Unix = operator
+	forward := &forwardauth.Handler{Service: s.service, Addresses: h.addresses, Cookies: s.cookies, LoginPage: c.LoginPage}
+	h.rest = &rest.Handler{
+		Service: s.service, Operator: operator, Addresses: h.addresses, Cookies: s.cookies, Budget: &h.bodies,
+		MaxBodyBytes: c.MaxBodyBytes, MaxKeylessBodyBytes: c.MaxKeylessBodyBytes,
+		ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
+		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
+		Stopping: s.stopping, Ready: s.ready, ForwardAuth: forward.Serve, Document: document,
+		Metrics: promhttp.HandlerFor(c.Gatherer, promhttp.HandlerOpts{}),
+	}
 	e := echo.New()
 	e.HideBanner, e.HidePort = true, true
 	e.Logger.SetOutput(io.Discard) // everything worth a line goes through slog
-	e.IPExtractor = h.server.addresses.extract
+	e.IPExtractor = s.addresses.Extract
 	e.SchemeExtractor = echo.ExtractSchemeDirect()
 	e.HTTPErrorHandler = func(error, echo.Context) {} // observe has answered already
 	e.Use(h.observe)
-	rest.RegisterHandlers(headRouter{e}, h)
-	h.routeHealth(e)
-	h.routeForwardAuth(e)
-	if !h.operator {
-		h.mount(e, h.server.config.Protocols)
+	h.rest.Register(e)
+	if operator {
+		h.rest.MaxBodyBytes = c.MaxOperatorBodyBytes
+	} else {
+		h.mount(e, c.Protocols)
 	}
-	h.series = h.server.metrics.allSeries(e.Routes())
+	h.series = s.metrics.allSeries(e.Routes())
 	return e
 }
 
-// headRouter adds HEAD to every route with GET, as RFC 9110 (9.1) asks. net/http leaves the body out.
-type headRouter struct{ *echo.Echo }
-
-func (r headRouter) GET(path string, handler echo.HandlerFunc, m ...echo.MiddlewareFunc) *echo.Route {
-	r.Echo.HEAD(path, handler, m...)
-	return r.Echo.GET(path, handler, m...)
-}
-
-// takesBody tells the routes that read a body, as openapi.yaml has it; the others refuse one.
-func takesBody(method, route string) bool {
-	switch method {
-	case http.MethodPatch, http.MethodPut:
-		return true
-	case http.MethodPost:
-		switch route {
-		case "/v1/session/touch", "/v1/session/rotate", "/v1/device/register", "/v1/device/refresh",
-			"/v1/cluster/reseal", "/v1/applications/:name/keys":
-			return false
+// generalOptions makes `OPTIONS /` and `OPTIONS *` questions for /readyz: load balancers ask them when their
+// configuration names no path. net/http would answer the second with 200 whatever state the node is in.
+func generalOptions(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodOptions && (r.URL.Path == "/" || r.URL.Path == "*") {
+			r.URL.Path = rest.PathReadyz
 		}
-		return true
-	}
-	return false
+		next.ServeHTTP(w, r)
+	})
 }

@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
 	"github.com/hydrastore/hydrastore/api/device"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/internal/lazyconn"
+	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/requestlog"
 	"github.com/hydrastore/hydrastore/internal/socket"
@@ -26,30 +26,28 @@ import (
 // Server answers HTTP for one node: the public handler on any number of listeners, and the operator's on the node's own
 // Unix socket. Its methods are safe for concurrent use.
 type Server struct {
-	config         Config
-	service        session.Service
-	tls            *tls.Config // nil = none
-	addresses      addresses
-	cookies        cookies
-	requestIDs     *requestIDs
-	metrics        *metrics
-	requestLog     *requestlog.Writer // nil = the logger is of another kind
-	metricsHandler http.Handler
-	buffers        buffers
-	draining       atomic.Bool
-	stopping       context.Context // ends when listeners close
-	connections    *connlimit.Set  // of the public listeners
-	unknownProxy   unknownProxy
+	config       Config
+	service      rest.Service
+	tls          *tls.Config // nil = none
+	addresses    httpx.Addresses
+	cookies      httpx.Cookies
+	requestIDs   *requestIDs
+	metrics      *metrics
+	requestLog   *requestlog.Writer // nil = the logger is of another kind
+	draining     atomic.Bool
+	stopping     context.Context // ends when listeners close
+	connections  *connlimit.Set  // of the public listeners
+	unknownProxy unknownProxy
 
 	public, operator             http.Handler
 	publicServer, operatorServer *http.Server
 }
 
 // New makes a server that asks service. It neither listens nor starts anything.
-func New(config Config, service session.Service) (*Server, error) {
-	cookies := newCookies(config.CookieName, cmp.Or(config.DevicePrefix, device.DefaultPrefix))
-	if cookies.on() {
-		browsers := device.New(cookies.devices, cookies.cookie, service)
+func New(config Config, service rest.Service) (*Server, error) {
+	cookies := httpx.NewCookies(config.CookieName, cmp.Or(config.DevicePrefix, device.DefaultPrefix))
+	if cookies.Enabled() {
+		browsers := device.New(cookies.Devices, cookies.Cookie, service)
 		config.Protocols = append(slices.Clone(config.Protocols), browsers)
 	}
 	if err := config.Validate(); err != nil {
@@ -57,7 +55,7 @@ func New(config Config, service session.Service) (*Server, error) {
 	}
 	s := &Server{
 		config: config.withDefaults(), service: service,
-		addresses: newAddresses(config.TrustedProxies), cookies: cookies,
+		addresses: httpx.NewAddresses(config.TrustedProxies), cookies: cookies,
 	}
 	s.unknownProxy.started = time.Now()
 	s.requestLog = requestlog.Requests(s.config.Logger)
@@ -69,18 +67,16 @@ func New(config Config, service session.Service) (*Server, error) {
 		return nil, err
 	}
 	s.connections = connlimit.New(connlimit.Limits{
-		Total: s.config.MaxConnections, PerSite: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.isTrusted,
+		Total: s.config.MaxConnections, PerSite: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrusted,
 	})
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
 	}
-	s.metricsHandler = promhttp.HandlerFor(s.config.Gatherer, promhttp.HandlerOpts{})
-	s.public = newRouter(&handlers{server: s, service: service})
-	s.operator = newRouter(&handlers{server: s, service: service, operator: true})
-	s.publicServer = s.httpServer(s.public)
-	s.operatorServer = s.httpServer(s.operator)
 	var stop context.CancelFunc
 	s.stopping, stop = context.WithCancel(context.Background())
+	s.public, s.operator = newRouter(s, false), newRouter(s, true)
+	s.publicServer = s.httpServer(s.public)
+	s.operatorServer = s.httpServer(s.operator)
 	s.publicServer.RegisterOnShutdown(stop)
 	s.operatorServer.RegisterOnShutdown(stop)
 	return s, nil
@@ -93,6 +89,14 @@ func (s *Server) Handler(operator bool) http.Handler {
 		return s.operator
 	}
 	return s.public
+}
+
+// ready says why load balancers should turn away; nil = they should not.
+func (s *Server) ready(local bool) error {
+	if s.draining.Load() {
+		return session.Errorf(session.CodeUnavailable, "the node is draining: it stops soon")
+	}
+	return s.service.Ready(local)
 }
 
 func (s *Server) httpServer(handler http.Handler) *http.Server {
@@ -120,7 +124,7 @@ const (
 func (s *Server) Serve(l net.Listener) error {
 	l = s.connections.Listener(socket.Listener{Listener: l})
 	if s.config.ProxyProtocol {
-		l = s.addresses.proxied(l, s.config.ReadHeaderTimeout)
+		l = proxied(l, s.addresses, s.config.ReadHeaderTimeout)
 	}
 	if s.tls != nil {
 		l = tls.NewListener(l, s.tls)

@@ -36,32 +36,56 @@ type failure struct {
 func (c *Client) attempt(ctx context.Context, node string, r *request) (answer, *failure) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.AttemptTimeout)
 	defer cancel()
+	return c.send(ctx, node, r, nil)
+}
+
+// send is open followed by reading the whole response.
+func (c *Client) send(ctx context.Context, node string, r *request, body io.Reader) (answer, *failure) {
+	response, failed := c.open(ctx, node, r, body) //nolint:bodyclose // readBody closes it
+	if failed != nil {
+		return answer{}, failed
+	}
+	text, failed := c.readBody(node, r, response)
+	return answer{header: response.Header, body: text}, failed
+}
+
+// open sends a request with a body of any length, and returns an answer that says yes, unread.
+func (c *Client) open(ctx context.Context, node string, r *request, body io.Reader) (*http.Response, *failure) {
 	ctx, connected := watchConnection(ctx)
 	h, err := r.build(ctx, node, c.config.UserAgent)
 	if err != nil {
-		return answer{}, &failure{
-			Error: &session.Error{Code: session.CodeInvalid, Message: "the request cannot be built", Err: err},
-		}
+		invalid := &session.Error{Code: session.CodeInvalid, Message: "the request cannot be built", Err: err}
+		return nil, &failure{Error: invalid}
+	}
+	if body != nil {
+		h.Body = io.NopCloser(body)
+		h.Header["Content-Type"] = []string{"application/octet-stream"}
 	}
 	response, err := c.http.Do(h)
 	if err != nil {
-		return answer{}, lost(c.nameOf(node), connected.Load() && r.method != http.MethodGet, err)
+		return nil, lost(c.nameOf(node), connected.Load() && r.method != http.MethodGet, err)
 	}
+	if response.StatusCode/100 == 2 {
+		return response, nil
+	}
+	text, failed := c.readBody(node, r, response)
+	if failed != nil {
+		return nil, failed
+	}
+	return nil, refused(r, answerError(response, text, c.nameOf(node)))
+}
+
+// readBody reads and closes the body of a response.
+func (c *Client) readBody(node string, r *request, response *http.Response) ([]byte, *failure) {
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
-	switch {
-	case err != nil:
-		return answer{}, lost(c.nameOf(node), r.method != http.MethodGet, err)
-	case len(body) > maxAnswerBytes:
-		return answer{}, lost(
-			c.nameOf(node),
-			r.method != http.MethodGet,
-			fmt.Errorf("the answer has more than %d bytes", maxAnswerBytes),
-		)
-	case response.StatusCode/100 == 2:
-		return answer{header: response.Header, body: body}, nil
+	if err == nil && len(body) > maxAnswerBytes {
+		err = fmt.Errorf("the answer has more than %d bytes", maxAnswerBytes)
 	}
-	return answer{}, refused(r, answerError(response, body, c.nameOf(node)))
+	if err != nil {
+		return nil, lost(c.nameOf(node), r.method != http.MethodGet, err)
+	}
+	return body, nil
 }
 
 // watchConnection reports when a request has a connection. From then on the node may have got the request.

@@ -6,23 +6,23 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"time"
 
-	"github.com/hydrastore/hydrastore/client/internal/wire"
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // Backup asks one node after the other for a backup, until one begins to send it. It has no time limit as long as bytes
 // come. The caller must close the file. Only a file that ends with its checksum is whole: package fsm/backup verifies
 // that.
-func (c *Client) Backup(ctx context.Context, options ...Option) (file io.ReadCloser, err error) {
+func (c *Client) Backup(ctx context.Context, options ...Option) (io.ReadCloser, error) {
 	var failed *failure
 	r := c.request(http.MethodGet, "/v1/cluster/backup", options)
 	for range c.nodes {
 		at := c.preferred.Load()
-		if file, failed = c.backupFrom(ctx, c.nodes[at], r); failed == nil {
-			return file, nil
+		var s *stream
+		if s, failed = c.openStream(ctx, c.nodes[at], r, c.config.AttemptTimeout); failed == nil {
+			return s, nil
 		}
 		if !failed.notDone {
 			break
@@ -32,7 +32,8 @@ func (c *Client) Backup(ctx context.Context, options ...Option) (file io.ReadClo
 	return nil, failed.Error
 }
 
-func (c *Client) backupFrom(ctx context.Context, node string, r *request) (io.ReadCloser, *failure) {
+// openStream sends r to one node. Reading the response fails when no bytes arrive for the timeout, or when ctx ends.
+func (c *Client) openStream(ctx context.Context, node string, r *request, timeout time.Duration) (*stream, *failure) {
 	ctx, cancel := context.WithCancel(ctx)
 	silence := time.AfterFunc(c.config.AttemptTimeout, cancel)
 	response, failed := c.open(ctx, node, r, nil) //nolint:bodyclose // stream closes it
@@ -41,7 +42,7 @@ func (c *Client) backupFrom(ctx context.Context, node string, r *request) (io.Re
 		cancel()
 		return nil, failed
 	}
-	return &stream{ReadCloser: response.Body, silence: silence, timeout: c.config.AttemptTimeout, cancel: cancel}, nil
+	return &stream{ReadCloser: response.Body, silence: silence, timeout: timeout, cancel: cancel}, nil
 }
 
 // stream is an answer that may take long, but not be silent for long.
@@ -75,59 +76,16 @@ func (c *Client) Restore(
 ) (session.Restored, error) {
 	r := c.request(http.MethodPost, "/v1/cluster/restore", options)
 	r.query("sessions", string(o.Sessions))
-	r.query("extend", strconv.FormatBool(o.Extend))
+	r.flag("extend", o.Extend)
 	if o.Move != "" {
-		r.query("move", string(o.Move))
-		r.query("replace", strconv.FormatBool(o.Replace))
+		r.query("migration", string(o.Move))
+		r.flag("replace", o.Replace)
 	}
-	response, failed := c.open(ctx, c.nodes[c.preferred.Load()], r, file)
+	a, failed := c.send(ctx, c.nodes[c.preferred.Load()], r, file)
 	if failed != nil {
 		return session.Restored{}, failed.Error
 	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
-	if err != nil {
-		return session.Restored{}, lost(c.nameOf(c.nodes[c.preferred.Load()]), true, err).Error
-	}
-	var w wire.Restored
-	meta, err := answer{header: response.Header, body: body}.read(&w)
-	restored := session.Restored{
-		Time: w.Time.UTC(), Users: w.Users, Sessions: w.Sessions, TimedOut: w.TimedOut, Origin: orEmpty(w.Origin), Meta: meta,
-		RegainedTotal: w.RegainedTotal,
-	}
-	for _, a := range w.Regained {
-		restored.Regained = append(restored.Regained,
-			session.RegainedAccess{User: a.User, SessionID: orEmpty(a.SessionID), Reasons: a.Reasons})
-	}
-	if w.Filling != nil {
-		restored.Filling = *w.Filling
-	}
-	return restored, err
-}
-
-// open sends a request with a body of any length, and returns an answer that says yes, unread.
-func (c *Client) open(ctx context.Context, node string, r *request, body io.Reader) (*http.Response, *failure) {
-	ctx, connected := watchConnection(ctx)
-	h, err := r.build(ctx, node, c.config.UserAgent)
-	if err != nil {
-		invalid := &session.Error{Code: session.CodeInvalid, Message: "the request cannot be built", Err: err}
-		return nil, &failure{Error: invalid}
-	}
-	if body != nil {
-		h.Body = io.NopCloser(body)
-		h.Header["Content-Type"] = []string{"application/octet-stream"}
-	}
-	response, err := c.http.Do(h)
-	if err != nil {
-		return nil, lost(c.nameOf(node), connected.Load() && body != nil, err)
-	}
-	if response.StatusCode/100 == 2 {
-		return response, nil
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
-	if err != nil {
-		return nil, lost(c.nameOf(node), body != nil, err)
-	}
-	return nil, refused(r, answerError(response, text, c.nameOf(node)))
+	var model apiv1.Restored
+	meta, err := a.read(&model)
+	return model.ToDomain(meta), err
 }

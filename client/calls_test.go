@@ -202,7 +202,7 @@ func TestRotation(t *testing.T) {
 
 // ofOneNode answers as a node does that keeps its own sessions.
 type ofOneNode struct {
-	session.Service
+	nodetest.Service
 	node string
 }
 

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hydrastore/hydrastore/client/internal/wire"
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -35,7 +35,7 @@ func lostMessage(err error) string {
 
 // codeOf maps an answer back to a code: the one place where HTTP becomes codes. A problem document names its code; the
 // status speaks for what load balancers answer in a node's place, and for codes of a newer server.
-func codeOf(status int, told wire.ProblemCode) session.Code {
+func codeOf(status int, told apiv1.ProblemCode) session.Code {
 	if told.Valid() {
 		return session.Code(told)
 	}
@@ -81,10 +81,10 @@ func certainlyNotDone(code session.Code) bool {
 
 // answerError reads the error that an answer tells of.
 func answerError(r *http.Response, body []byte, node string) *session.Error {
-	var problem wire.Problem
+	var problem apiv1.Problem
 	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if mediaType != "application/problem+json" || json.Unmarshal(body, &problem) != nil {
-		problem = wire.Problem{Detail: fmt.Sprintf("answered %s, without a problem document", r.Status)}
+		problem = apiv1.Problem{Detail: fmt.Sprintf("answered %s, without a problem document", r.Status)}
 		if r.StatusCode == http.StatusBadRequest && r.Request.URL.Scheme == "http" && bytes.Contains(body, []byte("HTTPS")) {
 			problem.Detail = "the node takes https only: write https:// before its address"
 		}
@@ -93,25 +93,19 @@ func answerError(r *http.Response, body []byte, node string) *session.Error {
 	if id := r.Header.Get("X-Request-Id"); id != "" {
 		cause = fmt.Errorf("request %s at %s", id, node)
 	}
-	e := &session.Error{
-		Code: codeOf(
-			r.StatusCode,
-			problem.Code,
-		), Message: problem.Detail, RetryAfter: retryAfter(r.Header, problem.RetryAfterS), Err: cause,
+	return &session.Error{
+		Code: codeOf(r.StatusCode, problem.Code), Message: problem.Detail, Field: problem.Field,
+		RetryAfter: retryAfter(r.Header, problem.RetryAfterS), Err: cause,
 	}
-	if problem.Field != nil {
-		e.Field = *problem.Field
-	}
-	return e
 }
 
 // retryAfter prefers the exact form; of the header only the form in seconds is read.
-func retryAfter(header http.Header, exact *float64) time.Duration {
-	const most = 3600
-	if exact != nil && *exact >= 0 && *exact <= most {
-		return time.Duration(*exact * float64(time.Second))
+func retryAfter(header http.Header, exact apiv1.Seconds) time.Duration {
+	const limit = time.Hour
+	if d := time.Duration(exact); d > 0 && d <= limit {
+		return d
 	}
-	if whole, err := strconv.Atoi(header.Get("Retry-After")); err == nil && whole >= 0 && whole <= most {
+	if whole, err := strconv.Atoi(header.Get("Retry-After")); err == nil && whole >= 0 && whole <= int(limit.Seconds()) {
 		return time.Duration(whole) * time.Second
 	}
 	return 0

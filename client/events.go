@@ -6,11 +6,10 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/hydrastore/hydrastore/client/internal/wire"
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -35,7 +34,7 @@ type follower struct {
 	failed  int            // streams in a row that have told nothing
 
 	node  uint32 // that tells
-	body  io.ReadCloser
+	body  *stream
 	lines *bufio.Scanner // nil = there is no stream
 }
 
@@ -88,23 +87,18 @@ func (f *follower) Close() {
 // open asks the preferred node for a stream. It outlives the context, which bounds each Next alone.
 func (f *follower) open(ctx context.Context) *failure {
 	r := f.client.request(http.MethodGet, "/v1/events", f.options)
-	if f.begin.State {
-		r.query("state", strconv.FormatBool(true))
-	}
+	r.flag("state", f.begin.State)
 	if f.begin.After != "" {
 		r.header("Last-Event-Id", string(f.begin.After))
 	}
 	f.node = f.client.preferred.Load()
 	open, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, cancel)()
-	silence := time.AfterFunc(f.client.config.AttemptTimeout, cancel)
-	response, met := f.client.open(open, f.client.nodes[f.node], r, nil) //nolint:bodyclose // stream closes it
+	body, met := f.client.openStream(open, f.client.nodes[f.node], r, session.EventSilence)
 	if met != nil {
-		silence.Stop()
-		cancel()
 		return met
 	}
-	f.body = &stream{ReadCloser: response.Body, silence: silence, timeout: session.EventSilence, cancel: cancel}
+	f.body = body
 	f.lines = bufio.NewScanner(f.body)
 	f.lines.Buffer(nil, maxEventBytes)
 	return nil
@@ -115,7 +109,7 @@ type message struct{ name, id, data, comment string }
 
 // read returns the next event, or the next word on how far the stream has come.
 func (f *follower) read(ctx context.Context) (batch session.EventBatch, met *failure) {
-	defer context.AfterFunc(ctx, f.body.(*stream).cancel)()
+	defer context.AfterFunc(ctx, f.body.cancel)()
 	for {
 		m, err := f.message()
 		if err != nil {
@@ -169,13 +163,11 @@ func (f *follower) message() (m message, err error) {
 
 // endOf is the failure that a node gives as the reason for the end of a stream.
 func endOf(data string) *failure {
-	var p wire.Problem
+	var p apiv1.Problem
 	if err := json.Unmarshal([]byte(data), &p); err != nil {
 		return &failure{Error: &session.Error{Code: session.CodeUnavailable, Message: "the node has ended the stream"}}
 	}
-	e := &session.Error{Code: session.Code(p.Code), Message: p.Detail, Field: orEmpty(p.Field)}
-	if p.RetryAfterS != nil {
-		e.RetryAfter = duration(*p.RetryAfterS)
-	}
+	e := &session.Error{Code: session.Code(p.Code), Message: p.Detail, Field: p.Field}
+	e.RetryAfter = time.Duration(p.RetryAfterS)
 	return &failure{Error: e, answered: true}
 }

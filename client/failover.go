@@ -16,6 +16,9 @@ const (
 // do sends r to one node after the other, from the preferred one on, until one answers for good. Between rounds it
 // pauses.
 func (c *Client) do(ctx context.Context, r *request) (answer, error) {
+	if r.err != nil {
+		return answer{}, r.err
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
 	var met history

@@ -43,7 +43,7 @@ func advance(t *testing.T, s *nodetest.Server, d time.Duration) {
 	}
 }
 
-func handler(t *testing.T, service session.Service, operator bool) http.Handler {
+func handler(t *testing.T, service nodetest.Service, operator bool) http.Handler {
 	t.Helper()
 	config := api.DefaultConfig()
 	config.Logger = slog.New(slog.DiscardHandler)

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -32,11 +33,7 @@ func Local() Option { return func(r *request) { r.query("consistency", "local") 
 
 // MinIndex reads from whichever node answers, once it has applied that index: Meta.Index of an earlier call.
 func MinIndex(token session.IndexToken) Option {
-	return func(r *request) {
-		if token != "" {
-			r.query("min_index", string(token))
-		}
-	}
+	return func(r *request) { r.query("min_index", string(token)) }
 }
 
 // Look makes a Check that does not count as a use.
@@ -44,7 +41,7 @@ func Look() Option { return func(r *request) { r.query("touch", "false") } }
 
 // MaxAuthAge makes a Check fail with session.CodeReauthenticate when the user proved who it is longer ago.
 func MaxAuthAge(d time.Duration) Option {
-	return func(r *request) { r.query("max_auth_age", strconv.FormatFloat(inSeconds(d), 'f', -1, 64)) }
+	return func(r *request) { r.query("max_auth_age", apiv1.Seconds(d).String()) }
 }
 
 // IfMatch makes a change only if version is the current one; else it fails with session.CodeVersionMismatch.

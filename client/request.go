@@ -19,6 +19,7 @@ type request struct {
 	headers    http.Header
 	parameters url.Values
 	body       []byte // nil = none
+	err        error  // encoding the body failed; the request is not sent
 	// idempotent requests may be repeated although an earlier one may have been done.
 	idempotent bool
 	// gone is how a repeated deletion succeeds: it finds nothing because the first one was done.
@@ -45,21 +46,45 @@ func (r *request) header(canonicalName, value string) {
 	r.headers[canonicalName] = []string{value}
 }
 
+// query sets a query parameter, unless value is empty.
 func (r *request) query(name, value string) {
+	if value == "" {
+		return
+	}
 	if r.parameters == nil {
 		r.parameters = make(url.Values, 4)
 	}
 	r.parameters.Set(name, value)
 }
 
-// json sets the body. It runs before anything is sent.
-func (r *request) json(value any) error {
-	body, err := json.Marshal(value)
-	if err != nil {
-		return session.Invalid("body", "cannot be written as JSON: %v", err)
+// flag sets a boolean query parameter if it is true.
+func (r *request) flag(name string, on bool) {
+	if on {
+		r.query(name, "true")
 	}
-	r.body = body
-	return nil
+}
+
+// json sets the body.
+func (r *request) json(value any) *request {
+	var err error
+	if r.body, err = json.Marshal(value); err != nil {
+		r.err = session.Invalid("body", "cannot be written as JSON: %v", err)
+	}
+	return r
+}
+
+// retryable marks the request as idempotent, unless it is conditional: see IfMatch.
+func (r *request) retryable() *request {
+	r.idempotent = r.headers["If-Match"] == nil
+	return r
+}
+
+// ifMatch makes the request conditional if version is not nil.
+func (r *request) ifMatch(version *uint64) *request {
+	if version != nil {
+		IfMatch(*version)(r)
+	}
+	return r
 }
 
 // build makes a fresh http.Request for one node.

@@ -6,66 +6,27 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/hydrastore/hydrastore/client/internal/wire"
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // CreateUser makes a user.
 func (c *Client) CreateUser(ctx context.Context, u session.NewUser, options ...Option) (session.UserResult, error) {
-	body := wire.NewUser{User: u.Name, Password: unlessEmpty(u.Password)}
-	if len(u.Roles) > 0 {
-		body.Roles = wireRoles(u.Roles)
-	}
-	if len(u.Policies) > 0 {
-		body.Policies = &u.Policies
-	}
-	if u.MD5Login {
-		body.Md5Login = &u.MD5Login
-	}
-	if u.Disabled {
-		body.Disabled = &u.Disabled
-	}
-	r := c.request(http.MethodPost, "/v1/users", options)
-	if err := r.json(body); err != nil {
-		return session.UserResult{}, err
-	}
-	return c.user(ctx, r)
+	r := c.request(http.MethodPost, "/v1/users", options).json(apiv1.FromNewUser(u))
+	return result(ctx, c, r, apiv1.User.ToDomain)
 }
 
 // GetUser returns one user.
 func (c *Client) GetUser(ctx context.Context, name string, options ...Option) (session.UserResult, error) {
-	return c.user(ctx, c.request(http.MethodGet, userPath(name), options))
+	return result(ctx, c, c.request(http.MethodGet, userPath(name), options), apiv1.User.ToDomain)
 }
 
 // UpdateUser changes a user; nil fields stay. ch.IfMatch does the same as the option IfMatch.
 func (c *Client) UpdateUser(
-	ctx context.Context,
-	name string,
-	ch session.UserChange,
-	options ...Option,
+	ctx context.Context, name string, ch session.UserChange, options ...Option,
 ) (session.UserResult, error) {
-	body := wire.UserChange{
-		User:            ch.Name,
-		Password:        ch.Password,
-		CurrentPassword: ch.CurrentPassword,
-		Policies:        ch.Policies,
-		Disabled:        ch.Disabled,
-		Md5Login:        ch.MD5Login,
-	}
-	if ch.EndPermanent {
-		body.EndPermanent = &ch.EndPermanent
-	}
-	if ch.Roles != nil {
-		body.Roles = wireRoles(*ch.Roles)
-	}
-	r := c.request(http.MethodPatch, userPath(name), options)
-	if ch.IfMatch != nil {
-		IfMatch(*ch.IfMatch)(r)
-	}
-	if err := r.json(body); err != nil {
-		return session.UserResult{}, err
-	}
-	return c.user(ctx, r)
+	r := c.request(http.MethodPatch, userPath(name), options).ifMatch(ch.IfMatch).json(apiv1.FromUserChange(ch))
+	return result(ctx, c, r, apiv1.User.ToDomain)
 }
 
 // DeleteUser removes a user and ends its sessions.
@@ -76,41 +37,18 @@ func (c *Client) DeleteUser(ctx context.Context, name string, options ...Option)
 // Unlock lets a user or an address log in again at once, though passwords were wrong.
 func (c *Client) Unlock(ctx context.Context, w session.WrongPasswords, options ...Option) (session.Unlocked, error) {
 	r := c.request(http.MethodDelete, "/v1/throttle", options)
-	if w.User != "" {
-		r.query("user", w.User)
-	}
+	r.query("user", w.User)
 	if w.ClientAddress.IsValid() {
 		r.query("client_ip", w.ClientAddress.String())
 	}
-	a, err := c.do(ctx, r)
-	if err != nil {
-		return session.Unlocked{}, err
-	}
-	var answer wire.Unlocked
-	meta, err := a.read(&answer)
-	return session.Unlocked{Count: answer.Counters, Meta: meta}, err
+	return result(ctx, c, r, apiv1.Unlocked.ToDomain)
 }
 
 // ListUsers returns one page of users.
 func (c *Client) ListUsers(ctx context.Context, p session.Page, options ...Option) (session.UserList, error) {
 	r := c.request(http.MethodGet, "/v1/users", options)
 	setPage(r, p)
-	a, err := c.do(ctx, r)
-	if err != nil {
-		return session.UserList{}, err
-	}
-	var page wire.UserPage
-	meta, err := a.read(&page)
-	meta.Node = orEmpty(page.SessionsNode)
-	list := session.UserList{
-		Items:      make([]session.User, len(page.Items)),
-		NextCursor: orEmpty(page.NextCursor),
-		Meta:       meta,
-	}
-	for i, w := range page.Items {
-		list.Items[i] = userOf(w)
-	}
-	return list, err
+	return result(ctx, c, r, apiv1.UserPage.ToDomain)
 }
 
 // Users goes through all users in the order of their names. An error is the last thing that it yields.
@@ -121,23 +59,4 @@ func (c *Client) Users(ctx context.Context, options ...Option) iter.Seq2[session
 	})
 }
 
-func (c *Client) user(ctx context.Context, r *request) (session.UserResult, error) {
-	a, err := c.do(ctx, r)
-	if err != nil {
-		return session.UserResult{}, err
-	}
-	var w wire.User
-	meta, err := a.read(&w)
-	meta.Node = orEmpty(w.SessionsNode)
-	return session.UserResult{User: userOf(w), Meta: meta}, err
-}
-
 func userPath(name string) string { return "/v1/users/" + url.PathEscape(name) }
-
-func wireRoles(roles []session.Role) *[]wire.Role {
-	w := make([]wire.Role, len(roles))
-	for i, role := range roles {
-		w[i] = wire.Role(role)
-	}
-	return &w
-}

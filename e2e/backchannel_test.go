@@ -137,7 +137,7 @@ func TestIdentityProviderLogsOut(t *testing.T) {
 
 	made := c.must(0, http.StatusCreated, request{
 		method: http.MethodPost, path: "/v1/applications", key: admin,
-		body: fields{"name": "shop", "people": "company", "user_field": "user"},
+		body: fields{"name": "shop", "realm": "company", "user_field": "user"},
 	}).body.Key
 	library := goredis.NewClient(&goredis.Options{Addr: c.nodes[1].redis, Username: "shop", Password: made})
 	defer library.Close()

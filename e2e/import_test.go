@@ -176,7 +176,7 @@ func TestImport(t *testing.T) {
 	)...)
 
 	// Without its notes the import relies on what the cluster remembers.
-	r.bringWith([]string{"--notes", "others", "--prefix", sessionPrefix + "logs," + sessionPrefix + "changes"},
+	r.bringWith([]string{"--checkpoint-file", "others", "--prefix", sessionPrefix + "logs," + sessionPrefix + "changes"},
 		"0 brought", "1 brought earlier",
 		"1 left alone", "1 left out: ended", "1 left out: locks", "6 left out: not selected")
 	r.has(sessionPrefix+"logs-out-here", "")
@@ -327,8 +327,8 @@ func TestImportsThatCannotBe(t *testing.T) {
 		"no key":      {"--from-file old.url --to-file typo", 2, "line 2 of typo"},
 		"the same":    {"--from-file new.url --to-file new.url", 2, "name the same server"},
 		"wrong key":   {"--from-file old.url --to-file wrong", 1, "WRONGPASS"},
-		"no notes":    {"--from-file old.url --to-file new.url --notes bad", 1, "this is another file"},
-		"other notes": {"--from-file old.url --to-file two --notes old.url.notes", 1, "another application"},
+		"no notes":    {"--from-file old.url --to-file new.url --checkpoint-file bad", 1, "this is another file"},
+		"other notes": {"--from-file old.url --to-file two --checkpoint-file old.url.checkpoint", 1, "another application"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -43,7 +43,7 @@ func TestLimitsHoldUnderADyingLeader(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
 	service := c.service(admin)
-	for _, mode := range []string{"refuse", "evict_oldest", "evict_idle"} {
+	for _, mode := range []string{"reject", "evict_oldest", "evict_idle"} {
 		c.awaitReady()
 		c.floodAndKill(service, admin, crowds(mode), mode)
 	}
@@ -100,7 +100,7 @@ func judgeLogin(a answer, err error, mode string) error {
 		return err
 	case a.status == http.StatusCreated:
 		return nil
-	case mode == "refuse" && a.status == http.StatusConflict && a.body.Code == "session_limit":
+	case mode == "reject" && a.status == http.StatusConflict && a.body.Code == "session_limit":
 		return nil
 	}
 	return fmt.Errorf("status %d: %s", a.status, a.text)

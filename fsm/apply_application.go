@@ -128,7 +128,7 @@ func (s *state) makeApplicationKey(a *application, key *fsmpb.CreateSession) {
 	slot := s.placeSession(rec)
 	s.activity.now().logins++
 	if s.events != nil {
-		s.reportSession(EventLogin, slot, func(e *Event) { e.Method = "vouched" })
+		s.reportSession(EventLogin, slot, func(e *Event) { e.Method = "trusted" })
 	}
 }
 

@@ -64,7 +64,7 @@ type Event struct {
 	UserAgent   string
 	Version     uint64 // of the user or policy after the change; the format level
 
-	// how a log-in, or a reauthentication, was proved: "password", "directory", "vouched", "application" where a value of
+	// how a log-in, or a reauthentication, was proved: "password", "directory", "trusted", "application" where a value of
 	// one names the user, or "delegation" where a session of the user made one for a program
 	Method    string
 	Label     string     // what its user calls the session
@@ -210,7 +210,7 @@ func (s *state) reportRotation(slot uint32, rot *rotation) {
 	case rot.methods&methodDirectory != 0:
 		kind, method = EventReauthenticated, "directory"
 	case rot.methods&methodService != 0:
-		kind, method = EventReauthenticated, "vouched"
+		kind, method = EventReauthenticated, "trusted"
 	}
 	s.reportSession(kind, slot, func(e *Event) { e.Method = method })
 }
@@ -226,7 +226,7 @@ func (s *state) reportLogin(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	}
 	switch {
 	case c.Vouched:
-		e.Method = "vouched"
+		e.Method = "trusted"
 	case c.Outside != nil:
 		e.Method = "directory"
 	}

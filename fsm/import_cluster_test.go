@@ -40,7 +40,7 @@ func TestAFillingIsGivenUp(t *testing.T) {
 	l.must(beginImport(c))
 	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.MovedUser{{Name: "ann", LastNumber: 10_000}}}))
 	l.must(sessionsOf(moved(1)))
-	wantRefusal(l, openCluster(), codeConflict, "filling")
+	wantRefusal(l, openCluster(), codeConflict, "restoring")
 	history := l.m.History()
 	l.must(forceOpen())
 
@@ -186,8 +186,8 @@ func TestWhoMayBeFilled(t *testing.T) {
 		return beginImport(c)
 	}
 	wantRefusal(l, begin("another"), codeConflict, "origin")
-	wantRefusal(l, closeCluster(), codeConflict, "filling")
-	wantRefusal(l, openCluster(), codeConflict, "filling")
+	wantRefusal(l, closeCluster(), codeConflict, "restoring")
+	wantRefusal(l, openCluster(), codeConflict, "restoring")
 	wantRefusal(l, finishImport("another", 0, 0), codeConflict, "origin")
 	wantRefusal(l, finishImport("home", 1, 0), codeConflict, "users")
 	wantRefusal(l, finishImport("home", 0, 1), codeConflict, "sessions")

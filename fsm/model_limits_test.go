@@ -17,7 +17,7 @@ const (
 	idle   = fsmpb.OnLimit_ON_LIMIT_EVICT_IDLE
 )
 
-var onLimitNames = map[fsmpb.OnLimit]string{refuse: "refuse", oldest: "evict_oldest", idle: "evict_idle"}
+var onLimitNames = map[fsmpb.OnLimit]string{refuse: "reject", oldest: "evict_oldest", idle: "evict_idle"}
 
 type modelLimits struct {
 	user, address, total   int

@@ -40,7 +40,7 @@ func (m *model) accounts() (n int) {
 func (m *model) closeCluster(r *fsmpb.Result) {
 	switch {
 	case m.moving.Phase == fsm.PhaseFilling:
-		set(r, session.CodeConflict, "filling")
+		set(r, session.CodeConflict, "restoring")
 		return
 	case m.open():
 		m.moving.Phase, m.moving.AtMS = fsm.PhaseClosed, m.clock
@@ -59,7 +59,7 @@ func (m *model) leaveCluster(c *fsmpb.LeaveCluster, r *fsmpb.Result) {
 	case m.moving.Phase != fsm.PhaseMoved:
 		set(r, session.CodeConflict, "closing")
 	case m.moving.Target != c.Target:
-		set(r, session.CodeConflict, "moved")
+		set(r, session.CodeConflict, "migrated")
 	}
 }
 
@@ -186,7 +186,7 @@ func (m *model) refusesImport(c *fsmpb.BeginImport, r *fsmpb.Result) bool {
 	case m.moving.Phase == fsm.PhaseFilling:
 		set(r, session.CodeConflict, "origin")
 	case m.moving.Phase == fsm.PhaseMoved:
-		set(r, session.CodeConflict, "moved")
+		set(r, session.CodeConflict, "migrated")
 	case m.accounts() > 0:
 		set(r, session.CodeConflict, "users")
 	case len(m.sessions) > 0:

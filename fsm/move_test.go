@@ -83,7 +83,7 @@ func TestAClosedClusterChangesNothing(t *testing.T) {
 	closed.must(closeCluster())
 	full := filling(t, fsm.Options{})
 	full.must(sessionsOf(moved(1)))
-	for name, l := range map[string]*log{"closed": closed, "filling": full} {
+	for name, l := range map[string]*log{"closed": closed, "restoring": full} {
 		at := l.m.Moving().AtMS
 		l.clock += 30 * 24 * 3_600_000 // whatever ends by time is over
 		l.apply()
@@ -196,11 +196,11 @@ func TestAMoveIsDecidedOnce(t *testing.T) {
 	if repeated := l.must(closeCluster()).GetClosing(); repeated != closing {
 		t.Errorf("closed again as %d, want %d: the move is repeated", repeated, closing)
 	}
-	wantRefusal(l, leaveCluster(closing, "other"), codeConflict, "moved")
-	wantRefusal(l, openClosing(closing), codeConflict, "moved")
+	wantRefusal(l, leaveCluster(closing, "other"), codeConflict, "migrated")
+	wantRefusal(l, openClosing(closing), codeConflict, "migrated")
 	wantRefusal(l, touch(1), session.CodeUnavailable, "")
 	back := smallImport("new")
-	wantRefusal(l, beginImport(back), codeConflict, "moved")
+	wantRefusal(l, beginImport(back), codeConflict, "migrated")
 
 	l.must(forceOpen())
 	l.must(touch(1))

@@ -21,11 +21,11 @@ const (
 func (p Phase) String() string {
 	switch p {
 	case PhaseFilling:
-		return "filling"
+		return "restoring"
 	case PhaseClosed:
 		return "closed"
 	case PhaseMoved:
-		return "moved"
+		return "migrated"
 	}
 	return "open"
 }

@@ -33,7 +33,7 @@ func crowds() (all []*crowd) {
 	own := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{203, 0, 113, byte(i)}) }
 	for _, onLimit := range []session.OnLimit{session.OnLimitRefuse, session.OnLimitOldest, session.OnLimitIdle} {
 		name := func(what string) string {
-			return what + "-" + map[session.OnLimit]string{"refuse": "r", "evict_oldest": "o", "evict_idle": "i"}[onLimit]
+			return what + "-" + map[session.OnLimit]string{"reject": "r", "evict_oldest": "o", "evict_idle": "i"}[onLimit]
 		}
 		all = append(
 			all,

@@ -24,7 +24,7 @@ import (
 
 // Node is one member of the cluster. Its methods are safe for concurrent use.
 type Node struct {
-	session.Service // what requests may ask, but for Ready
+	*service.Service // serves the requests; Node overrides Ready
 
 	config  Config
 	logger  *slog.Logger
@@ -142,7 +142,7 @@ func (n *Node) PeerAddress() string { return n.log.PeerAddress() }
 // Term returns Raft's current term, for logs; 0 before the cluster was bootstrapped.
 func (n *Node) Term() uint64 { return n.log.Term() }
 
-// Ready implements session.Service: it also fails while the node drains.
+// Ready is Service.Ready, and also fails while the node drains.
 func (n *Node) Ready(local bool) error {
 	if n.draining.Load() {
 		return session.ErrStopping()

@@ -249,7 +249,7 @@ func TestPermanentSessions(t *testing.T) {
 	}
 	ask := session.Login{User: "robot", Password: "robot-password", Permanent: true}
 	_, err := c.nodes[0].Login(ctx, from("192.0.2.1"), ask)
-	if session.CodeOf(err) != session.CodeForbidden || !strings.Contains(err.Error(), "permanent_allowed") {
+	if session.CodeOf(err) != session.CodeForbidden || !strings.Contains(err.Error(), "allow_permanent") {
 		t.Errorf("without the policy's leave: %v, want forbidden, and what to do", err)
 	}
 	c.policy(2, session.DefaultPolicyName, session.PolicyChange{PermanentAllowed: ptr(true)})

@@ -14,7 +14,7 @@ func (a Application) Normal() (Application, error) {
 	}
 	if a.People != "" {
 		if a.People, err = FoldUserName(a.People); err != nil {
-			return a, renamed(err, "people")
+			return a, renamed(err, "realm")
 		}
 	}
 	if a.People == a.Name {

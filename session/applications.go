@@ -76,7 +76,7 @@ func ValidateApplication(a Application) error {
 		a.Name == PeopleOfCluster:
 		return Invalid("name", "must have 1 to %d bytes, no slash, and not be %q", MaxApplicationNameBytes, PeopleOfCluster)
 	case len(a.People) > MaxApplicationNameBytes || strings.Contains(a.People, "/"):
-		return Invalid("people", "must have at most %d bytes and no slash", MaxApplicationNameBytes)
+		return Invalid("realm", "must have at most %d bytes and no slash", MaxApplicationNameBytes)
 	case len(a.UserField) > MaxUserFieldBytes:
 		return TooLarge("user_field", "must have at most %d bytes", MaxUserFieldBytes)
 	case len(a.Framework) > MaxApplicationNameBytes || a.Framework != "" && a.Profile != "":

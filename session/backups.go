@@ -43,7 +43,7 @@ const (
 	CheckForMove RestoreMove = "check"
 	// FillForMove brings everything, and leaves it to MoveFinish to let the cluster serve. CodeExists: it was moved here
 	// before, and the cluster serves it.
-	FillForMove RestoreMove = "fill"
+	FillForMove RestoreMove = "import"
 )
 
 // Restored is what a restore has brought.

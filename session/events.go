@@ -40,9 +40,9 @@ const (
 
 // Why there is a reset.
 const (
-	ResetAsked   = "asked"    // the follower wants the present state
-	ResetNotKept = "not_kept" // this server does not keep the events any more that come next
-	ResetHistory = "history"  // the cluster was restored, or sessions were moved into it
+	ResetAsked   = "requested" // the follower wants the present state
+	ResetNotKept = "compacted" // this server does not keep the events any more that come next
+	ResetHistory = "history"   // the cluster was restored, or sessions were moved into it
 )
 
 // EventID is the place of an event in the log: "<history>:<index>:<position>". An IndexToken is one, too: it stands for

@@ -16,7 +16,7 @@ func (l Login) Normal(limits AttributeLimits) (Login, error) {
 	var err error
 	switch {
 	case l.Visitor && (l.User != "" || !l.Vouched || l.Permanent):
-		return l, Invalid("visitor", "is for a session without user and password, which ends by itself")
+		return l, Invalid("anonymous", "is for a session without user and password, which ends by itself")
 	case !l.Visitor:
 		if l.User, err = FoldUserName(l.User); err != nil {
 			return l, err

@@ -9,10 +9,10 @@ import (
 type MovePhase string
 
 const (
-	MoveOpen    MovePhase = "open"    // it serves
-	MoveFilling MovePhase = "filling" // a backup, or another cluster's content, is being brought into it
-	MoveClosed  MovePhase = "closed"  // its sessions are about to be moved: nothing changes until it is opened or left
-	MoveMoved   MovePhase = "moved"   // its sessions were moved: another cluster serves them
+	MoveOpen    MovePhase = "open"      // it serves
+	MoveFilling MovePhase = "restoring" // a backup, or another cluster's content, is being brought into it
+	MoveClosed  MovePhase = "closed"    // its sessions are about to be moved: nothing changes until it is opened or left
+	MoveMoved   MovePhase = "migrated"  // its sessions were moved: another cluster serves them
 )
 
 // Moving is where a move stands.

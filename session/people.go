@@ -70,7 +70,7 @@ const visitorMark = PeopleMark + "visitor:"
 func VisitorOf(service string, id ID) (string, error) {
 	name := service + visitorMark + id.String()
 	if service == "" || len(name) > MaxUserNameBytes {
-		return "", Invalid("visitor", "needs a service with an account, whose name has at most %d bytes",
+		return "", Invalid("anonymous", "needs a service with an account, whose name has at most %d bytes",
 			MaxUserNameBytes-len(visitorMark)-len(id.String()))
 	}
 	return name, nil

@@ -76,7 +76,7 @@ func TestNormalApplication(t *testing.T) {
 		t.Errorf("got %+v, %v", a, err)
 	}
 	for field, wrong := range map[string]session.Application{
-		"name": {Name: "a/b"}, "people": {Name: "a", People: "b/"}, "policy": {Name: "a", Policy: "no name"},
+		"name": {Name: "a/b"}, "realm": {Name: "a", People: "b/"}, "policy": {Name: "a", Policy: "no name"},
 		"session_patterns": {Name: "a", SessionPatterns: []string{""}},
 		"user_field":       {Name: "a", UserField: strings.Repeat("a", 257)},
 	} {

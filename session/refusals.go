@@ -150,7 +150,7 @@ func ErrPermanentForbidden() *Error {
 	return &Error{
 		Code:    CodeForbidden,
 		Field:   "permanent",
-		Message: "the policy does not allow permanent sessions; an admin can change that with permanent_allowed",
+		Message: "the policy does not allow permanent sessions; an admin can change that with allow_permanent",
 	}
 }
 
@@ -160,7 +160,7 @@ func ErrIdleForbidden() *Error {
 		Code:  CodeForbidden,
 		Field: "idle_timeout_s",
 		Message: "only services and admins may ask for a longer idle timeout than the policy's; an admin can change that " +
-			"with longer_idle_allowed",
+			"with allow_longer_idle",
 	}
 }
 
@@ -315,7 +315,7 @@ func ErrOfApplication() *Error {
 		Code:  CodeConflict,
 		Field: "user",
 		Message: "this is the account of an application, which keeps its name; " +
-			"to delete both: hydrastore app remove",
+			"to delete both: hydrastore app delete",
 	}
 }
 

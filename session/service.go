@@ -280,25 +280,11 @@ type PolicyList struct {
 	Meta
 }
 
-// Service is what every protocol speaks to. All methods are safe for concurrent use, return *Error only, and
-// end within the node's request timeout or earlier when ctx ends. A write whose ctx ends may still happen.
-type Service interface {
-	Sessions
-	Devices
-	Proofs
-	Users
-	Policies
-	Cluster
-	Moves
-	Backups
-	Applications
-	Events
-	Overview
-	// Ready tells whether a request would be served: a linearizable one, or with local a local one. It never blocks.
-	Ready(local bool) error
-}
-
-// Sessions is the heart of Service.
+// Sessions creates, checks and revokes sessions.
+//
+// It and the other interfaces of this package are the contract of the session service; each protocol declares the
+// methods that it uses. All methods are safe for concurrent use, return only *Error, and return within the node's
+// request timeout or when ctx ends. A write whose ctx has ended may still be applied.
 type Sessions interface {
 	// Login creates a session. Errors: CodeUnauthenticated for every wrong log-in, CodeForbidden, CodeInvalid,
 	// CodeTooLarge, CodeConflict (the user changed meanwhile; ask again), CodeIdempotencyMismatch, CodeThrottled (too many
@@ -331,13 +317,6 @@ type Sessions interface {
 	// them. An attribute is either sealed or not; the last patch that names it decides. CodeConflict: the cluster has no
 	// seal key.
 	SealAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (Checked, error)
-	// Alter changes what the called session has of its own, and counts as a use. Errors: CodeConflict (a permanent session
-	// has no idle timeout), CodeForbidden (a longer one than the policy allows).
-	Alter(ctx context.Context, c Call, a Alteration) (Checked, error)
-	// Preferences are what the called session's user has chosen for itself, in whichever session; reading them is a use.
-	Preferences(ctx context.Context, c Call) (Preferences, error)
-	// PatchPreferences changes them and is a tickle. They have the limits of attributes, and go with their user.
-	PatchPreferences(ctx context.Context, c Call, p AttributePatch) (Checked, error)
 	// Logout ends the called session. A key that opens nothing is no error: what was asked for is true.
 	Logout(ctx context.Context, c Call) (Meta, error)
 	// ListSessions lists live sessions; a user without role admin must filter by itself.

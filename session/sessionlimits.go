@@ -4,7 +4,7 @@ package session
 type OnLimit string
 
 const (
-	OnLimitRefuse OnLimit = "refuse"       // the default: CodeSessionLimit
+	OnLimitRefuse OnLimit = "reject"       // the default: CodeSessionLimit
 	OnLimitOldest OnLimit = "evict_oldest" // end the session that was created first
 	OnLimitIdle   OnLimit = "evict_idle"   // end the session that was used longest ago, exact to the touch window
 )

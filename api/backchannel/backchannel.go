@@ -30,15 +30,20 @@ const (
 	contentJSON     = "application/json"
 )
 
+// Service is the part of the session service that the protocol uses.
+type Service interface {
+	EndIdentity(context.Context, session.Call, session.IdentityEnd) (session.Revoked, error)
+}
+
 // handler answers for one node.
 type handler struct {
-	service   session.Sessions
+	service   Service
 	providers []*provider
 	logger    *slog.Logger
 }
 
 // New returns the protocol before service. c is valid.
-func New(c Config, service session.Sessions) protocol.Protocol {
+func New(c Config, service Service) protocol.Protocol {
 	h := &handler{service: service, providers: newProviders(c), logger: c.Logger}
 	if h.logger == nil {
 		h.logger = slog.Default()

@@ -25,9 +25,31 @@ const (
 	partRefresh = "refresh"
 )
 
+// Service is the part of the session service that the console uses.
+type Service interface {
+	Login(context.Context, session.Call, session.Login) (session.Issued, error)
+	Logout(context.Context, session.Call) (session.Meta, error)
+	Look(context.Context, session.Call) (session.Checked, error)
+	Identify(context.Context, session.Call) (session.Identified, error)
+	ListSessions(context.Context, session.Call, session.Filter, session.Page) (session.SessionList, error)
+	GetSession(context.Context, session.Call, session.ID) (session.Checked, error)
+	RevokeSession(context.Context, session.Call, session.ID) (session.Meta, error)
+	RevokeUserSessions(context.Context, session.Call, string, session.UserSessions) (session.Revoked, error)
+	GetUser(context.Context, session.Call, string) (session.UserResult, error)
+	History(context.Context, session.Call, session.HistoryQuery) (session.History, error)
+	ListPolicies(context.Context, session.Call) (session.PolicyList, error)
+	GetPolicy(context.Context, session.Call, string) (session.PolicyResult, error)
+	PatchPolicy(context.Context, session.Call, string, session.PolicyChange) (session.PolicyResult, error)
+	PreviewPolicy(context.Context, session.Call, string, session.PolicyChange) (session.PolicyPreview, error)
+	ListApplications(context.Context, session.Call) ([]session.Application, session.Meta, error)
+	Activity(context.Context, session.Call) (session.Activity, error)
+	ClusterStatus(context.Context, session.Call) (session.ClusterStatus, error)
+	Ready(local bool) error
+}
+
 // console serves one node. It is not changed after New.
 type console struct {
-	service   session.Service
+	service   Service
 	templates *templates
 }
 
@@ -53,7 +75,7 @@ type page struct {
 }
 
 // New returns the console before a service.
-func New(service session.Service) (protocol.Protocol, error) {
+func New(service Service) (protocol.Protocol, error) {
 	c := &console{service: service}
 	pages := []page{
 		{name: "sessions", path: Path, show: c.showSessions},

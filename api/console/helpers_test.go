@@ -35,11 +35,11 @@ type house struct {
 
 func newHouse(t testing.TB, o nodetest.Options) *house {
 	t.Helper()
-	return newHouseOver(t, o, func(s *nodetest.Server) session.Service { return s })
+	return newHouseOver(t, o, func(s *nodetest.Server) nodetest.Service { return s })
 }
 
 // newHouseOver is newHouse with a service that over puts before the one in memory, for the console alone.
-func newHouseOver(t testing.TB, o nodetest.Options, over func(*nodetest.Server) session.Service) *house {
+func newHouseOver(t testing.TB, o nodetest.Options, over func(*nodetest.Server) nodetest.Service) *house {
 	t.Helper()
 	h := &house{t: t, service: nodetest.New(t, o)}
 	shown, err := console.New(over(h.service))

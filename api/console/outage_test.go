@@ -20,7 +20,7 @@ import (
 // So the session is not left behind, and the page of the cluster can be seen.
 func TestLoginBeforeAnOutage(t *testing.T) {
 	t.Parallel()
-	h := newHouseOver(t, nodetest.Options{}, func(s *nodetest.Server) session.Service { return &lostAfterLogin{s} })
+	h := newHouseOver(t, nodetest.Options{}, func(s *nodetest.Server) nodetest.Service { return &lostAfterLogin{s} })
 	b := h.admin()
 	if h.service.Live() != 1 {
 		t.Errorf("got %d sessions, want 1", h.service.Live())
@@ -53,7 +53,7 @@ func (s *lostAfterLogin) GetPolicy(ctx context.Context, c session.Call, name str
 // TestLoginWithoutAnAnswer: who logs in again after an answer that did not come has one session, and not two.
 func TestLoginWithoutAnAnswer(t *testing.T) {
 	t.Parallel()
-	h := newHouseOver(t, nodetest.Options{}, func(s *nodetest.Server) session.Service { return &lateOnce{Server: s} })
+	h := newHouseOver(t, nodetest.Options{}, func(s *nodetest.Server) nodetest.Service { return &lateOnce{Server: s} })
 	b := &browser{house: h}
 	form := url.Values{"user": {"root"}, "password": {password}}
 	p := b.post(loginPage, form)
@@ -158,7 +158,7 @@ func TestVerdictOnCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newHouseOver(t, nodetest.Options{}, func(s *nodetest.Server) session.Service { return &says{s, test.status} })
+			h := newHouseOver(t, nodetest.Options{}, func(s *nodetest.Server) nodetest.Service { return &says{s, test.status} })
 			p := h.admin().get("/cluster")
 			p.want(t, http.StatusOK, test.want...)
 			if strings.Contains(p.shown(), test.not) {

@@ -49,15 +49,21 @@ func (p Paths) Registration(challenge string) string {
 	return `(ES256 RS256);path="` + p.Register + `";challenge="` + challenge + `"`
 }
 
+// Service is the part of the session service that the protocol uses.
+type Service interface {
+	BindDevice(context.Context, session.Call, session.DeviceProof) (session.Issued, error)
+	RefreshDevice(context.Context, session.Call, session.DeviceProof) (session.DeviceAnswer, error)
+}
+
 // handler answers for one node. It holds no state of its own.
 type handler struct {
 	paths   Paths
-	service session.Service
+	service Service
 	cookie  func(value string, maxAge int) *http.Cookie
 }
 
 // New returns the protocol before service. cookie makes the session cookie.
-func New(p Paths, cookie func(value string, maxAge int) *http.Cookie, service session.Service) protocol.Protocol {
+func New(p Paths, cookie func(value string, maxAge int) *http.Cookie, service Service) protocol.Protocol {
 	h := &handler{paths: p, service: service, cookie: cookie}
 	post := []string{http.MethodPost}
 	return protocol.Protocol{

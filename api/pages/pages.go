@@ -24,9 +24,22 @@ type Config struct {
 	Folder string
 }
 
+// Service is the part of the session service that the pages use.
+type Service interface {
+	Login(context.Context, session.Call, session.Login) (session.Issued, error)
+	Logout(context.Context, session.Call) (session.Meta, error)
+	Look(context.Context, session.Call) (session.Checked, error)
+	Reauthenticate(context.Context, session.Call, session.Proof) (session.Issued, error)
+	Rotate(context.Context, session.Call) (session.Issued, error)
+	ListSessions(context.Context, session.Call, session.Filter, session.Page) (session.SessionList, error)
+	RevokeSession(context.Context, session.Call, session.ID) (session.Meta, error)
+	RevokeUserSessions(context.Context, session.Call, string, session.UserSessions) (session.Revoked, error)
+	Ready(local bool) error
+}
+
 // pages serves one node. It is not changed after New.
 type pages struct {
-	service   session.Service
+	service   Service
 	paths     paths
 	templates *templates
 }
@@ -51,7 +64,7 @@ func ValidatePrefix(prefix string) error {
 }
 
 // New returns the pages before a service. An error names the file, and the line, of a template that cannot be used.
-func New(c Config, service session.Service) (protocol.Protocol, error) {
+func New(c Config, service Service) (protocol.Protocol, error) {
 	t, err := loadTemplates(c.Folder)
 	if err != nil {
 		return protocol.Protocol{}, err

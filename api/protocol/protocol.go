@@ -1,6 +1,6 @@
 // Package protocol is what the API's server and the protocols beside REST know of each other.
 //
-// A protocol translates requests into calls of session.Service and answers into its own form. Everything else is the
+// A protocol translates requests into calls of the service and answers into its own form. Everything else is the
 // server's: the listener and its limits, who asks from where, ids, errors and panics, metrics and the log. A protocol
 // sees no net/http request, and the server no word of the protocol.
 package protocol

@@ -17,7 +17,7 @@ import (
 const checked = `{"id":"5crcrw8we922jntexpkvdkmbpm","number":2,"user":"demo","policy":"default",` +
 	`"created_at":"2026-11-23T12:48:51.978Z","last_used_at":"2026-11-23T12:48:51.978Z",` +
 	`"expires_at":"2026-11-23T13:18:51.978Z","idle_timeout_s":1800,"permanent":false,"prompt":false,"attributes_version":1,"attributes":{},` +
-	`"auth_time":"2026-11-23T12:48:51.978Z","methods":["vouched"],"roles":["user"],"rotate":false}`
+	`"auth_time":"2026-11-23T12:48:51.978Z","methods":["trusted"],"roles":["user"],"rotate":false}`
 
 func main() {
 	key, err := session.NewKey(rand.Reader)

@@ -27,7 +27,7 @@ func TestMyDevices(t *testing.T) {
 	}
 	nodes.operate(t, "user", "add", "ann", "--new-password-file", password)
 	c := clientOf(t, "node/express")
-	shop := c.start(t, nodes.add(t, "shop", "--people", "cluster", "--user-field", c.userField)).browser(t)
+	shop := c.start(t, nodes.add(t, "shop", "--realm", "cluster", "--user-field", c.userField)).browser(t)
 	shop.logIn("ann")
 
 	ann := &page{t: t}

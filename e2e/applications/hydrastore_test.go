@@ -91,7 +91,7 @@ func TestOnePersonInThreeApplications(t *testing.T) {
 	browsers := map[string]*browser{}
 	for name, folder := range folders {
 		c := clientOf(t, folder)
-		s := c.start(t, nodes.add(t, name, "--people", "staff", "--user-field", c.userField))
+		s := c.start(t, nodes.add(t, name, "--realm", "staff", "--user-field", c.userField))
 		browsers[name] = s.browser(t)
 		browsers[name].logIn("ann")
 		s.browser(t).logIn("bob")

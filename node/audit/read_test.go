@@ -77,7 +77,7 @@ func TestTheTrailSaysWhyASessionEnded(t *testing.T) {
 	phone, laptop, root := session.ID{1}, session.ID{2}, fsm.Actor{User: "root"}
 	home := netip.MustParseAddr("192.0.2.7")
 	trail.Entry(1, start, []fsm.Event{
-		{Kind: fsm.EventLogin, User: "ada", Session: phone, Method: "vouched", Address: home, Actor: fsm.Actor{User: "shop"}},
+		{Kind: fsm.EventLogin, User: "ada", Session: phone, Method: "trusted", Address: home, Actor: fsm.Actor{User: "shop"}},
 		{Kind: fsm.EventLogin, User: "bob", Session: session.ID{3}, Method: "password"},
 		{Kind: fsm.EventLogin, User: "ada", Session: laptop, Method: "password"},
 	})

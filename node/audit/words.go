@@ -74,7 +74,7 @@ func proofText(l Line) string {
 		return " with a password"
 	case "directory":
 		return " with a password that a directory knows"
-	case "vouched":
+	case "trusted":
 		return " through the service " + l.Actor
 	case "application":
 		return " in the application " + l.Actor

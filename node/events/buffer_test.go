@@ -170,7 +170,7 @@ func TestEventsComeBackWhole(t *testing.T) {
 	b.Entry(7, start, []fsm.Event{
 		{
 			Kind: fsm.EventLogin, User: "shop/42", Session: id, Number: 300, Policy: "default", Application: "shop",
-			Address: netip.MustParseAddr("192.0.2.1"), UserAgent: "a browser", Method: "vouched", Permanent: true,
+			Address: netip.MustParseAddr("192.0.2.1"), UserAgent: "a browser", Method: "trusted", Permanent: true,
 		},
 		{Kind: fsm.EventSessionEnded, User: "ada", Session: id, Cause: fsm.CauseEvicted},
 		{Kind: fsm.EventUserSessionsRevoked, User: "ada", Session: id},
@@ -183,7 +183,7 @@ func TestEventsComeBackWhole(t *testing.T) {
 	want := []session.Event{
 		{
 			Kind: session.EventLogin, Time: at, User: "shop/42", Session: id, Number: 300, Policy: "default",
-			Application: "shop", ClientAddress: netip.MustParseAddr("192.0.2.1"), UserAgent: "a browser", Method: "vouched",
+			Application: "shop", ClientAddress: netip.MustParseAddr("192.0.2.1"), UserAgent: "a browser", Method: "trusted",
 			Permanent: true,
 		},
 		{Kind: session.EventSessionEnded, Time: at, User: "ada", Session: id, Cause: "evicted"},

@@ -22,7 +22,7 @@ func (s *Server) before(ctx context.Context, method string, c session.Call) erro
 // SetReady sets what Ready answers in place of the service; nil = the service's own answer.
 func (s *Server) SetReady(err error) { s.ready.Store(&err) }
 
-// Ready implements session.Service.
+// Ready implements Service.
 func (s *Server) Ready(local bool) error {
 	if err := s.ready.Load(); err != nil && *err != nil {
 		return *err
@@ -30,7 +30,7 @@ func (s *Server) Ready(local bool) error {
 	return s.Service.Ready(local)
 }
 
-// Login implements session.Service.
+// Login implements Service.
 func (s *Server) Login(ctx context.Context, c session.Call, l session.Login) (r session.Issued, err error) {
 	if err = s.before(ctx, "Login", c); err == nil {
 		r, err = s.Service.Login(ctx, c, l)
@@ -38,7 +38,7 @@ func (s *Server) Login(ctx context.Context, c session.Call, l session.Login) (r 
 	return r, err
 }
 
-// Check implements session.Service.
+// Check implements Service.
 func (s *Server) Check(ctx context.Context, c session.Call) (r session.Checked, err error) {
 	if err = s.before(ctx, "Check", c); err == nil {
 		r, err = s.Service.Check(ctx, c)
@@ -46,7 +46,7 @@ func (s *Server) Check(ctx context.Context, c session.Call) (r session.Checked, 
 	return r, err
 }
 
-// Look implements session.Service.
+// Look implements Service.
 func (s *Server) Look(ctx context.Context, c session.Call) (r session.Checked, err error) {
 	if err = s.before(ctx, "Look", c); err == nil {
 		r, err = s.Service.Look(ctx, c)
@@ -54,7 +54,7 @@ func (s *Server) Look(ctx context.Context, c session.Call) (r session.Checked, e
 	return r, err
 }
 
-// Touch implements session.Service.
+// Touch implements Service.
 func (s *Server) Touch(ctx context.Context, c session.Call) (r session.Checked, err error) {
 	if err = s.before(ctx, "Touch", c); err == nil {
 		r, err = s.Service.Touch(ctx, c)
@@ -62,7 +62,7 @@ func (s *Server) Touch(ctx context.Context, c session.Call) (r session.Checked, 
 	return r, err
 }
 
-// Rotate implements session.Service.
+// Rotate implements Service.
 func (s *Server) Rotate(ctx context.Context, c session.Call) (r session.Issued, err error) {
 	if err = s.before(ctx, "Rotate", c); err == nil {
 		r, err = s.Service.Rotate(ctx, c)
@@ -70,7 +70,7 @@ func (s *Server) Rotate(ctx context.Context, c session.Call) (r session.Issued, 
 	return r, err
 }
 
-// Reauthenticate implements session.Service.
+// Reauthenticate implements Service.
 func (s *Server) Reauthenticate(ctx context.Context, c session.Call, p session.Proof) (r session.Issued, err error) {
 	if err = s.before(ctx, "Reauthenticate", c); err == nil {
 		r, err = s.Service.Reauthenticate(ctx, c, p)
@@ -78,7 +78,7 @@ func (s *Server) Reauthenticate(ctx context.Context, c session.Call, p session.P
 	return r, err
 }
 
-// Delegate implements session.Service.
+// Delegate implements Service.
 func (s *Server) Delegate(ctx context.Context, c session.Call, d session.Delegation) (r session.Issued, err error) {
 	if err = s.before(ctx, "Delegate", c); err == nil {
 		r, err = s.Service.Delegate(ctx, c, d)
@@ -86,7 +86,7 @@ func (s *Server) Delegate(ctx context.Context, c session.Call, d session.Delegat
 	return r, err
 }
 
-// EndIdentity implements session.Service.
+// EndIdentity implements Service.
 func (s *Server) EndIdentity(
 	ctx context.Context, c session.Call, e session.IdentityEnd,
 ) (r session.Revoked, err error) {
@@ -96,7 +96,7 @@ func (s *Server) EndIdentity(
 	return r, err
 }
 
-// PatchAttributes implements session.Service.
+// PatchAttributes implements Service.
 func (s *Server) PatchAttributes(
 	ctx context.Context, c session.Call, p session.AttributePatch, ifMatch *uint64,
 ) (r session.Checked, err error) {
@@ -106,7 +106,7 @@ func (s *Server) PatchAttributes(
 	return r, err
 }
 
-// Preferences implements session.Service.
+// Preferences implements Service.
 func (s *Server) Preferences(ctx context.Context, c session.Call) (r session.Preferences, err error) {
 	if err = s.before(ctx, "Preferences", c); err == nil {
 		r, err = s.Service.Preferences(ctx, c)
@@ -114,7 +114,7 @@ func (s *Server) Preferences(ctx context.Context, c session.Call) (r session.Pre
 	return r, err
 }
 
-// PatchPreferences implements session.Service.
+// PatchPreferences implements Service.
 func (s *Server) PatchPreferences(
 	ctx context.Context, c session.Call, p session.AttributePatch,
 ) (r session.Checked, err error) {
@@ -124,7 +124,7 @@ func (s *Server) PatchPreferences(
 	return r, err
 }
 
-// Logout implements session.Service.
+// Logout implements Service.
 func (s *Server) Logout(ctx context.Context, c session.Call) (r session.Meta, err error) {
 	if err = s.before(ctx, "Logout", c); err == nil {
 		r, err = s.Service.Logout(ctx, c)
@@ -132,7 +132,7 @@ func (s *Server) Logout(ctx context.Context, c session.Call) (r session.Meta, er
 	return r, err
 }
 
-// RevokeUserSessions implements session.Service.
+// RevokeUserSessions implements Service.
 func (s *Server) RevokeUserSessions(
 	ctx context.Context, c session.Call, user string, which session.UserSessions,
 ) (r session.Revoked, err error) {
@@ -142,7 +142,7 @@ func (s *Server) RevokeUserSessions(
 	return r, err
 }
 
-// BindDevice implements session.Service.
+// BindDevice implements Service.
 func (s *Server) BindDevice(ctx context.Context, c session.Call, p session.DeviceProof) (r session.Issued, err error) {
 	if err = s.before(ctx, "BindDevice", c); err == nil {
 		r, err = s.Service.BindDevice(ctx, c, p)
@@ -150,7 +150,7 @@ func (s *Server) BindDevice(ctx context.Context, c session.Call, p session.Devic
 	return r, err
 }
 
-// RefreshDevice implements session.Service.
+// RefreshDevice implements Service.
 func (s *Server) RefreshDevice(
 	ctx context.Context,
 	c session.Call,
@@ -162,7 +162,7 @@ func (s *Server) RefreshDevice(
 	return r, err
 }
 
-// IssueChallenge implements session.Service.
+// IssueChallenge implements Service.
 func (s *Server) IssueChallenge(ctx context.Context, c session.Call) (r session.Challenge, err error) {
 	if err = s.before(ctx, "IssueChallenge", c); err == nil {
 		r, err = s.Service.IssueChallenge(ctx, c)
@@ -170,7 +170,7 @@ func (s *Server) IssueChallenge(ctx context.Context, c session.Call) (r session.
 	return r, err
 }
 
-// Identify implements session.Service.
+// Identify implements Service.
 func (s *Server) Identify(ctx context.Context, c session.Call) (r session.Identified, err error) {
 	if err = s.before(ctx, "Identify", c); err == nil {
 		r, err = s.Service.Identify(ctx, c)
@@ -178,7 +178,7 @@ func (s *Server) Identify(ctx context.Context, c session.Call) (r session.Identi
 	return r, err
 }
 
-// ClusterStatus implements session.Service.
+// ClusterStatus implements Service.
 func (s *Server) ClusterStatus(ctx context.Context, c session.Call) (r session.ClusterStatus, err error) {
 	if err = s.before(ctx, "ClusterStatus", c); err == nil {
 		r, err = s.Service.ClusterStatus(ctx, c)

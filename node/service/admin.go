@@ -104,7 +104,7 @@ func (n *Service) mayChangeCluster(ctx context.Context, c session.Call) error {
 	return err
 }
 
-// Ready implements session.Service.
+// Ready returns nil if a linearizable request, or with local a local read, would be served. It never blocks.
 func (n *Service) Ready(local bool) error {
 	if err := n.hasLog(); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Alter implements session.Sessions.
+// Alter implements faircom.Service.
 func (n *Service) Alter(ctx context.Context, c session.Call, a session.Alteration) (session.Checked, error) {
 	ctx, cancel := n.limit(ctx)
 	defer cancel()

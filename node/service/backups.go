@@ -110,7 +110,7 @@ func (n *Service) Restore(
 	}
 	if !slices.Contains([]session.RestoreMove{"", session.CheckForMove, session.FillForMove}, o.Move) {
 		return session.Restored{}, session.Invalid(
-			"move", "must be %q, %q or absent", session.CheckForMove, session.FillForMove,
+			"migration", "must be %q, %q or absent", session.CheckForMove, session.FillForMove,
 		)
 	}
 	read, err := backup.NewReader(file)

@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Preferences implements session.Sessions.
+// Preferences implements netx.Service.
 func (n *Service) Preferences(ctx context.Context, c session.Call) (session.Preferences, error) {
 	ctx, cancel := n.limit(ctx)
 	defer cancel()
@@ -28,7 +28,7 @@ func (n *Service) Preferences(ctx context.Context, c session.Call) (session.Pref
 	return session.Preferences{Values: values, Meta: meta}, nil
 }
 
-// PatchPreferences implements session.Sessions. It is the bearer's own: no service answers for what a user likes.
+// PatchPreferences implements netx.Service. It is the bearer's own: no service answers for what a user likes.
 func (n *Service) PatchPreferences(
 	ctx context.Context,
 	c session.Call,

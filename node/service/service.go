@@ -1,5 +1,5 @@
-// Package service answers every protocol's requests: it implements session.Service over a log of commands and the state
-// machine that applies them. It does not know what the log is made of.
+// Package service answers every protocol's requests: it implements the interfaces of package session over a log of
+// commands and the state machine that applies them. It does not know what the log is made of.
 package service
 
 import (
@@ -58,7 +58,7 @@ type Config struct {
 	Logger    *slog.Logger
 }
 
-// Service implements session.Service. Its methods are safe for concurrent use.
+// Service implements the interfaces of package session. Its methods are safe for concurrent use.
 type Service struct {
 	config  Config
 	logger  *slog.Logger
@@ -89,8 +89,6 @@ type Service struct {
 	historyName atomic.Pointer[historyName]
 	lastToken   atomic.Pointer[indexToken]
 }
-
-var _ session.Service = (*Service)(nil)
 
 // New makes a service over a state machine, the log that the machine follows, and the servers that share it. Whoever
 // applies the log calls Applied, Restored and Removed.

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // together runs f for each number at once, over all services in turn. Errors of overload are asked again: nothing was
 // done.
-func (e *env) together(n int, f func(i int, s session.Service) error) (errs []error) {
+func (e *env) together(n int, f func(i int, s nodetest.Service) error) (errs []error) {
 	errs = make([]error, n)
 	var work sync.WaitGroup
 	for i := range n {
@@ -40,7 +41,7 @@ func concurrentLimits(e *env) {
 		policy := string(o)
 		e.policy(policy[:5], perUser(most, o))
 		issued := make([]session.Issued, callers)
-		errs := e.together(callers, func(i int, s session.Service) (err error) {
+		errs := e.together(callers, func(i int, s nodetest.Service) (err error) {
 			issued[i], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Vouched: true, Policy: policy[:5]})
 			return err
 		})
@@ -67,7 +68,7 @@ func concurrentLimits(e *env) {
 func concurrentSingle(e *env) {
 	e.policy("one", session.PolicyChange{LimitsChange: session.LimitsChange{SingleSession: ptr(true)}})
 	issued := make([]session.Issued, 40)
-	for i, err := range e.together(len(issued), func(i int, s session.Service) (err error) {
+	for i, err := range e.together(len(issued), func(i int, s nodetest.Service) (err error) {
 		issued[i], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Vouched: true, Policy: "one"})
 		return err
 	}) {
@@ -161,7 +162,7 @@ func concurrentRotation(e *env) {
 	for range 3 {
 		i := e.under("ada", "web")
 		next := make([]session.Issued, 20)
-		for n, err := range e.together(len(next), func(n int, s session.Service) (err error) {
+		for n, err := range e.together(len(next), func(n int, s nodetest.Service) (err error) {
 			next[n], err = s.Rotate(e.Context(), with(i))
 			return err
 		}) {
@@ -181,7 +182,7 @@ func concurrentRotation(e *env) {
 func concurrentPatches(e *env) {
 	i := e.vouched(session.Login{User: "ada"})
 	const callers = 30
-	for n, err := range e.together(callers, func(n int, s session.Service) error {
+	for n, err := range e.together(callers, func(n int, s nodetest.Service) error {
 		_, err := s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf(fmt.Sprint("a", n), fmt.Sprint(n)), nil)
 		return err
 	}) {
@@ -194,7 +195,7 @@ func concurrentPatches(e *env) {
 	}
 	won := atomic.Int64{}
 	at := e.alive("patched", i).AttributesVersion
-	for n, err := range e.together(callers, func(n int, s session.Service) error {
+	for n, err := range e.together(callers, func(n int, s nodetest.Service) error {
 		_, err := s.PatchAttributes(e.Context(), e.asAdmin(i), session.AttributePatch{"one": json.RawMessage(fmt.Sprint(n))},
 			&at)
 		if err == nil {
@@ -213,7 +214,7 @@ func concurrentPatches(e *env) {
 
 func concurrentIdempotency(e *env) {
 	issued := make([]session.Issued, 20)
-	for n, err := range e.together(len(issued), func(n int, s session.Service) (err error) {
+	for n, err := range e.together(len(issued), func(n int, s nodetest.Service) (err error) {
 		issued[n], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Vouched: true,
 			IdempotencyKey: "one request"})
 		return err
@@ -247,7 +248,7 @@ func concurrentAdmins(e *env) {
 		calls[i] = with(e.login(numberedUser(i)))
 	}
 	e.update("leave it to the others", "admin", session.UserChange{Roles: &[]session.Role{session.RoleUser}})
-	errs := e.together(admins, func(i int, s session.Service) error {
+	errs := e.together(admins, func(i int, s nodetest.Service) error {
 		_, err := s.UpdateUser(
 			e.Context(),
 			calls[i],
@@ -279,7 +280,7 @@ func carriedPatches(e *env) {
 		carrying{
 			how:      "in the clear",
 			patchers: 4,
-			change: func(s session.Service, c session.Call, p session.AttributePatch) error {
+			change: func(s nodetest.Service, c session.Call, p session.AttributePatch) error {
 				_, err := s.PatchAttributes(e.Context(), c, p, nil)
 				return err
 			},
@@ -291,7 +292,7 @@ func carriedPatches(e *env) {
 			how:      "sealed",
 			patchers: 1,
 			holdsUp:  true,
-			change: func(s session.Service, c session.Call, p session.AttributePatch) error {
+			change: func(s nodetest.Service, c session.Call, p session.AttributePatch) error {
 				_, err := s.SealAttributes(e.Context(), c, p, nil)
 				return err
 			},
@@ -303,7 +304,7 @@ type carrying struct {
 	how      string
 	patchers int // each with an attribute of its own
 	holdsUp  bool
-	change   func(s session.Service, c session.Call, p session.AttributePatch) error
+	change   func(s nodetest.Service, c session.Call, p session.AttributePatch) error
 }
 
 func carriedAlong(e *env, w carrying) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -22,7 +23,7 @@ func (e *env) bindTo(d *testutil.Device, i session.Issued) session.Issued {
 }
 
 // refresh asks for the next key as a browser does: without a proof first.
-func (e *env) refresh(on session.Service, d *testutil.Device, i session.Issued) session.Issued {
+func (e *env) refresh(on nodetest.Service, d *testutil.Device, i session.Issued) session.Issued {
 	e.Helper()
 	asked, err := on.RefreshDevice(e.Context(), session.Call{}, session.DeviceProof{Session: i.ID})
 	e.ok("ask for a challenge", err)
@@ -69,7 +70,7 @@ func boundDevices(e *env) {
 	e.alive("after its proof", fourth)
 	_, err = e.s.Logout(e.Context(), with(fourth))
 	e.ok("log out", err)
-	for _, s := range []session.Service{e.s, e.other} {
+	for _, s := range []nodetest.Service{e.s, e.other} {
 		_, err = s.RefreshDevice(e.Context(), session.Call{}, session.DeviceProof{Session: first.ID})
 		e.code("refresh after the log-out", err, session.CodeUnauthenticated)
 	}

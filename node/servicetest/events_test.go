@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -25,7 +26,7 @@ func (e *env) told(s session.EventStream, until session.EventKind) (all []sessio
 	}
 }
 
-func (e *env) follow(s session.Service, c session.Call, f session.Follow) session.EventStream {
+func (e *env) follow(s nodetest.Service, c session.Call, f session.Follow) session.EventStream {
 	e.Helper()
 	stream, err := s.Follow(e.Context(), c, f)
 	e.ok("follow", err)

@@ -174,7 +174,7 @@ func largeValues(e *env) {
 	value, sessionKey := string(data), "sess:"+strings.Repeat("a", 32)
 	want := map[string]string{"plain": value, sessionKey: value[1:]}
 	var work sync.WaitGroup
-	write := func(s session.Service, pairs ...string) {
+	write := func(s nodetest.Service, pairs ...string) {
 		work.Go(func() {
 			if _, err := nodetest.Exec(s, key, "mset", pairs...); err != nil {
 				e.Errorf("write %s: %v", pairs[0], err)

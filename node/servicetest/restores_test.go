@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 	"github.com/hydrastore/hydrastore/session"
@@ -100,7 +101,7 @@ func sealedBackup(t *testing.T) (session.Key, []byte) {
 	return issued.Key, file.Bytes()
 }
 
-func restore(t *testing.T, s session.Service, file []byte) error {
+func restore(t *testing.T, s nodetest.Service, file []byte) error {
 	t.Helper()
 	_, err := s.Restore(t.Context(), byOperator, bytes.NewReader(file), session.RestoreOptions{
 		Sessions: session.KeepSessions,

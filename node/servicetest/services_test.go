@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -18,11 +19,11 @@ const safePassword = "an unsafe safe password"
 
 // servers are one or more that share an empty log. They are ready.
 type servers struct {
-	services []session.Service
+	services []nodetest.Service
 	clock    *clock // that all of them have
 }
 
-// testCase is one test of what session.Service promises, whatever log stands behind it.
+// testCase is one test of what nodetest.Service promises, whatever log stands behind it.
 type testCase struct {
 	name string
 	run  func(e *env)
@@ -126,8 +127,8 @@ func cases() []testCase {
 type env struct {
 	*testing.T
 	servers
-	s     session.Service // the first one
-	other session.Service // another one of them, if there is
+	s     nodetest.Service // the first one
+	other nodetest.Service // another one of them, if there is
 	admin session.Call
 }
 
@@ -211,7 +212,7 @@ func (e *env) under(user, policy string) session.Issued {
 func with(i session.Issued) session.Call { return session.Call{Key: i.Key, Address: home} }
 
 // check uses a session at the given service.
-func (e *env) check(s session.Service, i session.Issued) (session.Checked, error) {
+func (e *env) check(s nodetest.Service, i session.Issued) (session.Checked, error) {
 	return s.Check(e.Context(), with(i))
 }
 

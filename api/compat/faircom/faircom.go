@@ -72,14 +72,27 @@ const (
 	maxTokenBytes       = 256  // of what can be a token at all, and is echoed
 )
 
+// Service is the part of the session service that the protocol uses.
+type Service interface {
+	Login(context.Context, session.Call, session.Login) (session.Issued, error)
+	Logout(context.Context, session.Call) (session.Meta, error)
+	Check(context.Context, session.Call) (session.Checked, error)
+	Look(context.Context, session.Call) (session.Checked, error)
+	ListSessions(context.Context, session.Call, session.Filter, session.Page) (session.SessionList, error)
+	Ready(local bool) error
+	// Alter changes what the called session has of its own, and counts as a use. Errors: CodeConflict (a permanent session
+	// has no idle timeout), CodeForbidden (a longer one than the policy allows).
+	Alter(context.Context, session.Call, session.Alteration) (session.Checked, error)
+}
+
 // handler answers for one node. It holds no state of its own.
 type handler struct {
 	config  Config
-	service session.Service
+	service Service
 }
 
 // New returns the protocol before service.
-func New(config Config, service session.Service) protocol.Protocol {
+func New(config Config, service Service) protocol.Protocol {
 	r := &handler{config: config, service: service}
 	return protocol.Protocol{
 		Name: Name, Operations: actionNames(),

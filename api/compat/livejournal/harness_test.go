@@ -21,6 +21,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -123,7 +124,7 @@ func newSite(t *testing.T, setups ...func(*node.Config)) *site {
 }
 
 // serve puts the protocol before a service.
-func (s *site) serve(service session.Service) {
+func (s *site) serve(service nodetest.Service) {
 	s.t.Helper()
 	p := livejournal.New(livejournal.DefaultConfig(), service)
 	config := api.DefaultConfig()

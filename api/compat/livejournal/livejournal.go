@@ -1,5 +1,5 @@
 // Package livejournal speaks LiveJournal's client/server protocol: the flat one and XML-RPC. It translates what is
-// asked into calls of session.Service and the answers back, and decides nothing about sessions.
+// asked into calls of Service and the answers back, and decides nothing about sessions.
 // docs/protocols/livejournal.md is what its users read.
 package livejournal
 
@@ -54,7 +54,7 @@ func (c Config) Validate() error {
 }
 
 // New makes the protocol for a server to mount. The Config must be valid.
-func New(c Config, service session.Service) protocol.Protocol {
+func New(c Config, service Service) protocol.Protocol {
 	d := &desk{config: c, service: service}
 	flat := func(path string) protocol.Route {
 		// GET too: who comes with it learns that no mode was in the body.
@@ -74,10 +74,20 @@ func New(c Config, service session.Service) protocol.Protocol {
 	}
 }
 
+// Service is the part of the session service that the protocol uses.
+type Service interface {
+	Login(context.Context, session.Call, session.Login) (session.Issued, error)
+	Check(context.Context, session.Call) (session.Checked, error)
+	Look(context.Context, session.Call) (session.Checked, error)
+	RevokeUserSessions(context.Context, session.Call, string, session.UserSessions) (session.Revoked, error)
+	Identify(context.Context, session.Call) (session.Identified, error)
+	IssueChallenge(context.Context, session.Call) (session.Challenge, error)
+}
+
 // desk answers requests, whichever of the two forms they came in.
 type desk struct {
 	config  Config
-	service session.Service
+	service Service
 }
 
 // The modes of the protocol that are about who somebody is.

@@ -20,11 +20,24 @@ const (
 	MaxIDBytes = 256
 )
 
+// Service is the part of the session service that the protocol uses.
+type Service interface {
+	Login(context.Context, session.Call, session.Login) (session.Issued, error)
+	Logout(context.Context, session.Call) (session.Meta, error)
+	Check(context.Context, session.Call) (session.Checked, error)
+	Look(context.Context, session.Call) (session.Checked, error)
+	Touch(context.Context, session.Call) (session.Checked, error)
+	// Preferences are what the called session's user has chosen for itself, in whichever session; reading them is a use.
+	Preferences(context.Context, session.Call) (session.Preferences, error)
+	// PatchPreferences changes them and is a tickle. They have the limits of attributes, and go with their user.
+	PatchPreferences(context.Context, session.Call, session.AttributePatch) (session.Checked, error)
+}
+
 // handler answers for one node. It holds no state of its own.
-type handler struct{ service session.Service }
+type handler struct{ service Service }
 
 // New returns the protocol at path before service.
-func New(path string, service session.Service) protocol.Protocol {
+func New(path string, service Service) protocol.Protocol {
 	r := &handler{service: service}
 	return protocol.Protocol{
 		Name: Name, Operations: methodNames(),

@@ -10,16 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
-
-type activityView struct {
-	Begin    time.Time      `json:"begin"`
-	Logins   int            `json:"logins"`
-	Refused  int            `json:"refused"`
-	Ends     map[string]int `json:"ends"`
-	Sessions int            `json:"sessions"`
-}
 
 func (p *Program) clusterActivityCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -31,11 +24,7 @@ func (p *Program) clusterActivityCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		view := listView[activityView]{Items: []activityView{}}
-		for _, step := range activity.Steps {
-			view.Items = append(view.Items, activityView(step))
-		}
-		return r.print(view, func() *table { return activityTable(activity.Steps) })
+		return r.print(apiv1.FromActivity(activity), func() *table { return activityTable(activity.Steps) })
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -18,7 +19,7 @@ func (p *Program) appCommand() *cobra.Command {
 		Use: "app", Short: "Let applications keep their sessions here with the library that they use for Redis",
 	})
 	c.AddCommand(
-		p.appAddCommand(), p.appSetCommand(), p.appListCommand(), p.appShowCommand(), p.appKeyCommand(), p.appRemoveCommand(),
+		p.appAddCommand(), p.appSetCommand(), p.appListCommand(), p.appShowCommand(), p.appKeyCommand(), p.appDeleteCommand(),
 		p.appCheckCommand(),
 	)
 	return c
@@ -26,11 +27,11 @@ func (p *Program) appCommand() *cobra.Command {
 
 // appFlags are what can be chosen of an application.
 type appFlags struct {
-	sessionPatterns                     []string
-	policy, userField, people, eviction string
-	framework, profile                  string
-	maxMemory                           config.Size
-	scripts                             bool
+	sessionPatterns                    []string
+	policy, userField, realm, eviction string
+	framework, profile                 string
+	maxMemory                          config.Size
+	scripts                            bool
 }
 
 func (f *appFlags) define(c *cobra.Command) {
@@ -50,7 +51,7 @@ func (f *appFlags) define(c *cobra.Command) {
 	c.Flags().StringVar(&f.policy, "policy", "", "policy of its sessions (default: application)")
 	c.Flags().StringVar(&f.userField, "user-field", "", "where a session's value names its user, such as passport.user; "+
 		"none = nowhere (default: as in the profile)")
-	c.Flags().StringVar(&f.people, "people", "", "name of the table of users, where applications share one; "+
+	c.Flags().StringVar(&f.realm, "realm", "", "name of the table of users, where applications share one; "+
 		"cluster = the "+
 		"users of this cluster (default: the application's own)")
 }
@@ -78,8 +79,8 @@ func (f *appFlags) over(c *cobra.Command, a session.Application) session.Applica
 	if c.Flags().Changed("user-field") {
 		a.UserField = f.userField
 	}
-	if c.Flags().Changed("people") {
-		a.People = f.people
+	if c.Flags().Changed("realm") {
+		a.People = f.realm
 	}
 	return a
 }
@@ -124,7 +125,7 @@ func (r *remote) showAddress(a session.NewApplication) error {
 		advice = fmt.Sprintf("This is the key of %s, which is not shown again. The node that was asked does not speak the "+
 			"Redis protocol: set protocols.redis.listen to :8703. Then the address is redis://%s:KEY@HOST:8703", a.Name, a.Name)
 	}
-	if err := r.say(viewOfNewApp(a), "%s", shown); err != nil || r.output.format == "json" {
+	if err := r.say(apiv1.FromIssuedApplication(a), "%s", shown); err != nil || r.output.format == "json" {
 		return err
 	}
 	_, err := fmt.Fprintln(r.program.Stderr, advice)
@@ -146,7 +147,7 @@ func (p *Program) appSetCommand() *cobra.Command {
 		if a, _, err = r.UpdateApplication(ctx, flags.over(c, a)); err != nil {
 			return err
 		}
-		return r.say(viewOfApp(a), "application %s is changed", a.Name)
+		return r.say(apiv1.FromApplication(a), "application %s is changed", a.Name)
 	})
 }
 
@@ -157,11 +158,7 @@ func (p *Program) appListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		view := listView[appView]{Items: []appView{}}
-		for _, a := range all {
-			view.Items = append(view.Items, viewOfApp(a))
-		}
-		return r.print(view, func() *table { return appTable(all) })
+		return r.print(apiv1.FromApplications(all), func() *table { return appTable(all) })
 	})
 }
 
@@ -174,7 +171,7 @@ func (p *Program) appShowCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.print(viewOfApp(a), func() *table { return appDetails(a) })
+		return r.print(apiv1.FromApplication(a), func() *table { return appDetails(a) })
 	})
 }
 
@@ -194,9 +191,9 @@ func (p *Program) appKeyCommand() *cobra.Command {
 	})
 }
 
-func (p *Program) appRemoveCommand() *cobra.Command {
+func (p *Program) appDeleteCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "remove NAME", Short: "Remove an application, with its keys and all of its sessions", Args: cobra.ExactArgs(1),
+		Use: "delete NAME", Short: "Remove an application, with its keys and all of its sessions", Args: cobra.ExactArgs(1),
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		revoked, err := r.DeleteApplication(ctx, args[0])
@@ -207,7 +204,7 @@ func (p *Program) appRemoveCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.say(revokedView{Revoked: revoked.Count}, "application %s removed; %s ended", args[0],
+		return r.say(apiv1.FromRevoked(revoked), "application %s removed; %s ended", args[0],
 			plural(revoked.Count, "session"))
 	})
 }

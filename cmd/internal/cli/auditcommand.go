@@ -50,11 +50,12 @@ the trail's files. - is standard input. If the nodes have audit.nodes: leader, n
 			if err != nil {
 				return err
 			}
-			view := listView[json.RawMessage]{Items: []json.RawMessage{}}
+			items := []json.RawMessage{}
 			for _, l := range answer.Lines {
-				view.Items = append(view.Items, l.Text)
+				items = append(items, l.Text)
 			}
-			return output.print(p.Stdout, view, func() *table { return auditTable(answer) })
+			return output.print(p.Stdout, map[string]any{"items": items, "next_cursor": nil},
+				func() *table { return auditTable(answer) })
 		},
 	}
 	config.AddFileFlag(c.Flags(), &file, "YAML file of the node whose trail is read")
@@ -173,3 +174,24 @@ func (f *momentFlag) Set(text string) error {
 
 // Type implements pflag.Value.
 func (f *momentFlag) Type() string { return "time" }
+
+func auditTable(a audit.Answer) *table {
+	t := &table{head: []string{"time", "user", "session", "client", "what happened"}}
+	for _, l := range a.Lines {
+		at, err := time.Parse(time.RFC3339, l.Time)
+		shown := l.Time
+		if err == nil {
+			shown = instant(at)
+		}
+		t.add(shown, l.User, l.SessionID, l.ClientIP, l.Words())
+	}
+	switch {
+	case a.Cut:
+		t.foot = fmt.Sprintf("only the newest %d; --limit 0 shows all", len(a.Lines))
+	case len(a.Lines) == 0 && a.Oldest != "":
+		t.foot = "Nothing was found. The trail begins at " + a.Oldest + "."
+	case len(a.Lines) == 0:
+		t.foot = "Nothing was found."
+	}
+	return t
+}

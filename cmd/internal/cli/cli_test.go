@@ -40,11 +40,11 @@ func TestCommands(t *testing.T) {
 		{
 			line: "whoami -o json",
 			out: []string{
-				`"auth_time": "2027-01-15T08:00:00Z"`,
+				`"auth_time": "2027-01-15T08:00:00.000Z"`,
 				`"rotate": false`,
 				`"user": "ada"`,
 				`"idle_timeout_s": 1800`,
-				`"expires_at": "2027-01-15T08:31:00Z"`,
+				`"expires_at": "2027-01-15T08:31:00.000Z"`,
 			},
 		},
 		{
@@ -56,7 +56,7 @@ func TestCommands(t *testing.T) {
 			"ClientAddress:invalid IP Policy: IdleLongerThan:0s Permanent:false Application:shop}"},
 		{
 			line: "app add shop --session-pattern a,b:{id} --session-pattern c:{id} --policy web " +
-				"--user-field passport.user --people customers --max-memory 5GiB --eviction volatile-ttl --scripts=false",
+				"--user-field passport.user --realm customers --max-memory 5GiB --eviction volatile-ttl --scripts=false",
 			out:   []string{"redis://shop:hs_", "@127.0.0.1:8703\n"},
 			asked: "make {shop [a,b:{id} c:{id}] web passport.user customers} 5368709120 volatile-ttl scripts=false",
 		},
@@ -66,7 +66,7 @@ func TestCommands(t *testing.T) {
 			asked: "make {shop []   } 0 anonymous scripts=true",
 		},
 		{
-			line:  "app set shop --people customers",
+			line:  "app set shop --realm customers",
 			out:   []string{"application shop is changed"},
 			asked: "change {shop [s:{id}] application  customers} 67108864 noeviction scripts=false",
 		},
@@ -83,7 +83,7 @@ func TestCommands(t *testing.T) {
 			`"s:{id}"`, `"sessions": 2`, `"quota_bytes": 50331648`, `"detail": "xadd"`, `"eviction": "noeviction"`,
 		}},
 		{line: "app key shop", out: []string{"redis://shop:hs_"}, asked: "another key for shop"},
-		{line: "app remove shop", out: []string{"application shop removed; 2 sessions ended"}, asked: "remove shop"},
+		{line: "app delete shop", out: []string{"application shop removed; 2 sessions ended"}, asked: "remove shop"},
 		{line: "session list --limit 2", out: []string{"only the first 2; --limit 0 shows all"}},
 		{
 			line: "session list -o json --of-user ada --client-ip 192.0.2.7 --policy web --idle-longer-than 10m",
@@ -136,12 +136,12 @@ func TestCommands(t *testing.T) {
 		{line: "session list --search ad", asked: "list {User: UserPrefix:ad ClientAddress:invalid IP Policy: " +
 			"IdleLongerThan:0s Permanent:false Application:}"},
 		{line: "user history ada", out: []string{"2027-01-15 08:00:00Z", "logged in"}},
-		{line: "user history ada -o json", out: []string{`"event": "login"`, `"text": "logged in"`}},
+		{line: "user history ada -o json", out: []string{`"event": "login"`, `"message": "logged in"`}},
 		{line: "cluster activity", out: []string{"2026-03-01 09:40:00Z  7        1                9", "idle 2, logout 2"}},
 		{line: "cluster activity -o json", out: []string{`"logins": 3`}},
 		{line: "policy set web --idle-timeout 5m --dry-run", out: []string{
 			"idle timeout           5m", "Nothing was changed. Of 7 sessions 2 would end at once, and 4 sooner than now."}},
-		{line: "policy set web --dry-run -o json", out: []string{`"end_now": 2`}},
+		{line: "policy set web --dry-run -o json", out: []string{`"expire_now": 2`}},
 		{line: "user list", out: []string{"USER", "ada   user   default   enabled  set"}},
 		{line: "user show eve", out: []string{"disabled"}},
 		{line: "user rename eve Eva", out: []string{"user eve is now called"}, asked: "update eve user=Eva"},
@@ -160,20 +160,20 @@ func TestCommands(t *testing.T) {
 			asked: "list {User: UserPrefix: ClientAddress:invalid IP Policy: IdleLongerThan:0s Permanent:true Application:}",
 		},
 		{
-			line:  "user passwd eve --end-permanent --new-password-file -",
+			line:  "user passwd eve --revoke-permanent --new-password-file -",
 			stdin: "long-enough",
-			asked: "update eve password=long-enough end_permanent",
+			asked: "update eve password=long-enough revoke_permanent",
 		},
 		{
-			line: "policy get default",
+			line: "policy show default",
 			out:  []string{"idle timeout           30m", "bound to address       off", "permanent sessions     no"},
 		},
 		{
 			line: "policy set default --inactivity-timeout 1h --no-tickle=true --bind-address strict " +
-				"--permanent-allowed=false --longer-idle-allowed=true",
+				"--allow-permanent=false --allow-longer-idle=true",
 			asked: "patch default inactivity=1h0m0s,no_tickle=true,bind=strict,permanent=false,longer_idle=true",
 		},
-		{line: "policy get default -o json", out: []string{`"touch_window_s": -1`, `"effective_touch_window_s": 56.25`}},
+		{line: "policy show default -o json", out: []string{`"touch_window_s": -1`, `"effective_touch_window_s": 56.25`}},
 		{line: "policy set default --idle-timeout 15m", out: []string{"changed"}, asked: "patch default idle=15m0s"},
 		{
 			line: "policy presets",
@@ -185,16 +185,16 @@ func TestCommands(t *testing.T) {
 			asked: "patch default " +
 				"idle=4m0s,absolute=4h0m0s,window=-1ns,inactivity=0s,grace=30s,no_tickle=false,bind=log," +
 				"permanent=false,longer_idle=false,attributes=shared,keys=native," +
-				"per_user=0,per_address=0,max=0,on_limit=refuse,single=false,permanent_counted=false",
+				"per_user=0,per_address=0,max=0,on_limit=reject,single=false,count_permanent=false",
 		},
 		{line: "policy set web --create --touch-window auto", out: []string{"web", "made"}, asked: "put web window=-1ns"},
 		{line: "policy set default --absolute-lifetime none", asked: "patch default absolute=0s"},
 		{
 			line: "policy set default --max-sessions-per-user 5 --max-sessions-per-address none --max-sessions 1000 " +
-				"--on-limit evict_idle --single-session=true --permanent-counted=true",
-			asked: "patch default per_user=5,per_address=0,max=1000,on_limit=evict_idle,single=true,permanent_counted=true",
+				"--on-limit evict_idle --single-session=true --count-permanent=true",
+			asked: "patch default per_user=5,per_address=0,max=1000,on_limit=evict_idle,single=true,count_permanent=true",
 		},
-		{line: "limits get", out: []string{"SESSIONS IN ALL  AT THE LIMIT", "any              refuse"}},
+		{line: "limits show", out: []string{"SESSIONS IN ALL  AT THE LIMIT", "any              reject"}},
 		{
 			line:  "limits set --max-sessions 100 --on-limit evict_oldest",
 			out:   []string{"100              evict_oldest", "changed"},
@@ -202,14 +202,14 @@ func TestCommands(t *testing.T) {
 		},
 		{
 			line:  "limits set --max-sessions none -o json",
-			out:   []string{`"max_sessions": 0`, `"on_limit": "refuse"`, `"version": 9`},
-			asked: "limits max=0 on_limit=refuse",
+			out:   []string{`"max_sessions": 0`, `"on_limit": "reject"`, `"version": 9`},
+			asked: "limits max=0 on_limit=reject",
 		},
 		{line: "policy set default --rotate-grace 10s", asked: "patch default grace=10s"},
 		{line: "policy set default --rotate-grace none", asked: "patch default grace=0s"},
 		{line: "policy set default --attributes local", asked: "patch default attributes=local"},
 		{line: "policy set default --key-format hex32", asked: "patch default keys=hex32"},
-		{line: "policy get default", out: []string{"keys                   native"}},
+		{line: "policy show default", out: []string{"keys                   native"}},
 		{line: "policy delete web", out: []string{"policy web removed"}, asked: "delete policy web"},
 		{
 			line: "cluster members",

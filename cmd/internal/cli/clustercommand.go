@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -44,7 +45,7 @@ func (p *Program) clusterMembersCommand() *cobra.Command {
 		slices.SortFunc(status.Members, func(a, b session.Member) int {
 			return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 		})
-		return r.print(viewOfCluster(status), func() *table { return clusterTable(status) })
+		return r.print(apiv1.FromClusterStatus(status), func() *table { return clusterTable(status) })
 	})
 }
 
@@ -146,26 +147,27 @@ When nothing is left under an earlier password, remove it from tokenizer.safe_pa
 sessions are kept in a store, nothing is left when this command reports 0 values.`,
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
-		var all resealView
+		var all apiv1.Resealed // the sum of all pages
 		for cursor := ""; ; {
 			page, err := r.Reseal(ctx, cursor)
 			if err != nil {
 				return err
 			}
-			all.add(page)
+			page.Count += all.Resealed
+			all = apiv1.FromResealed(page)
 			if cursor = page.NextCursor; cursor == "" {
 				break
 			}
-			fmt.Fprintln(p.Stderr, &all)
+			fmt.Fprintln(p.Stderr, resealText(all))
 		}
 		if all.Left == nil && all.Resealed > 0 {
 			return r.say(
 				all,
 				"%s. Nobody counts what is left here: once all servers have the new password, run this again until it seals 0 anew",
-				&all,
+				resealText(all),
 			)
 		}
-		return r.say(all, "%s", &all)
+		return r.say(all, "%s", resealText(all))
 	})
 }
 
@@ -195,20 +197,7 @@ serves again: this cluster does not know what was changed there. If a move or a 
 	})
 }
 
-// resealView is what all pages of a Reseal came to.
-type resealView struct {
-	Resealed int  `json:"resealed"`
-	Left     *int `json:"left"` // nil = nobody counts
-}
-
-func (v *resealView) add(page session.Resealed) {
-	v.Resealed, v.Left = v.Resealed+page.Count, &page.Left
-	if page.Left == session.LeftUnknown {
-		v.Left = nil
-	}
-}
-
-func (v *resealView) String() string {
+func resealText(v apiv1.Resealed) string {
 	if v.Left == nil {
 		return fmt.Sprintf("%d values are sealed anew", v.Resealed)
 	}

@@ -6,14 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
-
-// issuedView is a session with the key that opens it.
-type issuedView struct {
-	Key string `json:"key"`
-	sessionView
-}
 
 func (p *Program) sessionDelegateCommand() *cobra.Command {
 	f := &connection{program: p}
@@ -47,7 +42,7 @@ The program may do what you may. Its session ends when the session ends that you
 			if err != nil {
 				return err
 			}
-			view := issuedView{Key: issued.Key.Reveal(), sessionView: viewOfSession(issued.Session)}
+			view := apiv1.FromIssued(issued)
 			if err := r.say(view, "%s", view.Key); err != nil || r.output.format == "json" {
 				return err
 			}

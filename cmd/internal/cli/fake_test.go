@@ -16,6 +16,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -24,7 +25,7 @@ const password = "correct-horse"
 
 // fake is a cluster in memory that remembers what it was asked to change.
 type fake struct {
-	session.Service // nil: a method that the fake does not have must not be called
+	nodetest.Service // nil: a method that the fake does not have must not be called
 
 	mu      sync.Mutex
 	alive   map[session.KeyHash]session.Session
@@ -288,7 +289,7 @@ func (f *fake) UpdateUser(
 		what += fmt.Sprintf(" disabled=%v", *ch.Disabled)
 	}
 	if ch.EndPermanent {
-		what += " end_permanent"
+		what += " revoke_permanent"
 	}
 	return session.UserResult{User: session.User{Name: name}, Meta: f.changed("update %s%s", name, what)}, err
 }
@@ -566,7 +567,7 @@ func describe(ch session.PolicyChange) string {
 		parts = append(parts, fmt.Sprintf("single=%v", *ch.SingleSession))
 	}
 	if ch.PermanentCounted != nil {
-		parts = append(parts, fmt.Sprintf("permanent_counted=%v", *ch.PermanentCounted))
+		parts = append(parts, fmt.Sprintf("count_permanent=%v", *ch.PermanentCounted))
 	}
 	return strings.Join(parts, ",")
 }

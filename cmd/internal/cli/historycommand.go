@@ -3,25 +3,15 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/netip"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // historyPages bounds how many parts of a long trail one command reads, when it finds little.
 const historyPages = 100
-
-type historyView struct {
-	Time      time.Time  `json:"time"`
-	Event     string     `json:"event"`
-	Text      string     `json:"text"`
-	User      string     `json:"user,omitempty"`
-	SessionID session.ID `json:"session_id,omitzero"`
-	ClientIP  netip.Addr `json:"client_ip,omitzero"`
-}
 
 func (p *Program) userHistoryCommand() *cobra.Command {
 	var limit int
@@ -43,11 +33,8 @@ With audit.nodes: leader each node knows a part. hydrastore audit searches a tra
 			return session.Errorf(session.CodeNotFound,
 				"the node that answered keeps no audit trail in a file: set audit.file in its configuration")
 		}
-		view := listView[historyView]{Items: []historyView{}}
-		for _, e := range events {
-			view.Items = append(view.Items, historyView{e.Time, string(e.Kind), e.Words, e.User, e.Session, e.ClientAddress})
-		}
-		return r.print(view, func() *table { return historyTable(events, last) })
+		last.Events = events
+		return r.print(apiv1.FromHistory(last), func() *table { return historyTable(events, last) })
 	})
 }
 
@@ -71,14 +58,7 @@ func (r *remote) history(
 func historyTable(events []session.HistoryEvent, last session.History) *table {
 	t := &table{head: []string{"time", "session", "client", "what happened"}}
 	for _, e := range events {
-		id, client := "", ""
-		if !e.Session.IsZero() {
-			id = e.Session.String()
-		}
-		if e.ClientAddress.IsValid() {
-			client = e.ClientAddress.String()
-		}
-		t.add(instant(e.Time), id, client, e.Words)
+		t.add(instant(e.Time), idOrNone(e.Session), addressOrNone(e.ClientAddress), e.Words)
 	}
 	switch {
 	case !last.Back.IsZero():

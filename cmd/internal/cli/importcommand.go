@@ -39,7 +39,7 @@ step 2, or jobs may run twice.
 
 What happens in Hydrastore counts: a session that was changed there stays as it is, and one that has ended there is not
 brought again. A session that has ended in Redis between two runs ends in Hydrastore, too, if nobody has used it there.
-For this, --notes holds what was brought. It is encrypted with the application's key. Delete it when you have finished.`,
+For this, --checkpoint-file holds what was brought. It is encrypted with the application's key. Delete it when you have finished.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if from == "" || to == "" {
@@ -60,7 +60,7 @@ For this, --notes holds what was brought. It is encrypted with the application's
 				return usagef("import: %s and %s name the same server", from, to)
 			}
 			if o.Notes == "" {
-				o.Notes = from + ".notes"
+				o.Notes = from + ".checkpoint"
 			}
 			begun, told := time.Now(), time.Now()
 			o.Progress = func(s *importer.Summary) {
@@ -81,7 +81,8 @@ For this, --notes holds what was brought. It is encrypted with the application's
 	c.Flags().StringVar(&from, "from-file", "", "file with the old Redis' address: redis://NAME:PASSWORD@HOST:PORT/0")
 	c.Flags().StringVar(&to, "to-file", "", "file with the application's new address, which holds its key")
 	c.Flags().StringSliceVar(&o.Prefixes, "prefix", nil, "copy only keys whose names start with this (default: all)")
-	c.Flags().StringVar(&o.Notes, "notes", "", "file for what was brought (default: that of --from-file, and .notes)")
+	c.Flags().StringVar(&o.Notes, "checkpoint-file", "",
+		"file that records the imported keys (default: --from-file with the suffix .checkpoint)")
 	return c
 }
 

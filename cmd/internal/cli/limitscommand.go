@@ -5,17 +5,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 func (p *Program) limitsCommand() *cobra.Command {
 	c := group(&cobra.Command{Use: "limits", Short: "Look at and change what caps the whole cluster"})
-	c.AddCommand(p.limitsGetCommand(), p.limitsSetCommand())
+	c.AddCommand(p.limitsShowCommand(), p.limitsSetCommand())
 	return c
 }
 
-func (p *Program) limitsGetCommand() *cobra.Command {
-	c := &cobra.Command{Use: "get", Short: "Show the limits", Args: cobra.NoArgs}
+func (p *Program) limitsShowCommand() *cobra.Command {
+	c := &cobra.Command{Use: "show", Short: "Show the limits", Args: cobra.NoArgs}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		result, err := r.GetLimits(ctx)
 		if err != nil {
@@ -34,15 +35,13 @@ next log-in on. For limits on one user, one address or one policy, use hydrastor
 	}
 	c.Flags().StringVar(&most, "max-sessions", "", "sessions in the cluster, under whatever policy: a number, or none")
 	c.Flags().
-		StringVar(&onLimit, "on-limit", "", "what a log-in does that would exceed it: refuse, evict_oldest or evict_idle")
+		StringVar(&onLimit, "on-limit", "", "what a log-in does that would exceed it: reject, evict_oldest or evict_idle")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		var change session.ClusterLimitsChange
 		if err := setLimit(&change.MaxSessions, "--max-sessions", most); err != nil {
 			return err
 		}
-		if onLimit != "" {
-			change.OnLimit = (*session.OnLimit)(&onLimit)
-		}
+		setString(&change.OnLimit, onLimit)
 		result, err := r.PatchLimits(ctx, change)
 		if err != nil {
 			return err
@@ -52,8 +51,7 @@ next log-in on. For limits on one user, one address or one policy, use hydrastor
 }
 
 func (r *remote) printLimits(l session.ClusterLimits, foot string) error {
-	view := limitsView{MaxSessions: l.MaxSessions, OnLimit: l.OnLimit, Version: l.Version}
-	return r.print(view, func() *table {
+	return r.print(apiv1.FromLimits(l), func() *table {
 		t := limitsTable(l)
 		t.foot = foot
 		return t

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -82,7 +83,7 @@ func (f *connection) keepLogin(ctx context.Context, asked session.Login) error {
 		}
 		kept = "its key is saved in " + path
 	}
-	return r.say(viewOfSession(issued.Session), "logged in as %s at %s: session %s, %s; %s", issued.User,
+	return r.say(apiv1.FromSession(issued.Session), "logged in as %s at %s: session %s, %s; %s", issued.User,
 		strings.Join(r.addresses, ", "), issued.ID, lifeText(issued.Session), kept)
 }
 
@@ -104,7 +105,7 @@ func (p *Program) whoamiCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.print(viewOfChecked(checked), func() *table { return checkedTable(checked) })
+		return r.print(apiv1.FromChecked(checked), func() *table { return checkedTable(checked) })
 	})
 }
 

@@ -212,9 +212,9 @@ func TestAKilledMigrationGoesOn(t *testing.T) {
 		{point{at: "check", done: true}, oldServes},
 		{point{at: "close"}, oldServes},
 		{point{at: "close", done: true}, closed},
-		{point{at: "fill"}, closed},
+		{point{at: "import"}, closed},
 		{point{at: "half a fill", done: true}, neither},
-		{point{at: "fill", done: true}, neither},
+		{point{at: "import", done: true}, neither},
 		{point{at: "leave"}, neither},
 		{point{at: "leave", done: true}, neither},
 		{point{at: "finish"}, neither},
@@ -285,7 +285,7 @@ func TestAFailedMigrationOpensTheOldCluster(t *testing.T) {
 	one, oneNode := clusterHome(t, nil)
 	all := furnish(t, oneNode)
 	two, twoNode := clusterHome(t, nil)
-	for _, c := range []point{{at: "fill"}, {at: "half a fill", done: true}, {at: "fill", done: true}} {
+	for _, c := range []point{{at: "import"}, {at: "half a fill", done: true}, {at: "import", done: true}} {
 		k := &killer{point: c} // before the new cluster alone: the old one can be asked
 		line := "migrate --from " + one + " --to " + between(t, k, twoNode)
 		if _, stderr, code := x.run(line); code == 0 || !strings.Contains(stderr, "The old cluster serves again.") {

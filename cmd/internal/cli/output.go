@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"github.com/spf13/cobra"
 	"io"
 	"strings"
 	"text/tabwriter"
@@ -65,6 +66,15 @@ func printable(s string) string {
 	}, s)
 }
 
+// join is strings.Join for named string types.
+func join[S ~string](items []S, separator string) string {
+	texts := make([]string, len(items))
+	for i, item := range items {
+		texts[i] = string(item)
+	}
+	return strings.Join(texts, separator)
+}
+
 // writeJSON writes one indented document.
 func writeJSON(w io.Writer, value any) error {
 	encoder := json.NewEncoder(w)
@@ -107,4 +117,39 @@ func writeCompactJSON(w io.Writer, value any) error {
 	}
 	_, err := w.Write(bytes.TrimSuffix(out.Bytes(), []byte("\n")))
 	return err
+}
+
+// outputFlag is -o json|table.
+type outputFlag struct{ format string }
+
+func (o *outputFlag) define(c *cobra.Command) {
+	o.format = "table"
+	c.Flags().VarP(o, "output", "o", "`table` for people, `json` for programs")
+	_ = c.RegisterFlagCompletionFunc(
+		"output",
+		cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp),
+	) // the flag exists
+}
+
+// String, Set and Type make it a pflag.Value, so that a wrong word is a mistake on the command line.
+func (o *outputFlag) String() string { return o.format }
+
+// Set takes one of the two words.
+func (o *outputFlag) Set(format string) error {
+	if format != "json" && format != "table" {
+		return usagef("use json or table")
+	}
+	o.format = format
+	return nil
+}
+
+// Type names the value in help texts.
+func (o *outputFlag) Type() string { return "format" }
+
+// print writes value as JSON, or the table that people gets.
+func (o *outputFlag) print(w io.Writer, value any, people func() *table) error {
+	if o.format == "json" {
+		return writeJSON(w, value)
+	}
+	return people().write(w)
 }

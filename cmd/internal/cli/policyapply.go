@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -110,7 +111,7 @@ func policyDifferences(before *session.Policy, after session.Policy) ([]policyDi
 
 // policyWords are the rules of a policy by their names.
 func policyWords(p session.Policy) (map[string]any, error) {
-	text, err := json.Marshal(viewOfPolicy(p))
+	text, err := json.Marshal(apiv1.FromPolicy(p))
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -16,7 +18,7 @@ func (p *Program) policyCommand() *cobra.Command {
 	c := group(&cobra.Command{Use: "policy", Short: "Look at and change the timers and rules of sessions"})
 	c.AddCommand(
 		p.policyListCommand(),
-		p.policyGetCommand(),
+		p.policyShowCommand(),
 		p.policyPresetsCommand(),
 		p.policySetCommand(),
 		p.policyApplyCommand(),
@@ -32,22 +34,18 @@ func (p *Program) policyListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		view := listView[policyView]{Items: []policyView{}}
-		for _, one := range list.Items {
-			view.Items = append(view.Items, viewOfPolicy(one))
-		}
-		return r.print(view, func() *table { return policyTable(list.Items) })
+		return r.print(apiv1.FromPolicies(list.Items), func() *table { return policyTable(list.Items) })
 	})
 }
 
-func (p *Program) policyGetCommand() *cobra.Command {
-	c := &cobra.Command{Use: "get NAME", Short: "Show one policy", Args: cobra.ExactArgs(1)}
+func (p *Program) policyShowCommand() *cobra.Command {
+	c := &cobra.Command{Use: "show NAME", Short: "Show one policy", Args: cobra.ExactArgs(1)}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		policy, err := r.GetPolicy(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return r.print(viewOfPolicy(policy.Policy), func() *table { return policyDetails(policy.Policy) })
+		return r.print(apiv1.FromPolicy(policy.Policy), func() *table { return policyDetails(policy.Policy) })
 	})
 }
 
@@ -77,13 +75,14 @@ func (f *policyFlags) define(c *cobra.Command) {
 	c.Flags().
 		StringVar(&f.deviceBound, "device-bound", "", "bind sessions to the browser's device, so that a stolen cookie ends "+
 			"soon: off, offer (browsers that can), or require (others are logged out after a minute)")
-	c.Flags().Var(&f.permanentAllowed, "permanent-allowed", "true: sessions without timers may be made; false: no")
+	c.Flags().Var(&f.permanentAllowed, "allow-permanent", "true: sessions without timers may be made; false: no")
 	c.Flags().
-		Var(&f.longerIdleAllowed, "longer-idle-allowed", "true: users may ask for a longer idle timeout than the "+
+		Var(&f.longerIdleAllowed, "allow-longer-idle", "true: users may ask for a longer idle timeout than the "+
 			"policy's, or none; false: services and admins only")
 	c.Flags().StringVar(&f.rotateGrace, "rotate-grace", "", "let a key work for so long after its rotation: 30s, or none")
 	c.Flags().
-		StringVar(&f.keyFormat, "key-format", "", "what the keys of log-ins look like from now on: "+keyFormatNames())
+		StringVar(&f.keyFormat, "key-format", "", "what the keys of log-ins look like from now on: "+
+			join(session.KeyFormats(), ", "))
 	c.Flags().
 		StringVar(&f.attributes, "attributes", "", "where attributes are: shared (at every node) or local (in the memory "+
 			"of the node that wrote them)")
@@ -95,22 +94,14 @@ func (f *policyFlags) define(c *cobra.Command) {
 			"number, or none")
 	c.Flags().StringVar(&f.total, "max-sessions", "", "sessions under this policy: a number, or none")
 	c.Flags().
-		StringVar(&f.onLimit, "on-limit", "", "what a log-in does that would exceed a limit: refuse, evict_oldest or "+
+		StringVar(&f.onLimit, "on-limit", "", "what a log-in does that would exceed a limit: reject, evict_oldest or "+
 			"evict_idle")
 	c.Flags().
-		Var(&f.permanentCounted, "permanent-counted", "true: permanent sessions count towards this policy's limits; "+
+		Var(&f.permanentCounted, "count-permanent", "true: permanent sessions count towards this policy's limits; "+
 			"false: they do not")
 	c.Flags().
 		Var(&f.single, "single-session",
 			"true: a log-in ends the user's other sessions under this policy; false: it does not")
-}
-
-func keyFormatNames() string {
-	var names []string
-	for _, format := range session.KeyFormats() {
-		names = append(names, string(format))
-	}
-	return strings.Join(names, ", ")
 }
 
 func (f *policyFlags) change() (session.PolicyChange, error) {
@@ -122,68 +113,35 @@ func (f *policyFlags) change() (session.PolicyChange, error) {
 		}
 		change = preset.AsChange()
 	}
-	err := setDuration(&change.IdleTimeout, "--idle-timeout", f.idle, "none", 0)
-	if err == nil {
-		err = setDuration(&change.AbsoluteLifetime, "--absolute-lifetime", f.absolute, "none", 0)
-	}
-	if err == nil {
-		err = setDuration(&change.TouchWindow, "--touch-window", f.window, "auto", session.TouchWindowAuto)
-	}
-	if err == nil {
-		err = setDuration(&change.InactivityTimeout, "--inactivity-timeout", f.inactivity, "none", 0)
-	}
-	if err == nil {
-		err = setDuration(&change.RotateGrace, "--rotate-grace", f.rotateGrace, "none", 0)
-	}
+	err := cmp.Or(
+		setDuration(&change.IdleTimeout, "--idle-timeout", f.idle, "none", 0),
+		setDuration(&change.AbsoluteLifetime, "--absolute-lifetime", f.absolute, "none", 0),
+		setDuration(&change.TouchWindow, "--touch-window", f.window, "auto", session.TouchWindowAuto),
+		setDuration(&change.InactivityTimeout, "--inactivity-timeout", f.inactivity, "none", 0),
+		setDuration(&change.RotateGrace, "--rotate-grace", f.rotateGrace, "none", 0),
+		setLimit(&change.MaxSessionsPerUser, "--max-sessions-per-user", f.perUser),
+		setLimit(&change.MaxSessionsPerAddress, "--max-sessions-per-address", f.perAddress),
+		setLimit(&change.MaxSessions, "--max-sessions", f.total),
+	)
 	f.noTickle.set(&change.NoTickle)
 	f.permanentAllowed.set(&change.PermanentAllowed)
 	f.longerIdleAllowed.set(&change.LongerIdleAllowed)
-	if f.bindAddress != "" {
-		binding := session.AddressBinding(f.bindAddress)
-		change.BindAddress = &binding
-	}
-	if f.deviceBound != "" {
-		binding := session.DeviceBinding(f.deviceBound)
-		change.DeviceBound = &binding
-	}
-	if f.keyFormat != "" {
-		format := session.KeyFormat(f.keyFormat)
-		change.KeyFormat = &format
-	}
-	if f.attributes != "" {
-		place := session.AttributesPlace(f.attributes)
-		change.Attributes = &place
-	}
-	if f.attributesWrite != "" {
-		writer := session.AttributesWriter(f.attributesWrite)
-		change.AttributesWrite = &writer
-	}
-	if err == nil {
-		err = f.limits(&change.LimitsChange)
-	}
+	setString(&change.BindAddress, f.bindAddress)
+	setString(&change.DeviceBound, f.deviceBound)
+	setString(&change.KeyFormat, f.keyFormat)
+	setString(&change.Attributes, f.attributes)
+	setString(&change.AttributesWrite, f.attributesWrite)
+	setString(&change.OnLimit, f.onLimit)
+	f.single.set(&change.SingleSession)
+	f.permanentCounted.set(&change.PermanentCounted)
 	return change, err
 }
 
-func (f *policyFlags) limits(change *session.LimitsChange) error {
-	for _, limit := range []struct {
-		field      **int
-		flag, text string
-	}{
-		{&change.MaxSessionsPerUser, "--max-sessions-per-user", f.perUser},
-		{&change.MaxSessionsPerAddress, "--max-sessions-per-address", f.perAddress},
-		{&change.MaxSessions, "--max-sessions", f.total},
-	} {
-		if err := setLimit(limit.field, limit.flag, limit.text); err != nil {
-			return err
-		}
+// setString sets an optional field if its flag is not empty.
+func setString[S ~string](field **S, text string) {
+	if text != "" {
+		*field = new(S(text))
 	}
-	if f.onLimit != "" {
-		onLimit := session.OnLimit(f.onLimit)
-		change.OnLimit = &onLimit
-	}
-	f.single.set(&change.SingleSession)
-	f.permanentCounted.set(&change.PermanentCounted)
-	return nil
 }
 
 // setLimit reads a limit, or "none".
@@ -227,11 +185,8 @@ func (p *Program) policyPresetsCommand() *cobra.Command {
 		Long: "Lists what `policy set NAME --preset PRESET`, and `preset:` in the configuration file, give a policy. No " +
 			"cluster is asked.",
 		RunE: func(*cobra.Command, []string) error {
-			view := listView[policyView]{Items: []policyView{}}
-			for _, one := range session.Presets() {
-				view.Items = append(view.Items, viewOfPolicy(one))
-			}
-			return output.print(p.Stdout, view, func() *table { return policyTable(session.Presets()) })
+			all := session.Presets()
+			return output.print(p.Stdout, apiv1.FromPolicies(all), func() *table { return policyTable(all) })
 		},
 	}
 	output.define(c)
@@ -272,19 +227,12 @@ With --create a policy that does not exist is made. Fields that are not named ge
 		if err != nil {
 			return err
 		}
-		return r.print(viewOfPolicy(result.Policy), func() *table {
+		return r.print(apiv1.FromPolicy(result.Policy), func() *table {
 			t := policyDetails(result.Policy)
 			t.foot = verb
 			return t
 		})
 	})
-}
-
-type policyPreviewView struct {
-	Policy    policyView `json:"policy"`
-	Sessions  int        `json:"sessions"`
-	EndNow    int        `json:"end_now"`
-	EndSooner int        `json:"end_sooner"`
 }
 
 func previewPolicy(ctx context.Context, r *remote, name string, change session.PolicyChange) error {
@@ -295,8 +243,7 @@ func previewPolicy(ctx context.Context, r *remote, name string, change session.P
 	if err != nil {
 		return err
 	}
-	view := policyPreviewView{viewOfPolicy(preview.Policy.Policy), preview.Sessions, preview.EndNow, preview.EndSooner}
-	return r.print(view, func() *table {
+	return r.print(apiv1.FromPolicyPreview(preview), func() *table {
 		t := policyDetails(preview.Policy.Policy)
 		t.foot = fmt.Sprintf("Nothing was changed. Of %d sessions %d would end at once, and %d sooner than now.",
 			preview.Sessions, preview.EndNow, preview.EndSooner)

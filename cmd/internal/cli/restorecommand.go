@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -71,7 +72,7 @@ func (r *remote) restore(ctx context.Context, name string, o session.RestoreOpti
 		return notRestored(name, err)
 	}
 	fmt.Fprintf(r.program.Stderr, "took %v\n", time.Since(begun).Round(time.Millisecond))
-	return r.say(viewOfRestored(restored),
+	return r.say(apiv1.FromRestored(restored),
 		"restored as of %s: %s, %s; left out because they have timed out since: %d. The cluster serves again%s",
 		restored.Time.Format(time.RFC3339), plural(restored.Users, "account"), plural(restored.Sessions, "session"),
 		restored.TimedOut, regainedText(restored))
@@ -106,21 +107,4 @@ func notRestored(name string, err error) error {
 		return err
 	}
 	return &session.Error{Code: told.Code, Message: name + " cannot be restored, and nothing was changed: " + told.Message}
-}
-
-type restoredView struct {
-	Time     time.Time `json:"time"`
-	Users    int       `json:"users"`
-	Sessions int       `json:"sessions"`
-	TimedOut int       `json:"timed_out"`
-
-	Regained      []session.RegainedAccess `json:"regained,omitempty"`
-	RegainedTotal int                      `json:"regained_total"`
-}
-
-func viewOfRestored(r session.Restored) restoredView {
-	return restoredView{
-		Time: r.Time, Users: r.Users, Sessions: r.Sessions, TimedOut: r.TimedOut,
-		Regained: r.Regained, RegainedTotal: r.RegainedTotal,
-	}
 }

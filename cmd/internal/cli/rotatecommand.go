@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -83,5 +84,5 @@ func (r *remote) takeUp(issued session.Issued, what string) error {
 	} else {
 		fmt.Fprintln(r.program.Stderr, issued.Key.Reveal())
 	}
-	return r.say(viewOfSession(issued.Session), "%s: session %s of %s; %s", what, issued.ID, issued.User, kept)
+	return r.say(apiv1.FromSession(issued.Session), "%s: session %s of %s; %s", what, issued.ID, issued.User, kept)
 }

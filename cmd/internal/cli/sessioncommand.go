@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -103,10 +103,7 @@ func (p *Program) sessionListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		view := listView[sessionView]{Items: []sessionView{}, SessionsNode: strings.Join(list.nodes, ",")}
-		for _, s := range list.items {
-			view.Items = append(view.Items, viewOfSession(s))
-		}
+		view := apiv1.FromSessionList(session.SessionList{Items: list.items, Meta: list.meta()})
 		return r.print(view, func() *table {
 			t, cut := sessionTable(list.items), ""
 			if list.more {
@@ -135,7 +132,7 @@ func (p *Program) sessionShowCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.print(viewOfChecked(checked), func() *table { return checkedTable(checked) })
+		return r.print(apiv1.FromChecked(checked), func() *table { return checkedTable(checked) })
 	})
 }
 
@@ -162,7 +159,7 @@ With --all it ends every session of the cluster that is not permanent, your own 
 		}
 		defer r.warn(warnings)
 		return r.say(
-			revokedView{Revoked: revoked.Count, SessionsNode: revoked.Node},
+			apiv1.FromRevoked(revoked),
 			"%s",
 			lines(plural(revoked.Count, "session")+" ended", ofNodes("they were sessions", revoked.Node)),
 		)

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -80,7 +80,7 @@ func (p *Program) userAddCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.say(viewOfUser(made.User), "user %s made, with the roles %s", made.Name, roleList(made.Roles))
+		return r.say(apiv1.FromUserResult(made), "user %s made, with the roles %s", made.Name, roleList(made.Roles))
 	})
 }
 
@@ -115,7 +115,7 @@ func (p *Program) userSetCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.say(viewOfUser(changed.User), "user %s is changed", changed.Name)
+		return r.say(apiv1.FromUserResult(changed), "user %s is changed", changed.Name)
 	})
 }
 
@@ -136,13 +136,13 @@ func (p *Program) userPasswdCommand() *cobra.Command {
 		Use: "passwd [NAME]", Short: "Set a user's password, or your own, and end its other sessions",
 		Args: cobra.MaximumNArgs(1),
 		Long: "Sets a user's password, as an admin. Without NAME it sets your own; that needs your present one.\n" +
-			"The user's other sessions end, permanent ones only with --end-permanent.",
+			"The user's other sessions end, permanent ones only with --revoke-permanent.",
 	}
 	password.define(c)
 	c.Flags().
 		StringVar(&currentFile, "current-password-file", "", "file with your present password in its first line, - for "+
 			"standard input (HYDRASTORE_PASSWORD; default: ask)")
-	c.Flags().BoolVar(&endPermanent, "end-permanent", false, "end permanent sessions too")
+	c.Flags().BoolVar(&endPermanent, "revoke-permanent", false, "end permanent sessions too")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		if len(args) == 0 {
 			return p.changeOwnPassword(ctx, r, ownPassword{currentFile, &password, endPermanent})
@@ -162,7 +162,7 @@ func (p *Program) userPasswdCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.say(viewOfUser(changed.User), "the password of %s is set; its other sessions have ended", changed.Name)
+		return r.say(apiv1.FromUserResult(changed), "the password of %s is set; its other sessions have ended", changed.Name)
 	})
 }
 
@@ -200,7 +200,7 @@ func (p *Program) changeOwnPassword(ctx context.Context, r *remote, o ownPasswor
 	if err != nil {
 		return err
 	}
-	return r.say(viewOfUser(changed.User), "your password is set; your other sessions have ended")
+	return r.say(apiv1.FromUserResult(changed), "your password is set; your other sessions have ended")
 }
 
 func (p *Program) userListCommand() *cobra.Command {
@@ -213,10 +213,7 @@ func (p *Program) userListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		view := listView[userView]{Items: []userView{}, SessionsNode: strings.Join(list.nodes, ",")}
-		for _, u := range list.items {
-			view.Items = append(view.Items, viewOfUser(u))
-		}
+		view := apiv1.FromUserList(session.UserList{Items: list.items, Meta: list.meta()})
 		return r.print(view, func() *table { return userTable(list.items, list.nodes...) })
 	})
 }
@@ -228,7 +225,7 @@ func (p *Program) userShowCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.print(viewOfUser(user.User), func() *table { return userTable([]session.User{user.User}, user.Node) })
+		return r.print(apiv1.FromUserResult(user), func() *table { return userTable([]session.User{user.User}, user.Node) })
 	})
 }
 
@@ -243,7 +240,7 @@ func (p *Program) userSwitchCommand(verb string, disabled bool, short string) *c
 		if disabled {
 			defer r.warn(warnings)
 		}
-		return r.say(viewOfUser(changed.User), "user %s is %sd", changed.Name, verb)
+		return r.say(apiv1.FromUserResult(changed), "user %s is %sd", changed.Name, verb)
 	})
 }
 
@@ -257,7 +254,7 @@ func (p *Program) userRenameCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.say(viewOfUser(changed.User), "user %s is now called %s", args[0], changed.Name)
+		return r.say(apiv1.FromUserResult(changed), "user %s is now called %s", args[0], changed.Name)
 	})
 }
 

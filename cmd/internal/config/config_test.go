@@ -96,8 +96,8 @@ log: {level: warn, format: text}
 tokenizer: {type: raft, safe_password: a good safe password, safe_password_previous: [an earlier password], seal_credentials: false}
 user: {sessionPersistence: true}
 policies:
-  web: {idle_timeout_s: 900, absolute_lifetime_s: 28800, touch_window_s: 0, attributes: local, attributes_write: bearer, inactivity_timeout_s: 600, no_tickle: true, bind_address: strict, permanent_allowed: true, longer_idle_allowed: true, rotate_grace_s: 2.5, key_format: hex64, device_bound: offer,
-        max_sessions_per_user: 5, max_sessions_per_address: 50, max_sessions: 1024, on_limit: evict_idle, single_session: true, permanent_counted: true}
+  web: {idle_timeout_s: 900, absolute_lifetime_s: 28800, touch_window_s: 0, attributes: local, attributes_write: bearer, inactivity_timeout_s: 600, no_tickle: true, bind_address: strict, allow_permanent: true, allow_longer_idle: true, rotate_grace_s: 2.5, key_format: hex64, device_bound: offer,
+        max_sessions_per_user: 5, max_sessions_per_address: 50, max_sessions: 1024, on_limit: evict_idle, single_session: true, count_permanent: true}
   short: {idle_timeout_s: 1.5, touch_window_s: -1, bind_address: off, device_bound: off}
 `, nil, nil)
 	if err != nil {

@@ -20,9 +20,9 @@ func policyFields() []string {
 	return []string{
 		"idle_timeout_s", "absolute_lifetime_s", "inactivity_timeout_s", "no_tickle", "touch_window_s", "bind_address",
 		"attributes", "attributes_write",
-		"permanent_allowed", "longer_idle_allowed", "rotate_grace_s", "key_format", "device_bound",
+		"allow_permanent", "allow_longer_idle", "rotate_grace_s", "key_format", "device_bound",
 		"max_sessions_per_user",
-		"max_sessions_per_address", "max_sessions", "on_limit", "single_session", "permanent_counted",
+		"max_sessions_per_address", "max_sessions", "on_limit", "single_session", "count_permanent",
 	}
 }
 
@@ -147,9 +147,9 @@ func setPolicyField(p *session.Policy, field string, value any) string {
 		return setSeconds(&p.InactivityTimeout, value)
 	case "no_tickle":
 		return assignBool(&p.NoTickle, value)
-	case "permanent_allowed":
+	case "allow_permanent":
 		return assignBool(&p.PermanentAllowed, value)
-	case "longer_idle_allowed":
+	case "allow_longer_idle":
 		return assignBool(&p.LongerIdleAllowed, value)
 	case "bind_address":
 		return setSwitch((*string)(&p.BindAddress), value)
@@ -171,7 +171,7 @@ func setPolicyField(p *session.Policy, field string, value any) string {
 		return setCount(&p.MaxSessions, value)
 	case "on_limit":
 		return assignText((*string)(&p.OnLimit), value, false)
-	case "permanent_counted":
+	case "count_permanent":
 		return assignBool(&p.PermanentCounted, value)
 	case "single_session":
 		return assignBool(&p.SingleSession, value)

@@ -11,7 +11,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/api/resp"
+	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/internal/profile"
 	"github.com/hydrastore/hydrastore/keyspace"
 )
@@ -152,7 +152,7 @@ func (r *Report) addServer(ctx context.Context, from []*goredis.Options, i int) 
 	for field, stats := range info["Commandstats"] {
 		var calls int64
 		name := strings.TrimPrefix(field, "cmdstat_")
-		if _, err := fmt.Sscanf(stats, "calls=%d", &calls); err == nil && r.Unsupported != nil && resp.IsUnsupported(name) {
+		if _, err := fmt.Sscanf(stats, "calls=%d", &calls); err == nil && r.Unsupported != nil && redis.IsUnsupported(name) {
 			r.Unsupported[strings.ToUpper(strings.ReplaceAll(name, "|", " "))] += calls
 		}
 	}

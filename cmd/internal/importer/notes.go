@@ -85,7 +85,7 @@ func openNotes(path string, to *goredis.Options) (*notes, error) {
 
 // errOtherKey is of notes that another application's key has encrypted, or an earlier one of this application.
 var errOtherKey = errors.New("they were written for another application, database or key. Name another file with " +
-	"--notes; then the import knows nothing of earlier runs")
+	"--checkpoint-file; then the import knows nothing of earlier runs")
 
 // firstLine keeps the import from cutting off a file that is something else.
 const firstLine = "notes of hydrastore import, 1\n"

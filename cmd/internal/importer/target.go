@@ -11,7 +11,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/api/resp"
+	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
@@ -36,7 +36,7 @@ const (
 
 func newTarget(o *goredis.Options) *goredis.Client {
 	to := *o
-	to.ClientName, to.DisableIdentity, to.MaintNotificationsConfig = resp.ImportName, true, quiet()
+	to.ClientName, to.DisableIdentity, to.MaintNotificationsConfig = redis.ImportName, true, quiet()
 	return goredis.NewClient(&to)
 }
 

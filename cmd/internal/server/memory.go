@@ -5,7 +5,7 @@ import (
 	"runtime"
 
 	"github.com/hydrastore/hydrastore/api"
-	"github.com/hydrastore/hydrastore/api/resp"
+	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/node"
 )
@@ -27,7 +27,7 @@ func (m nodeMemory) limitAPI(c *api.Config) {
 }
 
 // limitRedis leaves each application enough for two commands of the largest size.
-func (m nodeMemory) limitRedis(c *resp.Config) {
+func (m nodeMemory) limitRedis(c *redis.Config) {
 	c.MaxHeldBytes = min(c.MaxHeldBytes, max(int64(m)/16, 4*int64(c.MaxCommandBytes)))
 }
 

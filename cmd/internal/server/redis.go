@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api"
-	"github.com/hydrastore/hydrastore/api/resp"
+	"github.com/hydrastore/hydrastore/api/redis"
 )
 
 // listenRedis opens the listener of the Redis protocol; nil where that is off.
@@ -24,8 +24,8 @@ func (s *Server) listenRedis(ctx context.Context, o Options) (net.Listener, erro
 }
 
 // newRedis makes the server of the Redis protocol. What the API is told of its surroundings is true for it, too.
-func (s *Server) newRedis(o Options, registry *prometheus.Registry) (*resp.Server, error) {
-	c := resp.DefaultConfig()
+func (s *Server) newRedis(o Options, registry *prometheus.Registry) (*redis.Server, error) {
+	c := redis.DefaultConfig()
 	c.TLSCertFile, c.TLSKeyFile = o.Config.API.TLS.CertFile, o.Config.API.TLS.KeyFile
 	c.TrustedProxies = o.Config.API.TrustedProxies
 	c.MaxConnections = s.maxConnections(o.Config)
@@ -35,7 +35,7 @@ func (s *Server) newRedis(o Options, registry *prometheus.Registry) (*resp.Serve
 	c.Logger = o.Logger.With("node", s.node.NodeID())
 	c.Registerer = registry
 	s.memory.limitRedis(&c)
-	return resp.New(c, s.node)
+	return redis.New(c, s.node)
 }
 
 // tellRedis lets the API say where applications find the Redis protocol.

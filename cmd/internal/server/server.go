@@ -14,7 +14,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/pages"
-	"github.com/hydrastore/hydrastore/api/resp"
+	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/internal/requestlog"
 	"github.com/hydrastore/hydrastore/node"
@@ -37,7 +37,7 @@ type Options struct {
 type Server struct {
 	node     *node.Node
 	api      *api.Server
-	redis    *resp.Server // nil = this node does not speak the Redis protocol
+	redis    *redis.Server // nil = this node does not speak the Redis protocol
 	address  string
 	log      *slog.Logger
 	memory   nodeMemory

@@ -1,0 +1,50 @@
+package apiv1
+
+import (
+	"time"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// FromActivity returns the model of the login and logout counts of the last day.
+func FromActivity(a session.Activity) Activity {
+	return Activity{StepS: CeilSeconds(a.Step), Items: mapSlice(a.Steps, func(s session.ActivityStep) ActivityStep {
+		return ActivityStep{
+			Begin: Timestamp(s.Begin), Logins: s.Logins, FailedLogins: s.Refused, Ended: s.Ends, Sessions: s.Sessions,
+		}
+	})}
+}
+
+// ToDomain is the inverse of FromActivity.
+func (m Activity) ToDomain(meta session.Meta) session.Activity {
+	steps := mapSlice(m.Items, func(s ActivityStep) session.ActivityStep {
+		return session.ActivityStep{
+			Begin: time.Time(s.Begin), Logins: s.Logins, Refused: s.FailedLogins, Ends: s.Ended, Sessions: s.Sessions,
+		}
+	})
+	return session.Activity{Step: time.Duration(m.StepS) * time.Second, Steps: steps, Meta: meta}
+}
+
+// FromHistory returns the model of a page of the audit log.
+func FromHistory(h session.History) History {
+	items := mapSlice(h.Events, func(e session.HistoryEvent) HistoryEvent {
+		return HistoryEvent{
+			Time: Timestamp(e.Time), Event: e.Kind, Message: e.Words, User: e.User, SessionID: e.Session, Number: e.Number,
+			Policy: e.Policy, ClientIP: e.ClientAddress, UserAgent: e.UserAgent, Method: e.Method, Cause: e.Cause,
+			Reason: e.Reason, Actor: e.Actor, ActorIP: e.ActorAddress,
+		}
+	})
+	return History{Items: items, NextCursor: nullable(h.Next), ReadBackTo: Timestamp(h.Back), Audited: !h.Off}
+}
+
+// ToDomain is the inverse of FromHistory.
+func (m History) ToDomain() session.History {
+	events := mapSlice(m.Items, func(e HistoryEvent) session.HistoryEvent {
+		return session.HistoryEvent{
+			Time: time.Time(e.Time), Kind: e.Event, Words: e.Message, User: e.User, Session: e.SessionID, Number: e.Number,
+			Policy: e.Policy, ClientAddress: e.ClientIP, UserAgent: e.UserAgent, Method: e.Method, Cause: e.Cause,
+			Reason: e.Reason, Actor: e.Actor, ActorAddress: e.ActorIP,
+		}
+	})
+	return session.History{Events: events, Next: valueOr(m.NextCursor, ""), Back: time.Time(m.ReadBackTo), Off: !m.Audited}
+}

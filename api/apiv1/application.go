@@ -1,0 +1,104 @@
+package apiv1
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// FromApplication returns the model of an application.
+func FromApplication(a session.Application) Application {
+	u := a.Usage
+	return Application{
+		Name: a.Name, Policy: a.Policy, UserField: a.UserField, Realm: a.People, Framework: a.Framework, Profile: a.Profile,
+		SessionPatterns: nonNil(a.SessionPatterns), MaxMemoryBytes: a.MaxMemoryBytes, Scripts: !a.ScriptsDisabled,
+		Eviction: cmp.Or(a.Eviction, session.EvictAnonymous), Warnings: nonNil(a.Warnings), Sessions: a.Sessions,
+		CreatedAt: Timestamp(a.CreatedAt),
+		Usage: ApplicationUsage{
+			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
+			UnreadableSessions: u.UnreadableSessions,
+			Incidents: mapSlice(u.Incidents, func(i session.Incident) Incident {
+				return Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: Timestamp(i.LastAt)}
+			}),
+		},
+	}
+}
+
+// ToDomain is the inverse of FromApplication. Usage.Databases stays empty: only INFO on the Redis port reports it.
+func (m Application) ToDomain() session.Application {
+	u := m.Usage
+	return session.Application{
+		Name: m.Name, Policy: m.Policy, UserField: m.UserField, People: m.Realm, Framework: m.Framework, Profile: m.Profile,
+		SessionPatterns: m.SessionPatterns, MaxMemoryBytes: m.MaxMemoryBytes, ScriptsDisabled: !m.Scripts,
+		Eviction: m.Eviction, Warnings: m.Warnings, Sessions: m.Sessions, CreatedAt: time.Time(m.CreatedAt),
+		Usage: session.ApplicationUsage{
+			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
+			UnreadableSessions: u.UnreadableSessions,
+			Incidents: mapSlice(u.Incidents, func(i Incident) session.Incident {
+				return session.Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: time.Time(i.LastAt)}
+			}),
+		},
+	}
+}
+
+// FromApplications returns the model of all applications.
+func FromApplications(all []session.Application) ApplicationPage {
+	return ApplicationPage{Items: mapSlice(all, FromApplication)}
+}
+
+// ToDomain is the inverse of FromApplications.
+func (m ApplicationPage) ToDomain() []session.Application {
+	return mapSlice(m.Items, Application.ToDomain)
+}
+
+// FromIssuedApplication returns the model of an application with its key. The model holds the secret in clear.
+func FromIssuedApplication(a session.NewApplication) IssuedApplication {
+	return IssuedApplication{Application: FromApplication(a.Application), Key: a.Key.Reveal(), Address: a.Address}
+}
+
+// ToDomain is the inverse of FromIssuedApplication. A malformed key becomes the zero Key.
+func (m IssuedApplication) ToDomain(meta session.Meta) session.NewApplication {
+	key, _ := session.ParseKey(m.Key)
+	return session.NewApplication{Application: m.Application.ToDomain(), Key: key, Address: m.Address, Meta: meta}
+}
+
+// FromApplicationSettings returns a merge patch that sets every setting of an application.
+func FromApplicationSettings(a session.Application) ApplicationChange {
+	m := FromApplication(a)
+	return ApplicationChange{
+		Policy: &m.Policy, UserField: &m.UserField, Realm: &m.Realm, Framework: &m.Framework, Profile: &m.Profile,
+		SessionPatterns: &m.SessionPatterns, MaxMemoryBytes: &m.MaxMemoryBytes, Eviction: &m.Eviction, Scripts: &m.Scripts,
+	}
+}
+
+// Apply returns a with the settings that the patch contains.
+func (m ApplicationChange) Apply(a session.Application) session.Application {
+	a.Policy = valueOr(m.Policy, a.Policy)
+	a.UserField = valueOr(m.UserField, a.UserField)
+	a.People = valueOr(m.Realm, a.People)
+	a.Framework = valueOr(m.Framework, a.Framework)
+	a.Profile = valueOr(m.Profile, a.Profile)
+	a.SessionPatterns = valueOr(m.SessionPatterns, a.SessionPatterns)
+	a.MaxMemoryBytes = valueOr(m.MaxMemoryBytes, a.MaxMemoryBytes)
+	a.Eviction = valueOr(m.Eviction, a.Eviction)
+	a.ScriptsDisabled = !valueOr(m.Scripts, !a.ScriptsDisabled)
+	return a
+}
+
+// FromNewApplication returns the request body that creates an application.
+func FromNewApplication(a session.Application) NewApplication {
+	c := FromApplicationSettings(a)
+	return NewApplication{
+		Name: a.Name, Policy: c.Policy, UserField: c.UserField, Realm: c.Realm, Framework: c.Framework, Profile: c.Profile,
+		SessionPatterns: c.SessionPatterns, MaxMemoryBytes: c.MaxMemoryBytes, Eviction: c.Eviction, Scripts: c.Scripts,
+	}
+}
+
+// ToDomain is the inverse of FromNewApplication.
+func (m NewApplication) ToDomain() session.Application {
+	return ApplicationChange{
+		Policy: m.Policy, UserField: m.UserField, Realm: m.Realm, Framework: m.Framework, Profile: m.Profile,
+		SessionPatterns: m.SessionPatterns, MaxMemoryBytes: m.MaxMemoryBytes, Eviction: m.Eviction, Scripts: m.Scripts,
+	}.Apply(session.Application{Name: m.Name})
+}

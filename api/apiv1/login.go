@@ -1,0 +1,68 @@
+package apiv1
+
+import (
+	"time"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// FromLogin returns the request body of a login. The idempotency key travels in a header.
+func FromLogin(l session.Login) LoginRequest {
+	m := LoginRequest{
+		User: l.User, Password: FromProof(session.Proof{Password: l.Password, Vouched: l.Vouched}).Password,
+		Anonymous: l.Visitor, Policy: l.Policy, Permanent: l.Permanent, IdleTimeoutS: (*Seconds)(l.IdleTimeout),
+		RevokeSessionID: l.Ends, Attributes: l.Attributes, SealedAttributes: l.Sealed,
+		ClientIP: l.ClientAddress, UserAgent: l.UserAgent, Label: l.Label,
+	}
+	if i := l.Identity; i != nil {
+		m.Identity = new(Identity(FromIdentity(*i)))
+	}
+	return m
+}
+
+// ToDomain is the inverse of FromLogin. A request without a password is a trusted login.
+func (m LoginRequest) ToDomain() session.Login {
+	l := session.Login{
+		User: m.User, Password: valueOr(m.Password, ""), Vouched: m.Password == nil,
+		Visitor: m.Anonymous, Policy: m.Policy, Permanent: m.Permanent, IdleTimeout: (*time.Duration)(m.IdleTimeoutS),
+		Ends: m.RevokeSessionID, Attributes: m.Attributes, Sealed: m.SealedAttributes,
+		ClientAddress: m.ClientIP, UserAgent: m.UserAgent, Label: m.Label,
+	}
+	if m.Identity != nil {
+		l.Identity = new(IdentityLogout(*m.Identity).ToDomain())
+	}
+	return l
+}
+
+// FromProof returns the request body of a reauthentication.
+func FromProof(p session.Proof) Credentials {
+	if p.Vouched {
+		return Credentials{}
+	}
+	return Credentials{Password: &p.Password}
+}
+
+// ToDomain is the inverse of FromProof.
+func (m Credentials) ToDomain() session.Proof {
+	return session.Proof{Password: valueOr(m.Password, ""), Vouched: m.Password == nil}
+}
+
+// FromDelegation returns the request body that creates a delegated session.
+func FromDelegation(d session.Delegation) Delegation {
+	return Delegation{Label: d.Label, IdleTimeoutS: (*Seconds)(d.IdleTimeout), UserAgent: d.UserAgent}
+}
+
+// ToDomain is the inverse of FromDelegation.
+func (m Delegation) ToDomain() session.Delegation {
+	return session.Delegation{Label: m.Label, IdleTimeout: (*time.Duration)(m.IdleTimeoutS), UserAgent: m.UserAgent}
+}
+
+// FromIdentity returns the request body that revokes the sessions of an identity.
+func FromIdentity(i session.Identity) IdentityLogout {
+	return IdentityLogout{Issuer: i.Issuer, Subject: i.Subject, SID: i.SID}
+}
+
+// ToDomain is the inverse of FromIdentity.
+func (m IdentityLogout) ToDomain() session.Identity {
+	return session.Identity{Issuer: m.Issuer, Subject: m.Subject, SID: m.SID}
+}

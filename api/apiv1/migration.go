@@ -1,0 +1,61 @@
+package apiv1
+
+import (
+	"time"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// FromMigration returns the model of a migration's state.
+func FromMigration(s session.Moving) Migration {
+	return Migration{
+		Phase: s.Phase, Origin: nullable(s.Origin), Target: nullable(s.Target), Number: nullable(s.Number),
+		At: Timestamp(s.At), Users: s.Users, Sessions: s.Sessions,
+	}
+}
+
+// ToDomain is the inverse of FromMigration.
+func (m Migration) ToDomain(meta session.Meta) session.Moving {
+	return session.Moving{
+		Phase: m.Phase, Origin: valueOr(m.Origin, ""), Target: valueOr(m.Target, ""), Number: valueOr(m.Number, 0),
+		At: time.Time(m.At), Users: m.Users, Sessions: m.Sessions, Meta: meta,
+	}
+}
+
+// FromMigrationStep returns the request body of a migration step.
+func FromMigrationStep(s session.MoveStep) MigrationStep {
+	return MigrationStep{
+		Step: s.Kind, Number: s.Number, Force: s.Force, Target: s.Target, Origin: s.Origin, Users: s.Users,
+		Sessions: s.Sessions,
+	}
+}
+
+// ToDomain is the inverse of FromMigrationStep.
+func (m MigrationStep) ToDomain() session.MoveStep {
+	return session.MoveStep{
+		Kind: m.Step, Number: m.Number, Force: m.Force, Target: m.Target, Origin: m.Origin, Users: m.Users,
+		Sessions: m.Sessions,
+	}
+}
+
+// FromRestored returns the model of a restore's result.
+func FromRestored(r session.Restored) Restored {
+	return Restored{
+		Time: Timestamp(r.Time), Users: r.Users, Sessions: r.Sessions, TimedOut: r.TimedOut, Origin: r.Origin,
+		Number: r.Filling, RegainedTotal: r.RegainedTotal,
+		Regained: mapSlice(r.Regained, func(a session.RegainedAccess) RegainedAccess {
+			return RegainedAccess{User: a.User, SessionID: a.SessionID, Reasons: a.Reasons}
+		}),
+	}
+}
+
+// ToDomain is the inverse of FromRestored.
+func (m Restored) ToDomain(meta session.Meta) session.Restored {
+	return session.Restored{
+		Time: time.Time(m.Time), Users: m.Users, Sessions: m.Sessions, TimedOut: m.TimedOut, Origin: m.Origin,
+		Filling: m.Number, RegainedTotal: m.RegainedTotal, Meta: meta,
+		Regained: mapSlice(m.Regained, func(a RegainedAccess) session.RegainedAccess {
+			return session.RegainedAccess{User: a.User, SessionID: a.SessionID, Reasons: a.Reasons}
+		}),
+	}
+}

@@ -1,0 +1,91 @@
+package apiv1
+
+import (
+	"time"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// FromSession returns the model of a session. The server uses a faster encoder, which a test compares with this model.
+func FromSession(s session.Session) Session {
+	return Session{
+		ID: s.ID, Number: s.Number, User: s.User, Policy: s.Policy, Methods: nonNil(s.Methods),
+		CreatedAt: Timestamp(s.CreatedAt), LastUsedAt: Timestamp(s.LastUsedAt), ExpiresAt: Timestamp(s.ExpiresAt),
+		AuthTime: Timestamp(s.AuthTime), IdleTimeoutS: IdleTimeoutOf(&s), Permanent: s.Permanent, Prompt: s.Prompt,
+		ClientIP: s.ClientAddress, UserAgent: s.UserAgent, AttributesVersion: s.AttributesVersion,
+		Application: s.Application, Anonymous: s.Visitor, Label: s.Label, ParentID: s.Parent, DeviceBound: s.DeviceBound,
+	}
+}
+
+// IdleTimeoutOf returns a session's idle_timeout_s: -1 if the session is permanent.
+func IdleTimeoutOf(s *session.Session) Seconds {
+	if s.Permanent {
+		return minusOne
+	}
+	return Seconds(s.IdleTimeout)
+}
+
+func (m Session) toDomain() session.Session {
+	return session.Session{
+		ID: m.ID, Number: m.Number, User: m.User, Policy: m.Policy, Methods: m.Methods,
+		CreatedAt: time.Time(m.CreatedAt), LastUsedAt: time.Time(m.LastUsedAt), ExpiresAt: time.Time(m.ExpiresAt),
+		AuthTime: time.Time(m.AuthTime), IdleTimeout: max(0, time.Duration(m.IdleTimeoutS)), Permanent: m.Permanent,
+		Prompt: m.Prompt, ClientAddress: m.ClientIP, UserAgent: m.UserAgent, AttributesVersion: m.AttributesVersion,
+		Application: m.Application, Visitor: m.Anonymous, Label: m.Label, Parent: m.ParentID, DeviceBound: m.DeviceBound,
+	}
+}
+
+// FromChecked returns the model of a session with its roles and attributes.
+func FromChecked(c session.Checked) CheckedSession {
+	return CheckedSession{
+		Session: FromSession(c.Session), Roles: nonNil(c.Roles), Rotate: c.Rotate,
+		Attributes: nonNilMap(c.Attributes), SealedAttributes: c.Sealed,
+	}
+}
+
+// ToDomain is the inverse of FromChecked.
+func (m CheckedSession) ToDomain(meta session.Meta) session.Checked {
+	return session.Checked{
+		Session: m.toDomain(), Roles: m.Roles, Rotate: m.Rotate, Attributes: m.Attributes, Sealed: m.SealedAttributes,
+		Meta: meta,
+	}
+}
+
+// FromIssued returns the model of a session with its key. The model holds the secret in clear.
+func FromIssued(i session.Issued) IssuedSession {
+	return IssuedSession{
+		Session: FromSession(i.Session), Key: i.Key.Reveal(), DeviceRegistration: i.Registration,
+		CookieMaxAgeS: CeilSeconds(i.CookieLife), Attributes: nonNilMap(i.Attributes), SealedAttributes: i.Sealed,
+	}
+}
+
+// ToDomain is the inverse of FromIssued. A malformed key becomes the zero Key.
+func (m IssuedSession) ToDomain(meta session.Meta) session.Issued {
+	key, _ := session.ParseKey(m.Key)
+	return session.Issued{
+		Session: m.toDomain(), Key: key, Registration: m.DeviceRegistration, Meta: meta,
+		CookieLife: time.Duration(m.CookieMaxAgeS) * time.Second, Attributes: m.Attributes, Sealed: m.SealedAttributes,
+	}
+}
+
+// FromSessionList returns the model of a page of sessions.
+func FromSessionList(l session.SessionList) SessionPage {
+	return SessionPage{Items: mapSlice(l.Items, FromSession), NextCursor: nullable(l.NextCursor), SessionsNode: l.Node}
+}
+
+// ToDomain is the inverse of FromSessionList.
+func (m SessionPage) ToDomain(meta session.Meta) session.SessionList {
+	meta.Node = m.SessionsNode
+	return session.SessionList{
+		Items: mapSlice(m.Items, Session.toDomain), NextCursor: valueOr(m.NextCursor, ""), Meta: meta,
+	}
+}
+
+// FromRevoked returns the model of a revocation's result.
+func FromRevoked(r session.Revoked) Revoked { return Revoked{Revoked: r.Count, SessionsNode: r.Node} }
+
+// ToDomain is the inverse of FromRevoked.
+func (m Revoked) ToDomain(meta session.Meta) session.Revoked {
+	meta.Node = m.SessionsNode
+	return session.Revoked{Count: m.Revoked, Meta: meta}
+}

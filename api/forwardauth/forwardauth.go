@@ -1,0 +1,199 @@
+// Package forwardauth serves /v1/forward-auth, which a reverse proxy calls to authorize each request to a protected
+// site. Responses have no body: proxies read only the status and the headers.
+package forwardauth
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const (
+	// Path is the route. It accepts every method.
+	Path = "/v1/forward-auth"
+
+	// headerFilterCookies is how a proxy requests the site's cookies in the response. Browsers do not let
+	// scripts set Sec- headers (Fetch Standard, "forbidden request-header"), so a page cannot read HttpOnly cookies by it.
+	headerFilterCookies = "Sec-Hydrastore-Filter-Cookies"
+
+	headerRemoteUser   = "Remote-User"
+	headerRemoteGroups = "Remote-Groups"
+	headerProblem      = "Hydrastore-Problem"
+)
+
+// Service is the part of the session service that forward auth uses.
+type Service interface {
+	Check(context.Context, session.Call) (session.Checked, error)
+}
+
+// Handler serves the route. Its fields must not change after the first request.
+type Handler struct {
+	Service   Service
+	Addresses httpx.Addresses
+	Cookies   httpx.Cookies
+	LoginPage string // default of the parameter login; "" = none
+}
+
+// Serve authorizes one request. The caller writes a returned error with WriteError.
+func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
+	p.Login = cmp.Or(p.Login, h.LoginPage)
+	if err := validate(c.Request(), p); err != nil {
+		return err
+	}
+	call := h.forwardedCall(c.Request())
+	call.MaxAuthAge = time.Duration(p.MaxAuthAge)
+	checked, err := h.Service.Check(c.Request().Context(), call)
+	if err == nil && checked.Visitor {
+		err = session.ErrUnauthenticated()
+	}
+	if err != nil {
+		if location, wanted := h.loginLocation(c.Request(), p, session.CodeOf(err)); wanted {
+			c.Response().Header().Set(echo.HeaderLocation, location)
+			return c.NoContent(http.StatusFound)
+		}
+		return err
+	}
+	if p.Role != "" && session.GainsRights(checked.Roles, []session.Role{session.Role(p.Role)}) ||
+		p.Policy != "" && checked.Policy != p.Policy {
+		return session.Errorf(session.CodeForbidden, "the page is not for this user")
+	}
+	header := c.Response().Header()
+	header.Set(headerRemoteUser, url.PathEscape(checked.User))
+	header.Set(headerRemoteGroups, joinRoles(checked.Roles))
+	if c.Request().Header.Get(headerFilterCookies) != "" {
+		header.Set("Cookie", h.Cookies.SiteCookies(c.Request())) // even if empty: it must replace the original
+	}
+	if p.Status == apiv1.N200 {
+		return c.NoContent(http.StatusOK)
+	}
+	return c.NoContent(http.StatusNoContent)
+}
+
+func validate(r *http.Request, p apiv1.ForwardAuthParams) error {
+	if p.Policy != "" {
+		if err := session.ValidatePolicyName(p.Policy); err != nil {
+			return err
+		}
+	}
+	switch {
+	case p.Redirect && p.Login == "":
+		return session.Invalid("login", "is needed with redirect=true: the path of the log-in page. "+
+			"Hydrastore's own pages are off: they need api.cookie.name and api.pages.prefix")
+	case p.Login != "" && (!protocol.IsPathOfHost(p.Login) || strings.ContainsAny(p.Login, "?#")):
+		return session.Invalid("login", "must be a path of the protected site, such as /login")
+	case p.Redirect && isPage(r.Header.Get("X-Forwarded-Uri"), p.Login):
+		return session.Invalid("login", "the log-in page itself is protected: the proxy must let everybody see %s", p.Login)
+	}
+	return nil
+}
+
+// isPage reports whether an address, which may have a query, leads to the page.
+func isPage(address, page string) bool {
+	path, _, _ := strings.Cut(address, "?")
+	return path == page
+}
+
+// forwardedCall finds the session's key among the headers of a request to somebody else. Authorization may hold what is
+// meant for the site: only a session key counts. A cookie needs no proof of its origin, because nothing changes here.
+func (h *Handler) forwardedCall(r *http.Request) session.Call {
+	call := session.Call{Address: h.Addresses.Client(r), UserAgent: session.CutUserAgent(r.UserAgent())}
+	if text, presented, err := httpx.Bearer(r.Header); presented && err == nil {
+		if key, err := session.ParseKey(text); err == nil {
+			call.Key = key
+			return call
+		}
+	}
+	call.Key = h.Cookies.Key(r)
+	return call
+}
+
+// loginLocation is where a browser goes that wants to show a page for which its user must log in.
+func (h *Handler) loginLocation(r *http.Request, p apiv1.ForwardAuthParams, code session.Code) (string, bool) {
+	if !p.Redirect || code != session.CodeUnauthenticated && code != session.CodeReauthenticate {
+		return "", false
+	}
+	if mode := r.Header.Get("Sec-Fetch-Mode"); mode != "" && mode != "navigate" {
+		return "", false // a script would take the page for its data
+	}
+	query := url.Values{}
+	if code == session.CodeReauthenticate {
+		query.Set("max_auth_age", p.MaxAuthAge.String())
+	}
+	if back := protocol.ReturnPath(r.Header.Get("X-Forwarded-Uri")); back != "" && readsOnly(r) {
+		query.Set("return_to", back)
+	}
+	location := h.forwardedOrigin(r) + (&url.URL{Path: p.Login}).EscapedPath()
+	if len(query) > 0 {
+		location += "?" + query.Encode()
+	}
+	return location, true
+}
+
+// readsOnly reports whether the request that the proxy holds back can be repeated after the log-in.
+func readsOnly(r *http.Request) bool {
+	method := r.Header.Get("X-Forwarded-Method")
+	if method == "" {
+		method = r.Method
+	}
+	return method == http.MethodGet || method == http.MethodHead
+}
+
+// forwardedOrigin is the protected site's scheme and host, where a trusted proxy tells both. Traefik needs them: it
+// would take a path for one of ours. "" = unknown, and then a path alone does.
+func (h *Handler) forwardedOrigin(r *http.Request) string {
+	host, scheme := r.Header.Get("X-Forwarded-Host"), r.Header.Get("X-Forwarded-Proto")
+	if !h.Addresses.IsTrusted(httpx.Peer(r.RemoteAddr)) || scheme != "http" && scheme != "https" {
+		return ""
+	}
+	origin, err := url.Parse(scheme + "://" + host)
+	if err != nil || host == "" || origin.Host != host {
+		return ""
+	}
+	return scheme + "://" + host
+}
+
+func joinRoles(roles []session.Role) string {
+	names := make([]string, len(roles))
+	for i, r := range roles {
+		names[i] = string(r)
+	}
+	slices.Sort(names)
+	return strings.Join(names, ",")
+}
+
+// SkipBody answers without waiting for the body. Proxies announce the one of the request that they hold back, and
+// never send it.
+func SkipBody(c echo.Context) {
+	if r := c.Request(); r.ContentLength != 0 && r.ProtoMajor == 1 {
+		c.Response().Header().Set(echo.HeaderConnection, "close")
+	}
+}
+
+// WriteError responds to a proxy, which reads only the status. What is neither yes nor no is 503, so that it can
+// ask another node, and takes no user for logged out.
+func WriteError(c echo.Context, status int, shown *session.Error) error {
+	header := c.Response().Header()
+	switch status {
+	case http.StatusUnauthorized:
+		header.Set(echo.HeaderWWWAuthenticate, httpx.Challenge(shown.Code))
+	case http.StatusBadRequest:
+		header.Set(headerProblem, url.PathEscape(httpx.Redact(shown.Field))+": "+httpx.Redact(shown.Message))
+	case http.StatusForbidden, http.StatusInternalServerError:
+	default:
+		status = http.StatusServiceUnavailable
+		header.Set(echo.HeaderRetryAfter, strconv.Itoa(apiv1.CeilSeconds(max(shown.RetryAfter, time.Second))))
+	}
+	return c.NoContent(status)
+}

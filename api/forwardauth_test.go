@@ -1,0 +1,249 @@
+package api_test
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const forwardAuth = "/v1/forward-auth"
+
+func newFrontDoor(t *testing.T) *house {
+	t.Helper()
+	return newHouse(t, func(c *api.Config) {
+		c.CookieName, c.TrustedProxies = "sid", []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
+	})
+}
+
+// forward asks as a proxy does, and wants an answer without a body.
+func (h *house) forward(method, query string, headers map[string]string) *http.Response {
+	h.t.Helper()
+	r := h.do(request{method: method, target: forwardAuth + query, headers: headers})
+	if body, err := io.ReadAll(r.Body); err != nil || len(body) != 0 {
+		h.t.Errorf("%s %s: got the body %q, %v, want none", method, query, body, err)
+	}
+	return r
+}
+
+func TestForwardAuthFindsTheKey(t *testing.T) {
+	t.Parallel()
+	h := newFrontDoor(t)
+	cookie, bearer := "__Host-sid="+h.user.Reveal(), "Bearer "+h.admin.Reveal()
+	visitor := read[sessionAnswer](t, h.do(request{
+		method: "POST", target: "/v1/sessions", body: `{"anonymous":true}`, key: h.trusted}), http.StatusCreated).Key
+	tests := []struct {
+		name    string
+		headers map[string]string
+		user    string // "" = 401
+	}{
+		{"nothing", nil, ""},
+		{"cookie", map[string]string{"Cookie": "theme=dark; " + cookie}, "ada"},
+		{"cookie in a request of another page", map[string]string{"Cookie": cookie, "Sec-Fetch-Site": "cross-site"}, "ada"},
+		{"key", map[string]string{"Authorization": bearer}, "root"},
+		{"both", map[string]string{"Authorization": bearer, "Cookie": cookie}, "root"},
+		{"the site's password", map[string]string{"Authorization": "Basic YTpi", "Cookie": cookie}, "ada"},
+		{"the site's token", map[string]string{"Authorization": "Bearer a.b.c", "Cookie": cookie}, "ada"},
+		{"the site's password alone", map[string]string{"Authorization": "Basic YTpi"}, ""},
+		{"an ended key", map[string]string{"Authorization": "Bearer " + unknownKey(t).Reveal(), "Cookie": cookie}, ""},
+		{"two cookies", map[string]string{"Cookie": cookie + "; " + cookie}, ""},
+		{"a visitor", map[string]string{"Authorization": "Bearer " + visitor}, ""},
+		{"another's key", map[string]string{"Cookie": cookie, "Hydrastore-Session": h.admin.Reveal()}, "ada"},
+		{"a name of the client's", map[string]string{"Remote-User": "root", "Remote-Groups": "admin"}, ""},
+	}
+	for _, test := range tests {
+		for _, method := range []string{"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PROPFIND", "MKCOL"} {
+			r := h.forward(method, "", test.headers)
+			want := http.StatusNoContent
+			if test.user == "" {
+				want = http.StatusUnauthorized
+			}
+			if got := r.Header.Get("Remote-User"); r.StatusCode != want || got != test.user {
+				t.Errorf("%s, %s: got %d and %q, want %d and %q", test.name, method, r.StatusCode, got, want, test.user)
+			}
+		}
+	}
+}
+
+func TestForwardAuthNamesUsers(t *testing.T) {
+	t.Parallel()
+	h := newFrontDoor(t)
+	for name, want := range map[string]string{
+		"ann@example.com": "ann@example.com", "ann smith": "ann%20smith", "a,b;c%d": "a%2Cb%3Bc%25d",
+		"łukasz": "%C5%82ukasz", "山田": "%E5%B1%B1%E7%94%B0",
+	} {
+		key := h.service.AddUser(t, name, password, session.RoleService, session.RoleUser)
+		r := h.forward("GET", "", map[string]string{"Authorization": "Bearer " + key.Reveal()})
+		if got := r.Header.Get("Remote-User"); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+		if got, want := r.Header.Get("Remote-Groups"), "service,user"; got != want {
+			t.Errorf("%s: got the groups %q, want %q", name, got, want)
+		}
+	}
+}
+
+// TestForwardAuthRefusals: a proxy hears yes, no, not you, or that it is not known. Nothing else passes through nginx.
+func TestForwardAuthRefusals(t *testing.T) {
+	t.Parallel()
+	h := newFrontDoor(t)
+	cookie := map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal()}
+	for query, want := range map[string]int{
+		"?role=user": 204, "?role=service": 403, "?role=admin": 403, "?policy=default": 204, "?policy=staff": 403,
+		"?role=boss": 400, "?policy=": 400, "?rule=admin": 400, "?max_auth_age=60": 204, "?status=200": 200,
+		"?redirect=true": 400, "?redirect=true&login=https://evil.example/": 400, "?redirect=true&login=//evil.example": 400,
+	} {
+		r := h.forward("GET", query, cookie)
+		if problem := r.Header.Get("Hydrastore-Problem"); r.StatusCode != want || (problem != "") != (want == 400) {
+			t.Errorf("%s: got %d, %q, want %d", query, r.StatusCode, problem, want)
+		}
+	}
+	h.advance(2 * time.Minute)
+	r := h.forward("GET", "?max_auth_age=60", cookie)
+	const old = "insufficient_user_authentication"
+	if got := r.Header.Get("WWW-Authenticate"); r.StatusCode != 401 || !strings.Contains(got, old) {
+		t.Errorf("after two minutes: got %d, %q", r.StatusCode, got)
+	}
+
+	for code, want := range map[session.Code]int{
+		session.CodeNoQuorum: 503, session.CodeUnavailable: 503, session.CodeOverloaded: 503, session.CodeTooStale: 503,
+		session.CodeOutcomeUnknown: 503, session.CodeIndexTimeout: 503, session.CodeThrottled: 503,
+		session.CodeInternal: 500,
+	} {
+		h.service.SetHook(func(context.Context, string, session.Call) error { return session.Errorf(code, "a trial") })
+		r := h.forward("GET", "?redirect=true&login=/login", cookie)
+		if got := r.Header.Get("Retry-After"); r.StatusCode != want || (got != "") != (want == 503) {
+			t.Errorf("%s: got %d, Retry-After %q, want %d", code, r.StatusCode, got, want)
+		}
+	}
+}
+
+func TestForwardAuthRedirects(t *testing.T) {
+	t.Parallel()
+	h := newFrontDoor(t)
+	const login = "?redirect=true&login=/login"
+	site := func(more ...string) map[string]string {
+		headers := map[string]string{"X-Forwarded-Proto": "https", "X-Forwarded-Host": "site.example"}
+		for i := 0; i < len(more); i += 2 {
+			headers[more[i]] = more[i+1]
+		}
+		return headers
+	}
+	tests := []struct {
+		name    string
+		headers map[string]string
+		want    string // "" = 401
+	}{
+		{"path alone", nil, "/login"},
+		{"page", site("X-Forwarded-Uri", "/a?b=c&d"), "https://site.example/login?return_to=%2Fa%3Fb%3Dc%26d"},
+		{"another host", site("X-Forwarded-Uri", "//evil.example"), "https://site.example/login"},
+		{"another host, for browsers", site("X-Forwarded-Uri", `/\evil.example`), "https://site.example/login"},
+		{"form", site("X-Forwarded-Uri", "/a", "X-Forwarded-Method", "POST"), "https://site.example/login"},
+		{"script", site("Sec-Fetch-Mode", "cors"), ""},
+		{"browser", site("Sec-Fetch-Mode", "navigate"), "https://site.example/login"},
+		{"no host", site("X-Forwarded-Host", "a/b"), "/login"},
+		{"user and host", site("X-Forwarded-Host", "a@b"), "/login"},
+	}
+	for _, test := range tests {
+		r := h.forward("GET", login, test.headers)
+		want := http.StatusFound
+		if test.want == "" {
+			want = http.StatusUnauthorized
+		}
+		if got := r.Header.Get("Location"); r.StatusCode != want || got != test.want {
+			t.Errorf("%s: got %d, %q, want %q", test.name, r.StatusCode, got, test.want)
+		}
+	}
+	h.advance(2 * time.Minute)
+	r := h.forward("GET", login+"&max_auth_age=60", map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal()})
+	if got, want := r.Header.Get("Location"), "/login?max_auth_age=60"; got != want {
+		t.Errorf("with an old proof: got %q, want %q", got, want)
+	}
+}
+
+// TestForwardAuthIsAUse: who reads a protected site stays logged in.
+func TestForwardAuthIsAUse(t *testing.T) {
+	t.Parallel()
+	h := newFrontDoor(t)
+	before := h.service.LastUse(h.user)
+	h.advance(5 * time.Minute)
+	h.forward("GET", "", map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal()})
+	testutil.Eventually(t, "the use is written", func() bool { return h.service.LastUse(h.user).Sub(before) >= 5*time.Minute })
+}
+
+// TestForwardAuthWaitsForNoBody: nginx announces the length of the body that it holds back.
+func TestForwardAuthWaitsForNoBody(t *testing.T) {
+	t.Parallel()
+	h := newFrontDoor(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: h.server.Handler(false)}
+	go func() { _ = server.Serve(listener) }()
+	defer server.Close()
+	for _, announced := range []string{"Content-Length: 7", "Transfer-Encoding: chunked", "Content-Length: 9999999999"} {
+		conn, err := net.Dial("tcp", listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: site\r\nAuthorization: Bearer %s\r\n%s\r\n\r\n",
+			forwardAuth, h.user.Reveal(), announced)
+		if err := conn.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		r, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil || r.StatusCode != http.StatusNoContent {
+			t.Errorf("%s: got %v, %v, want 204", announced, r, err)
+		}
+	}
+}
+
+// TestForwardAuthKnowsTheLogInPage: who names no page is sent to Hydrastore's own, unless the proxy protects that, too.
+func TestForwardAuthKnowsTheLogInPage(t *testing.T) {
+	t.Parallel()
+	const page = "/.hydrastore/login"
+	h := newHouse(t, func(c *api.Config) { c.CookieName, c.LoginPage = "sid", page })
+	for asked, want := range map[string]struct {
+		status   int
+		location string
+	}{
+		"/secret":                {http.StatusFound, page + "?return_to=%2Fsecret"},
+		page + "/more":           {http.StatusFound, page + "?return_to=%2F.hydrastore%2Flogin%2Fmore"},
+		page:                     {http.StatusBadRequest, ""},
+		page + "?return_to=%2Fx": {http.StatusBadRequest, ""},
+	} {
+		r := h.forward("GET", "?redirect=true", map[string]string{"X-Forwarded-Uri": asked})
+		if got := r.Header.Get("Location"); r.StatusCode != want.status || got != want.location {
+			t.Errorf("%s: got %d to %q, want %d to %q", asked, r.StatusCode, got, want.status, want.location)
+		}
+	}
+	r := h.forward("GET", "?redirect=true&login=/own", map[string]string{"X-Forwarded-Uri": page})
+	if got := r.Header.Get("Location"); r.StatusCode != http.StatusFound || !strings.HasPrefix(got, "/own?") {
+		t.Errorf("with a page of the site's own: got %d to %q", r.StatusCode, got)
+	}
+}
+
+func TestForwardAuth_ReturnsSiteCookiesOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	h := newFrontDoor(t)
+	headers := map[string]string{"Cookie": `a={"b":1};__Host-sid=` + h.user.Reveal() + "; __Host-sid2=c;"}
+	if r := h.forward("GET", "", headers); r.StatusCode != http.StatusNoContent || r.Header["Cookie"] != nil {
+		t.Errorf("got %d with cookies %q, want 204 without cookies", r.StatusCode, r.Header["Cookie"])
+	}
+	headers["Sec-Hydrastore-Filter-Cookies"] = "1"
+	if got, want := h.forward("GET", "", headers).Header.Get("Cookie"), `a={"b":1}; __Host-sid2=c`; got != want {
+		t.Errorf("got cookies %q, want %q", got, want)
+	}
+}

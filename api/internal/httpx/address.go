@@ -1,0 +1,111 @@
+package httpx
+
+import (
+	"net/http"
+	"net/netip"
+	"strings"
+)
+
+// Addresses tells who really asks. Only a trusted proxy is believed about others.
+type Addresses struct {
+	trusted []netip.Prefix
+	// Unix marks the operator socket, whose clients have no address.
+	Unix bool
+}
+
+// NewAddresses trusts the proxies in the given networks.
+func NewAddresses(trusted []netip.Prefix) Addresses {
+	normal := make([]netip.Prefix, len(trusted))
+	for i, p := range trusted {
+		normal[i] = unmapPrefix(p)
+	}
+	return Addresses{trusted: normal}
+}
+
+// Client returns the address of the client, without zone and with v4-mapped v6 as v4; the zero Addr when it is unknown.
+//
+// Each proxy appends to X-Forwarded-For whom it speaks for. So the list is read from the right, and only as long as
+// the one who wrote an entry is trusted: everything further left may be made up.
+func (a Addresses) Client(r *http.Request) netip.Addr {
+	if a.Unix {
+		return netip.Addr{}
+	}
+	client := Peer(r.RemoteAddr)
+	if !a.IsTrusted(client) {
+		return client
+	}
+	lines := r.Header["X-Forwarded-For"]
+	for i := len(lines) - 1; i >= 0; i-- {
+		for rest := lines[i]; rest != ""; {
+			var entry string
+			if comma := strings.LastIndexByte(rest, ','); comma >= 0 {
+				rest, entry = rest[:comma], rest[comma+1:]
+			} else {
+				rest, entry = "", rest
+			}
+			before, err := parseEntry(strings.TrimSpace(entry))
+			if err != nil {
+				return client // the last one that somebody trusted vouches for
+			}
+			if client = before; !a.IsTrusted(client) {
+				return client
+			}
+		}
+	}
+	return client
+}
+
+// Extract is Client in the form of Echo's IPExtractor.
+func (a Addresses) Extract(r *http.Request) string {
+	if client := a.Client(r); client.IsValid() {
+		return client.String()
+	}
+	return ""
+}
+
+// IsTrusted reports whether the address belongs to a trusted proxy.
+func (a Addresses) IsTrusted(address netip.Addr) bool {
+	if !address.IsValid() {
+		return false
+	}
+	for _, p := range a.trusted {
+		if p.Contains(address) {
+			return true
+		}
+	}
+	return false
+}
+
+// Peer parses http.Request.RemoteAddr. It returns the zero Addr for a Unix socket.
+func Peer(remote string) netip.Addr {
+	both, err := netip.ParseAddrPort(remote)
+	if err != nil {
+		return netip.Addr{} // a Unix socket has none
+	}
+	return normalAddress(both.Addr())
+}
+
+// parseEntry takes an address with or without a port: some proxies add it.
+func parseEntry(entry string) (netip.Addr, error) {
+	if len(entry) > 1 && entry[0] == '[' && entry[len(entry)-1] == ']' {
+		entry = entry[1 : len(entry)-1]
+	}
+	if address, err := netip.ParseAddr(entry); err == nil {
+		return normalAddress(address), nil
+	}
+	both, err := netip.ParseAddrPort(entry)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	return normalAddress(both.Addr()), nil
+}
+
+func normalAddress(address netip.Addr) netip.Addr { return address.Unmap().WithZone("") }
+
+func unmapPrefix(p netip.Prefix) netip.Prefix {
+	const mappedBits = 96
+	if p.Addr().Is4In6() && p.Bits() >= mappedBits {
+		return netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-mappedBits).Masked()
+	}
+	return p.Masked()
+}

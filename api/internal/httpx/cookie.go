@@ -1,0 +1,171 @@
+package httpx
+
+import (
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/api/device"
+	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const (
+	// CookiePrefix makes browsers insist on Secure, Path=/ and no Domain, so that no sibling host can plant the cookie.
+	CookiePrefix = "__Host-"
+	// TokenAlphabet holds the characters of cookie names, keys and index tokens.
+	TokenAlphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+)
+
+// Cookies is the session cookie of one server; the zero value is off.
+type Cookies struct {
+	name    string
+	Devices device.Paths // where browsers bind sessions to their devices
+}
+
+// NewCookies names the cookie "__Host-"+name; an empty name turns cookies off. prefix is that of the device routes.
+func NewCookies(name, prefix string) Cookies {
+	if name == "" {
+		return Cookies{}
+	}
+	return Cookies{name: CookiePrefix + strings.TrimPrefix(name, CookiePrefix), Devices: device.PathsBelow(prefix)}
+}
+
+// Enabled reports whether the server uses a session cookie.
+func (k Cookies) Enabled() bool { return k.name != "" }
+
+// Value returns the text of the session cookie. Two cookies of the name are nobody's: no browser sends them.
+func (k Cookies) Value(r *http.Request) (string, bool) {
+	if !k.Enabled() {
+		return "", false
+	}
+	found := r.CookiesNamed(k.name)
+	switch len(found) {
+	case 0:
+		return "", false
+	case 1:
+		return found[0].Value, true
+	}
+	return "", true
+}
+
+// Key returns the key of the session cookie; zero where there is none that a session could have.
+func (k Cookies) Key(r *http.Request) session.Key {
+	text, presented := k.Value(r)
+	if !presented {
+		return session.Key{}
+	}
+	key, err := session.ParseKey(text)
+	if err != nil {
+		return session.Key{}
+	}
+	return key
+}
+
+// Set issues a key, or with a zero key clears the cookie.
+func (k Cookies) Set(header http.Header, r *http.Request, issued *session.Issued) {
+	if issued.Key.IsZero() {
+		k.Clear(header, r)
+		return
+	}
+	k.Issue(header, r, issued)
+}
+
+// CheckOrigin refuses a change that a page of another origin may have caused: the browser adds the cookie to that, too.
+func (k Cookies) CheckOrigin(r *http.Request) error {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead || SameOrigin(r) {
+		return nil
+	}
+	return session.Errorf(session.CodeForbidden,
+		"a change with a session cookie must come from the same origin: neither Sec-Fetch-Site nor Origin says so")
+}
+
+// Issue gives the key to a browser that logs in from this origin, and lets it bind the session to its device if that is
+// wanted. Programs, which send no Origin, get no cookie.
+func (k Cookies) Issue(header http.Header, r *http.Request, issued *session.Issued) {
+	if !k.Enabled() || !SameOrigin(r) {
+		return
+	}
+	header.Add("Set-Cookie", k.Cookie(issued.Key.Reveal(), apiv1.CeilSeconds(issued.CookieLife)).String())
+	if issued.Registration != "" {
+		header.Set(device.HeaderRegistration, k.Devices.Registration(issued.Registration))
+	}
+}
+
+// Clear takes the cookie back from whoever presented it.
+func (k Cookies) Clear(header http.Header, r *http.Request) {
+	if _, presented := k.Value(r); presented {
+		header.Add("Set-Cookie", k.Cookie("", -1).String())
+	}
+}
+
+// Cookie returns the session cookie. maxAge is in seconds, as in http.Cookie.
+func (k Cookies) Cookie(value string, maxAge int) *http.Cookie {
+	return &http.Cookie{
+		Name:     k.name,
+		Value:    value,
+		Path:     "/",
+		MaxAge:   maxAge,
+		Secure:   true,
+		HttpOnly: true,
+		SameSite: http.SameSiteLaxMode,
+	}
+}
+
+// SameOrigin trusts Sec-Fetch-Site, which pages cannot forge, and where a browser sends none, an Origin that is this
+// host over TLS (or on this very machine). A request that carries neither is not proved to be same-origin.
+func SameOrigin(r *http.Request) bool {
+	if sites := r.Header["Sec-Fetch-Site"]; len(sites) > 0 {
+		return len(sites) == 1 && sites[0] == "same-origin"
+	}
+	origins := r.Header["Origin"]
+	if len(origins) != 1 {
+		return false
+	}
+	origin, err := url.Parse(origins[0])
+	if err != nil || origin.Host == "" || !strings.EqualFold(origin.Host, r.Host) {
+		return false
+	}
+	return origin.Scheme == "https" || origin.Scheme == "http" && isLoopback(origin.Hostname())
+}
+
+func isLoopback(host string) bool {
+	ip := net.ParseIP(host)
+	return strings.EqualFold(host, "localhost") || ip != nil && ip.IsLoopback()
+}
+
+// SiteCookies returns the request's cookies without Hydrastore's, as one Cookie header value. It avoids
+// Request.Cookies, which drops values that browsers send and sites accept, such as JSON.
+func (k Cookies) SiteCookies(r *http.Request) string {
+	var kept []string
+	for _, line := range r.Header["Cookie"] {
+		for pair := range strings.SplitSeq(line, ";") {
+			pair = strings.Trim(pair, " \t")
+			name, _, _ := strings.Cut(pair, "=")
+			if name = strings.Trim(name, " \t"); pair != "" && name != k.name && name != protocol.ConsoleCookie {
+				kept = append(kept, pair)
+			}
+		}
+	}
+	return strings.Join(kept, "; ")
+}
+
+// Bearer returns the token of the Authorization header. presented is false if there is no such header.
+func Bearer(header http.Header) (text string, presented bool, err error) {
+	const bearerScheme = "Bearer "
+	values := header[echo.HeaderAuthorization]
+	switch {
+	case len(values) == 0:
+		return "", false, nil
+	case len(values) > 1:
+		return "", false, session.Invalid(echo.HeaderAuthorization, "given %d times, may be given once", len(values))
+	case len(values[0]) < len(bearerScheme) || !strings.EqualFold(values[0][:len(bearerScheme)], bearerScheme):
+		return "", false, &session.Error{Code: session.CodeUnauthenticated, Field: echo.HeaderAuthorization,
+			Message: "must be the word Bearer, a space and a session key"}
+	}
+	return strings.TrimLeft(values[0][len(bearerScheme):], " "), true, nil
+}

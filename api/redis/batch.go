@@ -1,0 +1,228 @@
+package redis
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// ImportName is the client name (CLIENT SETNAME) of `hydrastore import`. It sets [session.Transaction.Imported].
+const ImportName = "hydrastore-import"
+
+// A batch is executed when it reaches one of these limits.
+const (
+	maxBatchJobs  = 1024
+	maxBatchBytes = 512 << 10
+)
+
+// maxReplyDelay is how long replies wait for the rest of their batch, far below the read timeouts of clients.
+const maxReplyDelay = 100 * time.Millisecond
+
+// batch is the part of a pipeline that awaits execution.
+type batch struct {
+	jobs         []job
+	transactions []session.Transaction // one for each remote job
+	held         int
+}
+
+func (b *batch) full() bool { return len(b.jobs) >= maxBatchJobs || b.held >= maxBatchBytes }
+
+// job produces one reply.
+type job struct {
+	request
+	kind   jobKind
+	remote bool
+	reply  keyspace.Reply // of jobReply
+	err    error
+	queued []request // of jobExec
+}
+
+type jobKind uint8
+
+const (
+	jobReply jobKind = iota // the reply or error is known
+	jobCommand
+	jobExec
+)
+
+func (c *conn) addJob(j job, t session.Transaction) {
+	if j.remote = len(t.Commands)+len(t.Watches) > 0; j.remote {
+		t.Imported = c.client.name == ImportName
+		c.batch.transactions = append(c.batch.transactions, t)
+	}
+	c.batch.jobs = append(c.batch.jobs, j)
+	c.batch.held += j.held
+}
+
+// respond sends a reply or an error after the replies to all earlier commands.
+func (c *conn) respond(r request, reply keyspace.Reply, err error) {
+	c.addJob(job{request: r, reply: reply, err: err}, session.Transaction{})
+}
+
+// submit adds a command outside MULTI.
+func (c *conn) submit(r request) {
+	commands := r.appendCommands(nil, c.client.db)
+	c.addJob(job{request: r, kind: jobCommand}, session.Transaction{Commands: commands})
+	if r.command.run != nil { // it may change how the next command is parsed and executed
+		c.executeBatch()
+	}
+}
+
+// appendCommands appends the commands that the service executes for r, and sets r.count.
+func (r *request) appendCommands(commands []session.Command, db int) []session.Command {
+	before := len(commands)
+	if r.command.run == nil {
+		commands = append(commands, session.Command{DB: db, Name: r.command.name, Args: r.args})
+	} else if r.command.prepare != nil {
+		commands = append(commands, r.command.prepare(r.args)...)
+	}
+	r.count = len(commands) - before
+	return commands
+}
+
+func (c *conn) executeBatch() {
+	if len(c.batch.jobs) == 0 {
+		return
+	}
+	start, b := time.Now(), c.batch
+	for jobs, transactions := b.jobs, b.transactions; len(jobs) > 0 && c.active(); {
+		results := c.execPrefix(transactions)
+		transactions = transactions[len(results):]
+		size := 0
+		for _, result := range results {
+			size += keyspace.Array(result.Replies...).Size()
+		}
+		c.holdOutput(size, func() { jobs = c.finishJobs(jobs, results) })
+		if len(jobs) > 0 && time.Since(start) > maxReplyDelay {
+			c.out.Flush()
+		}
+	}
+	c.account.release(b.held)
+	c.batch = batch{jobs: recycle(b.jobs), transactions: recycle(b.transactions)}
+	c.server.metrics.duration.Observe(time.Since(start).Seconds())
+}
+
+// recycle empties a slice, and keeps its memory only if an idle connection can afford that.
+func recycle[T any](s []T) []T {
+	if cap(s) > 20 {
+		return nil
+	}
+	clear(s)
+	return s[:0]
+}
+
+// execPrefix returns the results of a prefix of the transactions.
+func (c *conn) execPrefix(transactions []session.Transaction) []session.TransactionResult {
+	if len(transactions) == 0 || c.keyspace == nil {
+		return slices.Repeat([]session.TransactionResult{{Err: errNoAuth}}, len(transactions))
+	}
+	results := c.keyspace.Exec(c.requestContext(), transactions)
+	if last := results[len(results)-1:]; session.CodeOf(last[0].Err) == session.CodeNoQuorum {
+		// Each of the others would wait for its own timeout.
+		return append(results, slices.Repeat(last, len(transactions)-len(results))...)
+	}
+	return results
+}
+
+// holdOutput charges for replies while send writes them. Their commands cannot be rejected any more, so a client that
+// exceeds the budget gets a tenth of the write timeout to read them all.
+func (c *conn) holdOutput(size int, send func()) {
+	if c.account.reserve(size, buffering) {
+		defer c.account.release(size)
+	} else if t := &c.transport; t.writeBy.IsZero() {
+		t.writeBy = time.Now().Add(t.writeTimeout / 10)
+		defer func() { t.writeBy = time.Time{} }()
+	}
+	send()
+}
+
+// finishJobs sends replies until it runs out of results, and returns the remaining jobs.
+func (c *conn) finishJobs(jobs []job, results []session.TransactionResult) []job {
+	for ; len(jobs) > 0 && c.active(); jobs = jobs[1:] {
+		j := &jobs[0]
+		result := session.TransactionResult{Err: j.err}
+		if j.remote {
+			if len(results) == 0 {
+				break
+			}
+			result, results = results[0], results[1:]
+		}
+		switch {
+		case result.Err != nil || j.kind == jobReply:
+			c.send(j.command, j.reply, result.Err)
+		case result.Aborted:
+			c.send(j.command, keyspace.Reply{Kind: keyspace.KindNullArray}, nil)
+		case j.kind == jobCommand:
+			c.finish(j.request, result.Replies)
+		default:
+			c.count(j.command, "ok")
+			c.out.ArrayHeader(len(j.queued))
+			for _, r := range j.queued {
+				c.finish(r, result.Replies[:r.count])
+				result.Replies = result.Replies[r.count:]
+			}
+		}
+	}
+	return jobs
+}
+
+func (c *conn) finish(r request, replies []keyspace.Reply) {
+	switch err := firstError(replies); {
+	case r.command.run == nil:
+		c.send(r.command, replies[0], nil)
+	case err != nil:
+		c.send(r.command, keyspace.Reply{}, err)
+	case c.keyspace == nil && r.command.flags&beforeAuth == 0: // revoked earlier in the batch
+		c.send(r.command, keyspace.Reply{}, errNoAuth)
+	default:
+		r.prepared = replies
+		reply, err := r.command.run(c, r)
+		c.holdOutput(reply.Size(), func() { c.send(r.command, reply, err) })
+	}
+}
+
+// send writes the reply, or the error if there is one.
+func (c *conn) send(cmd *command, reply keyspace.Reply, err error) {
+	if err != nil {
+		c.sendError(err)
+	} else {
+		c.out.Reply(reply)
+	}
+	if err != nil || reply.Kind == keyspace.KindError {
+		c.count(cmd, "error")
+	} else {
+		c.count(cmd, "ok")
+	}
+}
+
+func (c *conn) count(cmd *command, result string) {
+	if cmd != nil && c.app != nil {
+		c.server.metrics.commands.WithLabelValues(cmd.name, result).Inc()
+		c.app.commands.Add(1)
+	}
+}
+
+// transact executes one transaction, and turns an error reply into an error.
+func transact(ctx context.Context, k session.Keyspace, commands ...session.Command) ([]keyspace.Reply, error) {
+	result := k.Exec(ctx, []session.Transaction{{Commands: commands}})[0]
+	if result.Err != nil {
+		return nil, result.Err
+	}
+	return result.Replies, firstError(result.Replies)
+}
+
+func firstError(replies []keyspace.Reply) error {
+	for _, r := range replies {
+		if r.Kind == keyspace.KindError {
+			return keyspace.Error(r.Str)
+		}
+	}
+	return nil
+}
+
+func systemCommand(name string, args ...string) session.Command {
+	return session.Command{DB: keyspace.SystemDatabase, Name: name, Args: args}
+}

@@ -1,0 +1,140 @@
+package redis
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const (
+	// waitOverhead covers the queue entry for one key of a blocked client.
+	waitOverhead = 192
+	// probeTimeout is how long a woken client's socket is read to detect a disconnect before the pop.
+	probeTimeout = 200 * time.Microsecond
+)
+
+// errRequeue makes a RESP3 subscriber leave the queues while it writes messages, so that it cannot stall other waiters.
+var errRequeue = errors.New("messages are pending")
+
+// blockingPop implements BLPOP and its relatives outside MULTI.
+func (c *conn) blockingPop(r request) {
+	timeout, err := r.command.data.Timeout(r.args)
+	keys := r.keys()
+	if err != nil || len(keys) == 0 {
+		c.submit(r) // the command reports its own syntax errors
+		return
+	}
+	if r.command.data.Keys.Last == 2 { // the second key is a destination
+		keys = keys[:1]
+	}
+	if !c.account.reserve(len(keys)*waitOverhead, essential) {
+		c.reject(r, resp.ErrBuffersFull)
+		return
+	}
+	defer c.account.release(r.held + len(keys)*waitOverhead)
+	w := c.newWaiter(r.command.name, keys, timeout)
+	var reply keyspace.Reply
+	for err = errRequeue; errors.Is(err, errRequeue); {
+		if c.flush(); !c.active() {
+			return
+		}
+		reply, err = c.awaitPop(session.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w)
+	}
+	c.holdOutput(reply.Size(), func() { c.send(r.command, reply, err) })
+}
+
+func (c *conn) newWaiter(command string, keys []string, timeout time.Duration) *waiter {
+	w, valueType := &waiter{transport: &c.transport}, keyspace.TypeList
+	if strings.HasPrefix(command, "bz") {
+		valueType = keyspace.TypeSortedSet
+	}
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		w.keys = append(w.keys, waitKey{c.client.db, key, valueType})
+	}
+	if timeout > 0 {
+		w.deadline = time.Now().Add(timeout)
+	}
+	return w
+}
+
+// awaitPop tries the pop at the start, after each signal and at the deadline.
+func (c *conn) awaitPop(pop session.Command, w *waiter) (keyspace.Reply, error) {
+	queues := &c.hub().waiters
+	queues.enter(w)
+	defer queues.leave(w)
+	defer c.setBlocked(false)
+	queues.yield(c.requestContext(), w)
+	for {
+		w.signaled.Store(false)
+		last := expired(w.deadline)
+		replies, err := transact(c.requestContext(), c.keyspace, pop)
+		if err == nil && !replies[0].IsNull() {
+			return replies[0], nil
+		}
+		if c.client.blocked && errors.Is(err, keyspace.ErrWrongType) {
+			err = c.confirmWrongType(w)
+		}
+		if err != nil || last {
+			return keyspace.Reply{Kind: keyspace.KindNullArray}, err
+		}
+		queues.park(w)
+		c.setBlocked(true)
+		if err := c.awaitSignal(w); err != nil {
+			return keyspace.Reply{}, err
+		}
+	}
+}
+
+// confirmWrongType returns nil unless a key has the awaited type. As in Redis, other types do not unblock a client.
+func (c *conn) confirmWrongType(w *waiter) error {
+	var commands []session.Command
+	for _, key := range w.keys {
+		commands = append(commands, session.Command{DB: key.db, Name: "type", Args: []string{key.name}})
+	}
+	types, err := transact(c.requestContext(), c.keyspace, commands...)
+	awaited := func(r keyspace.Reply) bool { return r.Str == w.keys[0].valueType.String() }
+	if slices.ContainsFunc(types, awaited) && !w.signaled.Load() {
+		return keyspace.ErrWrongType
+	}
+	return err
+}
+
+// awaitSignal reads ahead until the pop is due again. A disconnect shows only after all earlier input has been read.
+func (c *conn) awaitSignal(w *waiter) error {
+	t, scratch := &c.transport, make([]byte, smallChunk)
+	for !c.interrupted() {
+		deadline, due := w.deadline, w.signaled.Load() || expired(w.deadline)
+		if due {
+			t.woken.Store(false)
+			deadline = time.Now().Add(probeTimeout)
+		} else if c.subscriber != nil && c.subscriber.backlog.Load() > 0 {
+			return errRequeue
+		}
+		chunks := len(t.ahead)
+		if !t.readAhead(scratch, deadline) {
+			return resp.ErrBuffersFull
+		}
+		if due && len(t.ahead) == chunks && !c.interrupted() {
+			return nil
+		}
+	}
+	return session.ErrStopping() // closes the connection without a reply
+}
+
+func (c *conn) setBlocked(blocked bool) {
+	if blocked == c.client.blocked {
+		return
+	}
+	c.updateClient(func(i *clientInfo) { i.blocked = blocked })
+	if blocked {
+		c.app.blocked.Add(1)
+	} else {
+		c.app.blocked.Add(-1)
+	}
+}

@@ -1,0 +1,119 @@
+package redis_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
+)
+
+// block returns a new client that is blocked in a command.
+func (h *fixture) block(line string) *wire {
+	h.t.Helper()
+	w := h.open()
+	name := "waiter" + w.line("CLIENT ID")
+	w.do("CLIENT", "SETNAME", name)
+	w.send(line + "\r\n")
+	observer, blocked := h.open(), regexp.MustCompile("name="+name+" .*flags=b")
+	testutil.Eventually(h.t, line+" blocks", func() bool { return blocked.MatchString(observer.line("CLIENT LIST")) })
+	return w
+}
+
+func TestBlockingPop_WakesOnAWriteAtAnotherServer(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	w := h.peer().open()
+	for _, test := range [][3]string{
+		{"BLPOP a b 0", "RPUSH b 1", `["b" "1"]`},
+		{"BLMOVE a b LEFT LEFT 0", "RPUSH a 1", `"1"`},
+		{"BLMPOP 0 1 a LEFT COUNT 2", "RPUSH x 1 2; RENAME x a", `["a" ["1" "2"]]`},
+		{"BZPOPMAX a a 0", "ZADD a 1 x 2 y", `["a" "y" "2"]`},
+		{"BRPOP a 0", "ZADD a 1 x; DEL a; RPUSH a 1", `["a" "1"]`},
+		{"BRPOPLPUSH a b 0", "SET b x; RPUSH a 1", "-WRONGTYPE …"},
+		{"BLPOP sess:a 0", "RPUSH sess:a 1", `["sess:a" "1"]`},
+	} {
+		w.line("FLUSHALL")
+		waiter := h.block(test[0] + "\r\nPING")
+		w.play("…", strings.Split(test[1], "; ")...)
+		waiter.expect(test[2], "+PONG")
+	}
+}
+
+func TestBlockingPop_ServesInOrderOfArrival(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	waiters := []*wire{h.block("BLPOP q 0"), h.block("BLPOP x q 0"), h.block("BLPOP q 0"), h.open()}
+	waiters[3].send("RPUSH q 0 1 2 3\r\nBLPOP q 0\r\n")
+	waiters[3].expect(":4")
+	for i, w := range waiters {
+		w.expect(fmt.Sprintf(`["q" "%d"]`, i))
+	}
+}
+
+func TestBlockingPop_TimesOutWithoutWriting(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	w, applied, begin := h.open(), h.node.Log.Applied(), time.Now()
+	w.play("null array", "BLPOP q 0.05")
+	if elapsed, entries := time.Since(begin), h.node.Log.Applied()-applied; elapsed < 50*time.Millisecond || entries > 0 {
+		t.Errorf("returned after %v and %d log entries", elapsed, entries)
+	}
+	w.play("[null array]", "MULTI", "BLPOP q 0", "EXEC")
+}
+
+func TestBlockingPop_SkipsDisconnectedClients(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	gone, next, w := h.block("BLPOP q 0"), h.block("BLPOP q 0"), h.open()
+	gone.send(strings.Repeat("PING\r\n", 5000))
+	gone.Close()
+	w.await("…blocked_clients:1…", "INFO clients")
+	w.play(":1", "RPUSH q job")
+	next.expect(`["q" "job"]`)
+}
+
+func TestBlockingPop_DeliversEachElementOnce(t *testing.T) {
+	t.Parallel()
+	const workers, each = 8, 50
+	h := start(t)
+	servers, producer := []*fixture{h, h.peer()}, h.open()
+	var clients sync.WaitGroup
+	var seen sync.Map
+	for i := range workers {
+		w := servers[i%2].open()
+		clients.Go(func() {
+			for range each {
+				got := w.line("BLPOP q0 q1 0")
+				if _, twice := seen.LoadOrStore(got, true); twice || got[0] != '[' {
+					t.Errorf("got %s, twice: %v", got, twice)
+				}
+			}
+		})
+	}
+	for i := range workers * each {
+		producer.play(":…", fmt.Sprintf("RPUSH q%d %d", i%2, i))
+	}
+	clients.Wait()
+}
+
+func TestBlockingPop_DeliversMessagesMeanwhile(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	waiter, w := h.block("HELLO 3\r\nSUBSCRIBE news\r\nBLPOP q 0"), h.open()
+	w.play(":1", "PUBLISH news x")
+	waiter.expect("{…", `>["subscribe" "news" :1]`, `>["message" "news" "x"]`)
+	w.play(":1", "RPUSH q job")
+	waiter.expect(`["q" "job"]`)
+}
+
+func TestBlockingPop_EndsWithTheKey(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	w := h.block("BLPOP q 0")
+	h.deleteApplication()
+	w.expect("-NOAUTH …")
+}

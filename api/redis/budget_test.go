@@ -1,0 +1,105 @@
+package redis_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// smallBudget gives an application 1 MiB.
+func smallBudget(c *redis.Config) { c.MaxCommandBytes, c.MaxHeldBytes = 1<<20, 2<<20 }
+
+func noWriteTimeout(c *redis.Config) { c.WriteTimeout = time.Hour }
+
+func TestBudget_BoundsEachKindOfState(t *testing.T) {
+	t.Parallel()
+	for command, test := range map[string]struct{ first, last, want string }{
+		"SET k":     {"MULTI", "EXEC", "-EXECABORT …"},
+		"WATCH":     {"PING", "MULTI; SET k v; EXEC", "-EXECABORT …"},
+		"SUBSCRIBE": {"PING", "RESET", "+RESET"},
+	} {
+		w, accepted := start(t, smallBudget).open(), 0
+		w.line(test.first)
+		for accepted < 200 && !strings.HasPrefix(w.line(fmt.Sprintf("%s %010000d", command, accepted)), "-OOM ") {
+			accepted++
+		}
+		if accepted < 90 || accepted > 105 {
+			t.Errorf("%s: accepted %d times 10 kB, want about 1 MiB", command, accepted)
+		}
+		w.play(test.want, strings.Split(test.last, "; ")...)
+	}
+}
+
+func TestBudget_IsolatesApplications(t *testing.T) {
+	t.Parallel()
+	h := start(t, smallBudget)
+	hog, w, large := h.open(), h.open(), "SET k "+strings.Repeat("x", 900<<10)
+	hog.play("+QUEUED", "MULTI", large)
+	w.play("-OOM …", large)
+	h.awaitIncident(session.IncidentOutOfMemory, "connection buffers")
+	w.play("+OK", "SET k small")
+	h.otherApplication().open().play("+OK", large)
+	hog.Close()
+	w.await("+OK", large)
+}
+
+func TestOversizedCommand_IsSkippedAndReported(t *testing.T) {
+	t.Parallel()
+	h := start(t, smallBudget)
+	w := h.open()
+	w.play("-TOOLARGE …", "SET k v", "MULTI", "DEL k", "SET k "+strings.Repeat("x", 3<<20)+" EX 10")
+	w.play("-EXECABORT …", "EXEC")
+	w.play("-TOOLARGE …", "DEL"+strings.Repeat(" k", 100_000))
+	w.play(`"v"`, "GET k")
+	h.awaitIncident(session.IncidentTooLarge, "SET")
+}
+
+// requestHugeReply requests 20 MB, more than the socket buffers take, and waits for the first byte.
+func (w *wire) requestHugeReply() (want string) {
+	value := strings.Repeat("x", 20_000)
+	w.do("HSET", "h", "f", value)
+	w.send("HMGET h" + strings.Repeat(" f", 1000) + "\r\n")
+	w.replies.Peek(1)
+	return "[" + strings.Repeat(` "`+value+`"`, 1000)[1:] + "]"
+}
+
+func TestSlowReader_DelaysNoOtherClient(t *testing.T) {
+	t.Parallel()
+	h := start(t, noWriteTimeout)
+	slow, w := h.open(), h.open()
+	want := slow.requestHugeReply()
+	w.play(`"v"`, "SET k v", "GET k")
+	w.play(":0", "HSET h f "+strings.Repeat("y", 1<<20))
+	if held := h.held(); held < 19e6 {
+		t.Errorf("the unsent reply is charged with %v bytes", held)
+	}
+	slow.expect(want)
+}
+
+func TestSlowReader_IsClosedEarlyOverBudget(t *testing.T) {
+	t.Parallel()
+	h := start(t, smallBudget, func(c *redis.Config) { c.WriteTimeout = waitLimit + 5*time.Second })
+	h.open().requestHugeReply()
+	h.open().await("…connected_clients:1…", "INFO clients")
+}
+
+func TestSlowSubscriber_IsClosedAlone(t *testing.T) {
+	t.Parallel()
+	h := start(t, smallBudget, noWriteTimeout)
+	slow, fast, publisher := h.open(), h.open(), h.open()
+	slow.line("SUBSCRIBE news")
+	fast.line("SUBSCRIBE news")
+	for i, receivers := 0, ""; receivers != ":1" && !t.Failed(); i++ {
+		if i == 2000 {
+			t.Fatal("the slow subscriber is 100 MB behind")
+		}
+		message := fmt.Sprintf("%050000d", i)
+		receivers = publisher.do("PUBLISH", "news", message)
+		fast.expect(`["message" "news" "` + message + `"]`)
+	}
+	fast.play(`["pong" ""]`, "PING")
+}

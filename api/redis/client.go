@@ -1,0 +1,121 @@
+package redis
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+)
+
+func clientCommands() []command {
+	return []command{
+		{name: "client", arity: -2},
+		{name: "client|getname", arity: 2, run: (*conn).clientGetName},
+		{name: "client|id", arity: 2, run: (*conn).clientID},
+		{name: "client|info", arity: 2, run: (*conn).clientInfo},
+		{name: "client|list", arity: -2, run: (*conn).clientList},
+		{name: "client|no-evict", arity: 3, run: (*conn).clientSwitch},
+		{name: "client|no-touch", arity: 3, run: (*conn).clientSwitch},
+		{name: "client|setinfo", arity: 4, run: (*conn).clientSetInfo},
+		{name: "client|setname", arity: 3, run: (*conn).clientSetName},
+	}
+}
+
+// clientInfo is the state of a connection that CLIENT LIST shows.
+type clientInfo struct {
+	name, library, libraryVersion string
+	protocol                      int64
+	db, channels, patterns        int
+	blocked                       bool
+}
+
+func (c *conn) updateClient(update func(*clientInfo)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	update(&c.client)
+	c.out.RESP3 = c.client.protocol == 3
+}
+
+const maxLabelBytes = 512
+
+func validateLabel(subject, label string) error {
+	if len(label) > maxLabelBytes {
+		return keyspace.Error(fmt.Sprintf("%s %s cannot exceed %d bytes", keyspace.CodeTooLarge, subject, maxLabelBytes))
+	}
+	if strings.ContainsFunc(label, func(r rune) bool { return r < '!' || r > '~' }) {
+		return keyspace.Error("ERR " + subject + " cannot contain spaces, newlines or special characters.")
+	}
+	return nil
+}
+
+func (c *conn) setLabel(field *string, subject, label string) (keyspace.Reply, error) {
+	err := validateLabel(subject, label)
+	if err == nil {
+		c.updateClient(func(*clientInfo) { *field = label })
+	}
+	return keyspace.OK(), err
+}
+
+func (c *conn) clientSetName(r request) (keyspace.Reply, error) {
+	return c.setLabel(&c.client.name, "Client names", r.args[0])
+}
+
+func (c *conn) clientSetInfo(r request) (keyspace.Reply, error) {
+	switch keyword(r.args[0]) {
+	case "lib-name":
+		return c.setLabel(&c.client.library, r.args[0], r.args[1])
+	case "lib-ver":
+		return c.setLabel(&c.client.libraryVersion, r.args[0], r.args[1])
+	}
+	return keyspace.Reply{}, keyspace.Error("ERR Unrecognized option '" + truncate(r.args[0], maxEchoBytes) + "'")
+}
+
+func (c *conn) clientGetName(request) (keyspace.Reply, error) {
+	if c.client.name == "" {
+		return keyspace.Reply{}, nil
+	}
+	return keyspace.Bulk(c.client.name), nil
+}
+
+func (c *conn) clientID(request) (keyspace.Reply, error) { return keyspace.Int(c.id), nil }
+
+// clientSwitch accepts exemptions from mechanisms that do not exist here: maxmemory-clients and LRU statistics.
+func (c *conn) clientSwitch(r request) (keyspace.Reply, error) {
+	if value := keyword(r.args[0]); value != "on" && value != "off" {
+		return keyspace.Reply{}, keyspace.ErrSyntax
+	}
+	return keyspace.OK(), nil
+}
+
+func (c *conn) clientInfo(request) (keyspace.Reply, error) {
+	return verbatim(c.describe(c.app.name)), nil
+}
+
+// clientList lists the connections of the same application to this node.
+func (c *conn) clientList(r request) (keyspace.Reply, error) {
+	if len(r.args) > 0 {
+		return keyspace.Reply{}, unsupportedError("CLIENT LIST with a filter")
+	}
+	var list strings.Builder
+	for _, other := range c.app.connections() {
+		list.WriteString(other.describe(c.app.name))
+	}
+	return verbatim(list.String()), nil
+}
+
+// describe may be called by any goroutine.
+func (c *conn) describe(user string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i, state := c.client, "N"
+	if i.blocked {
+		state = "b"
+	} else if i.channels+i.patterns > 0 {
+		state = "P"
+	}
+	return fmt.Sprintf(
+		"id=%d addr=%s laddr=%s name=%s age=%d flags=%s db=%d sub=%d psub=%d user=%s resp=%d lib-name=%s lib-ver=%s\n",
+		c.id, c.transport.raw.RemoteAddr(), c.transport.raw.LocalAddr(), i.name, time.Since(c.createdAt)/time.Second,
+		state, i.db, i.channels, i.patterns, user, i.protocol, i.library, i.libraryVersion)
+}

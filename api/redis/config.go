@@ -1,0 +1,122 @@
+package redis
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hydrastore/hydrastore/api/certfile"
+	"github.com/hydrastore/hydrastore/api/redis/resp"
+)
+
+// Config is copied by New and not changed afterwards. Start from DefaultConfig.
+type Config struct {
+	// TLSCertFile and TLSKeyFile (PEM) make the server speak TLS 1.2 and 1.3. Both or none. They are read again when
+	// they change.
+	TLSCertFile, TLSKeyFile string
+	// TrustedProxies are load balancers: their connections have no limit for each network.
+	TrustedProxies []netip.Prefix
+
+	// MaxConnections open at once. A new one takes the place of the one that has waited longest without AUTH. When all
+	// have authenticated, new ones are closed. Default 16,384.
+	MaxConnections int
+	// MaxConnectionsPerNetwork of them may come from one IPv4 /24 or IPv6 /48. Default 4,096; 0 = no such limit.
+	MaxConnectionsPerNetwork int
+	// MaxCommandBytes bounds one command, counting 16 more bytes for each argument. A longer one is skipped and gets the
+	// error TOOLARGE. Default 8 MiB.
+	MaxCommandBytes int
+	// MaxHeldBytes bounds the memory of all connections beyond 8 KiB each: commands, MULTI queues, watches, subscriptions,
+	// read-ahead, and unsent replies and messages. One application gets at most half. At the limit, commands get the error
+	// OOM and clients that do not read are disconnected. At least twice MaxCommandBytes; default 64 MiB.
+	MaxHeldBytes int64
+
+	// LoginTimeout bounds the time from the connection to its AUTH, ReadTimeout that from a command's first byte to its
+	// last, and WriteTimeout that of a write which the client does not take. Defaults 10 s, 15 s, 30 s.
+	LoginTimeout, ReadTimeout, WriteTimeout time.Duration
+	// RequestTimeout bounds each call of the service, which may have a shorter one. Default 5 s.
+	RequestTimeout time.Duration
+	// IdleTimeout closes connections that ask for nothing. Default 0 = never, as with Redis: some libraries fail the first
+	// request after it.
+	IdleTimeout time.Duration
+	// DrainDelay is how long Shutdown goes on serving, so that load balancers see first that the node stops. Default 2 s.
+	DrainDelay time.Duration
+
+	// Logger gets what an operator has to know. Default slog.Default().
+	Logger *slog.Logger
+	// Registerer takes the metrics of this package. Default: a registry that nobody reads.
+	Registerer prometheus.Registerer
+}
+
+// DefaultConfig returns the defaults that the fields tell of.
+func DefaultConfig() Config {
+	return Config{
+		MaxConnections: 16384, MaxConnectionsPerNetwork: 4096,
+		MaxCommandBytes: 8 << 20, MaxHeldBytes: 64 << 20,
+		LoginTimeout: 10 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: 30 * time.Second,
+		RequestTimeout: 5 * time.Second, DrainDelay: 2 * time.Second,
+	}
+}
+
+// Validate tells everything that is wrong.
+func (c Config) Validate() error {
+	err := errors.Join(
+		atLeast("max connections", int64(c.MaxConnections), 1),
+		atLeast("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
+		atLeast("max command bytes", int64(c.MaxCommandBytes), resp.BufferSize),
+		atLeast("max held bytes", c.MaxHeldBytes, 2*int64(c.MaxCommandBytes)),
+		atLeast("login timeout", int64(c.LoginTimeout), 1),
+		atLeast("read timeout", int64(c.ReadTimeout), 1),
+		atLeast("write timeout", int64(c.WriteTimeout), 1),
+		atLeast("request timeout", int64(c.RequestTimeout), 1),
+		atLeast("idle timeout", int64(c.IdleTimeout), 0),
+		atLeast("drain delay", int64(c.DrainDelay), 0),
+	)
+	if (c.TLSCertFile == "") != (c.TLSKeyFile == "") {
+		err = errors.Join(err, errors.New("redis protocol: TLS needs both a certificate file and a key file"))
+	}
+	return err
+}
+
+func atLeast(name string, value, least int64) error {
+	if value < least {
+		return fmt.Errorf("redis protocol: %s is %d, must be at least %d", name, value, least)
+	}
+	return nil
+}
+
+// withDefaults fills the fields whose default is an object.
+func (c Config) withDefaults() Config {
+	if c.Logger == nil {
+		c.Logger = slog.Default()
+	}
+	if c.Registerer == nil {
+		c.Registerer = prometheus.NewRegistry()
+	}
+	return c
+}
+
+// tls loads the certificate; nil without one.
+func (c Config) tls() (*tls.Config, error) {
+	if c.TLSCertFile == "" {
+		return nil, nil
+	}
+	pair, err := certfile.Load(c.TLSCertFile, c.TLSKeyFile, c.Logger)
+	if err != nil {
+		return nil, fmt.Errorf("redis protocol: %w", err)
+	}
+	return pair.Config(), nil
+}
+
+func (c Config) isTrusted(address netip.Addr) bool {
+	for _, p := range c.TrustedProxies {
+		if p.Contains(address) {
+			return true
+		}
+	}
+	return false
+}

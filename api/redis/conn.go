@@ -1,0 +1,171 @@
+package redis
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// conn is a client connection. Its fields belong to its goroutine unless noted.
+type conn struct {
+	server    *Server
+	id        int64
+	address   netip.Addr
+	createdAt time.Time
+	account   account
+	transport transport
+	in        resp.Reader
+	out       resp.Writer
+
+	ctx                context.Context // see requestContext
+	cancel             context.CancelFunc
+	loginBy, commandBy time.Time
+	closing            bool // no further command is executed
+
+	keyspace     session.Keyspace // nil before AUTH
+	app          *application     // nil before AUTH
+	credentials  credentials
+	failedLogins int
+
+	batch       batch
+	multi       *multi // nil outside MULTI
+	watches     watches
+	subscribing subscriptionRun
+	subscriber  *subscriber // nil without subscriptions
+
+	mu     sync.Mutex // held to write client, and by other goroutines to read it
+	client clientInfo
+}
+
+func newConn(s *Server, raw *connlimit.Conn) *conn {
+	now := time.Now()
+	c := &conn{
+		server: s, id: s.lastID.Add(1), createdAt: now, account: account{budget: &s.budget},
+		ctx: s.ctx, cancel: func() {}, loginBy: now.Add(s.config.LoginTimeout), client: clientInfo{protocol: 2},
+	}
+	if tcp, ok := raw.RemoteAddr().(*net.TCPAddr); ok {
+		c.address = tcp.AddrPort().Addr().Unmap()
+	}
+	c.transport = transport{raw: raw, socket: raw, account: &c.account, writeTimeout: s.config.WriteTimeout}
+	if s.tls != nil {
+		c.transport.socket = tls.Server(raw, s.tls)
+	}
+	c.in = resp.Reader{
+		In: bufio.NewReaderSize(c, resp.BufferSize), Reserve: c.reserve, MaxBytes: s.config.MaxCommandBytes,
+	}
+	c.out = resp.Writer{To: &c.transport}
+	return c
+}
+
+func (c *conn) serve() {
+	defer c.close()
+	for c.active() {
+		f, err := c.in.Next()
+		if err != nil {
+			if _, malformed := errors.AsType[resp.ProtocolError](err); malformed {
+				c.finishSubscribing()
+				c.reject(request{}, err)
+			}
+			break
+		}
+		c.commandBy = time.Time{}
+		c.dispatch(f)
+	}
+	c.flush()
+	if c.keyspace != nil {
+		c.logout()
+		c.transport.linger()
+	}
+}
+
+func (c *conn) close() {
+	if cause := recover(); cause != nil {
+		c.server.config.Logger.LogAttrs(c.ctx, slog.LevelError, "panic in a Redis connection; closing it",
+			slog.String("cause", fmt.Sprintf("%v\n%s", cause, debug.Stack())))
+	}
+	c.logout()
+	c.cancel()
+	c.account.release(c.account.used())
+	c.transport.socket.Close()
+}
+
+func (c *conn) active() bool { return !c.closing && c.transport.writeErr == nil }
+
+// interrupted reports whether the connection must close instead of waiting.
+func (c *conn) interrupted() bool {
+	return !c.active() || c.transport.readErr != nil || c.server.draining.Load()
+}
+
+// flush executes the batch, and sends all replies and messages.
+func (c *conn) flush() {
+	c.finishSubscribing()
+	c.executeBatch()
+	c.deliverMessages()
+	c.out.Flush()
+}
+
+// Read is the reader's source. It replies to all complete commands before it waits for input.
+func (c *conn) Read(p []byte) (int, error) {
+	if n := c.transport.take(p); n > 0 {
+		return n, nil
+	}
+	c.flush()
+	for deadline := c.readDeadline(); len(c.transport.ahead) > 0 || !c.interrupted(); c.flush() {
+		if n := c.transport.read(p, deadline); n > 0 {
+			return n, nil
+		}
+		if expired(deadline) {
+			return 0, os.ErrDeadlineExceeded
+		}
+	}
+	return 0, net.ErrClosed
+}
+
+func expired(deadline time.Time) bool { return !deadline.IsZero() && !time.Now().Before(deadline) }
+
+func (c *conn) readDeadline() time.Time {
+	switch config := &c.server.config; {
+	case c.keyspace == nil:
+		return c.loginBy
+	case c.in.InCommand:
+		if c.commandBy.IsZero() {
+			c.commandBy = time.Now().Add(config.ReadTimeout)
+		}
+		return c.commandBy
+	case config.IdleTimeout > 0 && c.subscriber == nil:
+		return time.Now().Add(config.IdleTimeout)
+	}
+	return time.Time{}
+}
+
+// reserve charges a part of a command. If necessary it frees memory by executing the batch.
+func (c *conn) reserve(bytes int) bool {
+	if c.account.reserve(bytes, essential) {
+		return true
+	}
+	c.executeBatch()
+	return c.account.reserve(bytes, essential)
+}
+
+// requestContext bounds a call of the service. Consecutive calls share a context, which saves a timer for each.
+func (c *conn) requestContext() context.Context {
+	timeout := c.server.config.RequestTimeout
+	if deadline, ok := c.ctx.Deadline(); !ok || time.Until(deadline) < timeout*9/10 {
+		c.cancel()
+		c.ctx, c.cancel = context.WithTimeout(c.server.ctx, timeout)
+	}
+	return c.ctx
+}

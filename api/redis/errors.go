@@ -1,0 +1,76 @@
+package redis
+
+import (
+	"errors"
+	"log/slog"
+
+	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const (
+	errNoAuth    keyspace.Error = "NOAUTH Authentication required."
+	errWrongPass keyspace.Error = "WRONGPASS invalid username-password pair or user is disabled."
+)
+
+// sendError writes an error reply, and reports the incidents of the connection layer.
+func (c *conn) sendError(err error) {
+	feature, unsupported := errors.AsType[unsupportedError](err)
+	_, isReply := errors.AsType[keyspace.Error](err)
+	_, malformed := errors.AsType[resp.ProtocolError](err)
+	switch {
+	case !unsupported && !isReply && !malformed:
+		c.sendServiceError(err)
+		return
+	case c.keyspace == nil:
+	case unsupported:
+		c.keyspace.Report(session.IncidentUnsupported, string(feature))
+		if _, logged := c.app.logged.LoadOrStore(feature, true); !logged {
+			c.server.config.Logger.LogAttrs(c.ctx, slog.LevelWarn, "an application sent an unsupported Redis command",
+				slog.String("application", c.app.name), slog.String("command", string(feature)))
+		}
+	case errors.Is(err, resp.ErrBuffersFull):
+		c.keyspace.Report(session.IncidentOutOfMemory, "connection buffers")
+	}
+	c.out.Reply(keyspace.Fail(err))
+}
+
+// sendServiceError chooses the code by how client libraries react. Measured with a server that fails a GET twice:
+//
+//	                     LOADING   TRYAGAIN, CLUSTERDOWN   closed without a reply
+//	go-redis 9.23.0      retries   retries                 retries
+//	redis-py 8.2.1       retries   fails                   retries
+//	ioredis 5.11.1       fails     fails                   retries
+//	node-redis, phpredis fail      fail                    fail
+//
+// If another node may succeed, the connection closes, and a load balancer sends the client there. Without a quorum the
+// reply is LOADING. An unknown outcome must not be retried, so it has a code that libraries do not know.
+func (c *conn) sendServiceError(err error) {
+	e, ok := errors.AsType[*session.Error](err)
+	if !ok {
+		e = &session.Error{Code: session.CodeInternal, Message: "internal error; see the log of the node"}
+	}
+	prefix, message := "ERR ", e.Message
+	if e.Field != "" {
+		message = e.Field + ": " + message
+	}
+	switch e.Code {
+	case session.CodeUnavailable:
+		c.closing = true
+		return
+	case session.CodeUnauthenticated, session.CodeCallerUnauthenticated:
+		c.revoke()
+		prefix, message = "", string(errNoAuth)
+	case session.CodeNoQuorum, session.CodeOverloaded, session.CodeTooStale, session.CodeIndexTimeout:
+		prefix = "LOADING Hydrastore is temporarily unavailable: "
+	case session.CodeOutcomeUnknown:
+		prefix = "OUTCOMEUNKNOWN "
+	case session.CodeTooLarge:
+		prefix = keyspace.CodeTooLarge + " "
+	case session.CodeInternal:
+		c.server.config.Logger.LogAttrs(c.ctx, slog.LevelError, "internal error in the Redis protocol",
+			slog.Any("cause", err))
+	}
+	c.out.Reply(keyspace.Fail(keyspace.Error(prefix + message)))
+}

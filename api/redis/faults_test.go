@@ -1,0 +1,102 @@
+package redis_test
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// faults passes calls to the real service, counts them, and injects failures and replication lag.
+type faults struct {
+	node         *nodetest.Server
+	opens, execs atomic.Int64
+	before       atomic.Pointer[func(context.Context) error]
+	lagging      atomic.Bool // events arrive only with the next Exec
+
+	mu       sync.Mutex
+	listener func(session.KeyspaceEvent)
+	delayed  []session.KeyspaceEvent
+}
+
+// fail makes Exec and Watch return err, unless it is nil.
+func (f *faults) fail(err error) { f.before.Store(new(func(context.Context) error { return err })) }
+
+// hold makes Exec and Watch wait until release is closed.
+func (f *faults) hold() (entered, release chan struct{}) {
+	entered, release = make(chan struct{}), make(chan struct{})
+	enter := sync.OnceFunc(func() { close(entered) })
+	f.before.Store(new(func(ctx context.Context) error {
+		enter()
+		select {
+		case <-release:
+			return nil
+		case <-ctx.Done():
+			return session.ErrNoQuorum()
+		}
+	}))
+	return entered, release
+}
+
+// inject delivers the delayed events, and then further ones.
+func (f *faults) inject(events ...session.KeyspaceEvent) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, e := range append(f.delayed, events...) {
+		f.listener(e)
+	}
+	f.delayed = nil
+}
+
+func (f *faults) check(ctx context.Context) error {
+	if before := f.before.Load(); before != nil {
+		return (*before)(ctx)
+	}
+	return nil
+}
+
+func (f *faults) OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error) {
+	f.opens.Add(1)
+	k, err := f.node.OpenKeyspace(ctx, c, name)
+	return faultyKeyspace{k, f}, err
+}
+
+type faultyKeyspace struct {
+	session.Keyspace
+	*faults
+}
+
+func (k faultyKeyspace) Clone() session.Keyspace { return faultyKeyspace{k.Keyspace.Clone(), k.faults} }
+
+func (k faultyKeyspace) Exec(ctx context.Context, pipeline []session.Transaction) []session.TransactionResult {
+	k.execs.Add(1)
+	if err := k.check(ctx); err != nil {
+		return []session.TransactionResult{{Err: err}}
+	}
+	k.inject()
+	return k.Keyspace.Exec(ctx, pipeline)
+}
+
+func (k faultyKeyspace) Watch(ctx context.Context, db int, keys []string) ([]session.Watch, error) {
+	if err := k.check(ctx); err != nil {
+		return nil, err
+	}
+	return k.Keyspace.Watch(ctx, db, keys)
+}
+
+func (k faultyKeyspace) Listen(listener func(session.KeyspaceEvent)) func() {
+	k.mu.Lock()
+	k.listener = listener
+	k.mu.Unlock()
+	return k.Keyspace.Listen(func(e session.KeyspaceEvent) {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if k.lagging.Load() {
+			k.delayed = append(k.delayed, e)
+		} else {
+			listener(e)
+		}
+	})
+}

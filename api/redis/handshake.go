@@ -1,0 +1,197 @@
+package redis
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func handshakeCommands() []command {
+	const always = beforeAuth | whileSubscribed | notQueued
+	return []command{
+		{name: "auth", arity: -2, flags: beforeAuth | notInMulti, run: (*conn).auth},
+		{name: "hello", arity: -1, flags: beforeAuth | notInMulti, run: (*conn).hello},
+		{name: "quit", arity: -1, flags: always, run: (*conn).quit},
+		{name: "reset", arity: 1, flags: always, run: (*conn).reset},
+		{name: "select", arity: 2, run: (*conn).selectDatabase},
+		{name: "ping", arity: -1, flags: whileSubscribed, run: (*conn).ping},
+		{name: "echo", arity: 2, run: (*conn).ping},
+	}
+}
+
+// redisVersion is the version by which libraries choose commands. 7.4 would promise the expiry of hash fields.
+const redisVersion = "7.2.0"
+
+// maxLoginAttempts closes a connection. Keys cannot be guessed; the limit raises the cost of a flood.
+const maxLoginAttempts = 3
+
+const errHelloAuth keyspace.Error = "NOAUTH HELLO must be called with the client already authenticated, otherwise " +
+	"the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol " +
+	"version at the same time"
+
+type credentials struct {
+	user string
+	key  session.Key
+}
+
+// hello implements HELLO [2|3 [AUTH user key] [SETNAME name]].
+func (c *conn) hello(r request) (_ keyspace.Reply, err error) {
+	protocol, name, args := c.client.protocol, c.client.name, r.args
+	if len(args) > 0 {
+		if protocol, err = keyspace.ParseInt(args[0]); err != nil {
+			err = keyspace.Error("ERR Protocol version is not an integer or out of range")
+		} else if protocol != 2 && protocol != 3 {
+			err = keyspace.Error("NOPROTO unsupported protocol version")
+		}
+		args = args[1:]
+	}
+	var login []string
+	for len(args) > 0 && err == nil {
+		switch option := keyword(args[0]); {
+		case option == "auth" && len(args) >= 3:
+			login, args = args[1:3], args[3:]
+		case option == "setname" && len(args) >= 2:
+			name, args, err = args[1], args[2:], validateLabel("Client names", args[1])
+		default:
+			err = keyspace.Error("ERR Syntax error in HELLO option '" + truncate(args[0], 20) + "'")
+		}
+	}
+	if err == nil && login != nil {
+		err = c.login(login[0], login[1])
+	}
+	if err == nil && c.keyspace == nil {
+		err = errHelloAuth
+	}
+	if err != nil {
+		return keyspace.Reply{}, err
+	}
+	c.updateClient(func(i *clientInfo) { i.protocol, i.name = protocol, name })
+	bulk := keyspace.Bulk
+	return keyspace.Map(
+		bulk("server"), bulk("redis"), bulk("version"), bulk(redisVersion), bulk("proto"), keyspace.Int(protocol),
+		bulk("id"), keyspace.Int(c.id), bulk("mode"), bulk("standalone"), bulk("role"), bulk("master"),
+		bulk("modules"), keyspace.Array(),
+	), nil
+}
+
+func (c *conn) auth(r request) (keyspace.Reply, error) {
+	switch len(r.args) {
+	case 1:
+		return keyspace.OK(), c.login("", r.args[0])
+	case 2:
+		return keyspace.OK(), c.login(r.args[0], r.args[1])
+	}
+	return keyspace.Reply{}, keyspace.ErrSyntax
+}
+
+func (c *conn) login(user, password string) error {
+	if user == "default" { // sent by libraries that were given no user name
+		user = ""
+	}
+	key, err := session.ParseKey(password)
+	if c.keyspace != nil && c.credentials == (credentials{user, key}) {
+		return nil // phpredis repeats AUTH whenever it reuses a connection
+	}
+	var opened session.Keyspace
+	if err == nil {
+		opened, err = c.server.service.OpenKeyspace(c.requestContext(), session.Call{Key: key, Address: c.address}, user)
+	}
+	switch session.CodeOf(err) {
+	case "":
+		watching := c.watches.held > 0 || c.watches.failed
+		c.revoke()
+		c.watches.failed = watching
+		c.keyspace, c.credentials, c.failedLogins = opened, credentials{user, key}, 0
+		c.app = c.server.application(opened.Application())
+		c.app.join(c)
+		c.account.assign(c.app)
+		c.in.Authenticated = true
+		c.transport.raw.SetInUse(true)
+	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeInvalid:
+		c.failedLogins++
+		c.closing = c.failedLogins >= maxLoginAttempts
+		c.server.metrics.wrongKeys.Inc()
+		if skipped, ok := c.server.wrongKeys.allow(); ok {
+			c.server.config.Logger.LogAttrs(c.ctx, slog.LevelWarn, "an application has a key that is not valid",
+				slog.String("client_ip", c.address.String()), slog.Uint64("others_since_last_line", skipped))
+		}
+		return errWrongPass
+	}
+	return err
+}
+
+// revoke is a logout that the client does not expect. A subscriber would not notice it, so its connection closes.
+func (c *conn) revoke() {
+	c.closing = c.closing || c.subscriber != nil
+	c.logout()
+}
+
+// logout releases all state that belongs to the application.
+func (c *conn) logout() {
+	if c.keyspace == nil {
+		return
+	}
+	c.endTransaction()
+	c.dropSubscriptions()
+	c.app.leave(c)
+	c.keyspace, c.app, c.in.Authenticated = nil, nil, false
+	c.loginBy = time.Now().Add(c.server.config.LoginTimeout)
+	c.transport.raw.SetInUse(false)
+}
+
+func (c *conn) quit(request) (keyspace.Reply, error) {
+	c.closing = true
+	return keyspace.OK(), nil
+}
+
+func (c *conn) reset(request) (keyspace.Reply, error) {
+	c.logout()
+	c.updateClient(func(i *clientInfo) { i.protocol, i.db, i.name = 2, 0, "" })
+	return keyspace.Status("RESET"), nil
+}
+
+func parseDatabase(arg string) (int, error) {
+	db, err := keyspace.ParseInt(arg)
+	if err == nil && (db < 0 || db >= keyspace.Databases) {
+		err = keyspace.ErrDatabase
+	}
+	return int(db), err
+}
+
+func (c *conn) selectDatabase(r request) (keyspace.Reply, error) {
+	db, err := parseDatabase(r.args[0])
+	if err == nil {
+		c.updateClient(func(i *clientInfo) { i.db = db })
+	}
+	return keyspace.OK(), err
+}
+
+// ping implements PING and ECHO, which need no transaction and therefore no quorum.
+func (c *conn) ping(r request) (keyspace.Reply, error) {
+	reply, err := keyspace.Lookup("ping").Run(nil, r.args)
+	if c.subscriber != nil && !c.out.RESP3 {
+		reply = keyspace.Array(bulks("pong", append(r.args, "")[0])...)
+	}
+	return reply, err
+}
+
+// logLimiter keeps unauthenticated peers from filling the log.
+type logLimiter struct {
+	nextMS  atomic.Int64
+	skipped atomic.Uint64
+}
+
+const logInterval = 10 * time.Second
+
+// allow permits one line per logInterval, and returns the number of lines that were skipped before it.
+func (l *logLimiter) allow() (skipped uint64, ok bool) {
+	now, next := time.Now().UnixMilli(), l.nextMS.Load()
+	if now < next || !l.nextMS.CompareAndSwap(next, now+logInterval.Milliseconds()) {
+		l.skipped.Add(1)
+		return 0, false
+	}
+	return l.skipped.Swap(0), true
+}

@@ -1,0 +1,134 @@
+package redis
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// infoCommands describe the server. To a client every node is a standalone primary without Redis replicas, whose slow
+// log and latency monitor are disabled.
+func infoCommands() []command {
+	none := constant(keyspace.Array())
+	noCluster := constant(keyspace.Fail(keyspace.Error("ERR This instance has cluster support disabled")))
+	return []command{
+		{name: "info", arity: -1, run: (*conn).info},
+		{name: "role", arity: 1, run: constant(keyspace.Array(keyspace.Bulk("master"), keyspace.Int(0), keyspace.Array()))},
+		{name: "wait", arity: 3, run: (*conn).wait},
+		{name: "cluster", arity: -2, run: noCluster},
+		{name: "readonly", arity: 1, run: noCluster},
+		{name: "readwrite", arity: 1, run: noCluster},
+		{name: "latency", arity: -2},
+		{name: "latency|histogram", arity: -2, run: constant(keyspace.Map())},
+		{name: "latency|latest", arity: 2, run: none},
+		{name: "module", arity: -2},
+		{name: "module|list", arity: 2, run: none},
+		{name: "slowlog", arity: -2},
+		{name: "slowlog|get", arity: -2, run: none},
+		{name: "slowlog|len", arity: 2, run: constant(keyspace.Int(0))},
+	}
+}
+
+// wait never blocks: a quorum has every acknowledged write already.
+func (c *conn) wait(r request) (keyspace.Reply, error) {
+	_, replicasErr := keyspace.ParseInt(r.args[0])
+	timeout, err := keyspace.ParseInt(r.args[1])
+	if err != nil {
+		err = keyspace.Error("ERR timeout is not an integer or out of range")
+	} else if timeout < 0 {
+		err = keyspace.Error("ERR timeout is negative")
+	}
+	return keyspace.Int(0), cmp.Or(replicasErr, err)
+}
+
+type infoSection struct {
+	title  string
+	fields []any // alternating names and values
+}
+
+// info needs no quorum, because libraries send it when they connect.
+func (c *conn) info(r request) (keyspace.Reply, error) {
+	var sections []string
+	for _, section := range c.infoSections() {
+		selectors := []string{keyword(section.title), "default", "all", "everything"}
+		selects := func(arg string) bool { return slices.Contains(selectors, keyword(arg)) }
+		if len(r.args) > 0 && !slices.ContainsFunc(r.args, selects) {
+			continue
+		}
+		text := []byte("# " + section.title + "\r\n")
+		for field := range slices.Chunk(section.fields, 2) {
+			text = fmt.Appendf(text, "%v:%v\r\n", field[0], field[1])
+		}
+		sections = append(sections, string(text))
+	}
+	return verbatim(strings.Join(sections, "\r\n")), nil
+}
+
+// infoSections has the application's memory and keys in the cluster, and its clients and commands at this node.
+func (c *conn) infoSections() []infoSection {
+	app := c.keyspace.Application()
+	uptime := int64(time.Since(c.server.startedAt).Seconds())
+	_, port, _ := net.SplitHostPort(c.transport.raw.LocalAddr().String())
+	var evicted int64
+	for _, incident := range app.Usage.Incidents {
+		if incident.Kind == session.IncidentEvicted {
+			evicted += incident.Count
+		}
+	}
+	var databases []any
+	for db, usage := range app.Usage.Databases {
+		if usage.Keys > 0 { // parsers require avg_ttl, for which 0 means unknown
+			counts := fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", usage.Keys, usage.Expiring)
+			databases = append(databases, "db"+strconv.Itoa(db), counts)
+		}
+	}
+	return []infoSection{
+		{"Server", []any{
+			"redis_version", redisVersion, "server_name", "hydrastore", "redis_mode", "standalone",
+			"os", runtime.GOOS, // without it Redisson assumes Windows, and misreads the lengths from struct.pack
+			"arch_bits", strconv.IntSize, "tcp_port", port, "uptime_in_seconds", uptime, "uptime_in_days", uptime / 86400,
+		}},
+		{"Clients", []any{
+			"connected_clients", c.app.connectionCount(), "maxclients", c.server.config.MaxConnections,
+			"blocked_clients", c.app.blocked.Load(),
+		}},
+		{"Memory", []any{
+			"used_memory", app.Usage.MemoryBytes, "used_memory_human", humanBytes(app.Usage.MemoryBytes),
+			"maxmemory", app.Usage.QuotaBytes, "maxmemory_human", humanBytes(app.Usage.QuotaBytes),
+			"maxmemory_policy", maxmemoryPolicy(app), "hydrastore_eviction", cmp.Or(app.Eviction, session.EvictAnonymous),
+		}},
+		{"Persistence", []any{"loading", 0}},
+		{"Stats", []any{
+			"total_connections_received", c.app.logins.Load(), "total_commands_processed", c.app.commands.Load(),
+			"evicted_keys", evicted,
+		}},
+		{"Replication", []any{"role", "master", "connected_slaves", 0}},
+		{"Cluster", []any{"cluster_enabled", 0}},
+		{"Keyspace", databases},
+	}
+}
+
+// maxmemoryPolicy returns the policy for plain keys. Job queues read it to verify that their data is never evicted.
+func maxmemoryPolicy(app session.Application) session.Eviction {
+	if app.Eviction == session.EvictVolatileTTL {
+		return app.Eviction
+	}
+	return session.EvictNothing
+}
+
+func humanBytes(n int64) string {
+	for i, unit := range "TGMK" {
+		if size := int64(1) << (40 - 10*i); n >= size {
+			return fmt.Sprintf("%.2f%c", float64(n)/float64(size), unit)
+		}
+	}
+	return fmt.Sprintf("%dB", n)
+}

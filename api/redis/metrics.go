@@ -1,0 +1,67 @@
+package redis
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+)
+
+// metrics of one server. Labels have the names of supported commands only.
+type metrics struct {
+	commands  *prometheus.CounterVec
+	duration  prometheus.Histogram
+	unknown   prometheus.Counter
+	wrongKeys prometheus.Counter
+
+	closedSubscribers *prometheus.CounterVec
+}
+
+func newMetrics(r prometheus.Registerer, connections *connlimit.Set, b *budget) (*metrics, error) {
+	m := &metrics{
+		commands: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "hydrastore_redis_commands_total", Help: "Commands of the Redis protocol, by name and result (ok or error).",
+		}, []string{"command", "result"}),
+		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "hydrastore_redis_batch_duration_seconds",
+			Help: "Time from the arrival of commands to their answers; a pipeline counts once.",
+			Buckets: []float64{
+				.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10,
+			},
+		}),
+		unknown: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "hydrastore_redis_unknown_commands_total", Help: "Commands that are unknown or not supported.",
+		}),
+		wrongKeys: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "hydrastore_redis_wrong_keys_total", Help: "AUTH and HELLO with a key that opens no application.",
+		}),
+		closedSubscribers: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "hydrastore_redis_subscribers_closed_total",
+			Help: "Subscribers that were disconnected, by reason: overflow, gap (snapshot or restore), no_quorum, revoked.",
+		}, []string{"reason"}),
+	}
+	for _, result := range []string{"ok", "error"} { // other commands get their series when they are first used
+		m.commands.WithLabelValues("get", result)
+	}
+	for _, reason := range []string{closedOverflow, closedGap, closedNoQuorum, closedRevoked} {
+		m.closedSubscribers.WithLabelValues(reason)
+	}
+	for _, c := range []prometheus.Collector{
+		m.commands, m.duration, m.unknown, m.wrongKeys, m.closedSubscribers,
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "hydrastore_redis_buffer_bytes",
+			Help: "Memory that connections hold for commands, transactions, subscriptions and unsent replies.",
+		}, func() float64 { return float64(b.used()) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "hydrastore_redis_connections", Help: "Open connections of the Redis protocol.",
+		}, func() float64 { return float64(connections.Stats().Open) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "hydrastore_redis_connections_refused_total",
+			Help: "Connections that were closed, because a limit of connections was reached.",
+		}, func() float64 { s := connections.Stats(); return float64(s.Refused + s.Closed) }),
+	} {
+		if err := r.Register(c); err != nil {
+			return nil, err
+		}
+	}
+	return m, nil
+}

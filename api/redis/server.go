@@ -1,0 +1,159 @@
+package redis
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/socket"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Service is the part of [session.Applications] that a Server needs.
+type Service interface {
+	OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error)
+}
+
+// Server serves the Redis protocol for one node. Its methods are safe for concurrent use.
+type Server struct {
+	config      Config
+	service     Service
+	tls         *tls.Config // nil = none
+	commands    commandTable
+	metrics     *metrics
+	connections *connlimit.Set
+	budget      budget
+	wrongKeys   logLimiter
+	startedAt   time.Time
+	lastID      atomic.Int64
+
+	ctx      context.Context // of all calls; it ends when Shutdown gives up
+	cut      context.CancelFunc
+	draining atomic.Bool
+	running  sync.WaitGroup
+
+	mu           sync.Mutex
+	listeners    []net.Listener
+	conns        map[*conn]struct{}
+	applications map[string]*application
+}
+
+// New returns a server. It neither listens nor starts anything.
+func New(config Config, service Service) (*Server, error) {
+	if err := config.Validate(); err != nil {
+		return nil, err
+	}
+	s := &Server{
+		config: config.withDefaults(), service: service, commands: newCommandTable(), startedAt: time.Now(),
+		conns: map[*conn]struct{}{}, applications: map[string]*application{}, budget: budget{max: config.MaxHeldBytes},
+	}
+	s.ctx, s.cut = context.WithCancel(context.Background())
+	var err error
+	if s.tls, err = s.config.tls(); err != nil {
+		return nil, err
+	}
+	s.connections = connlimit.New(connlimit.Limits{
+		Total: s.config.MaxConnections, PerSite: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrusted,
+	})
+	if s.metrics, err = newMetrics(s.config.Registerer, s.connections, &s.budget); err != nil {
+		return nil, fmt.Errorf("register the metrics of the Redis protocol: %w", err)
+	}
+	return s, nil
+}
+
+// acceptPause is how long Serve waits after a connection could not be accepted, such as for want of file descriptors.
+const acceptPause = 50 * time.Millisecond
+
+// Serve answers on l until Shutdown, then returns nil. It closes l.
+func (s *Server) Serve(l net.Listener) error {
+	defer l.Close()
+	s.mu.Lock()
+	s.listeners = append(s.listeners, l)
+	s.mu.Unlock()
+	for !s.draining.Load() {
+		raw, err := l.Accept()
+		switch {
+		case err == nil:
+			if limited := s.connections.Add(socket.New(raw)); limited != nil {
+				s.start(limited)
+			}
+		case s.draining.Load():
+		case errors.Is(err, net.ErrClosed):
+			return fmt.Errorf("serve the Redis protocol: %w", err)
+		default:
+			select {
+			case <-time.After(acceptPause):
+			case <-s.ctx.Done():
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Server) start(limited *connlimit.Conn) {
+	c := newConn(s, limited)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.draining.Load() {
+		_ = limited.Close()
+		return
+	}
+	s.conns[c] = struct{}{}
+	s.running.Go(func() {
+		c.serve()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.conns, c)
+	})
+}
+
+// Shutdown keeps serving for DrainDelay, so that load balancers can react. Then it stops accepting connections,
+// finishes the commands that have arrived, and closes each connection after its last reply. Blocked commands get no
+// reply. If ctx ends first, Shutdown aborts the remaining connections and returns an error.
+func (s *Server) Shutdown(ctx context.Context) error {
+	delay := time.NewTimer(s.config.DrainDelay)
+	defer delay.Stop()
+	select {
+	case <-delay.C:
+	case <-ctx.Done():
+	}
+	s.stop()
+	finished := make(chan struct{})
+	go func() {
+		s.running.Wait()
+		close(finished)
+	}()
+	defer s.cut()
+	select {
+	case <-finished:
+		return nil
+	case <-ctx.Done():
+	}
+	s.cut()
+	s.mu.Lock()
+	for c := range s.conns {
+		c.transport.abort()
+	}
+	s.mu.Unlock()
+	<-finished
+	return fmt.Errorf("finish the commands of the Redis protocol: %w", ctx.Err())
+}
+
+// stop closes the listeners and wakes connections that wait for their clients.
+func (s *Server) stop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.draining.Store(true)
+	for _, l := range s.listeners {
+		_ = l.Close()
+	}
+	for c := range s.conns {
+		c.transport.wake()
+	}
+}

@@ -1,0 +1,87 @@
+package redis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func settingCommands() []command {
+	return []command{
+		{name: "config", arity: -2},
+		{name: "config|get", arity: -3, prepare: prepareConfigGet, run: (*conn).configGet},
+		{name: "config|set", arity: -4, prepare: prepareConfigSet, run: (*conn).configSet},
+	}
+}
+
+func matchesSetting(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(p string) bool { return keyspace.Match(strings.ToLower(p), name) })
+}
+
+func prepareConfigGet(patterns []string) []session.Command {
+	if !matchesSetting(patterns, keyspace.NotifySetting) {
+		return nil
+	}
+	return []session.Command{systemCommand("get", keyspace.NotifySetting)}
+}
+
+// configGet has the settings of Redis that have an equivalent here.
+func (c *conn) configGet(r request) (keyspace.Reply, error) {
+	app, config := c.keyspace.Application(), &c.server.config
+	var pairs []string
+	for _, setting := range []struct {
+		name  string
+		value any
+	}{
+		{"cluster-enabled", "no"}, {"databases", keyspace.Databases}, {"latency-monitor-threshold", 0},
+		{"latency-tracking", "no"}, {"maxclients", config.MaxConnections}, {"maxmemory", app.Usage.QuotaBytes},
+		{"maxmemory-policy", maxmemoryPolicy(app)}, {"slowlog-log-slower-than", -1},
+		{"timeout", int64(config.IdleTimeout.Seconds())},
+	} {
+		if matchesSetting(r.args, setting.name) {
+			pairs = append(pairs, setting.name, fmt.Sprint(setting.value))
+		}
+	}
+	if len(r.prepared) > 0 {
+		pairs = append(pairs, keyspace.NotifySetting, r.prepared[0].Str)
+	}
+	return keyspace.Map(bulks(pairs...)...), nil
+}
+
+func prepareConfigSet(args []string) []session.Command {
+	switch classes, err := parseConfigSet(args); {
+	case err != nil:
+		return nil
+	case classes == "":
+		return []session.Command{systemCommand("del", keyspace.NotifySetting)}
+	default:
+		return []session.Command{systemCommand("set", keyspace.NotifySetting, classes)}
+	}
+}
+
+func (c *conn) configSet(r request) (keyspace.Reply, error) {
+	_, err := parseConfigSet(r.args)
+	return keyspace.OK(), err
+}
+
+// parseConfigSet returns the canonical value of notify-keyspace-events, the only setting that clients can change.
+func parseConfigSet(args []string) (string, error) {
+	const all, others, unsupported = "g$lshzxetda", "nKE", "mocSTIV" // in the order in which Redis prints them
+	switch {
+	case len(args)%2 != 0:
+		return "", keyspace.ErrSyntax
+	case len(args) > 2 || keyword(args[0]) != keyspace.NotifySetting:
+		return "", unsupportedError("CONFIG SET (except " + keyspace.NotifySetting + ")")
+	case strings.Trim(args[1], "A"+all+others+unsupported) != "":
+		return "", keyspace.Error("ERR CONFIG SET failed (possibly related to argument '" + keyspace.NotifySetting +
+			"') - Invalid event class character. Use 'A" + all + others + "'.")
+	case strings.ContainsAny(args[1], unsupported):
+		return "", unsupportedError("a keyspace event class of " + unsupported)
+	}
+	requested := strings.Replace(args[1], "A", all, 1)
+	classes := slices.DeleteFunc([]rune(all+others), func(r rune) bool { return !strings.ContainsRune(requested, r) })
+	return strings.Replace(string(classes), all, "A", 1), nil
+}

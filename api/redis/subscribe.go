@@ -1,0 +1,220 @@
+package redis
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func subscriptionCommands() []command {
+	const mode = whileSubscribed | notInMulti
+	return []command{
+		{name: "subscribe", arity: -2, flags: mode, handle: merged(channelTopic.subscribe)},
+		{name: "psubscribe", arity: -2, flags: mode, handle: merged(patternTopic.subscribe)},
+		{name: "unsubscribe", arity: -1, flags: mode, handle: merged(channelTopic.unsubscribe)},
+		{name: "punsubscribe", arity: -1, flags: mode, handle: merged(patternTopic.unsubscribe)},
+	}
+}
+
+// subscriptionRun is a sequence of equal subscription commands that run as one, with one write to the log. Celery
+// sends a SUBSCRIBE for each task without waiting for the reply, and misses results if the connection falls behind.
+type subscriptionRun struct {
+	request  // with the arguments of all
+	requests int
+	execute  func(*conn, subscriptionRun)
+}
+
+func merged(execute func(*conn, subscriptionRun)) func(*conn, request) {
+	return func(c *conn, r request) {
+		run := &c.subscribing
+		run.command, run.execute, run.args = r.command, execute, append(run.args, r.args...)
+		if run.requests, run.held = run.requests+1, run.held+r.held; !run.continuesWith(r) {
+			c.finishSubscribing()
+		}
+	}
+}
+
+func (run *subscriptionRun) continuesWith(r request) bool {
+	return r.command == run.command && len(r.args) > 0 && len(run.args) < maxBatchJobs &&
+		subscriptionBytes(r.args) <= maxTopicBytes
+}
+
+func (c *conn) finishSubscribing() {
+	run := c.subscribing
+	if c.subscribing = (subscriptionRun{}); run.requests > 0 && c.keyspace != nil {
+		run.execute(c, run)
+	}
+}
+
+const (
+	// subscriptionOverhead covers the map entries of a subscription in the subscriber, the broker and the registry.
+	subscriptionOverhead = 384
+	maxTopicBytes        = 16 << 10
+
+	errTopicTooLarge keyspace.Error = keyspace.CodeTooLarge + " a channel or pattern cannot exceed 16 KiB"
+)
+
+func subscriptionBytes(names []string) (size int) {
+	for _, name := range names {
+		size += subscriptionOverhead + len(name)
+	}
+	return size
+}
+
+// changes returns the distinct names whose subscription a command adds (delta 1) or removes (delta -1), and the number
+// of subscriptions after each argument.
+func (c *conn) changes(kind topicKind, names []string, delta int) (changed []string, counts []int) {
+	if c.subscriber == nil {
+		c.subscriber = &subscriber{
+			hub: c.hub(), keyspace: c.keyspace, transport: &c.transport, topics: [topicKinds]map[string]bool{{}, {}},
+		}
+	}
+	seen := map[string]bool{}
+	for _, name := range names {
+		if !seen[name] && c.subscriber.topics[kind][name] == (delta < 0) {
+			seen[name], changed = true, append(changed, name)
+		}
+		counts = append(counts, c.subscriber.count()+delta*len(changed))
+	}
+	return changed, counts
+}
+
+func (kind topicKind) subscribe(c *conn, r subscriptionRun) {
+	added, counts := c.changes(kind, r.args, 1)
+	if err := c.addSubscriptions(kind, added); err != nil {
+		for range r.requests {
+			c.respond(r.request, keyspace.Reply{}, err)
+			r.held = 0
+		}
+	} else {
+		c.confirm(r, bulks(r.args...), counts)
+	}
+	c.subscriptionsChanged()
+}
+
+// addSubscriptions takes three steps, so that each subscriber that PUBLISH counts receives the message:
+//
+//  1. This node applies all acknowledged messages, which the subscriber must not receive.
+//  2. The mailbox starts to fill.
+//  3. The cluster counts the subscriptions.
+func (c *conn) addSubscriptions(kind topicKind, names []string) error {
+	s := c.subscriber
+	if slices.ContainsFunc(names, func(name string) bool { return len(name) > maxTopicBytes }) {
+		c.keyspace.Report(session.IncidentTooLarge, "SUBSCRIBE")
+		return errTopicTooLarge
+	}
+	if err := s.registry.catchUp(c.requestContext(), c.keyspace); err != nil {
+		return err
+	}
+	if !c.account.reserve(subscriptionBytes(names), essential) {
+		return resp.ErrBuffersFull
+	}
+	s.broker.add(s, kind, names)
+	s.registry.adjust(kind, names, 1)
+	err := s.registry.store(c.requestContext(), c.keyspace)
+	if err != nil {
+		s.registry.adjust(kind, names, -1)
+		c.removeSubscriptions(kind, names)
+		s.drain(func(d delivery) {
+			if s.topics[d.kind][d.topic] {
+				c.sendMessage(d)
+			}
+		})
+	}
+	return err
+}
+
+// unsubscribe reverses the steps of addSubscriptions. It succeeds without a quorum, too: the registry is then corrected
+// by its next renewal or expires.
+func (kind topicKind) unsubscribe(c *conn, r subscriptionRun) {
+	names := r.args
+	if len(names) == 0 && c.subscriber != nil {
+		names = slices.Sorted(maps.Keys(c.subscriber.topics[kind]))
+	}
+	removed, counts := c.changes(kind, names, -1)
+	if s := c.subscriber; len(removed) > 0 {
+		s.registry.adjust(kind, removed, -1)
+		if s.registry.store(c.requestContext(), c.keyspace) == nil {
+			_ = s.registry.catchUp(c.requestContext(), c.keyspace)
+		}
+		c.removeSubscriptions(kind, removed)
+		c.deliverMessages()
+	}
+	if len(names) == 0 {
+		c.confirm(r, []keyspace.Reply{{}}, []int{c.subscriber.count()})
+	} else {
+		c.confirm(r, bulks(names...), counts)
+	}
+	c.subscriptionsChanged()
+}
+
+func (c *conn) removeSubscriptions(kind topicKind, names []string) {
+	c.subscriber.broker.remove(c.subscriber, kind, names)
+	c.account.release(subscriptionBytes(names))
+}
+
+// dropSubscriptions ends all subscriptions without replies.
+func (c *conn) dropSubscriptions() {
+	s := c.subscriber
+	if s == nil {
+		return
+	}
+	for kind := range topicKinds {
+		names := slices.Collect(maps.Keys(s.topics[kind]))
+		s.registry.adjust(kind, names, -1)
+		c.removeSubscriptions(kind, names)
+	}
+	s.drain(func(delivery) {})
+	c.subscriptionsChanged()
+	_ = s.registry.store(c.requestContext(), c.keyspace) // see unsubscribe
+}
+
+func (c *conn) subscriptionsChanged() {
+	s := c.subscriber
+	c.updateClient(func(i *clientInfo) {
+		i.channels, i.patterns = len(s.topics[channelTopic]), len(s.topics[patternTopic])
+	})
+	if s.count() == 0 {
+		c.subscriber = nil
+	}
+}
+
+func (c *conn) confirm(r subscriptionRun, names []keyspace.Reply, counts []int) {
+	for i, name := range names {
+		c.push(keyspace.Bulk(r.command.name), name, keyspace.Int(counts[i]))
+	}
+	for range r.requests {
+		c.count(r.command, "ok")
+	}
+	c.account.release(r.held)
+}
+
+// deliverMessages writes the messages that this node has applied.
+func (c *conn) deliverMessages() {
+	if s := c.subscriber; s != nil && c.active() {
+		s.broker.route()
+		checked := false
+		s.drain(func(d delivery) {
+			if !checked && !c.keyspace.Authorized() { // after taking the messages, so that none follows the revocation
+				s.disconnect(closedRevoked)
+			}
+			checked = true
+			c.sendMessage(d)
+		})
+	}
+}
+
+func (c *conn) sendMessage(d delivery) {
+	if d.kind == patternTopic {
+		c.push(bulks("pmessage", d.topic, d.channel, d.payload)...)
+	} else {
+		c.push(bulks("message", d.channel, d.payload)...)
+	}
+}
+
+func (c *conn) push(elems ...keyspace.Reply) {
+	c.out.Reply(keyspace.Reply{Kind: keyspace.KindPush, Elems: elems})
+}

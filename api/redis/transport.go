@@ -1,0 +1,161 @@
+package redis
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/connlimit"
+)
+
+const (
+	// largeChunk is the size of reads while a client sends more than resp.BufferSize at once.
+	largeChunk = 64 << 10
+	// smallChunk is the size of reads while a client is blocked, and normally sends nothing.
+	smallChunk    = 512
+	chunkOverhead = 48
+	// stallDelay is how long a write may take before read-ahead starts.
+	stallDelay = 5 * time.Millisecond
+	// lingerTimeout is how long a client may take to read its last replies.
+	lingerTimeout = time.Second
+)
+
+var largeChunks = sync.Pool{New: func() any { return new([largeChunk]byte) }}
+
+// transport is a socket with interruptible reads and read-ahead. Other goroutines may call only wake and abort.
+type transport struct {
+	raw          *connlimit.Conn
+	socket       net.Conn // raw, or TLS over it
+	account      *account
+	writeTimeout time.Duration
+	writeBy      time.Time // replaces writeTimeout if set
+
+	ahead             [][]byte // received, but not parsed yet
+	streaming         bool     // the last read filled its buffer
+	readErr, writeErr error
+	woken             atomic.Bool
+
+	stall     *time.Timer // runs readWhileWriting
+	writing   atomic.Bool
+	stallDone chan struct{}
+}
+
+// wake makes the current or next read return early.
+func (t *transport) wake() {
+	t.woken.Store(true)
+	t.raw.SetReadDeadline(time.Unix(1, 0))
+}
+
+func (t *transport) abort() { _ = t.raw.Close() }
+
+// receive reads from the socket once. It returns 0 after the deadline, a wake or an error.
+func (t *transport) receive(p []byte, deadline time.Time) int {
+	t.raw.SetReadDeadline(deadline)
+	if t.readErr != nil || t.woken.Swap(false) { // checked after setting the deadline, which undoes that of wake
+		return 0
+	}
+	n, err := t.socket.Read(p)
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.readErr = err
+	}
+	t.streaming = n == len(p)
+	return n
+}
+
+// readAhead receives once and keeps the data for take. It returns false if the budget does not allow that.
+func (t *transport) readAhead(scratch []byte, deadline time.Time) bool {
+	unused := len(scratch) + chunkOverhead
+	if !t.account.reserve(unused, buffering) {
+		return false
+	}
+	if n := t.receive(scratch, deadline); n > 0 {
+		t.ahead = append(t.ahead, bytes.Clone(scratch[:n]))
+		unused -= n + chunkOverhead
+	}
+	t.account.release(unused)
+	return true
+}
+
+func (t *transport) readLargeChunk(deadline time.Time) bool {
+	scratch := largeChunks.Get().(*[largeChunk]byte)
+	defer largeChunks.Put(scratch)
+	return t.readAhead(scratch[:], deadline)
+}
+
+// take moves data that was read ahead to p.
+func (t *transport) take(p []byte) int {
+	if len(t.ahead) == 0 {
+		t.ahead = nil
+		return 0
+	}
+	n := copy(p, t.ahead[0])
+	t.account.release(n)
+	if t.ahead[0] = t.ahead[0][n:]; len(t.ahead[0]) == 0 {
+		t.ahead[0], t.ahead = nil, t.ahead[1:]
+		t.account.release(chunkOverhead)
+	}
+	return n
+}
+
+// read returns the next input, or 0 as receive does.
+func (t *transport) read(p []byte, deadline time.Time) int {
+	if len(t.ahead) > 0 || t.streaming && t.readLargeChunk(deadline) {
+		return t.take(p)
+	}
+	return t.receive(p, deadline)
+}
+
+// Write implements io.Writer. Its first error is final.
+func (t *transport) Write(p []byte) (n int, _ error) {
+	if t.writeErr != nil {
+		return 0, t.writeErr
+	}
+	deadline := t.writeBy
+	if deadline.IsZero() {
+		deadline = time.Now().Add(t.writeTimeout)
+	}
+	t.raw.SetWriteDeadline(deadline)
+	t.writing.Store(true)
+	if t.stall == nil {
+		t.stallDone = make(chan struct{})
+		t.stall = time.AfterFunc(stallDelay, t.readWhileWriting)
+	} else {
+		t.stall.Reset(stallDelay)
+	}
+	n, t.writeErr = t.socket.Write(p)
+	t.writing.Store(false)
+	if !t.stall.Stop() {
+		t.wake()
+		<-t.stallDone
+		t.wake() // in case the read-ahead consumed another goroutine's wake
+	}
+	return n, t.writeErr
+}
+
+func (t *transport) readWhileWriting() {
+	for ok := true; ok && t.writing.Load() && t.readErr == nil; {
+		ok = t.readLargeChunk(time.Time{})
+	}
+	t.stallDone <- struct{}{}
+}
+
+// linger lets the last replies arrive: closing a socket with unread input would reset it and discard them.
+func (t *transport) linger() {
+	half, ok := t.raw.Conn.(interface{ CloseWrite() error })
+	if !ok || t.writeErr != nil || t.readErr != nil {
+		return
+	}
+	if secured, ok := t.socket.(*tls.Conn); ok {
+		_ = secured.CloseWrite()
+	}
+	if half.CloseWrite() == nil {
+		t.raw.SetReadDeadline(time.Now().Add(lingerTimeout))
+		_, _ = io.CopyN(io.Discard, t.raw.Conn, 1<<20)
+	}
+}

@@ -1,0 +1,100 @@
+package rest
+
+import (
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func (h *Handler) listApplications(c echo.Context, call session.Call) error {
+	all, meta, err := h.Service.ListApplications(c.Request().Context(), call)
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, meta, apiv1.FromApplications(all))
+}
+
+func (h *Handler) createApplication(c echo.Context, call session.Call) error {
+	body, err := readJSON[apiv1.NewApplication](h, c, call)
+	if err != nil {
+		return err
+	}
+	created, err := h.Service.CreateApplication(c.Request().Context(), call, body.ToDomain())
+	if err != nil {
+		return err
+	}
+	c.Response().Header().Set(echo.HeaderLocation, "/v1/applications/"+url.PathEscape(created.Name))
+	return h.writeIssuedApplication(c, &call, created)
+}
+
+func (h *Handler) getApplication(c echo.Context, call session.Call, name string) error {
+	a, meta, err := h.Service.GetApplication(c.Request().Context(), call, name)
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, meta, apiv1.FromApplication(a))
+}
+
+func (h *Handler) updateApplication(c echo.Context, call session.Call, name string) error {
+	change, err := readJSON[apiv1.ApplicationChange](h, c, call)
+	if err != nil {
+		return err
+	}
+	a, _, err := h.Service.GetApplication(c.Request().Context(), call, name)
+	if err != nil {
+		return err
+	}
+	a, meta, err := h.Service.UpdateApplication(c.Request().Context(), call, change.Apply(a))
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, meta, apiv1.FromApplication(a))
+}
+
+func (h *Handler) deleteApplication(c echo.Context, call session.Call, name string) error {
+	revoked, err := h.Service.DeleteApplication(c.Request().Context(), call, name)
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, revoked.Meta, apiv1.FromRevoked(revoked))
+}
+
+func (h *Handler) issueApplicationKey(c echo.Context, call session.Call, name string) error {
+	issued, err := h.Service.IssueApplicationKey(c.Request().Context(), call, name)
+	if err != nil {
+		return err
+	}
+	return h.writeIssuedApplication(c, &call, issued)
+}
+
+func (h *Handler) writeIssuedApplication(c echo.Context, call *session.Call, a session.NewApplication) error {
+	setMeta(c, call, a.Meta)
+	a.Address = h.redisAddress(c, a)
+	return h.writeJSON(c, http.StatusCreated, apiv1.FromIssuedApplication(a))
+}
+
+// redisAddress returns the URL for an application's session library; "" if the Redis protocol is off. It uses the host
+// of the request, which the caller can reach.
+func (h *Handler) redisAddress(c echo.Context, a session.NewApplication) string {
+	if h.RedisPort == 0 {
+		return ""
+	}
+	host := (&url.URL{Host: c.Request().Host}).Hostname()
+	if h.Operator {
+		host = h.OperatorHost
+	}
+	address := url.URL{
+		Scheme: "redis", User: url.UserPassword(a.Name, a.Key.Reveal()),
+		Host: net.JoinHostPort(host, strconv.Itoa(h.RedisPort)),
+	}
+	if h.RedisTLS {
+		address.Scheme = "rediss"
+	}
+	return address.String()
+}

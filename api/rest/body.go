@@ -1,0 +1,88 @@
+package rest
+
+import (
+	"context"
+	"mime"
+	"net/http"
+	"strings"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// readJSON decodes the body of a request that needs a key. It authenticates first, so that an unauthenticated client
+// cannot make the server wait for a body or hold one.
+func readJSON[M any](h *Handler, c echo.Context, call session.Call) (model M, err error) {
+	if err = h.authenticate(c.Request().Context(), call); err == nil {
+		err = h.readBody(c, h.MaxBodyBytes, &model)
+	}
+	return model, err
+}
+
+// readLogin decodes the body of a login, which needs no key unless the body exceeds MaxKeylessBodyBytes.
+func (h *Handler) readLogin(c echo.Context, call session.Call) (model apiv1.LoginRequest, err error) {
+	limit, length := h.MaxKeylessBodyBytes, c.Request().ContentLength
+	if (call.Operator || !call.Key.IsZero()) && (length < 0 || length > limit) {
+		if err = h.authenticate(c.Request().Context(), call); err == nil {
+			limit = h.MaxBodyBytes
+		} else if length >= 0 {
+			return model, err
+		}
+	}
+	err = h.readBody(c, limit, &model)
+	return model, err
+}
+
+// authenticate verifies the caller's key, mostly from this node's memory. A key that is not known there
+// may be so new that only the leader knows of it. What the caller may do is for the service to say, when it is asked
+// for the thing itself.
+func (h *Handler) authenticate(ctx context.Context, call session.Call) error {
+	if call.Operator {
+		return nil
+	}
+	call.Consistency, call.MinIndex = session.Local, ""
+	_, err := h.Service.Identify(ctx, call)
+	if err != nil && !call.Key.IsZero() {
+		call.Consistency = session.Linearizable
+		_, err = h.Service.Identify(ctx, call)
+	}
+	return err
+}
+
+func (h *Handler) readBody(c echo.Context, limit int64, model any) error {
+	if err := checkMediaType(c.Request()); err != nil {
+		return err
+	}
+	buffer := h.Budget.Buffer()
+	defer h.Budget.Recycle(buffer)
+	if err := httpx.ReadAll(c.Request(), buffer, limit); err != nil {
+		return err
+	}
+	return decode(*buffer, model)
+}
+
+// checkMediaType wants JSON in UTF-8, uncompressed. That also keeps HTML forms of foreign pages out.
+func checkMediaType(r *http.Request) error {
+	if err := httpx.RequireUncompressed(r); err != nil {
+		return err
+	}
+	given := r.Header[echo.HeaderContentType]
+	if len(given) == 1 && given[0] == httpx.JSONType {
+		return nil
+	}
+	if len(given) != 1 {
+		return httpx.Unsupported(echo.HeaderContentType, "must be given once, as "+httpx.JSONType)
+	}
+	mediaType, parameters, err := mime.ParseMediaType(given[0])
+	known := mediaType == httpx.JSONType || mediaType == "application/merge-patch+json" && r.Method == http.MethodPatch
+	if err != nil || !known {
+		return httpx.Unsupported(echo.HeaderContentType, "must be "+httpx.JSONType)
+	}
+	if charset, given := parameters["charset"]; given && !strings.EqualFold(charset, "utf-8") {
+		return httpx.Unsupported(echo.HeaderContentType, "JSON is UTF-8 here, no other charset is taken")
+	}
+	return nil
+}

@@ -1,0 +1,129 @@
+package rest
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func (h *Handler) check(c echo.Context, call session.Call, p apiv1.CheckParams) error {
+	check := h.Service.Check
+	switch {
+	case p.Touch == nil:
+	case !*p.Touch:
+		check = h.Service.Look
+	case p.MinIndex != "":
+		return session.Invalid("touch",
+			"touch=true and min_index contradict each other: a min_index read never counts as a use")
+	default:
+		call.Consistency = session.Linearizable // a touch needs the leader
+	}
+	call.MaxAuthAge = time.Duration(p.MaxAuthAge)
+	checked, err := check(c.Request().Context(), call)
+	if err != nil {
+		return err
+	}
+	return h.writeChecked(c, &call, &checked)
+}
+
+func (h *Handler) touch(c echo.Context, call session.Call) error {
+	checked, err := h.Service.Touch(c.Request().Context(), call)
+	if err != nil {
+		return err
+	}
+	return h.writeChecked(c, &call, &checked)
+}
+
+func (h *Handler) rotate(c echo.Context, call session.Call) error {
+	issued, err := h.Service.Rotate(c.Request().Context(), call)
+	if err != nil {
+		return err
+	}
+	return h.writeRotated(c, &call, &issued)
+}
+
+func (h *Handler) reauthenticate(c echo.Context, call session.Call) error {
+	body, err := readJSON[apiv1.Credentials](h, c, call)
+	if err != nil {
+		return err
+	}
+	issued, err := h.Service.Reauthenticate(c.Request().Context(), call, body.ToDomain())
+	if err != nil {
+		return err
+	}
+	return h.writeRotated(c, &call, &issued)
+}
+
+// writeRotated writes a session's new key. If the old key came in a cookie, it also replaces the cookie.
+func (h *Handler) writeRotated(c echo.Context, call *session.Call, issued *session.Issued) error {
+	if _, asHeader := c.Request().Header[echo.HeaderAuthorization]; !asHeader && call.Subject == nil {
+		h.Cookies.Issue(c.Response().Header(), c.Request(), issued)
+	}
+	return h.writeIssued(c, call, http.StatusOK, issued)
+}
+
+// delegate sets no cookie: the key is for a program, and the browser keeps its own.
+func (h *Handler) delegate(c echo.Context, call session.Call) error {
+	body, err := readJSON[apiv1.Delegation](h, c, call)
+	if err != nil {
+		return err
+	}
+	issued, err := h.Service.Delegate(c.Request().Context(), call, body.ToDomain())
+	if err != nil {
+		return err
+	}
+	return h.writeIssued(c, &call, http.StatusCreated, &issued)
+}
+
+func (h *Handler) patchAttributes(c echo.Context, call session.Call, p apiv1.PatchAttributesParams) error {
+	return h.patch(c, call, p.IfMatch, h.Service.PatchAttributes)
+}
+
+func (h *Handler) sealAttributes(c echo.Context, call session.Call, p apiv1.SealAttributesParams) error {
+	return h.patch(c, call, p.IfMatch, h.Service.SealAttributes)
+}
+
+// patchFunc is one of the two ways to change attributes.
+type patchFunc func(context.Context, session.Call, session.AttributePatch, *uint64) (session.Checked, error)
+
+func (h *Handler) patch(c echo.Context, call session.Call, ifMatch *string, change patchFunc) error {
+	patch, version, err := readConditional[session.AttributePatch](h, c, call, ifMatch)
+	if err != nil {
+		return err
+	}
+	checked, err := change(c.Request().Context(), call, patch, version)
+	if err != nil {
+		return err
+	}
+	return h.writeChecked(c, &call, &checked)
+}
+
+// logout returns 204 for an unknown or malformed key, too.
+func (h *Handler) logout(c echo.Context, p apiv1.LogoutParams) error {
+	call, err := h.subjectCall(c, subject{p.HydrastoreSession, p.HydrastoreClientIP, p.HydrastoreUserAgent})
+	var bad *garbledKey
+	switch {
+	case errors.As(err, &bad) && bad.coded.Field == HeaderSession:
+		// The service must still authorize the caller, so it gets a key that matches no session.
+		if call.Subject.Key, err = unknownKey(); err != nil {
+			return err
+		}
+	case errors.As(err, &bad) && p.HydrastoreSession == nil:
+		h.Cookies.Clear(c.Response().Header(), c.Request())
+		return c.NoContent(http.StatusNoContent)
+	case err != nil:
+		return err
+	}
+	meta, err := h.Service.Logout(c.Request().Context(), call)
+	if err != nil {
+		return err
+	}
+	h.Cookies.Clear(c.Response().Header(), c.Request())
+	return noContent(c, &call, meta)
+}

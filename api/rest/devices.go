@@ -1,0 +1,40 @@
+package rest
+
+import (
+	"net/http"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/api/device"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// bindDevice and refreshDevice set no cookie: the calling application has its own.
+func (h *Handler) bindDevice(c echo.Context, call session.Call, p apiv1.BindDeviceParams) error {
+	issued, err := h.Service.BindDevice(c.Request().Context(), call, session.DeviceProof{Token: p.SecureSessionResponse})
+	if err != nil {
+		return err
+	}
+	return h.writeIssued(c, &call, http.StatusOK, &issued)
+}
+
+func (h *Handler) refreshDevice(c echo.Context, call session.Call, p apiv1.RefreshDeviceParams) error {
+	if p.Session == "" {
+		return session.Invalid("session", "is needed: the id of the session")
+	}
+	id, err := session.ParseID(p.Session)
+	if err != nil {
+		return err
+	}
+	proof := session.DeviceProof{Session: id, Token: p.SecureSessionResponse}
+	result, err := h.Service.RefreshDevice(c.Request().Context(), call, proof)
+	if err != nil {
+		return err
+	}
+	if result.Challenge != "" {
+		c.Response().Header().Set(device.HeaderChallenge, `"`+result.Challenge+`"`)
+		return session.ErrDeviceChallenge()
+	}
+	return h.writeIssued(c, &call, http.StatusOK, &result.Issued)
+}

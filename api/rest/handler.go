@@ -1,0 +1,68 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/api/forwardauth"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Service is the part of the session service that the REST API exposes.
+type Service interface {
+	session.Sessions
+	session.Devices
+	session.Users
+	session.Policies
+	session.Applications
+	session.Events
+	session.Overview
+	session.Cluster
+	session.Backups
+	session.Moves
+	Identify(context.Context, session.Call) (session.Identified, error)
+	// Ready returns nil if a linearizable request, or with local a local read, would be served. It never blocks.
+	Ready(local bool) error
+}
+
+// Handler serves the REST API on one listener. Its fields must not change after the first request. Those without a
+// comment are described in api.Config.
+type Handler struct {
+	Service   Service
+	Operator  bool            // the listener is the operator socket, whose callers are admins without a key
+	Addresses httpx.Addresses // resolves client addresses
+	Cookies   httpx.Cookies   // the session cookie
+	Budget    *httpx.Budget   // memory for request and response bodies
+
+	MaxBodyBytes, MaxKeylessBodyBytes int64
+	ReadTimeout, WriteTimeout         time.Duration
+
+	RedisPort    int
+	RedisTLS     bool
+	OperatorHost string
+
+	Stopping    context.Context                                   // ends event streams when the listeners close
+	Ready       func(local bool) error                            // Service.Ready, or an error while the node drains
+	Metrics     http.Handler                                      // serves /metrics
+	Document    []byte                                            // openapi.yaml
+	ForwardAuth func(echo.Context, apiv1.ForwardAuthParams) error // serves /v1/forward-auth
+}
+
+// Register adds all routes to e.
+func (h *Handler) Register(e *echo.Echo) {
+	h.registerOperations(e)
+	// HAProxy's `option httpchk` uses OPTIONS.
+	e.OPTIONS(PathLivez, h.serveLivez)
+	e.OPTIONS(PathReadyz, h.serveReadyz)
+	// Some proxies use the method of the request that they authorize.
+	e.RouteNotFound(forwardauth.Path, h.serveForwardAuth)
+}
+
+func (h *Handler) forwardAuth(c echo.Context, p apiv1.ForwardAuthParams) error {
+	return h.ForwardAuth(c, p)
+}

@@ -1,0 +1,49 @@
+package rest
+
+import (
+	"bytes"
+	"net/http"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
+)
+
+// Paths of the health checks.
+const (
+	PathLivez  = "/livez"
+	PathReadyz = "/readyz"
+)
+
+func (h *Handler) livez(c echo.Context) error {
+	return h.writeJSON(c, http.StatusOK, apiv1.Health{Status: "ok"})
+}
+
+func (h *Handler) readyz(c echo.Context, p apiv1.ReadyzParams) error {
+	if err := h.Ready(p.For != ""); err != nil {
+		return err
+	}
+	return h.writeJSON(c, http.StatusOK, apiv1.Health{Status: "ready"})
+}
+
+func (h *Handler) metrics(c echo.Context) error {
+	page := collected{header: c.Response().Header(), status: http.StatusOK}
+	h.Metrics.ServeHTTP(&page, c.Request())
+	return h.Budget.Send(c, page.status, page.body.Bytes())
+}
+
+// collected keeps an answer that is written bit by bit, so that no slow reader holds up what makes it.
+type collected struct {
+	header http.Header
+	status int
+	body   bytes.Buffer
+}
+
+func (p *collected) Header() http.Header         { return p.header }
+func (p *collected) WriteHeader(status int)      { p.status = status }
+func (p *collected) Write(b []byte) (int, error) { return p.body.Write(b) }
+
+func (h *Handler) openAPI(c echo.Context) error {
+	return httpx.WriteBlob(c, http.StatusOK, "application/yaml", h.Document)
+}

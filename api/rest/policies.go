@@ -1,0 +1,101 @@
+package rest
+
+import (
+	"context"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func (h *Handler) listPolicies(c echo.Context, call session.Call) error {
+	list, err := h.Service.ListPolicies(c.Request().Context(), call)
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, list.Meta, apiv1.FromPolicies(list.Items))
+}
+
+func (h *Handler) getPolicy(c echo.Context, call session.Call, name string) error {
+	policy, err := h.Service.GetPolicy(c.Request().Context(), call, name)
+	if err != nil {
+		return err
+	}
+	setETag(c, policy.Version)
+	return h.respond(c, &call, policy.Meta, apiv1.FromPolicy(policy.Policy))
+}
+
+func (h *Handler) putPolicy(c echo.Context, call session.Call, name string, p apiv1.PutPolicyParams) error {
+	return h.changePolicy(c, call, name, p.IfMatch, h.Service.PutPolicy)
+}
+
+func (h *Handler) patchPolicy(c echo.Context, call session.Call, name string, p apiv1.PatchPolicyParams) error {
+	return h.changePolicy(c, call, name, p.IfMatch, h.Service.PatchPolicy)
+}
+
+type policyChanger func(context.Context, session.Call, string, session.PolicyChange) (session.PolicyResult, error)
+
+func (h *Handler) changePolicy(c echo.Context, call session.Call, name string, ifMatch *string, f policyChanger) error {
+	change, err := h.readPolicyChange(c, call, ifMatch)
+	if err != nil {
+		return err
+	}
+	policy, err := f(c.Request().Context(), call, name, change)
+	if err != nil {
+		return err
+	}
+	setETag(c, policy.Version)
+	return h.respond(c, &call, policy.Meta, apiv1.FromPolicy(policy.Policy))
+}
+
+func (h *Handler) previewPolicy(c echo.Context, call session.Call, name string, p apiv1.PreviewPolicyParams) error {
+	change, err := h.readPolicyChange(c, call, p.IfMatch)
+	if err != nil {
+		return err
+	}
+	preview, err := h.Service.PreviewPolicy(c.Request().Context(), call, name, change)
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, preview.Policy.Meta, apiv1.FromPolicyPreview(preview))
+}
+
+func (h *Handler) readPolicyChange(c echo.Context, call session.Call, ifMatch *string) (session.PolicyChange, error) {
+	body, version, err := readConditional[apiv1.PolicySettings](h, c, call, ifMatch)
+	change := body.ToDomain()
+	change.IfMatch = version
+	return change, err
+}
+
+func (h *Handler) deletePolicy(c echo.Context, call session.Call, name string) error {
+	meta, err := h.Service.DeletePolicy(c.Request().Context(), call, name)
+	if err != nil {
+		return err
+	}
+	return noContent(c, &call, meta)
+}
+
+func (h *Handler) getLimits(c echo.Context, call session.Call) error {
+	limits, err := h.Service.GetLimits(c.Request().Context(), call)
+	if err != nil {
+		return err
+	}
+	setETag(c, limits.Version)
+	return h.respond(c, &call, limits.Meta, apiv1.FromLimits(limits.ClusterLimits))
+}
+
+func (h *Handler) patchLimits(c echo.Context, call session.Call, p apiv1.PatchLimitsParams) error {
+	body, version, err := readConditional[apiv1.LimitsChange](h, c, call, p.IfMatch)
+	if err != nil {
+		return err
+	}
+	change := body.ToDomain()
+	change.IfMatch = version
+	limits, err := h.Service.PatchLimits(c.Request().Context(), call, change)
+	if err != nil {
+		return err
+	}
+	setETag(c, limits.Version)
+	return h.respond(c, &call, limits.Meta, apiv1.FromLimits(limits.ClusterLimits))
+}

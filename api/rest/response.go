@@ -1,0 +1,84 @@
+package rest
+
+import (
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// valueJSON is shared by all responses; net/http does not modify it.
+var valueJSON = []string{httpx.JSONType}
+
+// setMeta sets the log index of a response and, for a read that did not contact the leader, the age of its data.
+func setMeta(c echo.Context, call *session.Call, m session.Meta) {
+	header := c.Response().Header()
+	if m.Index != "" {
+		header["Hydrastore-Index"] = []string{string(m.Index)}
+	}
+	if m.Age < 0 || call.Consistency != session.Local && call.MinIndex == "" {
+		return
+	}
+	header["Age"] = []string{strconv.Itoa(apiv1.CeilSeconds(m.Age))}
+	ms := (m.Age + time.Millisecond - 1) / time.Millisecond
+	header["Hydrastore-Age-Ms"] = []string{strconv.FormatInt(int64(ms), 10)}
+}
+
+func setETag(c echo.Context, version uint64) {
+	b := strconv.AppendUint(append(make([]byte, 0, 22), '"'), version, 10)
+	c.Response().Header()["Etag"] = []string{string(append(b, '"'))}
+}
+
+// respond writes a 200 response with a model of package apiv1.
+func (h *Handler) respond(c echo.Context, call *session.Call, meta session.Meta, model any) error {
+	setMeta(c, call, meta)
+	return h.writeJSON(c, http.StatusOK, model)
+}
+
+// noContent writes the 204 response to a change that has no result.
+func noContent(c echo.Context, call *session.Call, meta session.Meta) error {
+	setMeta(c, call, meta)
+	return c.NoContent(http.StatusNoContent)
+}
+
+func (h *Handler) writeJSON(c echo.Context, status int, model any) error {
+	body, err := json.Marshal(model)
+	if err != nil {
+		return err
+	}
+	c.Response().Header()[echo.HeaderContentType] = valueJSON
+	return h.Budget.Send(c, status, body)
+}
+
+// writeBuffer writes JSON from a pooled buffer, and recycles the buffer.
+func (h *Handler) writeBuffer(c echo.Context, status int, buffer *[]byte) error {
+	defer h.Budget.Recycle(buffer)
+	c.Response().Header()[echo.HeaderContentType] = valueJSON
+	return h.Budget.Send(c, status, *buffer)
+}
+
+func (h *Handler) writeChecked(c echo.Context, call *session.Call, checked *session.Checked) error {
+	setMeta(c, call, checked.Meta)
+	setETag(c, checked.AttributesVersion)
+	buffer := h.Budget.Buffer()
+	*buffer = appendChecked(*buffer, checked)
+	return h.writeBuffer(c, http.StatusOK, buffer)
+}
+
+// writeIssued writes a session with its key. Status 201 adds the Location header.
+func (h *Handler) writeIssued(c echo.Context, call *session.Call, status int, issued *session.Issued) error {
+	setMeta(c, call, issued.Meta)
+	setETag(c, issued.AttributesVersion)
+	if status == http.StatusCreated {
+		c.Response().Header()[echo.HeaderLocation] = []string{"/v1/sessions/" + issued.ID.String()}
+	}
+	buffer := h.Budget.Buffer()
+	*buffer = appendIssued(*buffer, issued)
+	return h.writeBuffer(c, status, buffer)
+}

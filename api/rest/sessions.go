@@ -1,0 +1,177 @@
+package rest
+
+import (
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// login ignores a malformed key beside a password, like an expired one. Otherwise a browser with such a cookie, which
+// no page can remove, could never log in again.
+func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
+	call, err := h.loginCall(c, p)
+	var bad *garbledKey
+	if err != nil && !errors.As(err, &bad) {
+		return err
+	}
+	body, err := h.readLogin(c, call)
+	if err != nil {
+		return err
+	}
+	login := body.ToDomain()
+	if bad != nil && (login.Vouched || p.HydrastoreSession != nil) {
+		return bad
+	}
+	if login.IdempotencyKey, err = parseIdempotencyKey(p.IdempotencyKey); err != nil {
+		return err
+	}
+	issued, err := h.Service.Login(c.Request().Context(), call, login)
+	if err != nil {
+		if !login.Vouched && (login.ClientAddress.IsValid() || login.UserAgent != "") { // only a service may set these
+			err = h.AttributeAuthError(c, err)
+		}
+		return err
+	}
+	if !login.Vouched && !login.Permanent { // a permanent key is for a program: the browser keeps its own
+		h.Cookies.Issue(c.Response().Header(), c.Request(), &issued)
+	}
+	return h.writeIssued(c, &call, http.StatusCreated, &issued)
+}
+
+// loginCall is call for a login, which may carry the key of a session that it replaces. A malformed key replaces
+// nothing, like an expired one.
+func (h *Handler) loginCall(c echo.Context, p apiv1.LoginParams) (session.Call, error) {
+	for _, name := range subjectHeaders[1:] {
+		if err := refuseHeader(c, name); err != nil {
+			return session.Call{}, err
+		}
+	}
+	call, err := h.subjectCall(c, subject{session: p.HydrastoreSession})
+	var bad *garbledKey
+	if errors.As(err, &bad) && bad.coded.Field == HeaderSession {
+		call.Subject.Key, err = unknownKey()
+	}
+	return call, err
+}
+
+func (h *Handler) listSessions(c echo.Context, call session.Call, p apiv1.ListSessionsParams) error {
+	filter, err := sessionFilter(p)
+	if err != nil {
+		return err
+	}
+	page := session.Page{Limit: p.Limit, Cursor: p.Cursor, Newest: p.Newest}
+	list, err := h.Service.ListSessions(c.Request().Context(), call, filter, page)
+	if err != nil {
+		return err
+	}
+	setMeta(c, &call, list.Meta)
+	buffer := h.Budget.Buffer()
+	*buffer = appendSessionList(*buffer, &list)
+	return h.writeBuffer(c, http.StatusOK, buffer)
+}
+
+func (h *Handler) listUserSessions(
+	c echo.Context, call session.Call, user string, p apiv1.ListUserSessionsParams,
+) error {
+	return h.listSessions(c, call, apiv1.ListSessionsParams{
+		User: user, Permanent: p.Permanent, Limit: p.Limit, Cursor: p.Cursor,
+	})
+}
+
+// revokeSessions requires a filter or all=true, so that an omitted parameter cannot revoke every session.
+func (h *Handler) revokeSessions(c echo.Context, call session.Call, p apiv1.RevokeSessionsParams) error {
+	filter, err := sessionFilter(apiv1.ListSessionsParams{
+		User: p.User, ClientIP: p.ClientIP, Policy: p.Policy, IdleLongerThan: p.IdleLongerThan, Permanent: p.Permanent,
+		Application: p.Application, UserPrefix: p.UserPrefix,
+	})
+	switch {
+	case err != nil:
+		return err
+	case filter.IsZero() && !p.All:
+		return session.Invalid("all",
+			"name a filter (user, user_prefix, client_ip, policy, idle_longer_than, permanent, application), "+
+				"or say all=true to end every session that is not permanent")
+	case !filter.IsZero() && p.All:
+		return session.Invalid("all", "all=true and a filter contradict each other")
+	}
+	revoked, err := h.Service.RevokeSessions(c.Request().Context(), call, filter)
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, revoked.Meta, apiv1.FromRevoked(revoked))
+}
+
+func (h *Handler) revokeUserSessions(
+	c echo.Context, call session.Call, user string, p apiv1.RevokeUserSessionsParams,
+) error {
+	user, err := session.FoldOwner(user)
+	if err != nil {
+		return err
+	}
+	which := session.UserSessions{Permanent: p.Permanent, ExceptCurrent: p.Except != ""}
+	revoked, err := h.Service.RevokeUserSessions(c.Request().Context(), call, user, which)
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, revoked.Meta, apiv1.FromRevoked(revoked))
+}
+
+func (h *Handler) logoutIdentity(c echo.Context, call session.Call) error {
+	body, err := readJSON[apiv1.IdentityLogout](h, c, call)
+	if err != nil {
+		return err
+	}
+	revoked, err := h.Service.EndIdentity(c.Request().Context(), call, session.IdentityEnd{Identity: body.ToDomain()})
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, revoked.Meta, apiv1.FromRevoked(revoked))
+}
+
+func (h *Handler) getSession(c echo.Context, call session.Call, text string) error {
+	id, err := session.ParseID(text)
+	if err != nil {
+		return err
+	}
+	checked, err := h.Service.GetSession(c.Request().Context(), call, id)
+	if err != nil {
+		return err
+	}
+	return h.writeChecked(c, &call, &checked)
+}
+
+func (h *Handler) revokeSession(c echo.Context, call session.Call, text string) error {
+	id, err := session.ParseID(text)
+	if err != nil {
+		return err
+	}
+	meta, err := h.Service.RevokeSession(c.Request().Context(), call, id)
+	if err != nil {
+		return err
+	}
+	return noContent(c, &call, meta)
+}
+
+// sessionFilter normalizes names here: a name that normalizes to "" must not become a filter that selects everything.
+func sessionFilter(p apiv1.ListSessionsParams) (f session.Filter, err error) {
+	f = session.Filter{Policy: p.Policy, Permanent: p.Permanent, IdleLongerThan: time.Duration(p.IdleLongerThan)}
+	f.ClientAddress, err = optionalAddress("client_ip", p.ClientIP)
+	if err == nil && p.User != "" {
+		f.User, err = session.FoldOwner(p.User)
+	}
+	if err == nil && p.UserPrefix != "" {
+		f.UserPrefix, err = session.FoldUserPrefix(p.UserPrefix)
+	}
+	if err == nil && p.Policy != "" {
+		err = session.ValidatePolicyName(p.Policy)
+	}
+	if err == nil && p.Application != "" {
+		f.Application, err = session.FoldUserName(p.Application)
+	}
+	return f, err
+}

@@ -1,0 +1,96 @@
+package rest
+
+import (
+	"net/http"
+	"net/url"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func (h *Handler) listUsers(c echo.Context, call session.Call, p apiv1.ListUsersParams) error {
+	list, err := h.Service.ListUsers(c.Request().Context(), call, session.Page{Limit: p.Limit, Cursor: p.Cursor})
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, list.Meta, apiv1.FromUserList(list))
+}
+
+func (h *Handler) createUser(c echo.Context, call session.Call) error {
+	body, err := readJSON[apiv1.NewUser](h, c, call)
+	if err != nil {
+		return err
+	}
+	user, err := h.Service.CreateUser(c.Request().Context(), call, body.ToDomain())
+	if err != nil {
+		return err
+	}
+	c.Response().Header().Set(echo.HeaderLocation, "/v1/users/"+url.PathEscape(user.Name))
+	return h.writeUser(c, &call, http.StatusCreated, user)
+}
+
+func (h *Handler) getUser(c echo.Context, call session.Call, name string) error {
+	user, err := h.Service.GetUser(c.Request().Context(), call, name)
+	if err != nil {
+		return err
+	}
+	return h.writeUser(c, &call, http.StatusOK, user)
+}
+
+func (h *Handler) updateUser(c echo.Context, call session.Call, name string, p apiv1.UpdateUserParams) error {
+	body, version, err := readConditional[apiv1.UserChange](h, c, call, p.IfMatch)
+	if err != nil {
+		return err
+	}
+	change := body.ToDomain()
+	change.IfMatch = version
+	user, err := h.Service.UpdateUser(c.Request().Context(), call, name, change)
+	if err != nil {
+		return err
+	}
+	return h.writeUser(c, &call, http.StatusOK, user)
+}
+
+func (h *Handler) deleteUser(c echo.Context, call session.Call, name string) error {
+	meta, err := h.Service.DeleteUser(c.Request().Context(), call, name)
+	if err != nil {
+		return err
+	}
+	return noContent(c, &call, meta)
+}
+
+func (h *Handler) unlock(c echo.Context, call session.Call, p apiv1.UnlockParams) error {
+	address, err := optionalAddress("client_ip", p.ClientIP)
+	if err != nil {
+		return err
+	}
+	which := session.WrongPasswords{User: p.User, ClientAddress: address}
+	unlocked, err := h.Service.Unlock(c.Request().Context(), call, which)
+	if err != nil {
+		return err
+	}
+	return h.respond(c, &call, unlocked.Meta, apiv1.Unlocked{Counters: unlocked.Count})
+}
+
+func (h *Handler) userHistory(c echo.Context, call session.Call, user string, p apiv1.UserHistoryParams) (err error) {
+	query := session.HistoryQuery{Limit: p.Limit, Before: p.Cursor}
+	if query.User, err = session.FoldOwner(user); err == nil && p.SessionID != "" {
+		query.Session, err = session.ParseID(p.SessionID)
+	}
+	if err != nil {
+		return err
+	}
+	history, err := h.Service.History(c.Request().Context(), call, query)
+	if err != nil {
+		return err
+	}
+	return h.writeJSON(c, http.StatusOK, apiv1.FromHistory(history))
+}
+
+func (h *Handler) writeUser(c echo.Context, call *session.Call, status int, user session.UserResult) error {
+	setMeta(c, call, user.Meta)
+	setETag(c, user.Version)
+	return h.writeJSON(c, status, apiv1.FromUserResult(user))
+}

@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func sessionTable(items []session.Session) *table {
+	t := &table{head: []string{
+		"id", "user", "number", "policy", "created", "last used", "expires", "client", "application", "label", "ends with",
+	}}
+	for _, s := range items {
+		t.add(
+			s.ID.String(),
+			s.User,
+			strconv.FormatUint(s.Number, 10),
+			s.Policy,
+			instant(s.CreatedAt),
+			instant(s.LastUsedAt),
+			instant(s.ExpiresAt),
+			addressOrNone(s.ClientAddress),
+			s.Application,
+			s.Label,
+			idOrNone(s.Parent),
+		)
+	}
+	return t
+}
+
+func addressOrNone(a netip.Addr) string {
+	if !a.IsValid() {
+		return ""
+	}
+	return a.String()
+}
+
+func idOrNone(id session.ID) string {
+	if id.IsZero() {
+		return ""
+	}
+	return id.String()
+}
+
+func checkedTable(c session.Checked) *table {
+	t := &table{}
+	t.add("user", c.User)
+	t.add("roles", roleList(c.Roles))
+	t.add("session", c.ID.String())
+	t.add("number", strconv.FormatUint(c.Number, 10))
+	t.add("policy", c.Policy)
+	t.add("created", instant(c.CreatedAt))
+	t.add("last used", instant(c.LastUsedAt))
+	t.add("proved", provedText(c.Session))
+	t.add("expires", instant(c.ExpiresAt))
+	t.add("idle timeout", idleText(c.Session))
+	t.add("client", addressOrNone(c.ClientAddress))
+	t.add("user agent", c.UserAgent)
+	for _, row := range [][2]string{
+		{"application", c.Application}, {"label", c.Label}, {"ends with", idOrNone(c.Parent)},
+	} {
+		if row[1] != "" {
+			t.add(row[0], row[1])
+		}
+	}
+	t.add("attributes", attributesText(c.Attributes))
+	if c.Rotate {
+		t.foot = "rotate it: there is another key for this session, or its user's roles have changed"
+	}
+	return t
+}
+
+// idleText is a session's idle timeout for people.
+func idleText(s session.Session) string {
+	if s.Permanent {
+		return "permanent"
+	}
+	return span(s.IdleTimeout)
+}
+
+// provedText tells when and how a session's user proved who it is.
+func provedText(s session.Session) string {
+	if len(s.Methods) == 0 {
+		return instant(s.AuthTime)
+	}
+	return instant(s.AuthTime) + " by " + join(s.Methods, ", ")
+}
+
+func attributesText(a session.Attributes) string {
+	if len(a) == 0 {
+		return ""
+	}
+	var out strings.Builder
+	if err := writeCompactJSON(&out, a); err != nil {
+		return "(unreadable)"
+	}
+	return out.String()
+}

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func userTable(items []session.User, nodes ...string) *table {
+	t := &table{
+		head: []string{"user", "roles", "policies", "state", "password", "sessions", "created"},
+		foot: ofNodes("these are the numbers of sessions", nodes...),
+	}
+	for _, u := range items {
+		state, password := "enabled", "none"
+		if u.Disabled {
+			state = "disabled"
+		}
+		if u.HasPassword {
+			password = "set"
+		}
+		if u.MD5Login {
+			password += ", md5"
+		}
+		t.add(
+			u.Name,
+			roleList(u.Roles),
+			strings.Join(u.Policies, ","),
+			state,
+			password,
+			strconv.Itoa(u.Sessions),
+			instant(u.CreatedAt),
+		)
+	}
+	return t
+}
+
+func roleList(roles []session.Role) string { return join(roles, ",") }
