@@ -3,28 +3,30 @@ info:
   title: Hydrastore
   version: "1"
   description: |
-    A clustered store for log-in sessions. Every node serves every route; put any load balancer in front.
+    A clustered store for login sessions. Every node serves every route, so any load balancer can be used.
 
-    **Keys.** A session key is shown once, in the answer that issues it. It travels in `Authorization: Bearer hs_…` (what follows the word is the key, in the format that its policy gives), or, where
-    the operator has set a cookie name, in that cookie; never in a URL. A request with a cookie that is not a GET must come from
-    the same origin (`Sec-Fetch-Site: same-origin`, or an `Origin` that names this host), else it is 403.
+    **Keys.** A session key is returned once, in the response that issues it. Send it in `Authorization: Bearer KEY` or,
+    if the operator has set a cookie name, in that cookie. Never put it in a URL. A request that uses the cookie and is
+    not a GET must be same-origin (`Sec-Fetch-Site: same-origin`, or an `Origin` with this host); otherwise the response
+    is 403.
 
-    **Reads** are linearizable: they see every write acknowledged anywhere before they began. `consistency=local` reads the
-    asked node's memory alone; the answer tells its `Age`. `min_index` waits until the node has applied that index: pass
-    the `Hydrastore-Index` of a write to read it at any node without asking the leader.
+    **Reads** are linearizable: they see every write that any node acknowledged before the read began.
+    `consistency=local` reads only the memory of the receiving node, and the response reports the `Age` of the data.
+    `min_index` waits until the node has applied that index. Pass the `Hydrastore-Index` of a write to read that write
+    at any node without contacting the leader.
 
-    **Errors** are problem documents (RFC 9457) with a stable `code`. 503 means certainly not done: ask again, here or at another
-    node, after `Retry-After`. 504 `outcome_unknown` means that the write may have been done.
+    **Errors** are problem documents (RFC 9457) with a stable `code`. 503 means that the request was not applied: retry
+    at any node after `Retry-After`. 504 `outcome_unknown` means that the write may have been applied.
 
-    **Every answer** has `Cache-Control: no-store` and `X-Request-Id`: the caller's own when it sent one of at most 128
-    letters, digits and `.`, `_`, `-` that do not have the form of a key, else a new one.
+    **Every response** has `Cache-Control: no-store` and `X-Request-Id`. The server echoes the request's id if it has at
+    most 128 letters, digits, `.`, `_` and `-` and does not look like a key. Otherwise it generates one.
 
-    **HEAD** is taken wherever `GET` is, and means the same without the body.
+    **HEAD** is supported wherever `GET` is.
 
-    **Limits.** A body has at most 64 KiB, of a log-in without a session key 16 KiB, and over the operator's socket 1 MiB.
-    The headers have at most 16 KiB together. Where a key is needed, it is judged before the body is read. Unknown query
-    parameters, unknown or repeated members of a JSON body, and bodies where none belongs are 400 and named. Times are RFC
-    3339 in UTC with milliseconds; durations are seconds as numbers, to the millisecond.
+    **Limits.** A body has at most 64 KiB: 16 KiB for a login without a session key, and 1 MiB on the operator socket.
+    The headers have at most 16 KiB in total. If a key is required, the server verifies it before it reads the body.
+    Unknown query parameters, unknown or repeated JSON members and unexpected bodies return 400 and are named in the
+    error. Times are RFC 3339 in UTC with milliseconds. Durations are numbers of seconds with millisecond precision.
 servers:
   - url: /
 security:
@@ -32,19 +34,19 @@ security:
   - cookie: []
 tags:
   - name: session
-    description: The called session, meaning the one whose key comes with the request.
+    description: The current session, whose key is sent with the request.
   - name: sessions
-    description: Sessions of others, by id, user or filter.
+    description: Sessions selected by id, user or filter.
   - name: users
-    description: Users and their roles. For admins.
+    description: Users and their roles. Requires role `admin`.
   - name: policies
-    description: Named timers and rules that sessions follow. For admins.
+    description: Named sets of timeouts and rules for sessions. Requires role `admin`.
   - name: applications
-    description: Programs whose session libraries keep sessions here over the Redis protocol. For admins.
+    description: Applications that store sessions over the Redis protocol. Requires role `admin`.
   - name: cluster
-    description: The nodes. For admins.
+    description: Cluster membership, backup and migration. Requires role `admin`.
   - name: service
-    description: Health, metrics and this document. No key needed.
+    description: Health checks, metrics and this document. No key is required.
 
 paths:
   /v1/sessions:
@@ -53,23 +55,26 @@ paths:
       tags: [sessions]
       summary: Log in
       description: |
-        Creates a session and answers with its key, the only time that the key is shown. With `password` anybody may ask, for the
-        user named. Without it the caller needs role `service` or `admin` and answers for the user.
+        Creates a session and returns its key. The key is never returned again. With `password`, any client may log in
+        as the named user. Without `password` the request is a trusted login and requires role `service` or `admin`.
 
-        With an `Idempotency-Key` a repeated request makes no second session: it answers with the session made first *and a new
-        key*; the first key ends. Wrong passwords are counted by user and address and by address (IPv6: by /64), at all nodes together;
-        after too many the answer is 429 for a while. Where cookies are on, a same-origin request of a browser gets the key as a cookie too.
+        A retry with the same `Idempotency-Key` creates no second session. It returns the first session *with a new key*
+        and revokes the first key. Failed logins are counted across all nodes, by user and address and by address alone
+        (IPv6: by /64). After too many, the response is 429 for some time. If cookies are enabled, a same-origin request
+        also gets the key in a cookie.
 
-        With `permanent` the log-in makes an API key beside the user's sessions: it replaces none, takes no attributes along and sets no cookie.
+        With `permanent` the login creates an API key. It replaces no session, inherits no attributes and sets no
+        cookie.
 
-        A log-in that comes with the key of an earlier session takes its place: that session ends in the same moment, and if it is the
-        same user's or a visitor's, its attributes are carried over, under those of the request. The key is the caller's own, or what a service
-        presents in `Hydrastore-Session`. The own key of a service or admin who logs somebody else in only says who asks.
-        A permanent session stays: a program can send its API key with a log-in, too.
+        A login that carries the key of an earlier session replaces that session atomically. If the earlier session is
+        anonymous or belongs to the same user, the new session inherits its attributes; those in the request take
+        precedence. The earlier key is the caller's key, or the key that a service sends in `Hydrastore-Session`. The
+        key of a service or admin that logs in another user only authenticates the caller. A permanent session is never
+        replaced, so a client can send its API key with a login.
 
-        Users bring `attributes` and `sealed_attributes` only where the policy says `attributes_write: bearer`, else the answer is 403. A
-        service may always: with a `password` it sends its own key, too. What users could write is not carried over to a policy where
-        only services can.
+        Users may supply `attributes` and `sealed_attributes` only if the policy has `attributes_write: bearer`;
+        otherwise the response is 403. A service may always supply them; with a `password` it must also send its own
+        key. Attributes that users could write are not inherited by a session whose policy lets only services write.
       security:
         - {}
         - bearer: []
@@ -87,7 +92,7 @@ paths:
               service: {value: {user: ada, client_ip: 203.0.113.7, attributes: {cart: [17, 4]}}}
       responses:
         "201":
-          description: The new session with its key.
+          description: The new session and its key.
           headers:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
             ETag: {$ref: "#/components/headers/ETag"}
@@ -110,10 +115,10 @@ paths:
     get:
       operationId: listSessions
       tags: [sessions]
-      summary: List live sessions
+      summary: List active sessions
       description: |
-        In order of creation, or the newest first with `newest=true`; permanent sessions with `permanent=true`, and only they.
-        Without role `admin` a caller must filter by its own user.
+        Returns sessions in order of creation, or newest first with `newest=true`. Permanent sessions are listed
+        separately, with `permanent=true`. A caller without role `admin` must filter by its own user.
       parameters:
         - $ref: "#/components/parameters/FilterUser"
         - $ref: "#/components/parameters/FilterUserPrefix"
@@ -124,8 +129,7 @@ paths:
         - $ref: "#/components/parameters/FilterApplication"
         - name: newest
           in: query
-          description: |
-            List the newest session first, and the oldest last. Ask for all pages of a list with the same value.
+          description: List the newest session first. Use the same value for all pages of a list.
           schema: {type: boolean, default: false}
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/Cursor"
@@ -141,10 +145,10 @@ paths:
     delete:
       operationId: revokeSessions
       tags: [sessions]
-      summary: End all sessions that a filter selects
+      summary: Revoke all sessions that match a filter
       description: |
-        Ends exactly what the list with the same filters would show at one moment, and answers when all are ended. Needs at
-        least one filter, or `all=true` and none.
+        Revokes exactly the sessions that a list with the same filters would return at one point in time, and responds
+        when all are revoked. Requires either at least one filter or `all=true`.
       parameters:
         - $ref: "#/components/parameters/FilterUser"
         - $ref: "#/components/parameters/FilterUserPrefix"
@@ -156,7 +160,7 @@ paths:
         - name: all
           in: query
           description: |
-            End every session of the cluster that is not permanent. Where only its node serves a session, of the asked node.
+            Revoke every session that is not permanent. With node-local sessions, only those of the receiving node.
           schema: {type: boolean}
       responses:
         "200": {$ref: "#/components/responses/RevokedResponse"}
@@ -171,26 +175,26 @@ paths:
     get:
       operationId: check
       tags: [session]
-      summary: Is this key good?
+      summary: Validate a session key
       description: |
-        Answers with the session, its user's roles and its attributes, and counts as a use: the idle timeout begins anew.
-        Unknown, expired, revoked and malformed keys are all the same 401.
+        Returns the session with its roles and attributes. The request counts as a use and resets the idle timeout.
+        Unknown, expired, revoked and malformed keys all return the same 401.
 
-        A `local` read counts as a use only with `touch=true`, and then it needs the leader like any other read. A `min_index`
-        read never does.
+        A `local` read counts as a use only with `touch=true`, and then it needs the leader like any other read. A
+        `min_index` read never counts as a use.
       parameters:
         - $ref: "#/components/parameters/SubjectKey"
         - $ref: "#/components/parameters/SubjectClientIP"
         - $ref: "#/components/parameters/SubjectUserAgent"
         - name: touch
           in: query
-          description: "`false` only looks: the session is not kept alive by it."
+          description: "`false` reads the session without extending it."
           schema: {type: boolean}
         - name: max_auth_age
           in: query
           description: |
-            The user must have proved who it is within so many seconds (`auth_time`), else the answer is 401 `reauthenticate` and the
-            check counts for nothing.
+            Maximum age of `auth_time`, in seconds. If the authentication is older, the response is 401 `reauthenticate`
+            and the request does not count as a use.
           schema: {type: number, format: double, minimum: 0.001, maximum: 315360000}
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -205,7 +209,7 @@ paths:
       operationId: logout
       tags: [session]
       summary: Log out
-      description: Ends the called session. Answers 204 for a key that opens nothing, too. What was asked for is true.
+      description: Revokes the current session. Returns 204 for an invalid key, too.
       parameters:
         - $ref: "#/components/parameters/SubjectKey"
         - $ref: "#/components/parameters/SubjectClientIP"
@@ -222,77 +226,79 @@ paths:
     get:
       operationId: forwardAuth
       tags: [session]
-      summary: May this request pass?
+      summary: Authorize a request for a reverse proxy
       description: |
-        For proxies: nginx (`auth_request`), Traefik, Caddy, HAProxy and Envoy ask here before each request of a protected site.
-        `deploy/forward-auth` has a configuration for each.
+        nginx (`auth_request`), Traefik, Caddy, HAProxy and Envoy call this route before each request to a protected
+        site. `deploy/forward-auth` has a configuration for each of them.
 
-        The proxy passes on the headers of the request. The key comes as the session cookie or as `Authorization: Bearer`. What
-        `Authorization` holds for the site itself is skipped. The answer is about the session's user; a visitor's session is 401. It counts as a
-        use, like `GET /v1/session`.
+        The proxy forwards the request's headers. The key is read from `Authorization: Bearer` or from the session
+        cookie. An `Authorization` value that is not a session key is ignored. An anonymous session returns 401. The
+        request counts as a use, like `GET /v1/session`.
 
-        Every method works and means the same. No body is read, and no answer has one. The trouble with a wrong
-        address stands in the header `Hydrastore-Problem`.
+        All methods are equivalent. The request body is not read, and no response has a body. A 400 response describes
+        the invalid parameter in the header `Hydrastore-Problem`.
       parameters:
         - name: role
           in: query
-          description: "The session needs the rights of this role, else the answer is 403."
+          description: Return 403 unless the session has the permissions of this role.
           schema: {type: string, enum: [user, service, admin]}
         - name: policy
           in: query
-          description: "The session must be one under this policy, else the answer is 403."
+          description: Return 403 unless the session has this policy.
           schema: {type: string}
         - name: max_auth_age
           in: query
-          description: "The user must have proved who it is within so many seconds, else the answer is that for a user who is not logged in."
+          description: |
+            Maximum age of `auth_time`, in seconds. If the authentication is older, the user is treated as not logged
+            in.
           schema: {type: number, format: double, minimum: 0.001, maximum: 315360000}
         - name: redirect
           in: query
           description: |
-            `true` sends browsers to the page `login` in place of a 401. Not for nginx, which makes a 500 of a redirect. Requests of
-            scripts still get the 401.
+            `true` redirects browsers to the `login` page instead of returning 401. Requests from scripts still get 401.
+            Do not use it with nginx, which turns a redirect into a 500.
           schema: {type: boolean}
         - name: login
           in: query
           description: |
-            The log-in page, as a path of the protected site. Left out, Hydrastore's own (`api.pages.prefix`). It gets the page that was asked for as `return_to`, and `max_auth_age`
-            where that is why.
+            Path of the login page on the protected site. Default: Hydrastore's page (`api.pages.prefix`). The page
+            receives the requested address as `return_to`, and `max_auth_age` if that caused the redirect.
           schema: {type: string}
         - name: status
           in: query
-          description: "What yes is. Envoy takes 200 alone for a yes."
+          description: Status of a successful response. Envoy accepts only 200.
           schema: {type: string, enum: ["204", "200"]}
       responses:
         "200":
-          description: "Yes, with `status=200`. Has the headers of 204, and no body either."
+          description: Authorized, with `status=200`. Has the same headers as 204 and no body.
         "204":
-          description: Yes.
+          description: Authorized.
           headers:
             Remote-User:
               description: |
-                The user's name, percent-encoded in UTF-8: letters and digits of ASCII and `-_.~$&+:=@` stand for themselves.
+                The user name in percent-encoded UTF-8. ASCII letters, digits and `-_.~$&+:=@` are not encoded.
               schema: {type: string}
-            Remote-Groups: {description: "The session's roles in force, joined by commas.", schema: {type: string}}
+            Remote-Groups: {description: "The session's effective roles, separated by commas.", schema: {type: string}}
             Cookie:
               description: |
-                Only if the request has the header `Sec-Hydrastore-Filter-Cookies: 1`. The request's cookies without Hydrastore's,
-                possibly empty. The proxy sends them to the site instead of the original header.
+                The request's cookies without those of Hydrastore; possibly empty. Present only if the request has
+                `Sec-Hydrastore-Filter-Cookies: 1`. The proxy sends it to the site instead of the original header.
               schema: {type: string}
         "302":
-          description: Nobody is logged in, and `redirect=true` asks for this.
+          description: The user is not logged in, and `redirect=true` is set.
           headers:
-            Location: {description: The log-in page., schema: {type: string}}
-        "400": {description: "The proxy's configuration asks for something that does not exist."}
+            Location: {description: The login page., schema: {type: string}}
+        "400": {description: The proxy's configuration uses an invalid parameter.}
         "401":
-          description: "Nobody is logged in, or `max_auth_age` asks for a newer proof of who the user is."
+          description: The user is not logged in, or the authentication is older than `max_auth_age`.
           headers:
             WWW-Authenticate: {description: "`Bearer`.", schema: {type: string}}
-        "403": {description: The user may not see this.}
+        "403": {description: The session lacks the required role or policy.}
         "503":
-          description: "It is not known, because the node cannot tell at the moment. Ask another node."
+          description: The node cannot validate the session now. Retry at another node.
           headers:
             Retry-After: {$ref: "#/components/headers/RetryAfter"}
-        default: {description: A defect of the server.}
+        default: {description: Internal server error.}
 
   /v1/session/touch:
     post:
@@ -300,8 +306,9 @@ paths:
       tags: [session]
       summary: Keep the session alive
       description: |
-        A tickle: a use that says nothing else, and no activity. It keeps an inactivity timeout from nothing, and under a policy with
-        `no_tickle` it moves no timer at all. `prompt` in the answer says whether the user should be asked to stay. Takes no body.
+        A keep-alive (tickle) resets the idle timeout but is not user activity, so it does not reset the inactivity
+        timeout. If the policy has `no_tickle`, it resets no timeout. `prompt` in the response reports whether to warn
+        the user about inactivity. The request has no body.
       parameters:
         - $ref: "#/components/parameters/SubjectKey"
         - $ref: "#/components/parameters/SubjectClientIP"
@@ -318,15 +325,15 @@ paths:
     post:
       operationId: rotate
       tags: [session]
-      summary: Give the session another key
+      summary: Rotate the session key
       description: |
-        Answers with the new key. The session stays what it is, but takes on roles that its user has gained. Takes no body.
+        Returns a new key for the session, which also gains any roles that its user has gained. The request has no body.
 
-        The old key works on for the policy's `rotate_grace_s`, and whoever rotates with it in that time gets the same new key. If the
-        session gains a role, the old key ends at once. One of the last 16 old keys that is used after its time ends the session; the
-        answer is the one for any unknown key.
+        The old key stays valid for the policy's `rotate_grace_s`, and every rotation with it in that period returns the
+        same new key. If the session gains a role, the old key expires immediately. Using one of the last 16 superseded
+        keys after its grace period revokes the session; the response is the same as for an unknown key.
 
-        403 with field `device` for a session that is bound to a device: it gets its next key from `/v1/device/refresh` alone.
+        A device-bound session returns 403 with field `device`. It gets its next key only from `/v1/device/refresh`.
       parameters:
         - $ref: "#/components/parameters/SubjectKey"
         - $ref: "#/components/parameters/SubjectClientIP"
@@ -345,11 +352,11 @@ paths:
     post:
       operationId: bindDevice
       tags: [session]
-      summary: Bind a session to its user's device
+      summary: Bind a session to a device
       description: |
-        For applications with a cookie of their own: `docs/device-bound.md`. Needs no key: the proof answers the `device_registration` of a log-in.
-        Answers with the session's next key. Each key of a bound session ends shortly after the cookie that has it, which lives for
-        `cookie_max_age_s`. Takes no body.
+        For applications that manage their own cookie; see `docs/device-bound.md`. No key is required: the proof signs
+        the `device_registration` challenge of a login. Returns the session's next key. Each key of a bound session
+        expires shortly after its cookie, whose lifetime is `cookie_max_age_s`. The request has no body.
       parameters:
         - $ref: "#/components/parameters/DeviceProof"
       responses:
@@ -365,15 +372,16 @@ paths:
     post:
       operationId: refreshDevice
       tags: [session]
-      summary: Get the next key of a bound session by its device's proof
+      summary: Refresh the key of a device-bound session
       description: |
-        Needs no key. 403 with the header `Secure-Session-Challenge` where the proof is missing, or answers no good challenge: pass both on to the
-        browser, which signs the challenge and asks again. 401: the session has ended, or another device asks. The present key works on until its
-        own end. Takes no body.
+        No key is required. If the proof is missing or signs no valid challenge, the response is 403 with the header
+        `Secure-Session-Challenge`. Forward both to the browser, which signs the challenge and retries. 401 means that
+        the session no longer exists or that the proof is from another device. The current key stays valid until it
+        expires. The request has no body.
       parameters:
         - name: session
           in: query
-          description: The id of the session. Needed.
+          description: The session id. Required.
           schema: {type: string}
         - $ref: "#/components/parameters/DeviceProof"
       responses:
@@ -389,10 +397,10 @@ paths:
     post:
       operationId: reauthenticate
       tags: [session]
-      summary: Prove anew who the session's user is
+      summary: Reauthenticate the session's user
       description: |
-        With the user's password, or without it by a service that presents its user's key and answers for the user. Sets `auth_time`
-        and answers with a new key; the old one ends at once.
+        Verifies the user's password. A service that sends its user's key may omit the password. Updates `auth_time` and
+        returns a new key. The old key expires immediately.
       parameters:
         - $ref: "#/components/parameters/SubjectKey"
         - $ref: "#/components/parameters/SubjectClientIP"
@@ -422,12 +430,12 @@ paths:
     post:
       operationId: delegate
       tags: [session]
-      summary: Make a session for a program that acts for the user
+      summary: Create a delegated session
       description: |
-        For agents and command lines: the program gets a key of its own, and the user finds its session in lists by the `label`. The
-        session ends with the called session, its `parent_id`, in the same moment. It has no role that the parent lacks, begins without
-        attributes, and makes no such sessions itself. Nor does a device-bound session. Limits on sessions do not count it; a session has
-        at most 64.
+        Creates a session for an agent or command-line tool that acts for the user. It has its own key and appears in
+        lists under its `label`. It is revoked atomically with the current session, its `parent_id`. It has no role that
+        the parent lacks and starts without attributes. Delegated and device-bound sessions cannot delegate. Session
+        limits do not count delegated sessions; a parent has at most 64.
       parameters:
         - $ref: "#/components/parameters/SubjectKey"
         - $ref: "#/components/parameters/SubjectClientIP"
@@ -441,7 +449,7 @@ paths:
               script: {value: {label: backup script}}
       responses:
         "201":
-          description: The program's session with its key.
+          description: The delegated session and its key.
           headers:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
             ETag: {$ref: "#/components/headers/ETag"}
@@ -464,13 +472,14 @@ paths:
     patch:
       operationId: patchAttributes
       tags: [session]
-      summary: Change the session's attributes
+      summary: Update the session's attributes
       description: |
-        A merge patch of top-level members: `null` removes one, any other value replaces it whole. Counts as a use. Who may
-        write is a rule of the session's policy (`attributes_write`).
+        A merge patch of top-level members: `null` deletes a member, and any other value replaces it. The request counts
+        as a use. The policy's `attributes_write` determines which callers may write.
 
-        Under the policy `tokenizer` the attribute `credentials` of a user with a password here is kept sealed, here and at log-in, as if it were among
-        `sealed_attributes`; 409 while there is no `tokenizer.safe_password` (`tokenizer.seal_credentials`).
+        Under the policy `tokenizer`, the attribute `credentials` of a user with a local password is sealed, here and at
+        login, as if it were in `sealed_attributes` (setting `encryption.seal_credentials`). Returns 409 if
+        `encryption.passphrase` is not set.
       parameters:
         - $ref: "#/components/parameters/IfMatch"
         - $ref: "#/components/parameters/SubjectKey"
@@ -500,11 +509,12 @@ paths:
     patch:
       operationId: sealAttributes
       tags: [session]
-      summary: Change attributes that are kept encrypted
+      summary: Update the session's encrypted attributes
       description: |
-        Like a patch of `attributes`, but the values are kept encrypted: not even a backup or a node's disk shows them. Only the
-        session's own bearer and services see them, as `sealed_attributes`. A name is either sealed or in the clear; the last patch that
-        names it decides. Needs a `tokenizer.safe_password` that all nodes have (else 409).
+        Like a patch of `attributes`, but the values are stored encrypted, also in backups and on disk. They are
+        returned as `sealed_attributes`, only to the holder of the session's key and to services. An attribute is either
+        sealed or plain, depending on the last patch that set it. Returns 409 unless all nodes have the same
+        `encryption.passphrase`.
       parameters:
         - $ref: "#/components/parameters/IfMatch"
         - $ref: "#/components/parameters/SubjectKey"
@@ -536,13 +546,13 @@ paths:
       - name: id
         in: path
         required: true
-        description: 26 characters of Crockford's base 32, in lower case.
+        description: 26 lower-case characters of Crockford's base 32.
         schema: {type: string}
     get:
       operationId: getSession
       tags: [sessions]
-      summary: One session
-      description: For its user and admins; for others it does not exist. Never counts as a use.
+      summary: Get a session
+      description: For the session's user and admins; other callers get 404. Never counts as a use.
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -556,8 +566,8 @@ paths:
     delete:
       operationId: revokeSession
       tags: [sessions]
-      summary: End one session
-      description: For its user and admins; for others it does not exist.
+      summary: Revoke a session
+      description: For the session's user and admins; other callers get 404.
       responses:
         "204": {$ref: "#/components/responses/Done"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -571,10 +581,11 @@ paths:
     post:
       operationId: logoutIdentity
       tags: [sessions]
-      summary: End the sessions of somebody whom an identity provider has logged out
+      summary: Revoke sessions after a logout at an identity provider
       description: |
-        For services and admins that hear of it themselves. With a `sid`, the sessions that were made with it end; otherwise all of the
-        `subject`. The provider can also tell Hydrastore directly, at `POST /backchannel-logout`.
+        For services and admins that receive the provider's logout notification. With `sid`, revokes the sessions that
+        were created with it; otherwise all sessions of the `subject`. The provider can also notify Hydrastore directly
+        at `POST /backchannel-logout`.
       requestBody:
         required: true
         content:
@@ -597,7 +608,7 @@ paths:
     get:
       operationId: listUserSessions
       tags: [sessions]
-      summary: A user's live sessions
+      summary: List a user's active sessions
       description: For the user and admins.
       parameters:
         - $ref: "#/components/parameters/FilterPermanent"
@@ -615,15 +626,15 @@ paths:
     delete:
       operationId: revokeUserSessions
       tags: [sessions]
-      summary: End a user's sessions
+      summary: Revoke a user's sessions
       description: |
-        For the user and admins. All that the list shows end in one moment, and those of other nodes, too; permanent ones
-        with `permanent=true`.
+        For the user and admins. Atomically revokes all sessions that the list returns, and node-local sessions of other
+        nodes. `permanent=true` revokes the permanent sessions instead.
       parameters:
         - $ref: "#/components/parameters/FilterPermanent"
         - name: except
           in: query
-          description: "`current` spares the called session."
+          description: "`current` keeps the current session."
           schema: {type: string, enum: [current]}
       responses:
         "200": {$ref: "#/components/responses/RevokedResponse"}
@@ -638,32 +649,34 @@ paths:
     get:
       operationId: events
       tags: [sessions]
-      summary: Follow log-ins, rotations and log-outs
+      summary: Subscribe to session events
       description: |
-        For services and admins. The answer is a stream of server-sent events that does not end by itself. The name of each is its `event`, its data
-        an `Event`. `docs/events.md` says how a proxy answers checks from its own memory with it.
+        For services and admins. The response is an unbounded stream of server-sent events. Each has its `event` as the
+        name and an `Event` as the data. `docs/events.md` shows how a proxy uses the stream to cache validations.
 
-        The stream begins with `ready`, and tells each change from there on, once and in order. With `state=true` it begins with `reset`, then one
-        `session` for each living session, then `ready`. Whoever sends the id of the last event that it knows as `Last-Event-ID`, to any node, gets what
-        came since. If that is not kept any more, the stream begins with `reset` and the state.
+        The stream starts with `ready` and then delivers each change once, in order. With `state=true` it starts with
+        `reset`, one `session` event for each active session, and `ready`. To resume at any node, send the id of the
+        last received event as `Last-Event-ID`. If the later events are no longer retained, the stream starts with
+        `reset` and the current state.
 
-        Every two seconds comes a comment `: 2026-03-01T09:30:00.120Z`: all that was acknowledged before that time has been told. After six seconds without
-        one the follower goes to another node. An event `end` says why the node ends the stream; its data is a `Problem`.
+        Every two seconds the server sends a heartbeat comment such as `: 2026-03-01T09:30:00.120Z`. All changes
+        acknowledged before that time have been delivered. After six seconds without a heartbeat the subscriber should
+        switch to another node. Before a node closes the stream, it sends the event `end` with a `Problem` as its data.
 
-        Services hear of the sessions that they may check, without addresses and user agents. A key that ends also ends its streams. An open
-        stream counts as a use of its key once a minute.
+        Services receive events for the sessions that they may validate, without addresses and user agents. A stream
+        closes when its key expires or is revoked. An open stream counts as one use of its key per minute.
       parameters:
         - name: state
           in: query
-          description: Begin with the present state. Without effect where `Last-Event-ID` can be gone on from.
+          description: Start with the current state. Ignored if the stream can resume from `Last-Event-ID`.
           schema: {type: boolean}
         - name: Last-Event-ID
           in: header
-          description: The id of the last event that the follower knows, or the `Hydrastore-Index` of an earlier answer.
+          description: The id of the last received event, or the `Hydrastore-Index` of an earlier response.
           schema: {type: string, minLength: 1, maxLength: 128}
       responses:
         "200":
-          description: The stream.
+          description: The event stream.
           content:
             text/event-stream:
               schema: {type: string}
@@ -678,7 +691,7 @@ paths:
       operationId: listUsers
       tags: [users]
       summary: List users
-      description: In the order of their names.
+      description: Returns users sorted by name.
       parameters:
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/Cursor"
@@ -734,7 +747,7 @@ paths:
     get:
       operationId: getUser
       tags: [users]
-      summary: One user
+      summary: Get a user
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -749,12 +762,15 @@ paths:
     patch:
       operationId: updateUser
       tags: [users]
-      summary: Change a user
+      summary: Update a user
       description: |
-        Absent members stay. A new password ends the user's sessions other than the called one, permanent ones only with
-        `revoke_permanent`; disabling ends all of them. A new password also lets the user log in at once where it was throttled.
-        A user whom only a service or a directory knows, and who has a session, becomes an account by this: so it can be disabled.
-        For admins; users may change their own password, with `current_password`. The last enabled admin stays one: 409.
+        Omitted members are unchanged. A new password revokes the user's sessions except the current one (permanent
+        sessions only with `revoke_permanent`) and resets the user's login throttle. Disabling a user revokes all
+        sessions. If the user has a session but is known only to a service or a directory, the request creates an
+        account, so that the user can be disabled.
+
+        Requires role `admin`, except that users may change their own password with `current_password`. Disabling or
+        demoting the last enabled admin returns 409.
       parameters:
         - $ref: "#/components/parameters/IfMatch"
       requestBody:
@@ -780,7 +796,7 @@ paths:
     delete:
       operationId: deleteUser
       tags: [users]
-      summary: Delete a user and end its sessions
+      summary: Delete a user and revoke the user's sessions
       responses:
         "204": {$ref: "#/components/responses/Done"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -798,14 +814,15 @@ paths:
     get:
       operationId: userHistory
       tags: [users]
-      summary: What happened to a user
+      summary: Get a user's audit events
       description: |
-        For admins. The newest events come first. They are those of the audit trail of the asked node, whose `audit.file` must
-        name a file. One call reads a part of a long trail, so a page may be short or empty though `next_cursor` leads on.
+        Requires role `admin`. Returns events from the receiving node's audit log, newest first; `audit.file` must name
+        a file. One request scans a bounded part of the log, so a page may be short or empty and still have a
+        `next_cursor`.
       parameters:
         - name: session_id
           in: query
-          description: Only what happened to this session.
+          description: Return only events of this session.
           schema: {type: string}
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/Cursor"
@@ -827,14 +844,16 @@ paths:
     get:
       operationId: activity
       tags: [cluster]
-      summary: Log-ins and log-outs of the last day
-      description: For admins. In steps of ten minutes, of the whole cluster, since it began or was restored.
+      summary: Get login and logout counts of the last day
+      description: |
+        Requires role `admin`. Returns cluster-wide counts in ten-minute steps, at most since the cluster was created or
+        restored.
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
       responses:
         "200":
-          description: The steps.
+          description: The counts.
           headers:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
             Age: {$ref: "#/components/headers/Age"}
@@ -852,21 +871,21 @@ paths:
     delete:
       operationId: unlock
       tags: [users]
-      summary: Let a user or an address log in again at once
+      summary: Reset the login throttle of a user or an address
       description: |
-        Forgets wrong passwords: those for `user` from everywhere, or those from `client_ip` and its network, for all users.
-        Name one of the two. For admins. A new password does the same for its user.
+        Resets the failed-login counters of `user` for all addresses, or those of `client_ip` and its subnet for all
+        users. Specify exactly one of them. Requires role `admin`. A new password also resets the user's counters.
       parameters:
         - name: user
           in: query
-          description: May be known to a directory only.
+          description: The user name. The user may exist only in a directory.
           schema: {type: string}
         - name: client_ip
           in: query
           schema: {type: string}
       responses:
         "200":
-          description: They are forgotten.
+          description: The counters were reset.
           headers:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
           content:
@@ -883,8 +902,8 @@ paths:
     get:
       operationId: listPolicies
       tags: [policies]
-      summary: All policies
-      description: In the order of their names. There are at most 256, so that one answer holds them all.
+      summary: List policies
+      description: Returns all policies, sorted by name. There are at most 256, so the list has one page.
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -913,7 +932,7 @@ paths:
     get:
       operationId: getPolicy
       tags: [policies]
-      summary: One policy
+      summary: Get a policy
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -929,7 +948,9 @@ paths:
       operationId: putPolicy
       tags: [policies]
       summary: Create or replace a policy
-      description: Absent members take their default. Living sessions follow the new timers at once; nothing that had ended comes back.
+      description: |
+        Omitted members get their defaults. New timeouts apply to active sessions immediately. Expired sessions stay
+        expired.
       parameters:
         - $ref: "#/components/parameters/IfMatch"
       requestBody:
@@ -952,8 +973,9 @@ paths:
     patch:
       operationId: patchPolicy
       tags: [policies]
-      summary: Change a policy
-      description: Absent members stay. Living sessions follow the new timers at once; nothing that had ended comes back.
+      summary: Update a policy
+      description: |
+        Omitted members are unchanged. New timeouts apply to active sessions immediately. Expired sessions stay expired.
       parameters:
         - $ref: "#/components/parameters/IfMatch"
       requestBody:
@@ -978,7 +1000,7 @@ paths:
     delete:
       operationId: deletePolicy
       tags: [policies]
-      summary: Delete a policy that nobody uses
+      summary: Delete an unused policy
       responses:
         "204": {$ref: "#/components/responses/Done"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -999,8 +1021,8 @@ paths:
     post:
       operationId: previewPolicy
       tags: [policies]
-      summary: What a change of a policy would do
-      description: Takes the body of `PATCH /v1/policies/{name}`, refuses what that would refuse, and changes nothing.
+      summary: Preview a policy update
+      description: A dry run of `PATCH /v1/policies/{name}`, with the same body and errors. It changes nothing.
       parameters:
         - $ref: "#/components/parameters/IfMatch"
       requestBody:
@@ -1012,7 +1034,7 @@ paths:
             schema: {$ref: "#/components/schemas/PolicySettings"}
       responses:
         "200":
-          description: The policy as it would be, and what its sessions would do.
+          description: The resulting policy and the effect on its sessions.
           headers:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
           content:
@@ -1034,8 +1056,8 @@ paths:
     get:
       operationId: listApplications
       tags: [applications]
-      summary: All applications
-      description: In the order of their names.
+      summary: List applications
+      description: Returns all applications, sorted by name.
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -1059,8 +1081,8 @@ paths:
       tags: [applications]
       summary: Create an application
       description: |
-        Makes the application's service account, and a permanent key that opens its space of sessions. The key is the password in the
-        address that the application's session library gets: `redis://NAME:KEY@HOST:8703`. It is shown once.
+        Creates the application's service account and a permanent key for its keyspace. The key is returned once. It is
+        the password in the URL that the application's session library uses: `redis://NAME:KEY@HOST:8703`.
       requestBody:
         required: true
         content:
@@ -1086,7 +1108,7 @@ paths:
     get:
       operationId: getApplication
       tags: [applications]
-      summary: One application
+      summary: Get an application
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -1101,8 +1123,8 @@ paths:
     patch:
       operationId: updateApplication
       tags: [applications]
-      summary: Change an application
-      description: Absent members stay. Its living sessions stay as they are.
+      summary: Update an application
+      description: Omitted members are unchanged. Active sessions are kept.
       requestBody:
         required: true
         content:
@@ -1126,7 +1148,8 @@ paths:
       tags: [applications]
       summary: Delete an application
       description: |
-        Ends its keys and all of its sessions, and removes its account. If the answer is an error, ask again: that does the rest.
+        Revokes the application's keys and sessions, and deletes its account. After an error, retry the request to
+        finish the deletion.
       responses:
         "200": {$ref: "#/components/responses/RevokedResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -1144,9 +1167,9 @@ paths:
     post:
       operationId: issueApplicationKey
       tags: [applications]
-      summary: Give an application another key
+      summary: Issue another key for an application
       description: |
-        Earlier keys work until somebody ends them: they are permanent sessions of the application's account.
+        Earlier keys stay valid until they are revoked. They are permanent sessions of the application's account.
       responses:
         "201": {$ref: "#/components/responses/IssuedApplicationResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -1161,7 +1184,7 @@ paths:
     get:
       operationId: getLimits
       tags: [policies]
-      summary: What caps the whole cluster
+      summary: Get the cluster-wide limits
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -1175,8 +1198,8 @@ paths:
     patch:
       operationId: patchLimits
       tags: [policies]
-      summary: Change what caps the whole cluster
-      description: Fields that are left out stay. A lowered limit ends no session; it is judged at each log-in.
+      summary: Update the cluster-wide limits
+      description: "Omitted members are unchanged. Lowering a limit revokes no session: limits are enforced at login."
       parameters:
         - $ref: "#/components/parameters/IfMatch"
       requestBody:
@@ -1202,7 +1225,7 @@ paths:
     get:
       operationId: clusterStatus
       tags: [cluster]
-      summary: The cluster, as the answering node sees it
+      summary: Get the cluster status as the receiving node sees it
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -1224,8 +1247,8 @@ paths:
     post:
       operationId: addMember
       tags: [cluster]
-      summary: Invite the node that waits at an address
-      description: It joins as a non-voter and is promoted when it keeps up.
+      summary: Add a node to the cluster
+      description: The node must be waiting to join. It joins as a non-voter and is promoted when it has caught up.
       requestBody:
         required: true
         content:
@@ -1248,12 +1271,12 @@ paths:
       operationId: removeMember
       tags: [cluster]
       summary: Remove a node from the cluster
-      description: Refused with 409 when the cluster would lose its majority by it.
+      description: Returns 409 if the cluster would lose its quorum.
       parameters:
         - name: id
           in: path
           required: true
-          description: The node's id, as in the list of members.
+          description: The node id, as in the list of members.
           schema: {type: string}
       responses:
         "204": {$ref: "#/components/responses/Done"}
@@ -1270,8 +1293,8 @@ paths:
     post:
       operationId: transferLeadership
       tags: [cluster]
-      summary: Hand the leadership on
-      description: To the voter named, or to the one that is most up to date.
+      summary: Transfer the leadership
+      description: Transfers the leadership to the named voter, or to the most up-to-date one.
       requestBody:
         required: false
         content:
@@ -1294,16 +1317,17 @@ paths:
     post:
       operationId: reseal
       tags: [cluster]
-      summary: Seal anew what earlier safe passwords have sealed
+      summary: Re-encrypt sealed values with the current passphrase
       description: |
-        Works on one page of the sessions; ask again with `next_cursor` until it is null. When `left` is 0, earlier passwords can leave
-        `tokenizer.safe_password_previous`. Where sessions are kept in a store `left` is null, for nobody counts: there they can when all servers have the new
-        password and all pages together have sealed 0 values anew.
+        Processes one page of sessions; repeat with `next_cursor` until it is null. When `left` is 0, the earlier
+        passphrases can be removed from `encryption.previous_passphrases`. With an external storage backend `left` is
+        null. There they can be removed when all nodes have the new passphrase and a pass over all pages re-encrypts 0
+        values.
       parameters:
         - $ref: "#/components/parameters/Cursor"
       responses:
         "200":
-          description: What this page came to.
+          description: The result for this page.
           headers:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
           content:
@@ -1321,15 +1345,18 @@ paths:
     get:
       operationId: backup
       tags: [cluster]
-      summary: Save all that the cluster holds, as a file
+      summary: Back up the cluster
       description: |
-        For admins and operators. The file holds everything that was acknowledged before the request. The cluster goes on serving. The file's first line
-        says when and where it was made; its last 32 bytes are the SHA-256 of all before them. A file without them is not whole. It holds hashes of keys
-        and passwords and sealed attributes. Values written over the Redis protocol can contain valid session IDs. The content is
-        encrypted and authenticated with the node's current encryption key, if it has one. The audit trail records `backup_started`.
+        For admins and operators. The file contains everything that was acknowledged before the request, and the cluster
+        keeps serving. The first line records when and where the backup was made. The last 32 bytes are the SHA-256 of
+        all preceding bytes; a file without them is truncated.
+
+        The file contains hashes of keys and passwords, and sealed attributes. Values written over the Redis protocol
+        can contain valid session ids. The content is encrypted and authenticated with the node's current encryption
+        key, if there is one. The audit log records `backup_started`.
       responses:
         "200":
-          description: The file.
+          description: The backup file.
           content:
             application/octet-stream:
               schema: {type: string, format: binary}
@@ -1345,28 +1372,32 @@ paths:
     post:
       operationId: restore
       tags: [cluster]
-      summary: Replace all that the cluster holds by a backup
+      summary: Restore the cluster from a backup
       description: |
-        For operators at the node's own socket. The node reads and verifies the whole file before it changes anything. Then the cluster serves nobody until
-        everything is there. A restore that breaks off is repeated. Indexes of before are refused afterwards with 409 `history_mismatch`.
+        Operator socket only. Replaces all data of the cluster. The node reads and verifies the whole file before it
+        changes anything. The cluster then rejects requests until the restore is complete. Repeat an interrupted
+        restore. Afterwards, indexes from before the restore return 409 `history_mismatch`.
       parameters:
         - name: sessions
           in: query
-          description: "Must be given. `keep` makes the sessions of the backup good again, also those that were ended since. `drop` omits them, except application keys."
+          description: |
+            Required. `keep` restores the backup's sessions, including those revoked since. `drop` omits them, except
+            application keys.
           schema: {$ref: "#/components/schemas/RestoredSessions"}
         - name: extend
           in: query
-          description: Add the time since the backup to all deadlines of sessions. Otherwise it counts as time without use.
+          description: Add the age of the backup to all session deadlines. Otherwise it counts as idle time.
           schema: {type: boolean}
         - name: migration
           in: query
           description: |
-            For `hydrastore migrate`. `check` reads the file, answers what stands in the way of a move, and changes nothing. `fill` brings everything; the
-            cluster serves after the step `finish`. 409 `exists`: it was moved here before.
+            Used by `hydrastore migrate`. `check` verifies the file and the preconditions of a migration, and changes
+            nothing. `import` loads the data; the cluster serves after the step `finish`. Returns 409 `already_exists`
+            if this migration has already finished.
           schema: {$ref: "#/components/schemas/RestoreMigration"}
         - name: replace
           in: query
-          description: "With `move`: forget what the cluster holds. Otherwise it must be empty."
+          description: "With `migration`: discard the cluster's data. Otherwise the cluster must be empty."
           schema: {type: boolean}
       requestBody:
         required: true
@@ -1375,7 +1406,7 @@ paths:
             schema: {type: string, format: binary}
       responses:
         "200":
-          description: What the backup has brought. The cluster serves it.
+          description: A summary of the restored data.
           headers:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
           content:
@@ -1395,11 +1426,11 @@ paths:
     get:
       operationId: getMigration
       tags: [cluster]
-      summary: Does the cluster serve, or are its sessions being moved?
-      description: For operators at the node's own socket, as all routes of a move; `hydrastore migrate` uses them.
+      summary: Get the migration state
+      description: Operator socket only, like all migration routes. `hydrastore migrate` uses them.
       responses:
         "200":
-          description: Where a move stands.
+          description: The migration state.
           headers:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
           content:
@@ -1416,15 +1447,15 @@ paths:
     post:
       operationId: stepMigration
       tags: [cluster]
-      summary: Take a step of a move
+      summary: Run a migration step
       description: |
-        1. `close`: the cluster serves nobody from here on and does not change.
-        2. Its backup is restored into the other cluster, with `move=fill`.
-        3. `leave`: the other cluster, `target`, has the sessions. From here on this one does not open by itself.
-        4. `finish`, at the other cluster, which serves from here on.
+        1. `close`: the source cluster stops serving, and its data no longer changes.
+        2. Its backup is restored into the target cluster with `migration=import`.
+        3. `leave`: the source records that `target` has the sessions. It will not reopen automatically.
+        4. `finish`: the target cluster starts serving.
 
-        `open` lets a closed cluster serve again; with `number`, only if it was not closed again since. With `force` it also opens one whose sessions were
-        moved, with what it held, and one that is being filled, empty.
+        `open` aborts the migration and resumes serving; with `number`, only if the cluster has not been closed again
+        since. With `force` it also opens a migrated cluster, with its old data, and a restoring cluster, empty.
       requestBody:
         required: true
         content:
@@ -1432,7 +1463,7 @@ paths:
             schema: {$ref: "#/components/schemas/MigrationStep"}
       responses:
         "200":
-          description: Where the move stands now.
+          description: The migration state after the step.
           headers:
             Hydrastore-Index: {$ref: "#/components/headers/Index"}
           content:
@@ -1453,8 +1484,8 @@ paths:
       operationId: livez
       x-unknown-parameters-ignored: true
       tags: [service]
-      summary: Does the process answer?
-      description: "`HEAD` and `OPTIONS` get the same status. Unknown query parameters are ignored."
+      summary: Liveness check
+      description: "`HEAD` and `OPTIONS` return the same status. Unknown query parameters are ignored."
       security: []
       responses:
         "200": {$ref: "#/components/responses/HealthResponse"}
@@ -1465,18 +1496,19 @@ paths:
       operationId: readyz
       x-unknown-parameters-ignored: true
       tags: [service]
-      summary: Should a load balancer send requests here?
+      summary: Readiness check
       description: |
-        200 when a linearizable read would succeed within the request timeout; 503 while starting, catching up, draining, or
-        without a leader for longer than that.
+        Returns 200 if a linearizable read would succeed within the request timeout. Returns 503 while the node is
+        starting, catching up or draining, or has had no leader for longer than that timeout.
 
-        `HEAD` and `OPTIONS` get the same status. So do `OPTIONS /` and `OPTIONS *`, which load balancers ask when nobody has told
-        them a path. Unknown query parameters are ignored.
+        `HEAD` and `OPTIONS` return the same status. So do `OPTIONS /` and `OPTIONS *`, which load balancers send if no
+        path is configured. Unknown query parameters are ignored.
       security: []
       parameters:
         - name: for
           in: query
-          description: "`local` asks for local reads alone: they go on without a leader until the data is too old."
+          description: |
+            `local` checks readiness for local reads only. They work without a leader until the data is too stale.
           schema: {type: string, enum: [local]}
       responses:
         "200": {$ref: "#/components/responses/HealthResponse"}
@@ -1487,7 +1519,7 @@ paths:
     get:
       operationId: metrics
       tags: [service]
-      summary: Metrics in the format of Prometheus
+      summary: Get Prometheus metrics
       security: []
       responses:
         "200":
@@ -1501,7 +1533,7 @@ paths:
     get:
       operationId: openAPI
       tags: [service]
-      summary: This document
+      summary: Get this document
       security: []
       responses:
         "200":
@@ -1520,151 +1552,156 @@ components:
       type: apiKey
       in: cookie
       name: __Host-session
-      description: A session key. Off unless the operator has set a cookie name; the name is the operator's, after `__Host-`.
+      description: A session key. Disabled unless the operator sets a cookie name, which follows the prefix `__Host-`.
 
   parameters:
     Consistency:
       name: consistency
       in: query
-      description: "`local` reads this node's memory without asking anybody."
+      description: "`local` reads this node's memory without contacting other nodes."
       schema: {$ref: "#/components/schemas/Consistency"}
     MinIndex:
       name: min_index
       in: query
       description: |
-        Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-        is of another history, 504 `index_timeout` when the node does not get there in time.
+        Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+        if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
       schema: {type: string, maxLength: 128, example: "1:4711"}
     Limit:
       name: limit
       in: query
-      description: At most so many items.
+      description: Maximum number of items.
       schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
     Cursor:
       name: cursor
       in: query
-      description: The `next_cursor` of the page before.
+      description: The `next_cursor` of the previous page.
       schema: {type: string, maxLength: 1024}
     FilterUser:
       name: user
       in: query
       description: |
-        Sessions of this user. `shop/42` is the user whom the application `shop` knows as 42; `shop/` are its visitors.
+        Sessions of this user. `shop/42` is user 42 of the application `shop`; `shop/` selects its anonymous sessions.
       schema: {type: string}
     FilterUserPrefix:
       name: user_prefix
       in: query
-      description: Sessions of users whose names begin with this text, in any case.
+      description: Sessions of users whose names have this prefix (case-insensitive).
       schema: {type: string}
     FilterClientIP:
       name: client_ip
       in: query
-      description: Sessions of this client address.
+      description: Sessions with this client address.
       schema: {type: string}
     FilterPolicy:
       name: policy
       in: query
-      description: Sessions under this policy.
+      description: Sessions with this policy.
       schema: {type: string}
     FilterIdleLongerThan:
       name: idle_longer_than
       in: query
-      description: Sessions not used for longer than so many seconds. Exact to the touch window of their policy; to a minute where no timer moves with use.
+      description: |
+        Sessions idle for more than this many seconds. The precision is the policy's touch window, or one minute if no
+        timeout depends on use.
       schema: {type: number, format: double, minimum: 0.001, maximum: 315360000}
     FilterPermanent:
       name: permanent
       in: query
-      description: Permanent sessions, which are listed apart, instead of the others.
+      description: Select permanent sessions instead of the others.
       schema: {type: boolean, default: false}
     FilterApplication:
       name: application
       in: query
-      description: Sessions that this application keeps over the Redis protocol.
+      description: Sessions that this application stores over the Redis protocol.
       schema: {type: string}
     ApplicationName:
       name: name
       in: path
       required: true
-      description: The application's name, in any case.
+      description: The application name (case-insensitive).
       schema: {type: string}
     IfMatch:
       name: If-Match
       in: header
-      description: 'Change only if this is the current version: an `ETag`, like `"4711"`. `*` means any.'
+      description: |
+        Apply the change only if this `ETag`, such as `"4711"`, is the current version. `*` matches any version.
       schema: {type: string}
     IdempotencyKey:
       name: Idempotency-Key
       in: header
-      description: Any text of 1 to 255 printable ASCII characters, new for each new intent. Remembered for ten minutes.
+      description: |
+        1 to 255 printable ASCII characters, unique for each login. The server remembers the key for ten minutes.
       schema: {type: string, minLength: 1, maxLength: 255}
     ReplacedKey:
       name: Hydrastore-Session
       in: header
-      description: The key of an earlier session of the client, which the log-in takes the place of. For services and admins only.
+      description: The key of the client's earlier session, which the login replaces. For services and admins only.
       schema: {type: string}
     SubjectKey:
       name: Hydrastore-Session
       in: header
-      description: The key of the user for whom a service or admin asks, with its own key in `Authorization`.
+      description: |
+        The key of the user on whose behalf a service or admin calls. The caller's own key is in `Authorization`.
       schema: {type: string}
     DeviceProof:
       name: Secure-Session-Response
       in: header
-      description: The header of this name that the browser has sent; absent where it has sent none.
+      description: The browser's header of the same name, if it sent one.
       schema: {type: string}
     SubjectClientIP:
       name: Hydrastore-Client-IP
       in: header
-      description: The address of that user's client. Only with `Hydrastore-Session`.
+      description: The address of that user's client. Requires `Hydrastore-Session`.
       schema: {type: string}
     SubjectUserAgent:
       name: Hydrastore-User-Agent
       in: header
-      description: The user agent of that user's client, cut to 512 bytes. Only with `Hydrastore-Session`.
+      description: The user agent of that user's client, truncated to 512 bytes. Requires `Hydrastore-Session`.
       schema: {type: string}
     UserName:
       name: user
       in: path
       required: true
-      description: |
-        The user's name, in any case. `shop%2F42` is the user whom the application `shop` knows as 42.
+      description: The user name (case-insensitive). `shop%2F42` is user 42 of the application `shop`.
       schema: {type: string}
 
   headers:
     Index:
-      description: The log index of the write, or one that the read has seen. For `min_index`.
+      description: The log index of the write, or an index that the read has seen. Use it as `min_index`.
       schema: {type: string, example: "1:4711"}
     ETag:
-      description: The version of what was answered, for `If-Match`.
+      description: The version of the resource. Use it as `If-Match`.
       schema: {type: string, example: '"4711"'}
     Location:
-      description: Path of what was created.
+      description: The path of the created resource.
       schema: {type: string}
     Age:
-      description: Of reads that did not ask the leader. The age of the data in whole seconds, rounded up.
+      description: The age of the data in seconds, rounded up. Present on reads that did not contact the leader.
       schema: {type: integer}
     AgeMs:
-      description: The same in milliseconds, rounded up.
+      description: The age of the data in milliseconds, rounded up.
       schema: {type: integer}
     CacheControl:
-      description: Always no-store.
+      description: Always `no-store`.
       schema: {type: string}
     RetryAfter:
-      description: Seconds to wait before asking again, where waiting helps.
+      description: Seconds to wait before a retry. Present if waiting can help.
       schema: {type: integer}
 
   responses:
     DeviceChallenge:
-      description: The device has to sign a challenge.
+      description: The device must sign a challenge.
       headers:
         Secure-Session-Challenge:
-          description: The challenge in quotes. The browser wants `;id="NAME"` behind it, with the name that it was given for the session.
+          description: |
+            The quoted challenge. Append `;id="NAME"` for the browser, with the session identifier that it was given.
           schema: {type: string}
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     IssuedSessionResponse:
-      description: The session with its new key.
+      description: The session and its new key.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
         ETag: {$ref: "#/components/headers/ETag"}
@@ -1672,7 +1709,7 @@ components:
         application/json:
           schema: {$ref: "#/components/schemas/IssuedSession"}
     CheckedSessionResponse:
-      description: The session is alive.
+      description: The active session.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
         ETag: {$ref: "#/components/headers/ETag"}
@@ -1691,7 +1728,7 @@ components:
         application/json:
           schema: {$ref: "#/components/schemas/SessionPage"}
     RevokedResponse:
-      description: All are ended.
+      description: All selected sessions are revoked.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
       content:
@@ -1708,7 +1745,7 @@ components:
         application/json:
           schema: {$ref: "#/components/schemas/User"}
     LimitsResponse:
-      description: The cluster's limits.
+      description: The cluster-wide limits.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
         ETag: {$ref: "#/components/headers/ETag"}
@@ -1737,33 +1774,35 @@ components:
         application/json:
           schema: {$ref: "#/components/schemas/Application"}
     IssuedApplicationResponse:
-      description: The application with its new key.
+      description: The application and its new key.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
       content:
         application/json:
           schema: {$ref: "#/components/schemas/IssuedApplication"}
     Done:
-      description: Done.
+      description: The change was applied.
       headers:
         Hydrastore-Index: {$ref: "#/components/headers/Index"}
     HealthResponse:
-      description: Yes.
+      description: The check passed.
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Health"}
     Invalid:
-      description: "`invalid_request`, or `too_large` for one field: the request breaks a rule; `field` names where."
+      description: "`invalid_request`, or `too_large` for one field. `field` names the invalid input."
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     Unauthenticated:
       description: |
-        `unauthenticated`: the key or the password is not good. `field`, where given, names the header whose key it is.
-        `caller_unauthenticated`: the caller's own key is not good, and the request is about somebody else: it presents a user's key in
-        `Hydrastore-Session`, or logs a user in by password from a named client. The user may be logged in still. A service that gets this
-        takes a new key for itself, and asks again.
-        `reauthenticate`: the key is good, but `max_auth_age` asks for a newer proof of who the user is.
+        `unauthenticated`: the key or password is invalid. `field`, if present, names the header that carried the key.
+
+        `caller_unauthenticated`: the caller's own key is invalid in a request on behalf of a user, that is, one with
+        `Hydrastore-Session` or a password login that names the client. The user may still be logged in. The service
+        should obtain a new key and retry.
+
+        `reauthenticate`: the key is valid, but the authentication is older than `max_auth_age`.
       headers:
         WWW-Authenticate:
           description: "`Bearer`."
@@ -1772,7 +1811,7 @@ components:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     Forbidden:
-      description: "`forbidden`: the caller is known and may not do this, or a cookie came from another origin."
+      description: "`forbidden`: the caller lacks permission, or a cookie came with a cross-origin request."
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
@@ -1783,23 +1822,24 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
     LoginConflict:
       description: |
-        `conflict`: the user was changed meanwhile; log in again. `session_limit`: as many sessions live as a limit allows, which refuses
-        more; `field` names the limit (`cluster`: that of `/v1/limits`).
+        `conflict`: the user was modified concurrently; log in again. `session_limit`: a limit rejects further sessions.
+        `field` names the limit (`cluster` is that of `/v1/limits`).
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     Conflict:
-      description: "`already_exists`, `conflict` (something changed meanwhile, or forbids it) or `history_mismatch`."
+      description: |
+        `already_exists`, `conflict` (a concurrent change, or a state that forbids the request) or `history_mismatch`.
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     VersionMismatch:
-      description: "`version_mismatch`: `If-Match` names another version than the current one."
+      description: "`version_mismatch`: `If-Match` is not the current version."
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     TooLarge:
-      description: "`too_large`: the body has more than 64 KiB, or 16 KiB where no session key is known to be good."
+      description: "`too_large`: the body exceeds 64 KiB, or 16 KiB without a valid session key."
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
@@ -1809,36 +1849,40 @@ components:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     IdempotencyMismatch:
-      description: "`idempotency_mismatch`: the `Idempotency-Key` was used with another request before."
+      description: "`idempotency_mismatch`: the `Idempotency-Key` was already used with a different request."
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     Throttled:
       description: |
-        `throttled`: too many passwords were wrong for this user from this address (`field` is `user`), or for all users from this
-        address. The address's network (IPv4 /24, IPv6 /48) has limits of its own. This password was not looked at, right or wrong. Other nodes
-        answer the same.
+        `throttled`: too many failed logins for this user from this address (`field` is `user`), or for all users from
+        this address. The address's subnet (IPv4 /24, IPv6 /48) has separate limits. The password was not verified. All
+        nodes return the same result.
       headers:
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     OutOfMemory:
-      description: "`out_of_memory`: the cluster's memory budget is exhausted, and nothing was done. Deletes and logins of admins still work."
+      description: |
+        `out_of_memory`: the cluster's memory budget is exhausted, and the request was not applied. Deletions and admin
+        logins still work.
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     NotDone:
       description: |
-        Certainly not done: `no_quorum`, `overloaded`, `unavailable` (starting or draining) or `too_stale` (local reads). Ask
-        again, here or at another node.
+        The request was not applied: `no_quorum`, `overloaded`, `unavailable` (starting or draining) or `too_stale`
+        (local reads). Retry at any node.
       headers:
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     Unknown:
-      description: "`outcome_unknown`: the write may have been done. `index_timeout`: this node did not reach `min_index` in time."
+      description: |
+        `outcome_unknown`: the write may have been applied. `index_timeout`: this node did not reach `min_index` in
+        time.
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
@@ -1853,33 +1897,36 @@ components:
       type: object
       additionalProperties: false
       properties:
-        user: {type: string, description: "Case does not matter. Needed, unless it is a `visitor`."}
+        user: {type: string, description: Case-insensitive. Required unless `anonymous` is set.}
         anonymous:
           type: boolean
           description: |
-            Nobody has logged in yet: the service makes a session without a user. A log-in that comes with its key in `Hydrastore-Session`
-            takes its place, with its attributes, whoever the user is.
+            Create a session without a user; for services. A later login that sends its key in `Hydrastore-Session`
+            replaces it and inherits its attributes.
         password:
           type: string
           format: password
-          description: Left out by a service or admin that answers for the user.
+          description: A service or admin omits it for a trusted login.
         policy:
           type: string
-          description: One of the user's policies (services and admins may name any). Left out, the user's first.
+          description: |
+            One of the user's policies; services and admins may choose any. Default: the user's first policy.
         permanent:
           type: boolean
-          description: No timer ends the session, and it takes nobody's place. Its policy must allow that.
+          description: |
+            The session never expires and replaces no other session. The policy must allow permanent sessions.
         idle_timeout_s:
           type: number
           format: double
           minimum: 0
           description: |
-            Idle timeout of this session alone; 0 = none. Left out, the policy's. A longer one than that is for services and admins.
+            Idle timeout of this session; 0 = none. Default: the policy's. A longer timeout requires role `service` or
+            `admin`, or `allow_longer_idle`.
         revoke_session_id:
           type: string
           description: |
-            The id of another session of the user's. It ends in the same moment, if the log-in is taken. So the user can choose what makes
-            room where `session_limit` refuses. One that has ended already is passed over.
+            The id of another session of the user, which is revoked atomically if the login succeeds. It lets the user
+            choose the session to evict after `session_limit`. Ignored if that session no longer exists.
         attributes: {$ref: "#/components/schemas/Attributes"}
         sealed_attributes: {$ref: "#/components/schemas/SealedAttributes"}
         client_ip:
@@ -1887,28 +1934,28 @@ components:
           description: The address of the user's client. For services and admins only.
         user_agent:
           type: string
-          description: The user agent of the user's client, cut to 512 bytes. For services and admins only.
+          description: The user agent of the user's client, truncated to 512 bytes. For services and admins only.
         label: {$ref: "#/components/schemas/Label"}
         identity: {$ref: "#/components/schemas/Identity"}
     Label:
       type: string
-      description: What the user calls the session in lists, such as `phone`. One line of at most 64 bytes.
+      description: A display name for the session, such as `phone`. One line of at most 64 bytes.
     Identity:
       type: object
       additionalProperties: false
       required: [issuer, subject]
       description: |
-        Whom an OpenID Connect provider knows the user as, from its ID token, so that the provider can end the session. Kept as hashes.
-        For services and admins only.
+        The user's identity at an OpenID Connect provider, from the ID token. It lets the provider revoke the session,
+        and is stored as hashes. For services and admins only.
       properties:
         issuer: {type: string, description: The claim `iss`.}
         subject: {type: string, description: The claim `sub`.}
-        sid: {type: string, description: "The claim `sid`, if there is one."}
+        sid: {type: string, description: "The claim `sid`, if present."}
     IdentityLogout:
       type: object
       additionalProperties: false
       required: [issuer]
-      description: A subject or a `sid` is needed.
+      description: Requires `subject` or `sid`.
       properties:
         issuer: {type: string, description: The claim `iss`.}
         subject: {type: string, description: The claim `sub`.}
@@ -1923,36 +1970,47 @@ components:
           type: number
           format: double
           minimum: 0
-          description: Left out or 0, the session ends with its parent only.
-        user_agent: {type: string, description: "What the program is, cut to 512 bytes. Left out, that of the request."}
+          description: If omitted or 0, the session lasts as long as its parent.
+        user_agent:
+          type: string
+          description: "The user agent of the delegate, truncated to 512 bytes. Default: that of the request."
     Event:
       type: object
-      description: The data of an event of `GET /v1/events`. What does not apply is left out.
+      description: The data of an event of `GET /v1/events`. Members that do not apply are omitted.
       required: [event, time]
       properties:
-        id: {type: string, description: The place in the log. Missing while the present state is told.}
+        id: {type: string, description: The position in the log. Absent while the current state is sent.}
         event:
           type: string
           enum:
-            [login, login_repeated, login_after_revoke, key_rotated, reauthenticated, session_ended, user_sessions_revoked, user_created, user_changed, user_deleted,
+            [login, login_repeated, login_after_revoke, key_rotated, reauthenticated, session_ended,
+             user_sessions_revoked, user_created, user_changed, user_deleted,
              reset, session, ready]
-        time: {type: string, format: date-time, description: Of the log. It never goes back.}
-        user: {type: string, description: Whom it is about. Empty for a visitor.}
-        former_user: {type: string, description: The user's name until now.}
-        session_id: {type: string, description: The session. Without it the event concerns all sessions of the user.}
-        except_session_id: {type: string, description: The one session that lives on.}
-        number: {type: integer, format: uint64, description: The session's number among the user's.}
+        time: {type: string, format: date-time, description: "The log's time, which never decreases."}
+        user: {type: string, description: The affected user. Empty for an anonymous session.}
+        former_user: {type: string, description: The user's previous name.}
+        session_id:
+          type: string
+          description: The affected session. If absent, the event applies to all sessions of the user.
+        except_session_id: {type: string, description: The one session that stays active.}
+        number: {type: integer, format: uint64, description: The session's sequence number for its user.}
         policy: {type: string}
-        application: {type: string, description: The application that keeps the session over the Redis protocol.}
-        client_ip: {type: string, description: Where the user logged in. For admins.}
-        user_agent: {type: string, description: What the client said that it is. For admins.}
-        method: {type: string, description: "How a log-in was proved: `password`, `directory`, `trusted` by a service, `application`."}
-        cause: {type: string, description: "Why the session ended, as in the audit trail: `logout`, `idle`, `absolute`, `revoked` …"}
-        permanent: {type: boolean, description: The sessions are permanent ones.}
-        disabled: {type: boolean, description: The user may not log in.}
+        application: {type: string, description: The application that stores the session over the Redis protocol.}
+        client_ip: {type: string, description: The client address at login. For admins.}
+        user_agent: {type: string, description: The user agent at login. For admins.}
+        method:
+          type: string
+          description: "The authentication method: `password`, `directory`, `trusted` (by a service) or `application`."
+        cause:
+          type: string
+          description: "Why the session ended, as in the audit log: `logout`, `idle`, `absolute`, `revoked` and others."
+        permanent: {type: boolean, description: The affected sessions are permanent.}
+        disabled: {type: boolean, description: The user is disabled.}
         reason:
           type: string
-          description: "Why there is a `reset`: `asked`; `not_kept`, as the events since are gone; `history`, as the cluster was restored."
+          description: |
+            The reason for a `reset`: `requested`, `compacted` (the events are no longer retained) or `history` (the
+            cluster was restored).
     Credentials:
       type: object
       additionalProperties: false
@@ -1960,50 +2018,60 @@ components:
         password:
           type: string
           format: password
-          description: Left out by a service that answers for the user.
+          description: A service omits it for a trusted reauthentication.
     Method:
       type: string
       enum: [delegation, directory, password, service]
       description: |
-        `password`: the password of the user's account was verified. `directory`: a directory verified one. `service`: a service
-        answered for the user. `delegation`: it has not; the session is a program's, and `auth_time` is its parent's.
+        `password`: the account's password was verified. `directory`: a directory verified the password. `service`: a
+        trusted login by a service. `delegation`: the session is delegated, and `auth_time` is that of its parent.
     Session:
       type: object
       required:
-        [id, number, user, policy, created_at, last_used_at, expires_at, idle_timeout_s, permanent, prompt, attributes_version, auth_time,
+        [id, number, user, policy, created_at, last_used_at, expires_at, idle_timeout_s, permanent, prompt,
+         attributes_version, auth_time,
          methods]
       properties:
-        id: {type: string, description: Public handle. Opens nothing.}
-        number: {type: integer, format: uint64, description: "1, 2, 3 … per user."}
-        user: {type: string, description: Empty for a visitor.}
+        id: {type: string, description: Public identifier. It cannot be used to authenticate.}
+        number: {type: integer, format: uint64, description: "Sequence number for the user, starting at 1."}
+        user: {type: string, description: Empty for an anonymous session.}
         policy: {type: string}
         created_at: {type: string, format: date-time}
-        last_used_at: {type: string, format: date-time, description: "The last recorded use. Exact to the touch window of the policy; to a minute where no timer moves with use."}
+        last_used_at:
+          type: string
+          format: date-time
+          description: |
+            The last recorded use. The precision is the policy's touch window, or one minute if no timeout depends on
+            use.
         expires_at:
           type: string
           format: date-time
           nullable: true
-          description: The earliest moment at which the session ends if nobody uses it. Null when it does not end by itself.
+          description: The earliest time at which the session expires if it is not used. Null if it never expires.
         idle_timeout_s: {type: number, format: double, description: "0 = none, -1 = permanent."}
-        permanent: {type: boolean, description: No timer ends it.}
+        permanent: {type: boolean, description: The session never expires.}
         prompt:
           type: boolean
           description: |
-            The user should be asked to stay: within a minute the session ends through inactivity. Any activity, which is every use but
-            a touch, is the answer.
-        client_ip: {type: string, description: Absent when unknown.}
-        user_agent: {type: string, description: Absent when unknown.}
+            The inactivity timeout expires within a minute, so the application should warn the user. Any use except a
+            touch resets it.
+        client_ip: {type: string, description: Absent if unknown.}
+        user_agent: {type: string, description: Absent if unknown.}
         attributes_version: {type: integer, format: uint64}
-        auth_time: {type: string, format: date-time, description: When the user last proved who it is.}
+        auth_time: {type: string, format: date-time, description: When the user last authenticated.}
         methods:
           type: array
           items: {$ref: "#/components/schemas/Method"}
-          description: How it has, since log-in.
-        application: {type: string, description: The application that keeps the session over the Redis protocol. Absent for other sessions.}
-        anonymous: {type: boolean, description: Nobody has logged in yet. Absent otherwise.}
-        label: {type: string, description: What its user calls the session. Absent when that is nothing.}
-        parent_id: {type: string, description: The session that this one acts for and ends with. Absent unless it is a program's.}
-        device_bound: {type: boolean, description: "Its keys end soon, and only its user's device gets the next one. Absent otherwise."}
+          description: The authentication methods used since login.
+        application:
+          type: string
+          description: The application that stores the session over the Redis protocol. Absent for other sessions.
+        anonymous: {type: boolean, description: True if the session has no user. Absent otherwise.}
+        label: {type: string, description: The session's display name. Absent if it has none.}
+        parent_id: {type: string, description: The parent of a delegated session. Absent for other sessions.}
+        device_bound:
+          type: boolean
+          description: True if the keys are short-lived and only the user's device can refresh them. Absent otherwise.
     CheckedSession:
       allOf:
         - $ref: "#/components/schemas/Session"
@@ -2013,11 +2081,12 @@ components:
             roles:
               type: array
               items: {$ref: "#/components/schemas/Role"}
-              description: In force. Those that the session was given, as far as its user still has them.
+              description: "The effective roles: those granted to the session that its user still has."
             rotate:
               type: boolean
               description: |
-                Rotate the session: its user has other roles now, or the presented key was rotated already and ends soon.
+                The client should rotate the key: the user's roles have changed, or the key is superseded and expires
+                soon.
             attributes: {$ref: "#/components/schemas/Attributes"}
             sealed_attributes: {$ref: "#/components/schemas/SealedAttributes"}
     IssuedSession:
@@ -2026,11 +2095,15 @@ components:
         - type: object
           required: [key, attributes]
           properties:
-            key: {type: string, description: The secret. Shown here and never again.}
+            key: {type: string, description: The secret key. It is never returned again.}
             device_registration:
               type: string
-              description: The challenge with which a browser binds the session to its device. Absent where its policy has `device_bound` off.
-            cookie_max_age_s: {type: integer, description: How long the cookie of a device-bound session lives. Absent for others.}
+              description: |
+                The challenge that a browser signs to bind the session to its device. Absent if the policy's
+                `device_bound` is `off`.
+            cookie_max_age_s:
+              type: integer
+              description: The cookie lifetime of a device-bound session. Absent for other sessions.
             attributes: {$ref: "#/components/schemas/Attributes"}
             sealed_attributes: {$ref: "#/components/schemas/SealedAttributes"}
     SessionPage:
@@ -2045,13 +2118,13 @@ components:
     SessionsNode:
       type: string
       description: |
-        The id of the node whose sessions the answer speaks of, where only the node that made a session serves it
-        (`user.sessionPersistence: false`). Absent: they are all of the cluster's.
+        With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
+        covers. Absent if it covers the whole cluster.
     Revoked:
       type: object
       required: [revoked]
       properties:
-        revoked: {type: integer, description: Sessions that were alive and are ended now.}
+        revoked: {type: integer, description: The number of revoked sessions.}
         sessions_node: {$ref: "#/components/schemas/SessionsNode"}
     Unlocked:
       type: object
@@ -2059,25 +2132,44 @@ components:
       properties:
         counters:
           type: integer
-          description: How many counters of addresses and networks were forgotten. 0 = no wrong password was counted.
+          description: The number of address and subnet counters that were reset. 0 = no failed login was recorded.
     Resealed:
       type: object
       required: [resealed, left, next_cursor]
       properties:
-        resealed: {type: integer, description: Values of this page that were sealed anew.}
-        left: {type: integer, nullable: true, description: Values in the whole cluster that earlier safe passwords still seal; null where nobody counts them.}
+        resealed: {type: integer, description: The number of values of this page that were re-encrypted.}
+        left:
+          type: integer
+          nullable: true
+          description: |
+            The number of values in the cluster that still use an earlier passphrase. Null if the backend does not count
+            them.
         next_cursor: {type: string, nullable: true, description: Null on the last page.}
     Migration:
       type: object
       required: [phase, origin, target, number, at, users, sessions]
       properties:
         phase: {$ref: "#/components/schemas/MigrationPhase"}
-        origin: {type: string, nullable: true, description: "The backup or cluster that fills this one, or has filled it."}
-        target: {type: string, nullable: true, description: "The cluster that serves the sessions; null unless they were moved."}
-        number: {type: integer, format: uint64, nullable: true, description: "Which filling or closing it is, of all; null while open."}
-        at: {type: string, format: date-time, nullable: true, description: "Since when the cluster has not served; null while open."}
-        users: {type: integer, description: Users with an account.}
-        sessions: {type: integer, description: Sessions that are there; those whose time is over may be among them.}
+        origin:
+          type: string
+          nullable: true
+          description: The backup or cluster from which this cluster is being restored, or was restored.
+        target:
+          type: string
+          nullable: true
+          description: The cluster that now serves the sessions. Null unless they were migrated.
+        number:
+          type: integer
+          format: uint64
+          nullable: true
+          description: The sequence number of this restore or closing. Null while the cluster is open.
+        at:
+          type: string
+          format: date-time
+          nullable: true
+          description: When the cluster stopped serving. Null while it is open.
+        users: {type: integer, description: The number of user accounts.}
+        sessions: {type: integer, description: The number of stored sessions. It may include expired ones.}
     RestoredSessions:
       type: string
       enum: [keep, drop]
@@ -2092,19 +2184,26 @@ components:
           type: array
           description: The first 1,000 application keys and accounts that have more access than before the restore.
           items: {$ref: "#/components/schemas/RegainedAccess"}
-        regained_total: {type: integer, description: How many there are. The node logs all of them.}
+        regained_total:
+          type: integer
+          description: The total number of such keys and accounts. The node logs all of them.
         time: {type: string, format: date-time, description: When the backup was made.}
-        users: {type: integer, description: Users with an account.}
+        users: {type: integer, description: The number of user accounts.}
         sessions: {type: integer}
-        timed_out: {type: integer, description: Sessions left out because they have timed out since the backup.}
-        origin: {type: string, description: "With `move=fill`: for the step `finish`."}
-        number: {type: integer, format: uint64, description: "With `move=fill`: the number for the step `finish`."}
+        timed_out:
+          type: integer
+          description: The number of sessions omitted because they have expired since the backup.
+        origin: {type: string, description: "With `migration=import`: the `origin` for the step `finish`."}
+        number:
+          type: integer
+          format: uint64
+          description: "With `migration=import`: the `number` for the step `finish`."
     RegainedAccess:
       type: object
       required: [user, reasons]
       properties:
         user: {type: string}
-        session_id: {type: string, description: The ID of the application key.}
+        session_id: {type: string, description: The id of the application key.}
         reasons:
           type: array
           description: "`recreated`, `enabled`, `older_password`, `more_roles` or `application_key`."
@@ -2114,33 +2213,39 @@ components:
       required: [step]
       properties:
         step: {type: string, enum: [close, open, leave, finish]}
-        number: {type: integer, format: uint64, description: "With `leave`, and optionally `open`: as `close` was answered. With `finish`: as the restore was."}
-        force: {type: boolean, description: "With `open`."}
-        target: {type: string, description: "With `leave`: the id of the cluster that has the sessions."}
-        origin: {type: string, description: "With `finish`: as the restore was answered."}
-        users: {type: integer, description: "With `finish`: how many the cluster must hold."}
-        sessions: {type: integer, description: "With `finish`: how many the cluster must hold."}
+        number:
+          type: integer
+          format: uint64
+          description: |
+            For `leave`, and optionally `open`: the number that `close` returned. For `finish`: the number that the
+            restore returned.
+        force: {type: boolean, description: For `open`.}
+        target: {type: string, description: "For `leave`: the id of the target cluster."}
+        origin: {type: string, description: "For `finish`: the origin that the restore returned."}
+        users: {type: integer, description: "For `finish`: the expected number of users."}
+        sessions: {type: integer, description: "For `finish`: the expected number of sessions."}
     Attributes:
       type: object
       description: |
-        Named values: at most 64, names of at most 128 bytes, values of at most 4 KiB of JSON, 16 KiB together. A sealed
-        value takes 33 bytes more. Names that begin with `hydrastore.` are reserved.
+        Named JSON values. Limits: 64 attributes, 128 bytes per name, 4 KiB per value and 16 KiB in total. A sealed
+        value takes 33 more bytes. Names with the prefix `hydrastore.` are reserved.
       additionalProperties: {}
     SealedAttributes:
       type: object
       description: |
-        Attributes that are kept encrypted, within the limits of `attributes`. Answers show them to the session's own bearer and to
-        services; the member is absent when there are none, or not for this caller.
+        Attributes that are stored encrypted. They count towards the limits of `attributes`. Only the holder of the
+        session's key and services receive them. Absent if there are none or the caller may not read them.
       additionalProperties: {}
     AttributePatch:
       type: object
-      description: Null removes, any other value replaces whole.
+      description: Null deletes an attribute. Any other value replaces it.
       additionalProperties: {nullable: true}
     Role:
       type: string
       enum: [user, service, admin]
       description: |
-        `user` has its own sessions, `service` creates and checks sessions for users, `admin` may do everything.
+        `user` manages its own sessions, `service` creates and validates sessions for users, and `admin` has all
+        permissions.
     User:
       type: object
       required: [user, roles, policies, disabled, has_password, md5_login, sessions, created_at, version]
@@ -2153,11 +2258,12 @@ components:
           type: array
           items: {type: string}
           description: |
-            Those that the user may log in under. The first is the default. Empty: `default` and the policies of all protocols.
+            The policies that the user may log in with. The first is the default. Empty means `default` and the policies
+            of all protocols.
         disabled: {type: boolean}
         has_password: {type: boolean}
-        md5_login: {type: boolean, description: Log-ins by the MD5 of the password are taken. See UserChange.}
-        sessions: {type: integer, description: Live sessions.}
+        md5_login: {type: boolean, description: Whether logins with the password's MD5 are accepted. See UserChange.}
+        sessions: {type: integer, description: The number of active sessions.}
         sessions_node: {$ref: "#/components/schemas/SessionsNode"}
         created_at: {type: string, format: date-time}
         version: {type: integer, format: uint64}
@@ -2175,31 +2281,33 @@ components:
       additionalProperties: false
       required: [user]
       properties:
-        user: {type: string, description: At most 128 bytes. Trimmed; case does not matter.}
+        user: {type: string, description: At most 128 bytes. Trimmed and case-insensitive.}
         password:
           type: string
           format: password
-          description: 8 characters to 1,024 bytes. Left out, only services can log the user in.
+          description: At least 8 characters and at most 1,024 bytes. If omitted, only trusted logins are possible.
         roles:
           type: array
           items: {$ref: "#/components/schemas/Role"}
-          description: Left out, `user`.
+          description: "Default: `user`."
         policies:
           type: array
           items: {type: string}
-          description: At most 16. Left out or empty, `default` and the policies of all protocols.
+          description: At most 16. If omitted or empty, `default` and the policies of all protocols.
         disabled: {type: boolean}
         md5_login: {type: boolean, description: See UserChange.}
     UserChange:
       type: object
       additionalProperties: false
       properties:
-        user: {type: string, description: "A new name. The user's sessions go on. 409 `exists`: somebody has it."}
+        user:
+          type: string
+          description: A new name. The user's sessions stay active. Returns 409 `already_exists` if the name is taken.
         password: {type: string, format: password}
         current_password:
           type: string
           format: password
-          description: Needed with a new password for the session's own user, be it an admin, and refused in any other change.
+          description: Required when users, including admins, change their own password. Rejected in any other change.
         roles:
           type: array
           items: {$ref: "#/components/schemas/Role"}
@@ -2210,14 +2318,15 @@ components:
         md5_login:
           type: boolean
           description: |
-            Let the user log in by the MD5 of its password, or by an answer to a challenge, where a protocol beside this one takes that. The
-            cluster then keeps that MD5, sealed with `tokenizer.safe_password`, without which this is refused with `conflict`. It keeps it from
-            the user's next log-in with the password, or change of it, on, and removes it with `false`.
-        revoke_permanent: {type: boolean, description: Let a new password end permanent sessions too.}
+            Allow logins with the password's MD5 or with a challenge response, in compatibility protocols that support
+            them. The cluster stores the MD5 at the next password login or password change, encrypted with
+            `encryption.passphrase`. Without that setting the request returns `conflict`. `false` deletes the MD5.
+        revoke_permanent: {type: boolean, description: "With a new password: also revoke permanent sessions."}
     Application:
       type: object
       required:
-        [name, framework, profile, warnings, session_patterns, max_memory_bytes, eviction, scripts, policy, user_field, realm, sessions, usage, created_at]
+        [name, framework, profile, warnings, session_patterns, max_memory_bytes, eviction, scripts, policy, user_field,
+         realm, sessions, usage, created_at]
       properties:
         name: {type: string}
         framework: {$ref: "#/components/schemas/Framework"}
@@ -2225,11 +2334,11 @@ components:
         session_patterns: {$ref: "#/components/schemas/SessionPatterns"}
         max_memory_bytes: {$ref: "#/components/schemas/MaxMemoryBytes"}
         eviction: {$ref: "#/components/schemas/Eviction"}
-        scripts: {type: boolean, description: Whether it may run Lua scripts. True for a new application.}
+        scripts: {type: boolean, description: Whether the application may run Lua scripts. True for a new application.}
         policy: {type: string}
-        user_field: {type: string, description: "Empty: as in the profile."}
+        user_field: {type: string, description: Empty means the profile's setting.}
         realm: {type: string}
-        sessions: {type: integer, description: Live sessions.}
+        sessions: {type: integer, description: The number of active sessions.}
         created_at: {type: string, format: date-time}
         usage: {$ref: "#/components/schemas/ApplicationUsage"}
         warnings:
@@ -2239,16 +2348,17 @@ components:
     Framework:
       type: string
       description: |
-        The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+        The name of a built-in profile. If it and `profile` are empty, the framework is detected at the first login. A
+        change reclassifies stored keys.
     Profile:
       type: string
-      description: The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
+      description: The YAML source of a custom profile, at most 8 KiB. Mutually exclusive with `framework`.
     SessionPatterns:
       type: array
       items: {type: string}
       description: |
-        The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
-        for any text, as in `myapp:{id}`. All other keys are plain.
+        Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
+        and `*` any string, as in `myapp:{id}`. All other keys are plain keys.
     MaxMemoryBytes:
       type: integer
       format: int64
@@ -2257,14 +2367,21 @@ components:
       type: string
       enum: [anonymous, volatile-ttl, noeviction]
       description: |
-        The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
-        those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+        The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
+        first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
+        fail with `OOM`.
     ApplicationUsage:
       type: object
       required: [memory_bytes, quota_bytes, user_sessions, unreadable_sessions, plain_keys, incidents]
       properties:
-        memory_bytes: {type: integer, format: int64, description: "Accounted bytes of sessions, plain keys, scripts and subscriptions."}
-        quota_bytes: {type: integer, format: int64, description: The quota in force. 0 until the cluster has a memory budget.}
+        memory_bytes:
+          type: integer
+          format: int64
+          description: Accounted bytes of sessions, plain keys, scripts and subscriptions.
+        quota_bytes:
+          type: integer
+          format: int64
+          description: The effective quota. 0 until the cluster has a memory budget.
         user_sessions: {type: integer, description: Sessions with a recognised user.}
         unreadable_sessions: {type: integer, description: Sessions whose last value the profile could not parse.}
         plain_keys: {type: integer, description: Keys that are not sessions.}
@@ -2273,12 +2390,15 @@ components:
           items: {$ref: "#/components/schemas/Incident"}
     Incident:
       type: object
-      description: Counts one failure of an application in the whole cluster. Client libraries often hide these failures.
+      description: |
+        A cluster-wide counter of one kind of failure of an application. Client libraries often hide these failures.
       required: [kind, detail, count, last_at]
       properties:
         kind:
           type: string
-          description: "`unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`, `login_after_revoke` or `hidden_pattern`."
+          description: |
+            `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`,
+            `login_after_revoke` or `hidden_pattern`.
         detail: {type: string, description: "A command's name, a session prefix or a key class; never a key or value."}
         count: {type: integer, format: int64}
         last_at: {type: string, format: date-time}
@@ -2295,34 +2415,37 @@ components:
         - type: object
           required: [key]
           properties:
-            key: {type: string, description: The secret. Shown here and never again.}
+            key: {type: string, description: The secret key. It is never returned again.}
             address:
               type: string
               description: |
-                What the application's session library needs, with the key: `redis://shop:KEY@HOST:8703`. Its host is the one that this
-                request has asked. Absent: this node does not speak the Redis protocol.
+                The URL for the application's session library, including the key: `redis://shop:KEY@HOST:8703`. The host
+                is that of this request. Absent if the Redis protocol is disabled on this node.
     NewApplication:
       type: object
       additionalProperties: false
       required: [name]
       properties:
-        name: {type: string, description: Of its account. At most 128 bytes; case does not matter.}
+        name:
+          type: string
+          description: The name of the application and of its account. At most 128 bytes; case-insensitive.
         framework: {$ref: "#/components/schemas/Framework"}
         profile: {$ref: "#/components/schemas/Profile"}
         session_patterns: {$ref: "#/components/schemas/SessionPatterns"}
         max_memory_bytes: {$ref: "#/components/schemas/MaxMemoryBytes"}
         eviction: {$ref: "#/components/schemas/Eviction"}
-        scripts: {type: boolean, description: Whether it may run Lua scripts. True for a new application.}
-        policy: {type: string, description: "Of its sessions. Left out, `application`."}
+        scripts: {type: boolean, description: Whether the application may run Lua scripts. True for a new application.}
+        policy: {type: string, description: "The policy of the application's sessions. Default: `application`."}
         user_field:
           type: string
           description: |
-            Where a session's value names its user, such as `passport.user`. Left out, as in the profile. `none`: nowhere.
+            The path of the user id in a session's value, such as `passport.user`. Default: the profile's setting.
+            `none` disables user detection.
         realm:
           type: string
           description: |
-            Whose users they are. Applications that share a table of users say the same here. Left out, the application's own; `cluster`: the
-            users of this cluster.
+            The namespace of the application's users. Applications that share a user database use the same realm.
+            Default: a realm of this application alone. `cluster` means the cluster's own users.
     ApplicationChange:
       type: object
       additionalProperties: false
@@ -2332,118 +2455,140 @@ components:
         session_patterns: {$ref: "#/components/schemas/SessionPatterns"}
         max_memory_bytes: {$ref: "#/components/schemas/MaxMemoryBytes"}
         eviction: {$ref: "#/components/schemas/Eviction"}
-        scripts: {type: boolean, description: Whether it may run Lua scripts. True for a new application.}
-        policy: {type: string, description: "Of its sessions. Left out, `application`."}
+        scripts: {type: boolean, description: Whether the application may run Lua scripts. True for a new application.}
+        policy: {type: string, description: "The policy of the application's sessions. Default: `application`."}
         user_field:
           type: string
           description: |
-            Where a session's value names its user, such as `passport.user`. Left out, as in the profile. `none`: nowhere.
+            The path of the user id in a session's value, such as `passport.user`. Default: the profile's setting.
+            `none` disables user detection.
         realm:
           type: string
           description: |
-            Whose users they are. Applications that share a table of users say the same here. Left out, the application's own; `cluster`: the
-            users of this cluster.
+            The namespace of the application's users. Applications that share a user database use the same realm.
+            Default: a realm of this application alone. `cluster` means the cluster's own users.
     AttributesLocation:
       type: string
       enum: [shared, local]
       description: |
-        Where the attributes of the policy's sessions are. `shared`, the default: at every node. `local`: in the memory of the node that wrote
-        them, and of no other; they go with it, or with the session, are outside of what is guaranteed, and have no version: `If-Match` is 400,
-        as are sealed attributes.
+        Where session attributes are stored. `shared` (default): on every node. `local`: only in the memory of the node
+        that wrote them. Local attributes are lost with that node, have no consistency guarantees and have no version.
+        `If-Match` and sealed attributes then return 400.
     AttributesWrite:
       type: string
       enum: [service, bearer]
-      description: "`service`: only services and admins write attributes. `bearer`: also whoever presents the session's own key."
+      description: |
+        `service`: only services and admins may write attributes. `bearer`: the holder of the session's key may write
+        them, too.
     BindAddress:
       type: string
       enum: ["off", log, strict]
       description: |
-        What the client's address at log-in means. `log`: uses at another address are counted and logged. `strict`: there the key is
-        unknown, and log-ins need an address. All addresses of one IPv6 /64 are the same client.
+        Binding of a session to the client address at login. `log`: uses from another address are counted and logged.
+        `strict`: the key is invalid from another address, and logins require an address. All addresses of an IPv6 /64
+        count as one.
     KeyFormat:
       type: string
       enum: [native, hex32, hex64, alnum25, ws]
       description: |
-        What the keys of log-ins look like from now on; those that are there work on. `native`: `hs_` and 48 characters, 256 bits and a checksum.
-        `hex32`: 32 lower-case hex digits, 128 bits. `hex64`: 64, 256 bits. `alnum25`: 25 letters and digits, 148 bits. `ws`:
-        `ws:<user>:<number>:<auth>`, the user escaped as in a query and 22 letters and digits, 130 bits. A rotated key's successor has the format of that key.
+        The format of new keys. Existing keys stay valid, and a rotation keeps a key's format.
+
+        - `native`: `hs_` and 48 characters; 256 bits and a checksum.
+        - `hex32`: 32 lower-case hex digits; 128 bits.
+        - `hex64`: 64 lower-case hex digits; 256 bits.
+        - `alnum25`: 25 letters and digits; 148 bits.
+        - `ws`: `ws:<user>:<number>:<auth>`, with a query-escaped user and 22 letters and digits; 130 bits.
     DeviceBinding:
       type: string
       enum: ["off", offer, require]
       description: |
-        Whether browsers bind the sessions of log-ins from now on to their devices, so that a stolen cookie ends within minutes. `offer`: those
-        that can; the sessions of all others stay as they are. `require`: a session that no device was bound to within a minute ends.
-        Permanent sessions are never bound.
+        Whether browsers bind new sessions to their devices, so that a stolen cookie expires within minutes. `offer`:
+        browsers that support it do; other sessions stay unbound. `require`: a session expires unless it is bound within
+        a minute. Permanent sessions are never bound.
     PolicySettings:
       type: object
       additionalProperties: false
       properties:
         idle_timeout_s: {type: number, format: double, minimum: 0, description: 0 = none. Default 1800.}
-        absolute_lifetime_s: {type: number, format: double, minimum: 0, description: Since log-in. 0 = none. Default 43200.}
+        absolute_lifetime_s:
+          type: number
+          format: double
+          minimum: 0
+          description: Measured from login. 0 = none. Default 43200.
         inactivity_timeout_s:
           type: number
           format: double
           minimum: 0
           description: |
-            After so long without activity (touches are none) a session prompts, and a minute later it ends. 0, the default, = none.
-        no_tickle: {type: boolean, description: Touches move no timer. Default false.}
+            After this time without activity (touches do not count) a session reports `prompt`, and a minute later it
+            expires. 0 (default) = none.
+        no_tickle: {type: boolean, description: Touches reset no timeout. Default false.}
         bind_address: {$ref: "#/components/schemas/BindAddress"}
-        allow_permanent: {type: boolean, description: Permanent sessions may be made. Default false.}
+        allow_permanent: {type: boolean, description: Allow permanent sessions. Default false.}
         allow_longer_idle:
           type: boolean
           description: |
-            Users may ask for sessions with a longer idle timeout than the policy's, or with none. Default false: services and admins only.
+            Allow users to request a longer idle timeout than the policy's, or none. Default false: only services and
+            admins may.
         touch_window_s:
           type: number
           format: double
           minimum: -1
           description: |
-            A use within this time of the last recorded one needs no write; a session may live so much longer for it. 0 = every
-            use is written. -1, the default, = a 32nd of the shorter one of idle and inactivity timeout, at most 60.
+            A use within this time after the last recorded use is not written; a session may therefore last up to this
+            much longer. 0 = write every use. -1 (default) = 1/32 of the shorter of the idle and inactivity timeouts, at
+            most 60.
         attributes: {$ref: "#/components/schemas/AttributesLocation"}
         attributes_write: {$ref: "#/components/schemas/AttributesWrite"}
         rotate_grace_s:
           type: number
           format: double
           minimum: 0
-          description: How long a key works on after its rotation, at most 3600. 0 = not at all. Default 30.
+          description: How long a key stays valid after its rotation, at most 3600. 0 = no grace period. Default 30.
         key_format: {$ref: "#/components/schemas/KeyFormat"}
         device_bound: {$ref: "#/components/schemas/DeviceBinding"}
         max_sessions_per_user:
           type: integer
           minimum: 0
           maximum: 10000
-          description: Sessions of one user that may live under this policy. 0, the default, = no such limit.
+          description: Maximum active sessions of one user under this policy. 0 (default) = unlimited.
         max_sessions_per_address:
           type: integer
           minimum: 0
           maximum: 10000
           description: |
-            Sessions from one client address (IPv6: one /64) that may live under this policy. 0, the default, = no such limit. Sessions without a client
-            address are neither bound nor counted.
+            Maximum active sessions of one client address (IPv6: one /64) under this policy. 0 (default) = unlimited.
+            Sessions without a client address are not limited or counted.
         max_sessions:
           type: integer
           minimum: 0
           maximum: 67108864
-          description: Sessions that may live under this policy in all. 0, the default, = no such limit.
+          description: Maximum active sessions under this policy. 0 (default) = unlimited.
         on_limit: {$ref: "#/components/schemas/OnLimit"}
-        single_session: {type: boolean, description: A log-in ends the user's other sessions under this policy. Default false.}
+        single_session:
+          type: boolean
+          description: A login revokes the user's other sessions under this policy. Default false.
         count_permanent:
           type: boolean
           description: |
-            Permanent sessions count towards this policy's limits, and are refused at them. Nothing evicts them: where they alone fill a
-            limit, log-ins are refused. Default false.
+            Permanent sessions count towards this policy's limits and are rejected at them. They are never evicted: if
+            they alone reach a limit, logins are rejected. Default false.
     OnLimit:
       type: string
       enum: [reject, evict_oldest, evict_idle]
       description: |
-        What a log-in does that would exceed a limit. `refuse`, the default: it fails with `session_limit`. `evict_oldest`: it ends the
-        session created first. `evict_idle`: the one used longest ago, exact to the touch window.
+        The result of a login that would exceed a limit. `reject` (default): it fails with `session_limit`.
+        `evict_oldest`: it evicts the oldest session. `evict_idle`: it evicts the least recently used session, with the
+        precision of the touch window.
     LimitsChange:
       type: object
       additionalProperties: false
       properties:
-        max_sessions: {type: integer, minimum: 0, maximum: 67108864, description: Sessions that may live in the cluster. 0 = no such limit.}
+        max_sessions:
+          type: integer
+          minimum: 0
+          maximum: 67108864
+          description: Maximum active sessions in the cluster. 0 = unlimited.
         on_limit: {$ref: "#/components/schemas/OnLimit"}
     Limits:
       type: object
@@ -2455,8 +2600,10 @@ components:
     Policy:
       type: object
       required:
-        [name, idle_timeout_s, absolute_lifetime_s, inactivity_timeout_s, no_tickle, touch_window_s, effective_touch_window_s,
-         bind_address, attributes, attributes_write, allow_permanent, allow_longer_idle, rotate_grace_s, key_format, device_bound, version, max_sessions_per_user, max_sessions_per_address,
+        [name, idle_timeout_s, absolute_lifetime_s, inactivity_timeout_s, no_tickle, touch_window_s,
+         effective_touch_window_s,
+         bind_address, attributes, attributes_write, allow_permanent, allow_longer_idle, rotate_grace_s, key_format,
+         device_bound, version, max_sessions_per_user, max_sessions_per_address,
          max_sessions, on_limit, single_session, count_permanent]
       properties:
         name: {type: string}
@@ -2464,8 +2611,8 @@ components:
         absolute_lifetime_s: {type: number, format: double}
         inactivity_timeout_s: {type: number, format: double}
         no_tickle: {type: boolean}
-        touch_window_s: {type: number, format: double, description: As set; -1 = default.}
-        effective_touch_window_s: {type: number, format: double, description: What holds.}
+        touch_window_s: {type: number, format: double, description: The configured value; -1 = automatic.}
+        effective_touch_window_s: {type: number, format: double, description: The touch window in effect.}
         bind_address: {$ref: "#/components/schemas/BindAddress"}
         allow_permanent: {type: boolean}
         allow_longer_idle: {type: boolean}
@@ -2486,30 +2633,34 @@ components:
       required: [policy, sessions, expire_now, expire_sooner]
       properties:
         policy: {$ref: "#/components/schemas/Policy"}
-        sessions: {type: integer, description: "Live sessions of the policy, permanent ones included."}
-        expire_now: {type: integer, description: "Of them, those that would end at once."}
-        expire_sooner: {type: integer, description: "Of them, those that would end earlier than now, but not at once."}
+        sessions: {type: integer, description: "The number of active sessions of the policy, including permanent ones."}
+        expire_now: {type: integer, description: The number of those that would expire immediately.}
+        expire_sooner:
+          type: integer
+          description: The number of those that would expire earlier, but not immediately.
     Activity:
       type: object
       required: [step_s, items]
       properties:
-        step_s: {type: integer, description: The length of a step.}
+        step_s: {type: integer, description: "The length of a step, in seconds."}
         items:
           type: array
-          description: One after the other, the oldest first. The last one is not over.
+          description: Consecutive steps, oldest first. The last one is incomplete.
           items: {$ref: "#/components/schemas/ActivityStep"}
     ActivityStep:
       type: object
       required: [begin, logins, failed_logins, ended, sessions]
       properties:
         begin: {type: string, format: date-time}
-        logins: {type: integer, description: Sessions that began. Those of an application's visitors are left out.}
-        failed_logins: {type: integer, description: "Wrong passwords, as far as the login throttle counts them."}
+        logins:
+          type: integer
+          description: The number of created sessions, without the anonymous sessions of applications.
+        failed_logins: {type: integer, description: The number of wrong passwords that the login throttle counted.}
         ended:
           type: object
-          description: "Sessions that ended, by cause: `logout`, `idle` and so on, as in the audit trail."
+          description: "The number of ended sessions by cause, as in the audit log: `logout`, `idle` and others."
           additionalProperties: {type: integer}
-        sessions: {type: integer, description: Sessions that were there at the end of the step.}
+        sessions: {type: integer, description: The number of sessions at the end of the step.}
     History:
       type: object
       required: [items, next_cursor, read_back_to, audited]
@@ -2517,31 +2668,33 @@ components:
         items:
           type: array
           items: {$ref: "#/components/schemas/HistoryEvent"}
-        next_cursor: {type: string, nullable: true, description: "Null: this node can read no more of the trail."}
+        next_cursor: {type: string, nullable: true, description: Null if this node has no older events.}
         read_back_to:
           type: string
           format: date-time
           nullable: true
-          description: "Everything since then was looked at. Null: the whole trail was."
-        audited: {type: boolean, description: "False: the asked node keeps no audit trail that it can read."}
+          description: All events since this time were scanned. Null if the whole log was scanned.
+        audited: {type: boolean, description: False if the receiving node has no readable audit log.}
     HistoryEvent:
       type: object
-      description: An event of the audit trail. What does not apply is left out.
+      description: An event of the audit log. Members that do not apply are omitted.
       required: [time, event, message]
       properties:
         time: {type: string, format: date-time}
-        event: {type: string, description: "`login`, `login_failed`, `session_ended` and all others that the audit trail has."}
-        message: {type: string, description: "What happened, for people."}
+        event:
+          type: string
+          description: The event type in the audit log, such as `login`, `login_failed` or `session_ended`.
+        message: {type: string, description: A human-readable description.}
         user: {type: string}
         session_id: {type: string}
-        number: {type: integer, format: uint64, description: The session's number among the user's.}
+        number: {type: integer, format: uint64, description: The session's sequence number for its user.}
         policy: {type: string}
-        client_ip: {type: string, description: Where the user logged in.}
+        client_ip: {type: string, description: The client address at login.}
         user_agent: {type: string}
-        method: {type: string, description: How a log-in was proved.}
+        method: {type: string, description: The authentication method.}
         cause: {type: string, description: Why the session ended.}
-        reason: {type: string, description: Why a log-in was refused.}
-        actor: {type: string, description: Who did it.}
+        reason: {type: string, description: Why a login was rejected.}
+        actor: {type: string, description: The user who caused the event.}
         actor_ip: {type: string}
     PolicyPage:
       type: object
@@ -2556,12 +2709,12 @@ components:
       additionalProperties: false
       required: [peer_address]
       properties:
-        peer_address: {type: string, description: host:port of the waiting node's peer port.}
+        peer_address: {type: string, description: The peer address (host:port) of the waiting node.}
     LeaderTransfer:
       type: object
       additionalProperties: false
       properties:
-        id: {type: string, description: "A voter's id. Left out, the most up-to-date one."}
+        id: {type: string, description: "The id of a voter. Default: the most up-to-date voter."}
     ClusterStatus:
       type: object
       required:
@@ -2569,21 +2722,33 @@ components:
          failures_tolerated, phase, phase_since, memory_bytes, memory_budget_bytes, members]
       properties:
         cluster_id: {type: string}
-        node_id: {type: string, description: The answering node.}
-        leader_id: {type: string, nullable: true, description: Null when none is known.}
+        node_id: {type: string, description: The id of the receiving node.}
+        leader_id: {type: string, nullable: true, description: Null if no leader is known.}
         term: {type: integer, format: uint64}
         commit_index: {type: integer, format: uint64}
-        applied_index: {type: integer, format: uint64, description: Of the answering node.}
+        applied_index: {type: integer, format: uint64, description: The last index that the receiving node has applied.}
         format_level: {type: integer, format: uint32}
         time: {type: string, format: date-time, description: The replicated clock.}
         sessions: {type: integer}
         sessions_node: {$ref: "#/components/schemas/SessionsNode"}
-        memory_bytes: {type: integer, format: int64, description: "Accounted bytes of the replicated data, which every node holds."}
-        memory_budget_bytes: {type: integer, format: int64, description: The limit of memory_bytes. 0 until a node has reported its memory.}
+        memory_bytes:
+          type: integer
+          format: int64
+          description: Accounted bytes of the replicated data, which every node holds.
+        memory_budget_bytes:
+          type: integer
+          format: int64
+          description: The limit of `memory_bytes`. 0 until a node has reported its memory.
         healthy: {type: boolean, description: There is a leader and all voters are healthy.}
-        failures_tolerated: {type: integer, description: Servers that may still be lost while a majority stays. 0 without a leader.}
+        failures_tolerated:
+          type: integer
+          description: How many more nodes can fail without loss of quorum. 0 without a leader.
         phase: {$ref: "#/components/schemas/MigrationPhase"}
-        phase_since: {type: string, format: date-time, nullable: true, description: Null while it is open.}
+        phase_since:
+          type: string
+          format: date-time
+          nullable: true
+          description: When the phase began. Null while the cluster is open.
         members:
           type: array
           items: {$ref: "#/components/schemas/Member"}
@@ -2591,8 +2756,8 @@ components:
       type: string
       enum: [open, restoring, closed, migrated]
       description: |
-        Whether the cluster serves: `open`. It serves nobody while a backup or another cluster's sessions are brought into it (`filling`), while its own
-        sessions are being moved (`closed`), and after that (`moved`).
+        The cluster serves requests only while it is `open`. `restoring`: a backup or another cluster's data is being
+        loaded. `closed`: its sessions are being migrated to another cluster. `migrated`: another cluster serves them.
     Member:
       type: object
       required:
@@ -2604,21 +2769,34 @@ components:
         peer_address: {type: string}
         api_address: {type: string}
         gossip_address: {type: string}
-        role: {type: string, description: "leader, follower or non-voter; peer where no server leads, because all share a store"}
-        healthy: {type: boolean, description: "It answers the leader and keeps up. Without a leader no member is healthy."}
-        state: {type: string, description: "alive: it answers the leader; without a leader, the answering node. Otherwise unreachable."}
-        applied_index: {type: integer, format: uint64, nullable: true, description: Null when unknown.}
-        lag: {type: integer, format: uint64, nullable: true, description: Entries behind the commit index. Null when unknown.}
+        role:
+          type: string
+          description: |
+            `leader`, `follower` or `non-voter`; `peer` if the nodes share a storage backend and have no leader.
+        healthy:
+          type: boolean
+          description: The member responds to the leader and is caught up. Without a leader no member is healthy.
+        state:
+          type: string
+          description: |
+            `alive` if the member responds to the leader (without a leader: to the receiving node), otherwise
+            `unreachable`.
+        applied_index: {type: integer, format: uint64, nullable: true, description: Null if unknown.}
+        lag:
+          type: integer
+          format: uint64
+          nullable: true
+          description: Entries behind the commit index. Null if unknown.
         last_contact_s:
           type: number
           format: double
           nullable: true
-          description: Since the member last answered the leader. Null when unknown, and for the leader.
+          description: Time since the member last responded to the leader. Null if unknown, and for the leader.
         disk_free_bytes:
           type: integer
           format: uint64
           nullable: true
-          description: What the member may still write to its data folder's disk. Null when unknown.
+          description: Free space on the disk of the member's data directory. Null if unknown.
         version: {type: string}
         format_level: {type: integer, format: uint32}
     Consistency:
@@ -2632,10 +2810,13 @@ components:
         status: {type: string, description: "`ok` or `ready`."}
     Problem:
       type: object
-      description: RFC 9457. Programs judge by `code`; people read `detail`.
+      description: A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
       required: [type, title, status, detail, code, request_id]
       properties:
-        type: {type: string, description: "`urn:hydrastore:problem:` and the code.", example: "urn:hydrastore:problem:no_quorum"}
+        type:
+          type: string
+          description: "`urn:hydrastore:problem:` followed by the code."
+          example: "urn:hydrastore:problem:no_quorum"
         title: {type: string}
         status: {type: integer}
         detail: {type: string}
@@ -2664,6 +2845,6 @@ components:
             - too_stale
             - unavailable
             - internal
-        field: {type: string, description: "The parameter, header or member that is wrong."}
+        field: {type: string, description: "The invalid parameter, header or member."}
         request_id: {type: string}
-        retry_after_s: {type: number, format: double, description: Exact form of `Retry-After`.}
+        retry_after_s: {type: number, format: double, description: "`Retry-After` with millisecond precision."}

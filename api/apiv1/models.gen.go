@@ -176,10 +176,10 @@ func (e RevokeUserSessionsParamsExcept) Valid() bool {
 
 // Activity defines model for Activity.
 type Activity struct {
-	// Items One after the other, the oldest first. The last one is not over.
+	// Items Consecutive steps, oldest first. The last one is incomplete.
 	Items []ActivityStep `json:"items"`
 
-	// StepS The length of a step.
+	// StepS The length of a step, in seconds.
 	StepS int `json:"step_s"`
 }
 
@@ -187,16 +187,16 @@ type Activity struct {
 type ActivityStep struct {
 	Begin Timestamp `json:"begin"`
 
-	// Ended Sessions that ended, by cause: `logout`, `idle` and so on, as in the audit trail.
+	// Ended The number of ended sessions by cause, as in the audit log: `logout`, `idle` and others.
 	Ended map[string]int `json:"ended"`
 
-	// FailedLogins Wrong passwords, as far as the login throttle counts them.
+	// FailedLogins The number of wrong passwords that the login throttle counted.
 	FailedLogins int `json:"failed_logins"`
 
-	// Logins Sessions that began. Those of an application's visitors are left out.
+	// Logins The number of created sessions, without the anonymous sessions of applications.
 	Logins int `json:"logins"`
 
-	// Sessions Sessions that were there at the end of the step.
+	// Sessions The number of sessions at the end of the step.
 	Sessions int `json:"sessions"`
 }
 
@@ -204,11 +204,13 @@ type ActivityStep struct {
 type Application struct {
 	CreatedAt Timestamp `json:"created_at"`
 
-	// Eviction The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
-	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
+	// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
+	// fail with `OOM`.
 	Eviction Eviction `json:"eviction"`
 
-	// Framework The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+	// Framework The name of a built-in profile. If it and `profile` are empty, the framework is detected at the first login. A
+	// change reclassifies stored keys.
 	Framework Framework `json:"framework"`
 
 	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
@@ -216,22 +218,22 @@ type Application struct {
 	Name           string         `json:"name"`
 	Policy         string         `json:"policy"`
 
-	// Profile The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
+	// Profile The YAML source of a custom profile, at most 8 KiB. Mutually exclusive with `framework`.
 	Profile Profile `json:"profile"`
 	Realm   string  `json:"realm"`
 
-	// Scripts Whether it may run Lua scripts. True for a new application.
+	// Scripts Whether the application may run Lua scripts. True for a new application.
 	Scripts bool `json:"scripts"`
 
-	// SessionPatterns The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
-	// for any text, as in `myapp:{id}`. All other keys are plain.
+	// SessionPatterns Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
+	// and `*` any string, as in `myapp:{id}`. All other keys are plain keys.
 	SessionPatterns SessionPatterns `json:"session_patterns"`
 
-	// Sessions Live sessions.
+	// Sessions The number of active sessions.
 	Sessions int              `json:"sessions"`
 	Usage    ApplicationUsage `json:"usage"`
 
-	// UserField Empty: as in the profile.
+	// UserField Empty means the profile's setting.
 	UserField string `json:"user_field"`
 
 	// Warnings Why a revocation may leave a user of this application logged in, and the remedy.
@@ -240,34 +242,37 @@ type Application struct {
 
 // ApplicationChange defines model for ApplicationChange.
 type ApplicationChange struct {
-	// Eviction The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
-	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
+	// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
+	// fail with `OOM`.
 	Eviction *Eviction `json:"eviction,omitempty"`
 
-	// Framework The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+	// Framework The name of a built-in profile. If it and `profile` are empty, the framework is detected at the first login. A
+	// change reclassifies stored keys.
 	Framework *Framework `json:"framework,omitempty"`
 
 	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
 	MaxMemoryBytes *MaxMemoryBytes `json:"max_memory_bytes,omitempty"`
 
-	// Policy Of its sessions. Left out, `application`.
+	// Policy The policy of the application's sessions. Default: `application`.
 	Policy *string `json:"policy,omitempty"`
 
-	// Profile The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
+	// Profile The YAML source of a custom profile, at most 8 KiB. Mutually exclusive with `framework`.
 	Profile *Profile `json:"profile,omitempty"`
 
-	// Realm Whose users they are. Applications that share a table of users say the same here. Left out, the application's own; `cluster`: the
-	// users of this cluster.
+	// Realm The namespace of the application's users. Applications that share a user database use the same realm.
+	// Default: a realm of this application alone. `cluster` means the cluster's own users.
 	Realm *string `json:"realm,omitempty"`
 
-	// Scripts Whether it may run Lua scripts. True for a new application.
+	// Scripts Whether the application may run Lua scripts. True for a new application.
 	Scripts *bool `json:"scripts,omitempty"`
 
-	// SessionPatterns The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
-	// for any text, as in `myapp:{id}`. All other keys are plain.
+	// SessionPatterns Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
+	// and `*` any string, as in `myapp:{id}`. All other keys are plain keys.
 	SessionPatterns *SessionPatterns `json:"session_patterns,omitempty"`
 
-	// UserField Where a session's value names its user, such as `passport.user`. Left out, as in the profile. `none`: nowhere.
+	// UserField The path of the user id in a session's value, such as `passport.user`. Default: the profile's setting.
+	// `none` disables user detection.
 	UserField *string `json:"user_field,omitempty"`
 }
 
@@ -286,7 +291,7 @@ type ApplicationUsage struct {
 	// PlainKeys Keys that are not sessions.
 	PlainKeys int `json:"plain_keys"`
 
-	// QuotaBytes The quota in force. 0 until the cluster has a memory budget.
+	// QuotaBytes The effective quota. 0 until the cluster has a memory budget.
 	QuotaBytes int64 `json:"quota_bytes"`
 
 	// UnreadableSessions Sessions whose last value the profile could not parse.
@@ -296,23 +301,25 @@ type ApplicationUsage struct {
 	UserSessions int `json:"user_sessions"`
 }
 
-// AttributePatch Null removes, any other value replaces whole.
+// AttributePatch Null deletes an attribute. Any other value replaces it.
 type AttributePatch = session.AttributePatch
 
-// Attributes Named values: at most 64, names of at most 128 bytes, values of at most 4 KiB of JSON, 16 KiB together. A sealed
-// value takes 33 bytes more. Names that begin with `hydrastore.` are reserved.
+// Attributes Named JSON values. Limits: 64 attributes, 128 bytes per name, 4 KiB per value and 16 KiB in total. A sealed
+// value takes 33 more bytes. Names with the prefix `hydrastore.` are reserved.
 type Attributes = session.Attributes
 
-// AttributesLocation Where the attributes of the policy's sessions are. `shared`, the default: at every node. `local`: in the memory of the node that wrote
-// them, and of no other; they go with it, or with the session, are outside of what is guaranteed, and have no version: `If-Match` is 400,
-// as are sealed attributes.
+// AttributesLocation Where session attributes are stored. `shared` (default): on every node. `local`: only in the memory of the node
+// that wrote them. Local attributes are lost with that node, have no consistency guarantees and have no version.
+// `If-Match` and sealed attributes then return 400.
 type AttributesLocation = session.AttributesPlace
 
-// AttributesWrite `service`: only services and admins write attributes. `bearer`: also whoever presents the session's own key.
+// AttributesWrite `service`: only services and admins may write attributes. `bearer`: the holder of the session's key may write
+// them, too.
 type AttributesWrite = session.AttributesWriter
 
-// BindAddress What the client's address at log-in means. `log`: uses at another address are counted and logged. `strict`: there the key is
-// unknown, and log-ins need an address. All addresses of one IPv6 /64 are the same client.
+// BindAddress Binding of a session to the client address at login. `log`: uses from another address are counted and logged.
+// `strict`: the key is invalid from another address, and logins require an address. All addresses of an IPv6 /64
+// count as one.
 type BindAddress = session.AddressBinding
 
 // CheckedSession defines model for CheckedSession.
@@ -320,58 +327,59 @@ type CheckedSession struct {
 	// Embedded struct due to allOf(#/components/schemas/Session)
 	Session `yaml:",inline"`
 	// Embedded fields due to inline allOf schema
-	// Attributes Named values: at most 64, names of at most 128 bytes, values of at most 4 KiB of JSON, 16 KiB together. A sealed
-	// value takes 33 bytes more. Names that begin with `hydrastore.` are reserved.
+	// Attributes Named JSON values. Limits: 64 attributes, 128 bytes per name, 4 KiB per value and 16 KiB in total. A sealed
+	// value takes 33 more bytes. Names with the prefix `hydrastore.` are reserved.
 	Attributes Attributes `json:"attributes"`
 
-	// Roles In force. Those that the session was given, as far as its user still has them.
+	// Roles The effective roles: those granted to the session that its user still has.
 	Roles []Role `json:"roles"`
 
-	// Rotate Rotate the session: its user has other roles now, or the presented key was rotated already and ends soon.
+	// Rotate The client should rotate the key: the user's roles have changed, or the key is superseded and expires
+	// soon.
 	Rotate bool `json:"rotate"`
 
-	// SealedAttributes Attributes that are kept encrypted, within the limits of `attributes`. Answers show them to the session's own bearer and to
-	// services; the member is absent when there are none, or not for this caller.
+	// SealedAttributes Attributes that are stored encrypted. They count towards the limits of `attributes`. Only the holder of the
+	// session's key and services receive them. Absent if there are none or the caller may not read them.
 	SealedAttributes SealedAttributes `json:"sealed_attributes,omitempty,omitzero"`
 }
 
 // ClusterStatus defines model for ClusterStatus.
 type ClusterStatus struct {
-	// AppliedIndex Of the answering node.
+	// AppliedIndex The last index that the receiving node has applied.
 	AppliedIndex uint64 `json:"applied_index"`
 	ClusterID    string `json:"cluster_id"`
 	CommitIndex  uint64 `json:"commit_index"`
 
-	// FailuresTolerated Servers that may still be lost while a majority stays. 0 without a leader.
+	// FailuresTolerated How many more nodes can fail without loss of quorum. 0 without a leader.
 	FailuresTolerated int    `json:"failures_tolerated"`
 	FormatLevel       uint32 `json:"format_level"`
 
 	// Healthy There is a leader and all voters are healthy.
 	Healthy bool `json:"healthy"`
 
-	// LeaderID Null when none is known.
+	// LeaderID Null if no leader is known.
 	LeaderID *string  `json:"leader_id"`
 	Members  []Member `json:"members"`
 
-	// MemoryBudgetBytes The limit of memory_bytes. 0 until a node has reported its memory.
+	// MemoryBudgetBytes The limit of `memory_bytes`. 0 until a node has reported its memory.
 	MemoryBudgetBytes int64 `json:"memory_budget_bytes"`
 
 	// MemoryBytes Accounted bytes of the replicated data, which every node holds.
 	MemoryBytes int64 `json:"memory_bytes"`
 
-	// NodeID The answering node.
+	// NodeID The id of the receiving node.
 	NodeID string `json:"node_id"`
 
-	// Phase Whether the cluster serves: `open`. It serves nobody while a backup or another cluster's sessions are brought into it (`filling`), while its own
-	// sessions are being moved (`closed`), and after that (`moved`).
+	// Phase The cluster serves requests only while it is `open`. `restoring`: a backup or another cluster's data is being
+	// loaded. `closed`: its sessions are being migrated to another cluster. `migrated`: another cluster serves them.
 	Phase MigrationPhase `json:"phase"`
 
-	// PhaseSince Null while it is open.
+	// PhaseSince When the phase began. Null while the cluster is open.
 	PhaseSince Timestamp `json:"phase_since"`
 	Sessions   int       `json:"sessions"`
 
-	// SessionsNode The id of the node whose sessions the answer speaks of, where only the node that made a session serves it
-	// (`user.sessionPersistence: false`). Absent: they are all of the cluster's.
+	// SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
+	// covers. Absent if it covers the whole cluster.
 	SessionsNode SessionsNode `json:"sessions_node,omitempty,omitzero"`
 	Term         uint64       `json:"term"`
 
@@ -384,32 +392,34 @@ type Consistency string
 
 // Credentials defines model for Credentials.
 type Credentials struct {
-	// Password Left out by a service that answers for the user.
+	// Password A service omits it for a trusted reauthentication.
 	Password *string `json:"password,omitempty"`
 }
 
 // Delegation defines model for Delegation.
 type Delegation struct {
-	// IdleTimeoutS Left out or 0, the session ends with its parent only.
+	// IdleTimeoutS If omitted or 0, the session lasts as long as its parent.
 	IdleTimeoutS *Seconds `json:"idle_timeout_s,omitempty"`
 
-	// Label What the user calls the session in lists, such as `phone`. One line of at most 64 bytes.
+	// Label A display name for the session, such as `phone`. One line of at most 64 bytes.
 	Label Label `json:"label"`
 
-	// UserAgent What the program is, cut to 512 bytes. Left out, that of the request.
+	// UserAgent The user agent of the delegate, truncated to 512 bytes. Default: that of the request.
 	UserAgent string `json:"user_agent,omitempty,omitzero"`
 }
 
-// DeviceBinding Whether browsers bind the sessions of log-ins from now on to their devices, so that a stolen cookie ends within minutes. `offer`: those
-// that can; the sessions of all others stay as they are. `require`: a session that no device was bound to within a minute ends.
-// Permanent sessions are never bound.
+// DeviceBinding Whether browsers bind new sessions to their devices, so that a stolen cookie expires within minutes. `offer`:
+// browsers that support it do; other sessions stay unbound. `require`: a session expires unless it is bound within
+// a minute. Permanent sessions are never bound.
 type DeviceBinding = session.DeviceBinding
 
-// Eviction The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
-// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
+// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
+// fail with `OOM`.
 type Eviction = session.Eviction
 
-// Framework The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+// Framework The name of a built-in profile. If it and `profile` are empty, the framework is detected at the first login. A
+// change reclassifies stored keys.
 type Framework = string
 
 // Health defines model for Health.
@@ -420,43 +430,43 @@ type Health struct {
 
 // History defines model for History.
 type History struct {
-	// Audited False: the asked node keeps no audit trail that it can read.
+	// Audited False if the receiving node has no readable audit log.
 	Audited bool           `json:"audited"`
 	Items   []HistoryEvent `json:"items"`
 
-	// NextCursor Null: this node can read no more of the trail.
+	// NextCursor Null if this node has no older events.
 	NextCursor *string `json:"next_cursor"`
 
-	// ReadBackTo Everything since then was looked at. Null: the whole trail was.
+	// ReadBackTo All events since this time were scanned. Null if the whole log was scanned.
 	ReadBackTo Timestamp `json:"read_back_to"`
 }
 
-// HistoryEvent An event of the audit trail. What does not apply is left out.
+// HistoryEvent An event of the audit log. Members that do not apply are omitted.
 type HistoryEvent struct {
-	// Actor Who did it.
+	// Actor The user who caused the event.
 	Actor   string     `json:"actor,omitempty,omitzero"`
 	ActorIP netip.Addr `json:"actor_ip,omitempty,omitzero"`
 
 	// Cause Why the session ended.
 	Cause string `json:"cause,omitempty,omitzero"`
 
-	// ClientIP Where the user logged in.
+	// ClientIP The client address at login.
 	ClientIP netip.Addr `json:"client_ip,omitempty,omitzero"`
 
-	// Event `login`, `login_failed`, `session_ended` and all others that the audit trail has.
+	// Event The event type in the audit log, such as `login`, `login_failed` or `session_ended`.
 	Event session.EventKind `json:"event"`
 
-	// Message What happened, for people.
+	// Message A human-readable description.
 	Message string `json:"message"`
 
-	// Method How a log-in was proved.
+	// Method The authentication method.
 	Method string `json:"method,omitempty,omitzero"`
 
-	// Number The session's number among the user's.
+	// Number The session's sequence number for its user.
 	Number uint64 `json:"number,omitempty,omitzero"`
 	Policy string `json:"policy,omitempty,omitzero"`
 
-	// Reason Why a log-in was refused.
+	// Reason Why a login was rejected.
 	Reason    string     `json:"reason,omitempty,omitzero"`
 	SessionID session.ID `json:"session_id,omitempty,omitzero"`
 	Time      Timestamp  `json:"time"`
@@ -464,20 +474,20 @@ type HistoryEvent struct {
 	UserAgent string     `json:"user_agent,omitempty,omitzero"`
 }
 
-// Identity Whom an OpenID Connect provider knows the user as, from its ID token, so that the provider can end the session. Kept as hashes.
-// For services and admins only.
+// Identity The user's identity at an OpenID Connect provider, from the ID token. It lets the provider revoke the session,
+// and is stored as hashes. For services and admins only.
 type Identity struct {
 	// Issuer The claim `iss`.
 	Issuer string `json:"issuer"`
 
-	// SID The claim `sid`, if there is one.
+	// SID The claim `sid`, if present.
 	SID string `json:"sid,omitempty,omitzero"`
 
 	// Subject The claim `sub`.
 	Subject string `json:"subject"`
 }
 
-// IdentityLogout A subject or a `sid` is needed.
+// IdentityLogout Requires `subject` or `sid`.
 type IdentityLogout struct {
 	// Issuer The claim `iss`.
 	Issuer string `json:"issuer"`
@@ -489,14 +499,15 @@ type IdentityLogout struct {
 	Subject string `json:"subject,omitempty,omitzero"`
 }
 
-// Incident Counts one failure of an application in the whole cluster. Client libraries often hide these failures.
+// Incident A cluster-wide counter of one kind of failure of an application. Client libraries often hide these failures.
 type Incident struct {
 	Count int64 `json:"count"`
 
 	// Detail A command's name, a session prefix or a key class; never a key or value.
 	Detail string `json:"detail"`
 
-	// Kind `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`, `login_after_revoke` or `hidden_pattern`.
+	// Kind `unsupported_command`, `too_large`, `stale_write`, `out_of_memory`, `evicted`, `script_limit`,
+	// `login_after_revoke` or `hidden_pattern`.
 	Kind   session.IncidentKind `json:"kind"`
 	LastAt Timestamp            `json:"last_at"`
 }
@@ -506,11 +517,11 @@ type IssuedApplication struct {
 	// Embedded struct due to allOf(#/components/schemas/Application)
 	Application `yaml:",inline"`
 	// Embedded fields due to inline allOf schema
-	// Address What the application's session library needs, with the key: `redis://shop:KEY@HOST:8703`. Its host is the one that this
-	// request has asked. Absent: this node does not speak the Redis protocol.
+	// Address The URL for the application's session library, including the key: `redis://shop:KEY@HOST:8703`. The host
+	// is that of this request. Absent if the Redis protocol is disabled on this node.
 	Address string `json:"address,omitempty,omitzero"`
 
-	// Key The secret. Shown here and never again.
+	// Key The secret key. It is never returned again.
 	Key string `json:"key"`
 }
 
@@ -519,35 +530,40 @@ type IssuedSession struct {
 	// Embedded struct due to allOf(#/components/schemas/Session)
 	Session `yaml:",inline"`
 	// Embedded fields due to inline allOf schema
-	// Attributes Named values: at most 64, names of at most 128 bytes, values of at most 4 KiB of JSON, 16 KiB together. A sealed
-	// value takes 33 bytes more. Names that begin with `hydrastore.` are reserved.
+	// Attributes Named JSON values. Limits: 64 attributes, 128 bytes per name, 4 KiB per value and 16 KiB in total. A sealed
+	// value takes 33 more bytes. Names with the prefix `hydrastore.` are reserved.
 	Attributes Attributes `json:"attributes"`
 
-	// CookieMaxAgeS How long the cookie of a device-bound session lives. Absent for others.
+	// CookieMaxAgeS The cookie lifetime of a device-bound session. Absent for other sessions.
 	CookieMaxAgeS int `json:"cookie_max_age_s,omitempty,omitzero"`
 
-	// DeviceRegistration The challenge with which a browser binds the session to its device. Absent where its policy has `device_bound` off.
+	// DeviceRegistration The challenge that a browser signs to bind the session to its device. Absent if the policy's
+	// `device_bound` is `off`.
 	DeviceRegistration string `json:"device_registration,omitempty,omitzero"`
 
-	// Key The secret. Shown here and never again.
+	// Key The secret key. It is never returned again.
 	Key string `json:"key"`
 
-	// SealedAttributes Attributes that are kept encrypted, within the limits of `attributes`. Answers show them to the session's own bearer and to
-	// services; the member is absent when there are none, or not for this caller.
+	// SealedAttributes Attributes that are stored encrypted. They count towards the limits of `attributes`. Only the holder of the
+	// session's key and services receive them. Absent if there are none or the caller may not read them.
 	SealedAttributes SealedAttributes `json:"sealed_attributes,omitempty,omitzero"`
 }
 
-// KeyFormat What the keys of log-ins look like from now on; those that are there work on. `native`: `hs_` and 48 characters, 256 bits and a checksum.
-// `hex32`: 32 lower-case hex digits, 128 bits. `hex64`: 64, 256 bits. `alnum25`: 25 letters and digits, 148 bits. `ws`:
-// `ws:<user>:<number>:<auth>`, the user escaped as in a query and 22 letters and digits, 130 bits. A rotated key's successor has the format of that key.
+// KeyFormat The format of new keys. Existing keys stay valid, and a rotation keeps a key's format.
+//
+// - `native`: `hs_` and 48 characters; 256 bits and a checksum.
+// - `hex32`: 32 lower-case hex digits; 128 bits.
+// - `hex64`: 64 lower-case hex digits; 256 bits.
+// - `alnum25`: 25 letters and digits; 148 bits.
+// - `ws`: `ws:<user>:<number>:<auth>`, with a query-escaped user and 22 letters and digits; 130 bits.
 type KeyFormat = session.KeyFormat
 
-// Label What the user calls the session in lists, such as `phone`. One line of at most 64 bytes.
+// Label A display name for the session, such as `phone`. One line of at most 64 bytes.
 type Label = string
 
 // LeaderTransfer defines model for LeaderTransfer.
 type LeaderTransfer struct {
-	// ID A voter's id. Left out, the most up-to-date one.
+	// ID The id of a voter. Default: the most up-to-date voter.
 	ID string `json:"id,omitempty,omitzero"`
 }
 
@@ -555,8 +571,9 @@ type LeaderTransfer struct {
 type Limits struct {
 	MaxSessions int `json:"max_sessions"`
 
-	// OnLimit What a log-in does that would exceed a limit. `refuse`, the default: it fails with `session_limit`. `evict_oldest`: it ends the
-	// session created first. `evict_idle`: the one used longest ago, exact to the touch window.
+	// OnLimit The result of a login that would exceed a limit. `reject` (default): it fails with `session_limit`.
+	// `evict_oldest`: it evicts the oldest session. `evict_idle`: it evicts the least recently used session, with the
+	// precision of the touch window.
 	OnLimit OnLimit `json:"on_limit"`
 
 	// Version 0 = never changed.
@@ -565,58 +582,60 @@ type Limits struct {
 
 // LimitsChange defines model for LimitsChange.
 type LimitsChange struct {
-	// MaxSessions Sessions that may live in the cluster. 0 = no such limit.
+	// MaxSessions Maximum active sessions in the cluster. 0 = unlimited.
 	MaxSessions *int `json:"max_sessions,omitempty"`
 
-	// OnLimit What a log-in does that would exceed a limit. `refuse`, the default: it fails with `session_limit`. `evict_oldest`: it ends the
-	// session created first. `evict_idle`: the one used longest ago, exact to the touch window.
+	// OnLimit The result of a login that would exceed a limit. `reject` (default): it fails with `session_limit`.
+	// `evict_oldest`: it evicts the oldest session. `evict_idle`: it evicts the least recently used session, with the
+	// precision of the touch window.
 	OnLimit *OnLimit `json:"on_limit,omitempty"`
 }
 
 // LoginRequest defines model for LoginRequest.
 type LoginRequest struct {
-	// Anonymous Nobody has logged in yet: the service makes a session without a user. A log-in that comes with its key in `Hydrastore-Session`
-	// takes its place, with its attributes, whoever the user is.
+	// Anonymous Create a session without a user; for services. A later login that sends its key in `Hydrastore-Session`
+	// replaces it and inherits its attributes.
 	Anonymous bool `json:"anonymous,omitempty,omitzero"`
 
-	// Attributes Named values: at most 64, names of at most 128 bytes, values of at most 4 KiB of JSON, 16 KiB together. A sealed
-	// value takes 33 bytes more. Names that begin with `hydrastore.` are reserved.
+	// Attributes Named JSON values. Limits: 64 attributes, 128 bytes per name, 4 KiB per value and 16 KiB in total. A sealed
+	// value takes 33 more bytes. Names with the prefix `hydrastore.` are reserved.
 	Attributes Attributes `json:"attributes,omitempty,omitzero"`
 
 	// ClientIP The address of the user's client. For services and admins only.
 	ClientIP netip.Addr `json:"client_ip,omitempty,omitzero"`
 
-	// Identity Whom an OpenID Connect provider knows the user as, from its ID token, so that the provider can end the session. Kept as hashes.
-	// For services and admins only.
+	// Identity The user's identity at an OpenID Connect provider, from the ID token. It lets the provider revoke the session,
+	// and is stored as hashes. For services and admins only.
 	Identity *Identity `json:"identity,omitempty"`
 
-	// IdleTimeoutS Idle timeout of this session alone; 0 = none. Left out, the policy's. A longer one than that is for services and admins.
+	// IdleTimeoutS Idle timeout of this session; 0 = none. Default: the policy's. A longer timeout requires role `service` or
+	// `admin`, or `allow_longer_idle`.
 	IdleTimeoutS *Seconds `json:"idle_timeout_s,omitempty"`
 
-	// Label What the user calls the session in lists, such as `phone`. One line of at most 64 bytes.
+	// Label A display name for the session, such as `phone`. One line of at most 64 bytes.
 	Label Label `json:"label,omitempty,omitzero"`
 
-	// Password Left out by a service or admin that answers for the user.
+	// Password A service or admin omits it for a trusted login.
 	Password *string `json:"password,omitempty"`
 
-	// Permanent No timer ends the session, and it takes nobody's place. Its policy must allow that.
+	// Permanent The session never expires and replaces no other session. The policy must allow permanent sessions.
 	Permanent bool `json:"permanent,omitempty,omitzero"`
 
-	// Policy One of the user's policies (services and admins may name any). Left out, the user's first.
+	// Policy One of the user's policies; services and admins may choose any. Default: the user's first policy.
 	Policy string `json:"policy,omitempty,omitzero"`
 
-	// RevokeSessionID The id of another session of the user's. It ends in the same moment, if the log-in is taken. So the user can choose what makes
-	// room where `session_limit` refuses. One that has ended already is passed over.
+	// RevokeSessionID The id of another session of the user, which is revoked atomically if the login succeeds. It lets the user
+	// choose the session to evict after `session_limit`. Ignored if that session no longer exists.
 	RevokeSessionID session.ID `json:"revoke_session_id,omitempty,omitzero"`
 
-	// SealedAttributes Attributes that are kept encrypted, within the limits of `attributes`. Answers show them to the session's own bearer and to
-	// services; the member is absent when there are none, or not for this caller.
+	// SealedAttributes Attributes that are stored encrypted. They count towards the limits of `attributes`. Only the holder of the
+	// session's key and services receive them. Absent if there are none or the caller may not read them.
 	SealedAttributes SealedAttributes `json:"sealed_attributes,omitempty,omitzero"`
 
-	// User Case does not matter. Needed, unless it is a `visitor`.
+	// User Case-insensitive. Required unless `anonymous` is set.
 	User string `json:"user,omitempty,omitzero"`
 
-	// UserAgent The user agent of the user's client, cut to 512 bytes. For services and admins only.
+	// UserAgent The user agent of the user's client, truncated to 512 bytes. For services and admins only.
 	UserAgent string `json:"user_agent,omitempty,omitzero"`
 }
 
@@ -627,128 +646,133 @@ type MaxMemoryBytes = int64
 type Member struct {
 	APIAddress string `json:"api_address"`
 
-	// AppliedIndex Null when unknown.
+	// AppliedIndex Null if unknown.
 	AppliedIndex *uint64 `json:"applied_index"`
 
-	// DiskFreeBytes What the member may still write to its data folder's disk. Null when unknown.
+	// DiskFreeBytes Free space on the disk of the member's data directory. Null if unknown.
 	DiskFreeBytes *uint64 `json:"disk_free_bytes"`
 	FormatLevel   uint32  `json:"format_level"`
 	GossipAddress string  `json:"gossip_address"`
 
-	// Healthy It answers the leader and keeps up. Without a leader no member is healthy.
+	// Healthy The member responds to the leader and is caught up. Without a leader no member is healthy.
 	Healthy bool   `json:"healthy"`
 	ID      string `json:"id"`
 
-	// Lag Entries behind the commit index. Null when unknown.
+	// Lag Entries behind the commit index. Null if unknown.
 	Lag *uint64 `json:"lag"`
 
-	// LastContactS Since the member last answered the leader. Null when unknown, and for the leader.
+	// LastContactS Time since the member last responded to the leader. Null if unknown, and for the leader.
 	LastContactS *Seconds `json:"last_contact_s"`
 	Name         string   `json:"name"`
 	PeerAddress  string   `json:"peer_address"`
 
-	// Role leader, follower or non-voter; peer where no server leads, because all share a store
+	// Role `leader`, `follower` or `non-voter`; `peer` if the nodes share a storage backend and have no leader.
 	Role string `json:"role"`
 
-	// State alive: it answers the leader; without a leader, the answering node. Otherwise unreachable.
+	// State `alive` if the member responds to the leader (without a leader: to the receiving node), otherwise
+	// `unreachable`.
 	State   string `json:"state"`
 	Version string `json:"version"`
 }
 
-// Method `password`: the password of the user's account was verified. `directory`: a directory verified one. `service`: a service
-// answered for the user. `delegation`: it has not; the session is a program's, and `auth_time` is its parent's.
+// Method `password`: the account's password was verified. `directory`: a directory verified the password. `service`: a
+// trusted login by a service. `delegation`: the session is delegated, and `auth_time` is that of its parent.
 type Method = session.Method
 
 // Migration defines model for Migration.
 type Migration struct {
-	// At Since when the cluster has not served; null while open.
+	// At When the cluster stopped serving. Null while it is open.
 	At Timestamp `json:"at"`
 
-	// Number Which filling or closing it is, of all; null while open.
+	// Number The sequence number of this restore or closing. Null while the cluster is open.
 	Number *uint64 `json:"number"`
 
-	// Origin The backup or cluster that fills this one, or has filled it.
+	// Origin The backup or cluster from which this cluster is being restored, or was restored.
 	Origin *string `json:"origin"`
 
-	// Phase Whether the cluster serves: `open`. It serves nobody while a backup or another cluster's sessions are brought into it (`filling`), while its own
-	// sessions are being moved (`closed`), and after that (`moved`).
+	// Phase The cluster serves requests only while it is `open`. `restoring`: a backup or another cluster's data is being
+	// loaded. `closed`: its sessions are being migrated to another cluster. `migrated`: another cluster serves them.
 	Phase MigrationPhase `json:"phase"`
 
-	// Sessions Sessions that are there; those whose time is over may be among them.
+	// Sessions The number of stored sessions. It may include expired ones.
 	Sessions int `json:"sessions"`
 
-	// Target The cluster that serves the sessions; null unless they were moved.
+	// Target The cluster that now serves the sessions. Null unless they were migrated.
 	Target *string `json:"target"`
 
-	// Users Users with an account.
+	// Users The number of user accounts.
 	Users int `json:"users"`
 }
 
-// MigrationPhase Whether the cluster serves: `open`. It serves nobody while a backup or another cluster's sessions are brought into it (`filling`), while its own
-// sessions are being moved (`closed`), and after that (`moved`).
+// MigrationPhase The cluster serves requests only while it is `open`. `restoring`: a backup or another cluster's data is being
+// loaded. `closed`: its sessions are being migrated to another cluster. `migrated`: another cluster serves them.
 type MigrationPhase = session.MovePhase
 
 // MigrationStep defines model for MigrationStep.
 type MigrationStep struct {
-	// Force With `open`.
+	// Force For `open`.
 	Force bool `json:"force,omitempty,omitzero"`
 
-	// Number With `leave`, and optionally `open`: as `close` was answered. With `finish`: as the restore was.
+	// Number For `leave`, and optionally `open`: the number that `close` returned. For `finish`: the number that the
+	// restore returned.
 	Number uint64 `json:"number,omitempty,omitzero"`
 
-	// Origin With `finish`: as the restore was answered.
+	// Origin For `finish`: the origin that the restore returned.
 	Origin string `json:"origin,omitempty,omitzero"`
 
-	// Sessions With `finish`: how many the cluster must hold.
+	// Sessions For `finish`: the expected number of sessions.
 	Sessions int                  `json:"sessions,omitempty,omitzero"`
 	Step     session.MoveStepKind `json:"step"`
 
-	// Target With `leave`: the id of the cluster that has the sessions.
+	// Target For `leave`: the id of the target cluster.
 	Target string `json:"target,omitempty,omitzero"`
 
-	// Users With `finish`: how many the cluster must hold.
+	// Users For `finish`: the expected number of users.
 	Users int `json:"users,omitempty,omitzero"`
 }
 
 // NewApplication defines model for NewApplication.
 type NewApplication struct {
-	// Eviction The keys that the application loses at its memory quota. `anonymous`, the default: anonymous sessions, oldest first. `volatile-ttl`:
-	// those, then plain keys with a TTL. `noeviction`: none. When nothing can be evicted, writes fail with `OOM`.
+	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
+	// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
+	// fail with `OOM`.
 	Eviction *Eviction `json:"eviction,omitempty"`
 
-	// Framework The name of a built-in profile. If it and `profile` are empty, it is detected at the first login. A change reclassifies stored keys.
+	// Framework The name of a built-in profile. If it and `profile` are empty, the framework is detected at the first login. A
+	// change reclassifies stored keys.
 	Framework *Framework `json:"framework,omitempty"`
 
 	// MaxMemoryBytes The application's memory quota. 0, the default, is an equal share of the cluster's budget.
 	MaxMemoryBytes *MaxMemoryBytes `json:"max_memory_bytes,omitempty"`
 
-	// Name Of its account. At most 128 bytes; case does not matter.
+	// Name The name of the application and of its account. At most 128 bytes; case-insensitive.
 	Name string `json:"name"`
 
-	// Policy Of its sessions. Left out, `application`.
+	// Policy The policy of the application's sessions. Default: `application`.
 	Policy *string `json:"policy,omitempty"`
 
-	// Profile The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
+	// Profile The YAML source of a custom profile, at most 8 KiB. Mutually exclusive with `framework`.
 	Profile *Profile `json:"profile,omitempty"`
 
-	// Realm Whose users they are. Applications that share a table of users say the same here. Left out, the application's own; `cluster`: the
-	// users of this cluster.
+	// Realm The namespace of the application's users. Applications that share a user database use the same realm.
+	// Default: a realm of this application alone. `cluster` means the cluster's own users.
 	Realm *string `json:"realm,omitempty"`
 
-	// Scripts Whether it may run Lua scripts. True for a new application.
+	// Scripts Whether the application may run Lua scripts. True for a new application.
 	Scripts *bool `json:"scripts,omitempty"`
 
-	// SessionPatterns The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
-	// for any text, as in `myapp:{id}`. All other keys are plain.
+	// SessionPatterns Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
+	// and `*` any string, as in `myapp:{id}`. All other keys are plain keys.
 	SessionPatterns *SessionPatterns `json:"session_patterns,omitempty"`
 
-	// UserField Where a session's value names its user, such as `passport.user`. Left out, as in the profile. `none`: nowhere.
+	// UserField The path of the user id in a session's value, such as `passport.user`. Default: the profile's setting.
+	// `none` disables user detection.
 	UserField *string `json:"user_field,omitempty"`
 }
 
 // NewMember defines model for NewMember.
 type NewMember struct {
-	// PeerAddress host:port of the waiting node's peer port.
+	// PeerAddress The peer address (host:port) of the waiting node.
 	PeerAddress string `json:"peer_address"`
 }
 
@@ -759,21 +783,22 @@ type NewUser struct {
 	// MD5Login See UserChange.
 	MD5Login bool `json:"md5_login,omitempty,omitzero"`
 
-	// Password 8 characters to 1,024 bytes. Left out, only services can log the user in.
+	// Password At least 8 characters and at most 1,024 bytes. If omitted, only trusted logins are possible.
 	Password string `json:"password,omitempty,omitzero"`
 
-	// Policies At most 16. Left out or empty, `default` and the policies of all protocols.
+	// Policies At most 16. If omitted or empty, `default` and the policies of all protocols.
 	Policies []string `json:"policies,omitempty,omitzero"`
 
-	// Roles Left out, `user`.
+	// Roles Default: `user`.
 	Roles []Role `json:"roles,omitempty,omitzero"`
 
-	// User At most 128 bytes. Trimmed; case does not matter.
+	// User At most 128 bytes. Trimmed and case-insensitive.
 	User string `json:"user"`
 }
 
-// OnLimit What a log-in does that would exceed a limit. `refuse`, the default: it fails with `session_limit`. `evict_oldest`: it ends the
-// session created first. `evict_idle`: the one used longest ago, exact to the touch window.
+// OnLimit The result of a login that would exceed a limit. `reject` (default): it fails with `session_limit`.
+// `evict_oldest`: it evicts the oldest session. `evict_idle`: it evicts the least recently used session, with the
+// precision of the touch window.
 type OnLimit = session.OnLimit
 
 // Policy defines model for Policy.
@@ -782,32 +807,38 @@ type Policy struct {
 	AllowLongerIdle   bool    `json:"allow_longer_idle"`
 	AllowPermanent    bool    `json:"allow_permanent"`
 
-	// Attributes Where the attributes of the policy's sessions are. `shared`, the default: at every node. `local`: in the memory of the node that wrote
-	// them, and of no other; they go with it, or with the session, are outside of what is guaranteed, and have no version: `If-Match` is 400,
-	// as are sealed attributes.
+	// Attributes Where session attributes are stored. `shared` (default): on every node. `local`: only in the memory of the node
+	// that wrote them. Local attributes are lost with that node, have no consistency guarantees and have no version.
+	// `If-Match` and sealed attributes then return 400.
 	Attributes AttributesLocation `json:"attributes"`
 
-	// AttributesWrite `service`: only services and admins write attributes. `bearer`: also whoever presents the session's own key.
+	// AttributesWrite `service`: only services and admins may write attributes. `bearer`: the holder of the session's key may write
+	// them, too.
 	AttributesWrite AttributesWrite `json:"attributes_write"`
 
-	// BindAddress What the client's address at log-in means. `log`: uses at another address are counted and logged. `strict`: there the key is
-	// unknown, and log-ins need an address. All addresses of one IPv6 /64 are the same client.
+	// BindAddress Binding of a session to the client address at login. `log`: uses from another address are counted and logged.
+	// `strict`: the key is invalid from another address, and logins require an address. All addresses of an IPv6 /64
+	// count as one.
 	BindAddress    BindAddress `json:"bind_address"`
 	CountPermanent bool        `json:"count_permanent"`
 
-	// DeviceBound Whether browsers bind the sessions of log-ins from now on to their devices, so that a stolen cookie ends within minutes. `offer`: those
-	// that can; the sessions of all others stay as they are. `require`: a session that no device was bound to within a minute ends.
-	// Permanent sessions are never bound.
+	// DeviceBound Whether browsers bind new sessions to their devices, so that a stolen cookie expires within minutes. `offer`:
+	// browsers that support it do; other sessions stay unbound. `require`: a session expires unless it is bound within
+	// a minute. Permanent sessions are never bound.
 	DeviceBound DeviceBinding `json:"device_bound"`
 
-	// EffectiveTouchWindowS What holds.
+	// EffectiveTouchWindowS The touch window in effect.
 	EffectiveTouchWindowS Seconds `json:"effective_touch_window_s"`
 	IdleTimeoutS          Seconds `json:"idle_timeout_s"`
 	InactivityTimeoutS    Seconds `json:"inactivity_timeout_s"`
 
-	// KeyFormat What the keys of log-ins look like from now on; those that are there work on. `native`: `hs_` and 48 characters, 256 bits and a checksum.
-	// `hex32`: 32 lower-case hex digits, 128 bits. `hex64`: 64, 256 bits. `alnum25`: 25 letters and digits, 148 bits. `ws`:
-	// `ws:<user>:<number>:<auth>`, the user escaped as in a query and 22 letters and digits, 130 bits. A rotated key's successor has the format of that key.
+	// KeyFormat The format of new keys. Existing keys stay valid, and a rotation keeps a key's format.
+	//
+	// - `native`: `hs_` and 48 characters; 256 bits and a checksum.
+	// - `hex32`: 32 lower-case hex digits; 128 bits.
+	// - `hex64`: 64 lower-case hex digits; 256 bits.
+	// - `alnum25`: 25 letters and digits; 148 bits.
+	// - `ws`: `ws:<user>:<number>:<auth>`, with a query-escaped user and 22 letters and digits; 130 bits.
 	KeyFormat             KeyFormat `json:"key_format"`
 	MaxSessions           int       `json:"max_sessions"`
 	MaxSessionsPerAddress int       `json:"max_sessions_per_address"`
@@ -815,13 +846,14 @@ type Policy struct {
 	Name                  string    `json:"name"`
 	NoTickle              bool      `json:"no_tickle"`
 
-	// OnLimit What a log-in does that would exceed a limit. `refuse`, the default: it fails with `session_limit`. `evict_oldest`: it ends the
-	// session created first. `evict_idle`: the one used longest ago, exact to the touch window.
+	// OnLimit The result of a login that would exceed a limit. `reject` (default): it fails with `session_limit`.
+	// `evict_oldest`: it evicts the oldest session. `evict_idle`: it evicts the least recently used session, with the
+	// precision of the touch window.
 	OnLimit       OnLimit `json:"on_limit"`
 	RotateGraceS  Seconds `json:"rotate_grace_s"`
 	SingleSession bool    `json:"single_session"`
 
-	// TouchWindowS As set; -1 = default.
+	// TouchWindowS The configured value; -1 = automatic.
 	TouchWindowS Seconds `json:"touch_window_s"`
 	Version      uint64  `json:"version"`
 }
@@ -836,103 +868,113 @@ type PolicyPage struct {
 
 // PolicyPreview defines model for PolicyPreview.
 type PolicyPreview struct {
-	// ExpireNow Of them, those that would end at once.
+	// ExpireNow The number of those that would expire immediately.
 	ExpireNow int `json:"expire_now"`
 
-	// ExpireSooner Of them, those that would end earlier than now, but not at once.
+	// ExpireSooner The number of those that would expire earlier, but not immediately.
 	ExpireSooner int    `json:"expire_sooner"`
 	Policy       Policy `json:"policy"`
 
-	// Sessions Live sessions of the policy, permanent ones included.
+	// Sessions The number of active sessions of the policy, including permanent ones.
 	Sessions int `json:"sessions"`
 }
 
 // PolicySettings defines model for PolicySettings.
 type PolicySettings struct {
-	// AbsoluteLifetimeS Since log-in. 0 = none. Default 43200.
+	// AbsoluteLifetimeS Measured from login. 0 = none. Default 43200.
 	AbsoluteLifetimeS *Seconds `json:"absolute_lifetime_s,omitempty"`
 
-	// AllowLongerIdle Users may ask for sessions with a longer idle timeout than the policy's, or with none. Default false: services and admins only.
+	// AllowLongerIdle Allow users to request a longer idle timeout than the policy's, or none. Default false: only services and
+	// admins may.
 	AllowLongerIdle *bool `json:"allow_longer_idle,omitempty"`
 
-	// AllowPermanent Permanent sessions may be made. Default false.
+	// AllowPermanent Allow permanent sessions. Default false.
 	AllowPermanent *bool `json:"allow_permanent,omitempty"`
 
-	// Attributes Where the attributes of the policy's sessions are. `shared`, the default: at every node. `local`: in the memory of the node that wrote
-	// them, and of no other; they go with it, or with the session, are outside of what is guaranteed, and have no version: `If-Match` is 400,
-	// as are sealed attributes.
+	// Attributes Where session attributes are stored. `shared` (default): on every node. `local`: only in the memory of the node
+	// that wrote them. Local attributes are lost with that node, have no consistency guarantees and have no version.
+	// `If-Match` and sealed attributes then return 400.
 	Attributes *AttributesLocation `json:"attributes,omitempty"`
 
-	// AttributesWrite `service`: only services and admins write attributes. `bearer`: also whoever presents the session's own key.
+	// AttributesWrite `service`: only services and admins may write attributes. `bearer`: the holder of the session's key may write
+	// them, too.
 	AttributesWrite *AttributesWrite `json:"attributes_write,omitempty"`
 
-	// BindAddress What the client's address at log-in means. `log`: uses at another address are counted and logged. `strict`: there the key is
-	// unknown, and log-ins need an address. All addresses of one IPv6 /64 are the same client.
+	// BindAddress Binding of a session to the client address at login. `log`: uses from another address are counted and logged.
+	// `strict`: the key is invalid from another address, and logins require an address. All addresses of an IPv6 /64
+	// count as one.
 	BindAddress *BindAddress `json:"bind_address,omitempty"`
 
-	// CountPermanent Permanent sessions count towards this policy's limits, and are refused at them. Nothing evicts them: where they alone fill a
-	// limit, log-ins are refused. Default false.
+	// CountPermanent Permanent sessions count towards this policy's limits and are rejected at them. They are never evicted: if
+	// they alone reach a limit, logins are rejected. Default false.
 	CountPermanent *bool `json:"count_permanent,omitempty"`
 
-	// DeviceBound Whether browsers bind the sessions of log-ins from now on to their devices, so that a stolen cookie ends within minutes. `offer`: those
-	// that can; the sessions of all others stay as they are. `require`: a session that no device was bound to within a minute ends.
-	// Permanent sessions are never bound.
+	// DeviceBound Whether browsers bind new sessions to their devices, so that a stolen cookie expires within minutes. `offer`:
+	// browsers that support it do; other sessions stay unbound. `require`: a session expires unless it is bound within
+	// a minute. Permanent sessions are never bound.
 	DeviceBound *DeviceBinding `json:"device_bound,omitempty"`
 
 	// IdleTimeoutS 0 = none. Default 1800.
 	IdleTimeoutS *Seconds `json:"idle_timeout_s,omitempty"`
 
-	// InactivityTimeoutS After so long without activity (touches are none) a session prompts, and a minute later it ends. 0, the default, = none.
+	// InactivityTimeoutS After this time without activity (touches do not count) a session reports `prompt`, and a minute later it
+	// expires. 0 (default) = none.
 	InactivityTimeoutS *Seconds `json:"inactivity_timeout_s,omitempty"`
 
-	// KeyFormat What the keys of log-ins look like from now on; those that are there work on. `native`: `hs_` and 48 characters, 256 bits and a checksum.
-	// `hex32`: 32 lower-case hex digits, 128 bits. `hex64`: 64, 256 bits. `alnum25`: 25 letters and digits, 148 bits. `ws`:
-	// `ws:<user>:<number>:<auth>`, the user escaped as in a query and 22 letters and digits, 130 bits. A rotated key's successor has the format of that key.
+	// KeyFormat The format of new keys. Existing keys stay valid, and a rotation keeps a key's format.
+	//
+	// - `native`: `hs_` and 48 characters; 256 bits and a checksum.
+	// - `hex32`: 32 lower-case hex digits; 128 bits.
+	// - `hex64`: 64 lower-case hex digits; 256 bits.
+	// - `alnum25`: 25 letters and digits; 148 bits.
+	// - `ws`: `ws:<user>:<number>:<auth>`, with a query-escaped user and 22 letters and digits; 130 bits.
 	KeyFormat *KeyFormat `json:"key_format,omitempty"`
 
-	// MaxSessions Sessions that may live under this policy in all. 0, the default, = no such limit.
+	// MaxSessions Maximum active sessions under this policy. 0 (default) = unlimited.
 	MaxSessions *int `json:"max_sessions,omitempty"`
 
-	// MaxSessionsPerAddress Sessions from one client address (IPv6: one /64) that may live under this policy. 0, the default, = no such limit. Sessions without a client
-	// address are neither bound nor counted.
+	// MaxSessionsPerAddress Maximum active sessions of one client address (IPv6: one /64) under this policy. 0 (default) = unlimited.
+	// Sessions without a client address are not limited or counted.
 	MaxSessionsPerAddress *int `json:"max_sessions_per_address,omitempty"`
 
-	// MaxSessionsPerUser Sessions of one user that may live under this policy. 0, the default, = no such limit.
+	// MaxSessionsPerUser Maximum active sessions of one user under this policy. 0 (default) = unlimited.
 	MaxSessionsPerUser *int `json:"max_sessions_per_user,omitempty"`
 
-	// NoTickle Touches move no timer. Default false.
+	// NoTickle Touches reset no timeout. Default false.
 	NoTickle *bool `json:"no_tickle,omitempty"`
 
-	// OnLimit What a log-in does that would exceed a limit. `refuse`, the default: it fails with `session_limit`. `evict_oldest`: it ends the
-	// session created first. `evict_idle`: the one used longest ago, exact to the touch window.
+	// OnLimit The result of a login that would exceed a limit. `reject` (default): it fails with `session_limit`.
+	// `evict_oldest`: it evicts the oldest session. `evict_idle`: it evicts the least recently used session, with the
+	// precision of the touch window.
 	OnLimit *OnLimit `json:"on_limit,omitempty"`
 
-	// RotateGraceS How long a key works on after its rotation, at most 3600. 0 = not at all. Default 30.
+	// RotateGraceS How long a key stays valid after its rotation, at most 3600. 0 = no grace period. Default 30.
 	RotateGraceS *Seconds `json:"rotate_grace_s,omitempty"`
 
-	// SingleSession A log-in ends the user's other sessions under this policy. Default false.
+	// SingleSession A login revokes the user's other sessions under this policy. Default false.
 	SingleSession *bool `json:"single_session,omitempty"`
 
-	// TouchWindowS A use within this time of the last recorded one needs no write; a session may live so much longer for it. 0 = every
-	// use is written. -1, the default, = a 32nd of the shorter one of idle and inactivity timeout, at most 60.
+	// TouchWindowS A use within this time after the last recorded use is not written; a session may therefore last up to this
+	// much longer. 0 = write every use. -1 (default) = 1/32 of the shorter of the idle and inactivity timeouts, at
+	// most 60.
 	TouchWindowS *Seconds `json:"touch_window_s,omitempty"`
 }
 
-// Problem RFC 9457. Programs judge by `code`; people read `detail`.
+// Problem A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type Problem struct {
 	Code   ProblemCode `json:"code"`
 	Detail string      `json:"detail"`
 
-	// Field The parameter, header or member that is wrong.
+	// Field The invalid parameter, header or member.
 	Field     string `json:"field,omitempty,omitzero"`
 	RequestID string `json:"request_id"`
 
-	// RetryAfterS Exact form of `Retry-After`.
+	// RetryAfterS `Retry-After` with millisecond precision.
 	RetryAfterS Seconds `json:"retry_after_s,omitempty,omitzero"`
 	Status      int     `json:"status"`
 	Title       string  `json:"title"`
 
-	// Type `urn:hydrastore:problem:` and the code.
+	// Type `urn:hydrastore:problem:` followed by the code.
 	//
 	// Example: urn:hydrastore:problem:no_quorum
 	Type string `json:"type"`
@@ -941,7 +983,7 @@ type Problem struct {
 // ProblemCode defines model for Problem.Code.
 type ProblemCode string
 
-// Profile The YAML source of an own profile, at most 8 KiB. It excludes `framework`.
+// Profile The YAML source of a custom profile, at most 8 KiB. Mutually exclusive with `framework`.
 type Profile = string
 
 // RegainedAccess defines model for RegainedAccess.
@@ -949,20 +991,21 @@ type RegainedAccess struct {
 	// Reasons `recreated`, `enabled`, `older_password`, `more_roles` or `application_key`.
 	Reasons []string `json:"reasons"`
 
-	// SessionID The ID of the application key.
+	// SessionID The id of the application key.
 	SessionID string `json:"session_id,omitempty,omitzero"`
 	User      string `json:"user"`
 }
 
 // Resealed defines model for Resealed.
 type Resealed struct {
-	// Left Values in the whole cluster that earlier safe passwords still seal; null where nobody counts them.
+	// Left The number of values in the cluster that still use an earlier passphrase. Null if the backend does not count
+	// them.
 	Left *int `json:"left"`
 
 	// NextCursor Null on the last page.
 	NextCursor *string `json:"next_cursor"`
 
-	// Resealed Values of this page that were sealed anew.
+	// Resealed The number of values of this page that were re-encrypted.
 	Resealed int `json:"resealed"`
 }
 
@@ -971,26 +1014,26 @@ type RestoreMigration = session.RestoreMove
 
 // Restored defines model for Restored.
 type Restored struct {
-	// Number With `move=fill`: the number for the step `finish`.
+	// Number With `migration=import`: the `number` for the step `finish`.
 	Number uint64 `json:"number,omitempty,omitzero"`
 
-	// Origin With `move=fill`: for the step `finish`.
+	// Origin With `migration=import`: the `origin` for the step `finish`.
 	Origin string `json:"origin,omitempty,omitzero"`
 
 	// Regained The first 1,000 application keys and accounts that have more access than before the restore.
 	Regained []RegainedAccess `json:"regained"`
 
-	// RegainedTotal How many there are. The node logs all of them.
+	// RegainedTotal The total number of such keys and accounts. The node logs all of them.
 	RegainedTotal int `json:"regained_total"`
 	Sessions      int `json:"sessions"`
 
 	// Time When the backup was made.
 	Time Timestamp `json:"time"`
 
-	// TimedOut Sessions left out because they have timed out since the backup.
+	// TimedOut The number of sessions omitted because they have expired since the backup.
 	TimedOut int `json:"timed_out"`
 
-	// Users Users with an account.
+	// Users The number of user accounts.
 	Users int `json:"users"`
 }
 
@@ -999,76 +1042,78 @@ type RestoredSessions = session.RestoredSessions
 
 // Revoked defines model for Revoked.
 type Revoked struct {
-	// Revoked Sessions that were alive and are ended now.
+	// Revoked The number of revoked sessions.
 	Revoked int `json:"revoked"`
 
-	// SessionsNode The id of the node whose sessions the answer speaks of, where only the node that made a session serves it
-	// (`user.sessionPersistence: false`). Absent: they are all of the cluster's.
+	// SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
+	// covers. Absent if it covers the whole cluster.
 	SessionsNode SessionsNode `json:"sessions_node,omitempty,omitzero"`
 }
 
-// Role `user` has its own sessions, `service` creates and checks sessions for users, `admin` may do everything.
+// Role `user` manages its own sessions, `service` creates and validates sessions for users, and `admin` has all
+// permissions.
 type Role = session.Role
 
-// SealedAttributes Attributes that are kept encrypted, within the limits of `attributes`. Answers show them to the session's own bearer and to
-// services; the member is absent when there are none, or not for this caller.
+// SealedAttributes Attributes that are stored encrypted. They count towards the limits of `attributes`. Only the holder of the
+// session's key and services receive them. Absent if there are none or the caller may not read them.
 type SealedAttributes = session.Attributes
 
 // Session defines model for Session.
 type Session struct {
-	// Anonymous Nobody has logged in yet. Absent otherwise.
+	// Anonymous True if the session has no user. Absent otherwise.
 	Anonymous bool `json:"anonymous,omitempty,omitzero"`
 
-	// Application The application that keeps the session over the Redis protocol. Absent for other sessions.
+	// Application The application that stores the session over the Redis protocol. Absent for other sessions.
 	Application       string `json:"application,omitempty,omitzero"`
 	AttributesVersion uint64 `json:"attributes_version"`
 
-	// AuthTime When the user last proved who it is.
+	// AuthTime When the user last authenticated.
 	AuthTime Timestamp `json:"auth_time"`
 
-	// ClientIP Absent when unknown.
+	// ClientIP Absent if unknown.
 	ClientIP  netip.Addr `json:"client_ip,omitempty,omitzero"`
 	CreatedAt Timestamp  `json:"created_at"`
 
-	// DeviceBound Its keys end soon, and only its user's device gets the next one. Absent otherwise.
+	// DeviceBound True if the keys are short-lived and only the user's device can refresh them. Absent otherwise.
 	DeviceBound bool `json:"device_bound,omitempty,omitzero"`
 
-	// ExpiresAt The earliest moment at which the session ends if nobody uses it. Null when it does not end by itself.
+	// ExpiresAt The earliest time at which the session expires if it is not used. Null if it never expires.
 	ExpiresAt Timestamp `json:"expires_at"`
 
-	// ID Public handle. Opens nothing.
+	// ID Public identifier. It cannot be used to authenticate.
 	ID session.ID `json:"id"`
 
 	// IdleTimeoutS 0 = none, -1 = permanent.
 	IdleTimeoutS Seconds `json:"idle_timeout_s"`
 
-	// Label What its user calls the session. Absent when that is nothing.
+	// Label The session's display name. Absent if it has none.
 	Label string `json:"label,omitempty,omitzero"`
 
-	// LastUsedAt The last recorded use. Exact to the touch window of the policy; to a minute where no timer moves with use.
+	// LastUsedAt The last recorded use. The precision is the policy's touch window, or one minute if no timeout depends on
+	// use.
 	LastUsedAt Timestamp `json:"last_used_at"`
 
-	// Methods How it has, since log-in.
+	// Methods The authentication methods used since login.
 	Methods []Method `json:"methods"`
 
-	// Number 1, 2, 3 … per user.
+	// Number Sequence number for the user, starting at 1.
 	Number uint64 `json:"number"`
 
-	// ParentID The session that this one acts for and ends with. Absent unless it is a program's.
+	// ParentID The parent of a delegated session. Absent for other sessions.
 	ParentID session.ID `json:"parent_id,omitempty,omitzero"`
 
-	// Permanent No timer ends it.
+	// Permanent The session never expires.
 	Permanent bool   `json:"permanent"`
 	Policy    string `json:"policy"`
 
-	// Prompt The user should be asked to stay: within a minute the session ends through inactivity. Any activity, which is every use but
-	// a touch, is the answer.
+	// Prompt The inactivity timeout expires within a minute, so the application should warn the user. Any use except a
+	// touch resets it.
 	Prompt bool `json:"prompt"`
 
-	// User Empty for a visitor.
+	// User Empty for an anonymous session.
 	User string `json:"user"`
 
-	// UserAgent Absent when unknown.
+	// UserAgent Absent if unknown.
 	UserAgent string `json:"user_agent,omitempty,omitzero"`
 }
 
@@ -1079,22 +1124,22 @@ type SessionPage struct {
 	// NextCursor Null on the last page.
 	NextCursor *string `json:"next_cursor"`
 
-	// SessionsNode The id of the node whose sessions the answer speaks of, where only the node that made a session serves it
-	// (`user.sessionPersistence: false`). Absent: they are all of the cluster's.
+	// SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
+	// covers. Absent if it covers the whole cluster.
 	SessionsNode SessionsNode `json:"sessions_node,omitempty,omitzero"`
 }
 
-// SessionPatterns The names of the application's session keys, in addition to those of its profile. `{id}` stands for the session id and `*`
-// for any text, as in `myapp:{id}`. All other keys are plain.
+// SessionPatterns Patterns of the application's session keys, in addition to those of its profile. `{id}` matches the session id
+// and `*` any string, as in `myapp:{id}`. All other keys are plain keys.
 type SessionPatterns = []string
 
-// SessionsNode The id of the node whose sessions the answer speaks of, where only the node that made a session serves it
-// (`user.sessionPersistence: false`). Absent: they are all of the cluster's.
+// SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
+// covers. Absent if it covers the whole cluster.
 type SessionsNode = string
 
 // Unlocked defines model for Unlocked.
 type Unlocked struct {
-	// Counters How many counters of addresses and networks were forgotten. 0 = no wrong password was counted.
+	// Counters The number of address and subnet counters that were reset. 0 = no failed login was recorded.
 	Counters int `json:"counters"`
 }
 
@@ -1104,18 +1149,19 @@ type User struct {
 	Disabled    bool      `json:"disabled"`
 	HasPassword bool      `json:"has_password"`
 
-	// MD5Login Log-ins by the MD5 of the password are taken. See UserChange.
+	// MD5Login Whether logins with the password's MD5 are accepted. See UserChange.
 	MD5Login bool `json:"md5_login"`
 
-	// Policies Those that the user may log in under. The first is the default. Empty: `default` and the policies of all protocols.
+	// Policies The policies that the user may log in with. The first is the default. Empty means `default` and the policies
+	// of all protocols.
 	Policies []string `json:"policies"`
 	Roles    []Role   `json:"roles"`
 
-	// Sessions Live sessions.
+	// Sessions The number of active sessions.
 	Sessions int `json:"sessions"`
 
-	// SessionsNode The id of the node whose sessions the answer speaks of, where only the node that made a session serves it
-	// (`user.sessionPersistence: false`). Absent: they are all of the cluster's.
+	// SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
+	// covers. Absent if it covers the whole cluster.
 	SessionsNode SessionsNode `json:"sessions_node,omitempty,omitzero"`
 	User         string       `json:"user"`
 	Version      uint64       `json:"version"`
@@ -1123,22 +1169,22 @@ type User struct {
 
 // UserChange defines model for UserChange.
 type UserChange struct {
-	// CurrentPassword Needed with a new password for the session's own user, be it an admin, and refused in any other change.
+	// CurrentPassword Required when users, including admins, change their own password. Rejected in any other change.
 	CurrentPassword *string `json:"current_password,omitempty"`
 	Disabled        *bool   `json:"disabled,omitempty"`
 
-	// MD5Login Let the user log in by the MD5 of its password, or by an answer to a challenge, where a protocol beside this one takes that. The
-	// cluster then keeps that MD5, sealed with `tokenizer.safe_password`, without which this is refused with `conflict`. It keeps it from
-	// the user's next log-in with the password, or change of it, on, and removes it with `false`.
+	// MD5Login Allow logins with the password's MD5 or with a challenge response, in compatibility protocols that support
+	// them. The cluster stores the MD5 at the next password login or password change, encrypted with
+	// `encryption.passphrase`. Without that setting the request returns `conflict`. `false` deletes the MD5.
 	MD5Login *bool     `json:"md5_login,omitempty"`
 	Password *string   `json:"password,omitempty"`
 	Policies *[]string `json:"policies,omitempty"`
 
-	// RevokePermanent Let a new password end permanent sessions too.
+	// RevokePermanent With a new password: also revoke permanent sessions.
 	RevokePermanent *bool   `json:"revoke_permanent,omitempty"`
 	Roles           *[]Role `json:"roles,omitempty"`
 
-	// User A new name. The user's sessions go on. 409 `exists`: somebody has it.
+	// User A new name. The user's sessions stay active. Returns 409 `already_exists` if the name is taken.
 	User *string `json:"user,omitempty"`
 }
 
@@ -1147,8 +1193,8 @@ type UserPage struct {
 	Items      []User  `json:"items"`
 	NextCursor *string `json:"next_cursor"`
 
-	// SessionsNode The id of the node whose sessions the answer speaks of, where only the node that made a session serves it
-	// (`user.sessionPersistence: false`). Absent: they are all of the cluster's.
+	// SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
+	// covers. Absent if it covers the whole cluster.
 	SessionsNode SessionsNode `json:"sessions_node,omitempty,omitzero"`
 }
 
@@ -1209,7 +1255,7 @@ type SubjectUserAgent = string
 // UserName defines model for UserName.
 type UserName = string
 
-// AnyProblem RFC 9457. Programs judge by `code`; people read `detail`.
+// AnyProblem A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type AnyProblem = Problem
 
 // ApplicationResponse defines model for ApplicationResponse.
@@ -1218,22 +1264,22 @@ type ApplicationResponse = Application
 // CheckedSessionResponse defines model for CheckedSessionResponse.
 type CheckedSessionResponse = CheckedSession
 
-// Conflict RFC 9457. Programs judge by `code`; people read `detail`.
+// Conflict A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type Conflict = Problem
 
-// DeviceChallenge RFC 9457. Programs judge by `code`; people read `detail`.
+// DeviceChallenge A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type DeviceChallenge = Problem
 
-// Forbidden RFC 9457. Programs judge by `code`; people read `detail`.
+// Forbidden A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type Forbidden = Problem
 
 // HealthResponse defines model for HealthResponse.
 type HealthResponse = Health
 
-// IdempotencyMismatch RFC 9457. Programs judge by `code`; people read `detail`.
+// IdempotencyMismatch A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type IdempotencyMismatch = Problem
 
-// Invalid RFC 9457. Programs judge by `code`; people read `detail`.
+// Invalid A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type Invalid = Problem
 
 // IssuedApplicationResponse defines model for IssuedApplicationResponse.
@@ -1245,16 +1291,16 @@ type IssuedSessionResponse = IssuedSession
 // LimitsResponse defines model for LimitsResponse.
 type LimitsResponse = Limits
 
-// LoginConflict RFC 9457. Programs judge by `code`; people read `detail`.
+// LoginConflict A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type LoginConflict = Problem
 
-// NotDone RFC 9457. Programs judge by `code`; people read `detail`.
+// NotDone A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type NotDone = Problem
 
-// NotFound RFC 9457. Programs judge by `code`; people read `detail`.
+// NotFound A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type NotFound = Problem
 
-// OutOfMemory RFC 9457. Programs judge by `code`; people read `detail`.
+// OutOfMemory A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type OutOfMemory = Problem
 
 // PolicyResponse defines model for PolicyResponse.
@@ -1266,30 +1312,30 @@ type RevokedResponse = Revoked
 // SessionPageResponse defines model for SessionPageResponse.
 type SessionPageResponse = SessionPage
 
-// Throttled RFC 9457. Programs judge by `code`; people read `detail`.
+// Throttled A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type Throttled = Problem
 
-// TooLarge RFC 9457. Programs judge by `code`; people read `detail`.
+// TooLarge A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type TooLarge = Problem
 
-// Unauthenticated RFC 9457. Programs judge by `code`; people read `detail`.
+// Unauthenticated A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type Unauthenticated = Problem
 
-// Unknown RFC 9457. Programs judge by `code`; people read `detail`.
+// Unknown A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type Unknown = Problem
 
-// UnsupportedMediaType RFC 9457. Programs judge by `code`; people read `detail`.
+// UnsupportedMediaType A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type UnsupportedMediaType = Problem
 
 // UserResponse defines model for UserResponse.
 type UserResponse = User
 
-// VersionMismatch RFC 9457. Programs judge by `code`; people read `detail`.
+// VersionMismatch A problem document (RFC 9457). `code` is stable and machine-readable; `detail` is for humans.
 type VersionMismatch = Problem
 
 // ReadyzParams defines parameters for Readyz.
 type ReadyzParams struct {
-	// For `local` asks for local reads alone: they go on without a leader until the data is too old.
+	// For `local` checks readiness for local reads only. They work without a leader until the data is too stale.
 	For ReadyzParamsFor `form:"for,omitempty" json:"for,omitempty,omitzero"`
 }
 
@@ -1298,110 +1344,113 @@ type ReadyzParamsFor string
 
 // ActivityParams defines parameters for Activity.
 type ActivityParams struct {
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // ListApplicationsParams defines parameters for ListApplications.
 type ListApplicationsParams struct {
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // GetApplicationParams defines parameters for GetApplication.
 type GetApplicationParams struct {
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // ClusterStatusParams defines parameters for ClusterStatus.
 type ClusterStatusParams struct {
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // ResealParams defines parameters for Reseal.
 type ResealParams struct {
-	// Cursor The `next_cursor` of the page before.
+	// Cursor The `next_cursor` of the previous page.
 	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitempty,omitzero"`
 }
 
 // RestoreParams defines parameters for Restore.
 type RestoreParams struct {
-	// Sessions Must be given. `keep` makes the sessions of the backup good again, also those that were ended since. `drop` omits them, except application keys.
+	// Sessions Required. `keep` restores the backup's sessions, including those revoked since. `drop` omits them, except
+	// application keys.
 	Sessions RestoredSessions `form:"sessions,omitempty" json:"sessions,omitempty,omitzero"`
 
-	// Extend Add the time since the backup to all deadlines of sessions. Otherwise it counts as time without use.
+	// Extend Add the age of the backup to all session deadlines. Otherwise it counts as idle time.
 	Extend bool `form:"extend,omitempty" json:"extend,omitempty,omitzero"`
 
-	// Migration For `hydrastore migrate`. `check` reads the file, answers what stands in the way of a move, and changes nothing. `fill` brings everything; the
-	// cluster serves after the step `finish`. 409 `exists`: it was moved here before.
+	// Migration Used by `hydrastore migrate`. `check` verifies the file and the preconditions of a migration, and changes
+	// nothing. `import` loads the data; the cluster serves after the step `finish`. Returns 409 `already_exists`
+	// if this migration has already finished.
 	Migration RestoreMigration `form:"migration,omitempty" json:"migration,omitempty,omitzero"`
 
-	// Replace With `move`: forget what the cluster holds. Otherwise it must be empty.
+	// Replace With `migration`: discard the cluster's data. Otherwise the cluster must be empty.
 	Replace bool `form:"replace,omitempty" json:"replace,omitempty,omitzero"`
 }
 
 // RefreshDeviceParams defines parameters for RefreshDevice.
 type RefreshDeviceParams struct {
-	// Session The id of the session. Needed.
+	// Session The session id. Required.
 	Session string `form:"session,omitempty" json:"session,omitempty,omitzero"`
 
-	// SecureSessionResponse The header of this name that the browser has sent; absent where it has sent none.
+	// SecureSessionResponse The browser's header of the same name, if it sent one.
 	SecureSessionResponse DeviceProof `json:"Secure-Session-Response,omitempty,omitzero"`
 }
 
 // BindDeviceParams defines parameters for BindDevice.
 type BindDeviceParams struct {
-	// SecureSessionResponse The header of this name that the browser has sent; absent where it has sent none.
+	// SecureSessionResponse The browser's header of the same name, if it sent one.
 	SecureSessionResponse DeviceProof `json:"Secure-Session-Response,omitempty,omitzero"`
 }
 
 // EventsParams defines parameters for Events.
 type EventsParams struct {
-	// State Begin with the present state. Without effect where `Last-Event-ID` can be gone on from.
+	// State Start with the current state. Ignored if the stream can resume from `Last-Event-ID`.
 	State bool `form:"state,omitempty" json:"state,omitempty,omitzero"`
 
-	// LastEventID The id of the last event that the follower knows, or the `Hydrastore-Index` of an earlier answer.
+	// LastEventID The id of the last received event, or the `Hydrastore-Index` of an earlier response.
 	LastEventID string `json:"Last-Event-ID,omitempty,omitzero"`
 }
 
 // ForwardAuthParams defines parameters for ForwardAuth.
 type ForwardAuthParams struct {
-	// Role The session needs the rights of this role, else the answer is 403.
+	// Role Return 403 unless the session has the permissions of this role.
 	Role ForwardAuthParamsRole `form:"role,omitempty" json:"role,omitempty,omitzero"`
 
-	// Policy The session must be one under this policy, else the answer is 403.
+	// Policy Return 403 unless the session has this policy.
 	Policy string `form:"policy,omitempty" json:"policy,omitempty,omitzero"`
 
-	// MaxAuthAge The user must have proved who it is within so many seconds, else the answer is that for a user who is not logged in.
+	// MaxAuthAge Maximum age of `auth_time`, in seconds. If the authentication is older, the user is treated as not logged
+	// in.
 	MaxAuthAge Seconds `form:"max_auth_age,omitempty" json:"max_auth_age,omitempty,omitzero"`
 
-	// Redirect `true` sends browsers to the page `login` in place of a 401. Not for nginx, which makes a 500 of a redirect. Requests of
-	// scripts still get the 401.
+	// Redirect `true` redirects browsers to the `login` page instead of returning 401. Requests from scripts still get 401.
+	// Do not use it with nginx, which turns a redirect into a 500.
 	Redirect bool `form:"redirect,omitempty" json:"redirect,omitempty,omitzero"`
 
-	// Login The log-in page, as a path of the protected site. Left out, Hydrastore's own (`api.pages.prefix`). It gets the page that was asked for as `return_to`, and `max_auth_age`
-	// where that is why.
+	// Login Path of the login page on the protected site. Default: Hydrastore's page (`api.pages.prefix`). The page
+	// receives the requested address as `return_to`, and `max_auth_age` if that caused the redirect.
 	Login string `form:"login,omitempty" json:"login,omitempty,omitzero"`
 
-	// Status What yes is. Envoy takes 200 alone for a yes.
+	// Status Status of a successful response. Envoy accepts only 200.
 	Status ForwardAuthParamsStatus `form:"status,omitempty" json:"status,omitempty,omitzero"`
 }
 
@@ -1413,317 +1462,319 @@ type ForwardAuthParamsStatus string
 
 // GetLimitsParams defines parameters for GetLimits.
 type GetLimitsParams struct {
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // PatchLimitsParams defines parameters for PatchLimits.
 type PatchLimitsParams struct {
-	// IfMatch Change only if this is the current version: an `ETag`, like `"4711"`. `*` means any.
+	// IfMatch Apply the change only if this `ETag`, such as `"4711"`, is the current version. `*` matches any version.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ListPoliciesParams defines parameters for ListPolicies.
 type ListPoliciesParams struct {
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // GetPolicyParams defines parameters for GetPolicy.
 type GetPolicyParams struct {
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // PatchPolicyParams defines parameters for PatchPolicy.
 type PatchPolicyParams struct {
-	// IfMatch Change only if this is the current version: an `ETag`, like `"4711"`. `*` means any.
+	// IfMatch Apply the change only if this `ETag`, such as `"4711"`, is the current version. `*` matches any version.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // PutPolicyParams defines parameters for PutPolicy.
 type PutPolicyParams struct {
-	// IfMatch Change only if this is the current version: an `ETag`, like `"4711"`. `*` means any.
+	// IfMatch Apply the change only if this `ETag`, such as `"4711"`, is the current version. `*` matches any version.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // PreviewPolicyParams defines parameters for PreviewPolicy.
 type PreviewPolicyParams struct {
-	// IfMatch Change only if this is the current version: an `ETag`, like `"4711"`. `*` means any.
+	// IfMatch Apply the change only if this `ETag`, such as `"4711"`, is the current version. `*` matches any version.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // LogoutParams defines parameters for Logout.
 type LogoutParams struct {
-	// HydrastoreSession The key of the user for whom a service or admin asks, with its own key in `Authorization`.
+	// HydrastoreSession The key of the user on whose behalf a service or admin calls. The caller's own key is in `Authorization`.
 	HydrastoreSession *SubjectKey `json:"Hydrastore-Session,omitempty"`
 
-	// HydrastoreClientIP The address of that user's client. Only with `Hydrastore-Session`.
+	// HydrastoreClientIP The address of that user's client. Requires `Hydrastore-Session`.
 	HydrastoreClientIP *SubjectClientIP `json:"Hydrastore-Client-IP,omitempty"`
 
-	// HydrastoreUserAgent The user agent of that user's client, cut to 512 bytes. Only with `Hydrastore-Session`.
+	// HydrastoreUserAgent The user agent of that user's client, truncated to 512 bytes. Requires `Hydrastore-Session`.
 	HydrastoreUserAgent *SubjectUserAgent `json:"Hydrastore-User-Agent,omitempty"`
 }
 
 // CheckParams defines parameters for Check.
 type CheckParams struct {
-	// Touch `false` only looks: the session is not kept alive by it.
+	// Touch `false` reads the session without extending it.
 	Touch *bool `form:"touch,omitempty" json:"touch,omitempty"`
 
-	// MaxAuthAge The user must have proved who it is within so many seconds (`auth_time`), else the answer is 401 `reauthenticate` and the
-	// check counts for nothing.
+	// MaxAuthAge Maximum age of `auth_time`, in seconds. If the authentication is older, the response is 401 `reauthenticate`
+	// and the request does not count as a use.
 	MaxAuthAge Seconds `form:"max_auth_age,omitempty" json:"max_auth_age,omitempty,omitzero"`
 
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 
-	// HydrastoreSession The key of the user for whom a service or admin asks, with its own key in `Authorization`.
+	// HydrastoreSession The key of the user on whose behalf a service or admin calls. The caller's own key is in `Authorization`.
 	HydrastoreSession *SubjectKey `json:"Hydrastore-Session,omitempty"`
 
-	// HydrastoreClientIP The address of that user's client. Only with `Hydrastore-Session`.
+	// HydrastoreClientIP The address of that user's client. Requires `Hydrastore-Session`.
 	HydrastoreClientIP *SubjectClientIP `json:"Hydrastore-Client-IP,omitempty"`
 
-	// HydrastoreUserAgent The user agent of that user's client, cut to 512 bytes. Only with `Hydrastore-Session`.
+	// HydrastoreUserAgent The user agent of that user's client, truncated to 512 bytes. Requires `Hydrastore-Session`.
 	HydrastoreUserAgent *SubjectUserAgent `json:"Hydrastore-User-Agent,omitempty"`
 }
 
 // PatchAttributesParams defines parameters for PatchAttributes.
 type PatchAttributesParams struct {
-	// IfMatch Change only if this is the current version: an `ETag`, like `"4711"`. `*` means any.
+	// IfMatch Apply the change only if this `ETag`, such as `"4711"`, is the current version. `*` matches any version.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 
-	// HydrastoreSession The key of the user for whom a service or admin asks, with its own key in `Authorization`.
+	// HydrastoreSession The key of the user on whose behalf a service or admin calls. The caller's own key is in `Authorization`.
 	HydrastoreSession *SubjectKey `json:"Hydrastore-Session,omitempty"`
 
-	// HydrastoreClientIP The address of that user's client. Only with `Hydrastore-Session`.
+	// HydrastoreClientIP The address of that user's client. Requires `Hydrastore-Session`.
 	HydrastoreClientIP *SubjectClientIP `json:"Hydrastore-Client-IP,omitempty"`
 
-	// HydrastoreUserAgent The user agent of that user's client, cut to 512 bytes. Only with `Hydrastore-Session`.
+	// HydrastoreUserAgent The user agent of that user's client, truncated to 512 bytes. Requires `Hydrastore-Session`.
 	HydrastoreUserAgent *SubjectUserAgent `json:"Hydrastore-User-Agent,omitempty"`
 }
 
 // DelegateParams defines parameters for Delegate.
 type DelegateParams struct {
-	// HydrastoreSession The key of the user for whom a service or admin asks, with its own key in `Authorization`.
+	// HydrastoreSession The key of the user on whose behalf a service or admin calls. The caller's own key is in `Authorization`.
 	HydrastoreSession *SubjectKey `json:"Hydrastore-Session,omitempty"`
 
-	// HydrastoreClientIP The address of that user's client. Only with `Hydrastore-Session`.
+	// HydrastoreClientIP The address of that user's client. Requires `Hydrastore-Session`.
 	HydrastoreClientIP *SubjectClientIP `json:"Hydrastore-Client-IP,omitempty"`
 
-	// HydrastoreUserAgent The user agent of that user's client, cut to 512 bytes. Only with `Hydrastore-Session`.
+	// HydrastoreUserAgent The user agent of that user's client, truncated to 512 bytes. Requires `Hydrastore-Session`.
 	HydrastoreUserAgent *SubjectUserAgent `json:"Hydrastore-User-Agent,omitempty"`
 }
 
 // ReauthenticateParams defines parameters for Reauthenticate.
 type ReauthenticateParams struct {
-	// HydrastoreSession The key of the user for whom a service or admin asks, with its own key in `Authorization`.
+	// HydrastoreSession The key of the user on whose behalf a service or admin calls. The caller's own key is in `Authorization`.
 	HydrastoreSession *SubjectKey `json:"Hydrastore-Session,omitempty"`
 
-	// HydrastoreClientIP The address of that user's client. Only with `Hydrastore-Session`.
+	// HydrastoreClientIP The address of that user's client. Requires `Hydrastore-Session`.
 	HydrastoreClientIP *SubjectClientIP `json:"Hydrastore-Client-IP,omitempty"`
 
-	// HydrastoreUserAgent The user agent of that user's client, cut to 512 bytes. Only with `Hydrastore-Session`.
+	// HydrastoreUserAgent The user agent of that user's client, truncated to 512 bytes. Requires `Hydrastore-Session`.
 	HydrastoreUserAgent *SubjectUserAgent `json:"Hydrastore-User-Agent,omitempty"`
 }
 
 // RotateParams defines parameters for Rotate.
 type RotateParams struct {
-	// HydrastoreSession The key of the user for whom a service or admin asks, with its own key in `Authorization`.
+	// HydrastoreSession The key of the user on whose behalf a service or admin calls. The caller's own key is in `Authorization`.
 	HydrastoreSession *SubjectKey `json:"Hydrastore-Session,omitempty"`
 
-	// HydrastoreClientIP The address of that user's client. Only with `Hydrastore-Session`.
+	// HydrastoreClientIP The address of that user's client. Requires `Hydrastore-Session`.
 	HydrastoreClientIP *SubjectClientIP `json:"Hydrastore-Client-IP,omitempty"`
 
-	// HydrastoreUserAgent The user agent of that user's client, cut to 512 bytes. Only with `Hydrastore-Session`.
+	// HydrastoreUserAgent The user agent of that user's client, truncated to 512 bytes. Requires `Hydrastore-Session`.
 	HydrastoreUserAgent *SubjectUserAgent `json:"Hydrastore-User-Agent,omitempty"`
 }
 
 // SealAttributesParams defines parameters for SealAttributes.
 type SealAttributesParams struct {
-	// IfMatch Change only if this is the current version: an `ETag`, like `"4711"`. `*` means any.
+	// IfMatch Apply the change only if this `ETag`, such as `"4711"`, is the current version. `*` matches any version.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 
-	// HydrastoreSession The key of the user for whom a service or admin asks, with its own key in `Authorization`.
+	// HydrastoreSession The key of the user on whose behalf a service or admin calls. The caller's own key is in `Authorization`.
 	HydrastoreSession *SubjectKey `json:"Hydrastore-Session,omitempty"`
 
-	// HydrastoreClientIP The address of that user's client. Only with `Hydrastore-Session`.
+	// HydrastoreClientIP The address of that user's client. Requires `Hydrastore-Session`.
 	HydrastoreClientIP *SubjectClientIP `json:"Hydrastore-Client-IP,omitempty"`
 
-	// HydrastoreUserAgent The user agent of that user's client, cut to 512 bytes. Only with `Hydrastore-Session`.
+	// HydrastoreUserAgent The user agent of that user's client, truncated to 512 bytes. Requires `Hydrastore-Session`.
 	HydrastoreUserAgent *SubjectUserAgent `json:"Hydrastore-User-Agent,omitempty"`
 }
 
 // TouchParams defines parameters for Touch.
 type TouchParams struct {
-	// HydrastoreSession The key of the user for whom a service or admin asks, with its own key in `Authorization`.
+	// HydrastoreSession The key of the user on whose behalf a service or admin calls. The caller's own key is in `Authorization`.
 	HydrastoreSession *SubjectKey `json:"Hydrastore-Session,omitempty"`
 
-	// HydrastoreClientIP The address of that user's client. Only with `Hydrastore-Session`.
+	// HydrastoreClientIP The address of that user's client. Requires `Hydrastore-Session`.
 	HydrastoreClientIP *SubjectClientIP `json:"Hydrastore-Client-IP,omitempty"`
 
-	// HydrastoreUserAgent The user agent of that user's client, cut to 512 bytes. Only with `Hydrastore-Session`.
+	// HydrastoreUserAgent The user agent of that user's client, truncated to 512 bytes. Requires `Hydrastore-Session`.
 	HydrastoreUserAgent *SubjectUserAgent `json:"Hydrastore-User-Agent,omitempty"`
 }
 
 // RevokeSessionsParams defines parameters for RevokeSessions.
 type RevokeSessionsParams struct {
-	// User Sessions of this user. `shop/42` is the user whom the application `shop` knows as 42; `shop/` are its visitors.
+	// User Sessions of this user. `shop/42` is user 42 of the application `shop`; `shop/` selects its anonymous sessions.
 	User FilterUser `form:"user,omitempty" json:"user,omitempty,omitzero"`
 
-	// UserPrefix Sessions of users whose names begin with this text, in any case.
+	// UserPrefix Sessions of users whose names have this prefix (case-insensitive).
 	UserPrefix FilterUserPrefix `form:"user_prefix,omitempty" json:"user_prefix,omitempty,omitzero"`
 
-	// ClientIP Sessions of this client address.
+	// ClientIP Sessions with this client address.
 	ClientIP FilterClientIP `form:"client_ip,omitempty" json:"client_ip,omitempty,omitzero"`
 
-	// Policy Sessions under this policy.
+	// Policy Sessions with this policy.
 	Policy FilterPolicy `form:"policy,omitempty" json:"policy,omitempty,omitzero"`
 
-	// IdleLongerThan Sessions not used for longer than so many seconds. Exact to the touch window of their policy; to a minute where no timer moves with use.
+	// IdleLongerThan Sessions idle for more than this many seconds. The precision is the policy's touch window, or one minute if no
+	// timeout depends on use.
 	IdleLongerThan FilterIdleLongerThan `form:"idle_longer_than,omitempty" json:"idle_longer_than,omitempty,omitzero"`
 
-	// Permanent Permanent sessions, which are listed apart, instead of the others.
+	// Permanent Select permanent sessions instead of the others.
 	Permanent FilterPermanent `form:"permanent,omitempty" json:"permanent,omitempty,omitzero"`
 
-	// Application Sessions that this application keeps over the Redis protocol.
+	// Application Sessions that this application stores over the Redis protocol.
 	Application FilterApplication `form:"application,omitempty" json:"application,omitempty,omitzero"`
 
-	// All End every session of the cluster that is not permanent. Where only its node serves a session, of the asked node.
+	// All Revoke every session that is not permanent. With node-local sessions, only those of the receiving node.
 	All bool `form:"all,omitempty" json:"all,omitempty,omitzero"`
 }
 
 // ListSessionsParams defines parameters for ListSessions.
 type ListSessionsParams struct {
-	// User Sessions of this user. `shop/42` is the user whom the application `shop` knows as 42; `shop/` are its visitors.
+	// User Sessions of this user. `shop/42` is user 42 of the application `shop`; `shop/` selects its anonymous sessions.
 	User FilterUser `form:"user,omitempty" json:"user,omitempty,omitzero"`
 
-	// UserPrefix Sessions of users whose names begin with this text, in any case.
+	// UserPrefix Sessions of users whose names have this prefix (case-insensitive).
 	UserPrefix FilterUserPrefix `form:"user_prefix,omitempty" json:"user_prefix,omitempty,omitzero"`
 
-	// ClientIP Sessions of this client address.
+	// ClientIP Sessions with this client address.
 	ClientIP FilterClientIP `form:"client_ip,omitempty" json:"client_ip,omitempty,omitzero"`
 
-	// Policy Sessions under this policy.
+	// Policy Sessions with this policy.
 	Policy FilterPolicy `form:"policy,omitempty" json:"policy,omitempty,omitzero"`
 
-	// IdleLongerThan Sessions not used for longer than so many seconds. Exact to the touch window of their policy; to a minute where no timer moves with use.
+	// IdleLongerThan Sessions idle for more than this many seconds. The precision is the policy's touch window, or one minute if no
+	// timeout depends on use.
 	IdleLongerThan FilterIdleLongerThan `form:"idle_longer_than,omitempty" json:"idle_longer_than,omitempty,omitzero"`
 
-	// Permanent Permanent sessions, which are listed apart, instead of the others.
+	// Permanent Select permanent sessions instead of the others.
 	Permanent FilterPermanent `form:"permanent,omitempty" json:"permanent,omitempty,omitzero"`
 
-	// Application Sessions that this application keeps over the Redis protocol.
+	// Application Sessions that this application stores over the Redis protocol.
 	Application FilterApplication `form:"application,omitempty" json:"application,omitempty,omitzero"`
 
-	// Newest List the newest session first, and the oldest last. Ask for all pages of a list with the same value.
+	// Newest List the newest session first. Use the same value for all pages of a list.
 	Newest bool `form:"newest,omitempty" json:"newest,omitempty,omitzero"`
 
-	// Limit At most so many items.
+	// Limit Maximum number of items.
 	Limit Limit `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
 
-	// Cursor The `next_cursor` of the page before.
+	// Cursor The `next_cursor` of the previous page.
 	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitempty,omitzero"`
 
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // LoginParams defines parameters for Login.
 type LoginParams struct {
-	// IdempotencyKey Any text of 1 to 255 printable ASCII characters, new for each new intent. Remembered for ten minutes.
+	// IdempotencyKey 1 to 255 printable ASCII characters, unique for each login. The server remembers the key for ten minutes.
 	IdempotencyKey *IdempotencyKey `json:"Idempotency-Key,omitempty"`
 
-	// HydrastoreSession The key of an earlier session of the client, which the log-in takes the place of. For services and admins only.
+	// HydrastoreSession The key of the client's earlier session, which the login replaces. For services and admins only.
 	HydrastoreSession *ReplacedKey `json:"Hydrastore-Session,omitempty"`
 }
 
 // GetSessionParams defines parameters for GetSession.
 type GetSessionParams struct {
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // UnlockParams defines parameters for Unlock.
 type UnlockParams struct {
-	// User May be known to a directory only.
+	// User The user name. The user may exist only in a directory.
 	User     string `form:"user,omitempty" json:"user,omitempty,omitzero"`
 	ClientIP string `form:"client_ip,omitempty" json:"client_ip,omitempty,omitzero"`
 }
 
 // ListUsersParams defines parameters for ListUsers.
 type ListUsersParams struct {
-	// Limit At most so many items.
+	// Limit Maximum number of items.
 	Limit Limit `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
 
-	// Cursor The `next_cursor` of the page before.
+	// Cursor The `next_cursor` of the previous page.
 	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitempty,omitzero"`
 
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // GetUserParams defines parameters for GetUser.
 type GetUserParams struct {
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
 // UpdateUserParams defines parameters for UpdateUser.
 type UpdateUserParams struct {
-	// IfMatch Change only if this is the current version: an `ETag`, like `"4711"`. `*` means any.
+	// IfMatch Apply the change only if this `ETag`, such as `"4711"`, is the current version. `*` matches any version.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // UserHistoryParams defines parameters for UserHistory.
 type UserHistoryParams struct {
-	// SessionID Only what happened to this session.
+	// SessionID Return only events of this session.
 	SessionID string `form:"session_id,omitempty" json:"session_id,omitempty,omitzero"`
 
-	// Limit At most so many items.
+	// Limit Maximum number of items.
 	Limit Limit `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
 
-	// Cursor The `next_cursor` of the page before.
+	// Cursor The `next_cursor` of the previous page.
 	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitempty,omitzero"`
 }
 
 // RevokeUserSessionsParams defines parameters for RevokeUserSessions.
 type RevokeUserSessionsParams struct {
-	// Permanent Permanent sessions, which are listed apart, instead of the others.
+	// Permanent Select permanent sessions instead of the others.
 	Permanent FilterPermanent `form:"permanent,omitempty" json:"permanent,omitempty,omitzero"`
 
-	// Except `current` spares the called session.
+	// Except `current` keeps the current session.
 	Except RevokeUserSessionsParamsExcept `form:"except,omitempty" json:"except,omitempty,omitzero"`
 }
 
@@ -1732,20 +1783,20 @@ type RevokeUserSessionsParamsExcept string
 
 // ListUserSessionsParams defines parameters for ListUserSessions.
 type ListUserSessionsParams struct {
-	// Permanent Permanent sessions, which are listed apart, instead of the others.
+	// Permanent Select permanent sessions instead of the others.
 	Permanent FilterPermanent `form:"permanent,omitempty" json:"permanent,omitempty,omitzero"`
 
-	// Limit At most so many items.
+	// Limit Maximum number of items.
 	Limit Limit `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
 
-	// Cursor The `next_cursor` of the page before.
+	// Cursor The `next_cursor` of the previous page.
 	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitempty,omitzero"`
 
-	// Consistency `local` reads this node's memory without asking anybody.
+	// Consistency `local` reads this node's memory without contacting other nodes.
 	Consistency Consistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// MinIndex Answer from this node once it has applied this index (of a `Hydrastore-Index`). 409 `history_mismatch` when the index
-	// is of another history, 504 `index_timeout` when the node does not get there in time.
+	// MinIndex Read from this node after it has applied this index (a `Hydrastore-Index` value). Returns 409 `history_mismatch`
+	// if the index belongs to another log history, and 504 `index_timeout` if the node does not reach it in time.
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
