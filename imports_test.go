@@ -93,7 +93,6 @@ func places() map[string][]string {
 		"github.com/KimMachineGun":            {"cmd"},
 		"github.com/spf13":                    {"cmd"},
 		"github.com/coreos/go-systemd":        {"cmd"},
-		"github.com/knadh/koanf":              {"cmd"},
 		"golang.org/x/term":                   {"cmd"},
 		"golang.org/x/crypto":                 {"internal/auth", "internal/encryption"},
 		"filippo.io/age":                      {"internal/encryption"},
@@ -252,8 +251,7 @@ func TestDependenciesAreExplained(t *testing.T) {
 					from = candidate
 				}
 			}
-			// The parts of koanf are modules of their own and share a line.
-			explained := strings.Contains(string(page), "`"+from+"`") || strings.HasPrefix(from, "github.com/knadh/koanf/")
+			explained := strings.Contains(string(page), "`"+from+"`")
 			if from == "" || !explained {
 				t.Errorf("%s imports %s of the module %q, which docs/dependencies.md does not explain", s.name, name, from)
 			}

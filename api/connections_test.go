@@ -43,7 +43,7 @@ func TestWaitingConnectionsMakeRoom(t *testing.T) {
 			ask(t, connect(t, address))
 			metrics := metricsOf(t, h)
 			for _, want := range []string{"hydrastore_http_connections 4\n",
-				"hydrastore_http_connections_closed_for_others_total 18\n"} {
+				"hydrastore_http_connections_evicted_total 18\n"} {
 				if !strings.Contains(metrics, want) {
 					t.Errorf("the metrics lack %q", want)
 				}

@@ -95,11 +95,11 @@ func connectionMetrics(connections *connlimit.Set) []prometheus.Collector {
 			Name: "hydrastore_http_connections", Help: "Open connections of clients and proxies.",
 		}, func() float64 { return float64(connections.Stats().Open) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "hydrastore_http_connections_closed_for_others_total",
+			Name: "hydrastore_http_connections_evicted_total",
 			Help: "Connections that waited for their client and were closed, because a limit of connections was reached.",
 		}, func() float64 { return float64(connections.Stats().Closed) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "hydrastore_http_connections_refused_total",
+			Name: "hydrastore_http_connections_rejected_total",
 			Help: "New connections that were closed, because a limit was reached and all others were in use.",
 		}, func() float64 { return float64(connections.Stats().Refused) }),
 	}

@@ -78,7 +78,7 @@ func (l *lab) redisListeners(ctx context.Context, program string, n int) ([]stri
 
 // hydrastoreFlags says where the servers' APIs listen, and the flags of each that say where sessions live.
 func (l *lab) hydrastoreFlags(ctx context.Context, p *peer) (apis []string, flags [][]string, err error) {
-	kind := "--tokenizer-type=" + l.store
+	kind := "--storage-type=" + l.store
 	switch l.store {
 	case "raft":
 		return l.clusterFlags(p)
@@ -90,7 +90,7 @@ func (l *lab) hydrastoreFlags(ctx context.Context, p *peer) (apis []string, flag
 			return nil, nil, err
 		}
 		host, port, _ := net.SplitHostPort(p.stores[0].(redisStore).Options().Addr)
-		shared := []string{kind, "--tokenizer-host=" + host, "--tokenizer-port=" + port, "--tokenizer-wait-replicas=1"}
+		shared := []string{kind, "--storage-host=" + host, "--storage-port=" + port, "--storage-wait-replicas=1"}
 		apis, err = l.addresses(3)
 		return apis, [][]string{shared, shared, shared}, err
 	}

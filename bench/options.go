@@ -41,7 +41,7 @@ func parse(args []string, messages io.Writer) (options, error) {
 	flags.BoolVar(&o.fast, "fast", false, "with -bulk: add the sessions by a restore, not by log-ins")
 	flags.StringVar(&o.curves, "curves", "", "in place of the table: draw how cost grows into this SVG file; "+
 		"-bulk is the most sessions")
-	flags.StringVar(&o.store, "store", "raft", "tokenizer.type of Hydrastore: raft, local, redis and others")
+	flags.StringVar(&o.store, "store", "raft", "storage.type of Hydrastore: raft, local, redis and others")
 	flags.Func("set", "a further setting of Hydrastore, such as node.log_store=wal; may be repeated", o.set)
 	if err := flags.Parse(args); err != nil {
 		return o, err

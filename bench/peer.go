@@ -104,7 +104,7 @@ func (p *peer) configuration(dir string) string {
 // lab is where the peers of one run are built and live.
 type lab struct {
 	dir      string
-	store    string   // tokenizer.type of Hydrastore
+	store    string   // storage.type of Hydrastore
 	nodes    int      // of a cluster of Hydrastore
 	settings []string // more settings of Hydrastore, as flags
 }

@@ -103,7 +103,7 @@ type Config struct {
 
 	// TLS gives the operator's certificates, by which peers prove themselves. nil:
 	// they prove the gossip key. The peers' traffic is encrypted in both cases.
-	TLS *link.TLSFiles
+	TLS *TLSFiles
 
 	// ElectionTimeout is how long a follower hears nothing from the leader
 	// before it stands for election; the heartbeat and lease timeouts equal it.
@@ -167,6 +167,9 @@ type Config struct {
 	// Faults lets tests cut and delay. nil: none.
 	Faults *Faults
 }
+
+// TLSFiles names the PEM files with which nodes authenticate each other.
+type TLSFiles = link.TLSFiles
 
 // DefaultConfig returns the defaults that the fields of Config name.
 func DefaultConfig() Config {

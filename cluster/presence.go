@@ -237,8 +237,8 @@ func (c *Cluster) Join(ctx context.Context, peerAddress string) error {
 	if c.cfg.Standalone {
 		return newError(
 			CodeConflict,
-			"this server keeps its sessions for itself (tokenizer.type local), and no other can join: "+
-				"start it with tokenizer.type raft",
+			"this server keeps its sessions for itself (storage.type local), and no other can join: "+
+				"start it with storage.type raft",
 		)
 	}
 	if c.raft.Load() == nil {

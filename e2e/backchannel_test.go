@@ -114,7 +114,7 @@ func TestIdentityProviderLogsOut(t *testing.T) {
 	t.Parallel()
 	p, other := startIdentityProvider(t), startIdentityProvider(t)
 	c := (&cluster{t: t, dir: t.TempDir(), redis: true, changes: func(_ int, settings fields) {
-		settings["oidc"] = fields{"issuers": []fields{{"issuer": p.issuer, "client_id": "web", "people": "company"}}}
+		settings["oidc"] = fields{"issuers": []fields{{"issuer": p.issuer, "client_id": "web", "realm": "company"}}}
 	}}).bootstrap(3)
 	admin := c.admin()
 	service := c.service(admin)

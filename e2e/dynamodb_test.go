@@ -12,11 +12,11 @@ import (
 func TestTwoNodesOverOneDynamoDB(t *testing.T) {
 	t.Parallel()
 	server := dynamodbtest.Start(t)
-	secret := "HYDRASTORE_TOKENIZER_AWS_SECRET_KEY=secret-of-the-test"
+	secret := "HYDRASTORE_STORAGE_AWS_SECRET_KEY=secret-of-the-test"
 	made := command{args: []string{
-		"backend", "create-table", "--tokenizer-type", "dynamodb", "--tokenizer-table", "session_tokens",
-		"--tokenizer-aws-region-name", "eu-west-1",
-		"--tokenizer-aws-access-key", "key", "--tokenizer-endpoint", server.Endpoint,
+		"backend", "create-table", "--storage-type", "dynamodb", "--storage-table", "session_tokens",
+		"--storage-aws-region-name", "eu-west-1",
+		"--storage-aws-access-key", "key", "--storage-endpoint", server.Endpoint,
 	}, environ: []string{secret}}.run(t)
 	if !strings.Contains(made.stdout, "session_tokens serves") || made.code != 0 {
 		t.Errorf("create-table: exit code %d\n%s\n%s", made.code, made.stdout, made.stderr)

@@ -9,7 +9,7 @@ import (
 
 // servesItsOwn lets each node alone serve the sessions that it makes, and speak the protocols of others.
 func servesItsOwn(_ int, settings fields) {
-	settings["user"] = fields{"sessionPersistence": false}
+	settings["storage"] = fields{"shared_sessions": false}
 	settings["protocols"] = fields{"faircom": true, "netx": true, "netx_path": "/x7/v1.2/json"}
 }
 
@@ -108,8 +108,8 @@ func TestNodeWithAnotherSessionPersistence(t *testing.T) {
 	late := c.place()
 	c.configure(3, c.peers(), 0)
 	late.start()
-	if code := late.awaitExit(); code != 1 || !strings.Contains(late.log(), "user.sessionPersistence: false") ||
-		!strings.Contains(late.log(), "user.sessionPersistence: true") {
+	if code := late.awaitExit(); code != 1 || !strings.Contains(late.log(), "storage.shared_sessions: false") ||
+		!strings.Contains(late.log(), "storage.shared_sessions: true") {
 		t.Errorf("exit code %d, log:\n%s", code, late.log())
 	}
 	late.kill() // it was to end

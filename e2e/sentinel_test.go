@@ -46,7 +46,7 @@ func TestTwoNodesOverSentinels(t *testing.T) {
 	awaitUnready(t, c)
 	var asked sync.WaitGroup // each waits for the whole request timeout
 	for i, requests := range [][]request{{logOut(ended), logOut(ended)}, {vouch(service, "bob", nil), check(kept)}} {
-		if a := c.ask(i, ready()); !strings.Contains(string(a.text), "tokenizer.wait_replicas") {
+		if a := c.ask(i, ready()); !strings.Contains(string(a.text), "storage.wait_replicas") {
 			t.Errorf("node %d is not ready, and does not say why: %s", i, a.text)
 		}
 		asked.Go(func() {

@@ -27,6 +27,9 @@ type Throttle = auth.Throttle
 // Sealing is what sealed attributes are sealed with.
 type Sealing = auth.Sealing
 
+// PeerTLS names the PEM files with which nodes authenticate each other.
+type PeerTLS = cluster.TLSFiles
+
 // Clock is a node's own sense of time, replaced in tests.
 type Clock = raftlog.Clock
 

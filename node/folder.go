@@ -20,7 +20,7 @@ type folderCollector struct {
 func newFolderCollector(dir string) folderCollector {
 	return folderCollector{
 		dir:  dir,
-		size: prometheus.NewDesc("hydrastore_data_folder_bytes", "Size of the files in the data folder.", nil, nil),
+		size: prometheus.NewDesc("hydrastore_data_dir_bytes", "Size of the files in the data folder.", nil, nil),
 		free: prometheus.NewDesc(
 			"hydrastore_data_disk_free_bytes", "Space that this node may still use on the data folder's disk.", nil,
 			nil,

@@ -44,7 +44,7 @@ func TestMetricsTellWhatTheClusterDoes(t *testing.T) {
 			"log_write_seconds_total",
 			"log_entries_total", "log_bytes_total", "peer_bytes_total", "peer_calls_total", "peer_connections",
 			"gossip_members", "audit_lines_total",
-			"password_attempts_total", "logins_total", "failures_tolerated", "data_folder_bytes", "data_disk_free_bytes",
+			"password_attempts_total", "logins_total", "failures_tolerated", "data_dir_bytes", "data_disk_free_bytes",
 		} {
 			if sums["hydrastore_"+name] <= 0 {
 				return fmt.Errorf("%s is %v", name, sums["hydrastore_"+name])
@@ -101,7 +101,7 @@ func TestMetricsForAlarmsAreRightAtEveryNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	everywhere("to count the log-out", "hydrastore_sessions_ended_total", "logout", 1)
-	for outcome, want := range map[string]float64{"made": 1, "refused": 1, "failed": 0} {
+	for outcome, want := range map[string]float64{"success": 1, "rejected": 1, "failed": 0} {
 		if got := series(t, registries[0], "hydrastore_logins_total", outcome); got != want {
 			t.Errorf("log-ins %s: got %v, want %v", outcome, got, want)
 		}

@@ -110,7 +110,7 @@ func TestWhatIsSealedOpensAtEveryNodeAfterAMove(t *testing.T) {
 	})
 	for _, i := range []int{2, 0} {
 		_, err := c.fill(t.Context(), i, bytes.NewReader(file))
-		if session.CodeOf(err) != session.CodeConflict || !strings.Contains(err.Error(), "safe_password") {
+		if session.CodeOf(err) != session.CodeConflict || !strings.Contains(err.Error(), "encryption.passphrase") {
 			t.Errorf("at node %d, while node 3 has not the password: got %v, want a conflict", i+1, err)
 		}
 		c.awaitReady(i) // nothing was begun

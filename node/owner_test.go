@@ -263,7 +263,7 @@ func TestTheSettingChangesNodeByNode(t *testing.T) {
 	c.wantGoodAt("made after the change", owned.Key, 2)
 	testutil.Eventually(t, "a warning that names the other nodes", func() error {
 		text := warned.String()
-		if !strings.Contains(text, "user.sessionPersistence: false") || !strings.Contains(text, "n1") {
+		if !strings.Contains(text, "storage.shared_sessions: false") || !strings.Contains(text, "n1") {
 			return fmt.Errorf("the log has %q", text)
 		}
 		return nil

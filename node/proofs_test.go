@@ -278,7 +278,7 @@ func TestMD5NeedsASafePassword(t *testing.T) {
 	)
 	var e *session.Error
 	if !errors.As(err, &e) || e.Code != session.CodeConflict || e.Field != "md5_login" ||
-		!strings.Contains(e.Message, "tokenizer.safe_password") {
+		!strings.Contains(e.Message, "encryption.passphrase") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := c.nodes[0].IssueChallenge(t.Context(), session.Call{}); session.CodeOf(err) != session.CodeConflict {

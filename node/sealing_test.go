@@ -304,7 +304,7 @@ func TestANodeWithTheWrongSafePasswordStops(t *testing.T) {
 	} {
 		select {
 		case err := <-c.restartWith(2, s):
-			if strings.Contains(err.Error(), "quite another") || !strings.Contains(err.Error(), "safe_password") {
+			if strings.Contains(err.Error(), "quite another") || !strings.Contains(err.Error(), "passphrase") {
 				t.Errorf("%s: the node says %v", name, err)
 			}
 			if ready := c.nodes[2].Ready(false); ready == nil {
@@ -362,7 +362,7 @@ func TestSafePasswordsThatAreRefused(t *testing.T) {
 		config := node.DefaultConfig()
 		config.Fatal, config.Sealing = func(error) {}, s
 		var coded *session.Error
-		if err := config.Validate(); !errors.As(err, &coded) || !strings.HasPrefix(coded.Field, "tokenizer.safe_password") {
+		if err := config.Validate(); !errors.As(err, &coded) || !strings.Contains(coded.Field, "passphrase") {
 			t.Errorf("%q: %v", s.Password, err)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 const termsLook = 3 * time.Second
 
 // terms are the settings that all nodes must have alike, as operators write them. A node that has others cannot join.
-func (c Config) terms() string { return fmt.Sprintf("user.sessionPersistence: %t", !c.SessionsAtNode) }
+func (c Config) terms() string { return fmt.Sprintf("storage.shared_sessions: %t", !c.SessionsAtNode) }
 
 // watchTerms warns when other nodes run with other terms. That is so while an operator changes them, one node after the
 // other. Each session keeps what it was made with.

@@ -78,6 +78,6 @@ func ErrChallengeExpired() *Error {
 // ErrNoMD5Login refuses log-ins by MD5 where nothing can be sealed.
 func ErrNoMD5Login() *Error {
 	return &Error{Code: CodeConflict, Field: "md5_login",
-		Message: "log-ins by MD5 and by challenge need a tokenizer.safe_password, the same on all nodes: without one the " +
+		Message: "log-ins by MD5 and by challenge need a encryption.passphrase, the same on all nodes: without one the " +
 			"cluster keeps no MD5 of a password"}
 }

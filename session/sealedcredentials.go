@@ -27,13 +27,13 @@ func CheckCredentials(value []byte, l AttributeLimits) error {
 // ErrCredentialsUnsealed refuses a CredentialsAttribute where nothing can be sealed.
 func ErrCredentialsUnsealed() *Error {
 	return &Error{Code: CodeConflict, Field: "attributes",
-		Message: `"credentials" is kept sealed under the policy "tokenizer", and there is no seal key: set tokenizer.safe_password, to the same on all nodes; or, to keep it in the clear, tokenizer.seal_credentials: false`}
+		Message: `"credentials" is kept sealed under the policy "tokenizer", and there is no seal key: set encryption.passphrase, to the same on all nodes; or, to keep it in the clear, encryption.seal_credentials: false`}
 }
 
 // ErrCredentialsLocal refuses a CredentialsAttribute where attributes are in the memory of nodes.
 func ErrCredentialsLocal() *Error {
 	return Invalid(
 		"attributes",
-		`"credentials" is kept sealed under the policy "tokenizer", and attributes: local keeps nothing sealed: let the policy write shared, or set tokenizer.seal_credentials: false`,
+		`"credentials" is kept sealed under the policy "tokenizer", and attributes: local keeps nothing sealed: let the policy write shared, or set encryption.seal_credentials: false`,
 	)
 }

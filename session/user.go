@@ -65,13 +65,13 @@ func ValidateSafePassword(password string) error {
 	switch {
 	case password == "" || password == "default_password":
 		return Invalid(
-			"tokenizer.safe_password",
+			"encryption.passphrase",
 			"the empty one and the one of the example are refused: draw one, for example with: head -c 24 /dev/urandom | base64",
 		)
 	case len(password) < MinSafePasswordBytes:
-		return Invalid("tokenizer.safe_password", "has at least %d bytes, this has %d", MinSafePasswordBytes, len(password))
+		return Invalid("encryption.passphrase", "has at least %d bytes, this has %d", MinSafePasswordBytes, len(password))
 	case len(password) > MaxPasswordBytes:
-		return TooLarge("tokenizer.safe_password", "has at most %d bytes", MaxPasswordBytes)
+		return TooLarge("encryption.passphrase", "has at most %d bytes", MaxPasswordBytes)
 	}
 	return nil
 }

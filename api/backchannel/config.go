@@ -52,10 +52,10 @@ func (i Issuer) Validate() error {
 		return nil
 	}
 	if folded, err := session.FoldUserName(i.People); err != nil || folded != i.People || session.IsPerson(folded) {
-		return fmt.Errorf("people: %q is no name that `hydrastore app add --realm` takes", i.People)
+		return fmt.Errorf("realm: %q is no name that `hydrastore app add --realm` takes", i.People)
 	}
 	if i.People == session.PeopleOfCluster {
-		return errors.New("people: the cluster's own users are no provider's; leave it out")
+		return errors.New("realm: the cluster's own users are no provider's; leave it out")
 	}
 	return nil
 }

@@ -118,7 +118,7 @@ func TestWhileSessionsAreBroughtIn(t *testing.T) {
 	}
 }
 
-// TestServersWithSessionsOfTheirOwn: with user.sessionPersistence false the pages say whose sessions they show, and a
+// TestServersWithSessionsOfTheirOwn: with storage.shared_sessions false the pages say whose sessions they show, and a
 // person who is logged in elsewhere can still be logged out.
 func TestServersWithSessionsOfTheirOwn(t *testing.T) {
 	t.Parallel()

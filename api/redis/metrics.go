@@ -32,7 +32,7 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Set, b *budget) 
 			Name: "hydrastore_redis_unknown_commands_total", Help: "Commands that are unknown or not supported.",
 		}),
 		wrongKeys: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "hydrastore_redis_wrong_keys_total", Help: "AUTH and HELLO with a key that opens no application.",
+			Name: "hydrastore_redis_auth_failures_total", Help: "AUTH and HELLO with a key that opens no application.",
 		}),
 		closedSubscribers: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hydrastore_redis_subscribers_closed_total",
@@ -55,7 +55,7 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Set, b *budget) 
 			Name: "hydrastore_redis_connections", Help: "Open connections of the Redis protocol.",
 		}, func() float64 { return float64(connections.Stats().Open) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "hydrastore_redis_connections_refused_total",
+			Name: "hydrastore_redis_connections_rejected_total",
 			Help: "Connections that were closed, because a limit of connections was reached.",
 		}, func() float64 { s := connections.Stats(); return float64(s.Refused + s.Closed) }),
 	} {

@@ -58,7 +58,7 @@ groups:
           description: Find out what else uses this disk, or move the data folder to a faster one.
 
       - alert: HydrastoreDiskFull
-        expr: hydrastore_data_disk_free_bytes < 1e9 + 2 * hydrastore_data_folder_bytes
+        expr: hydrastore_data_disk_free_bytes < 1e9 + 2 * hydrastore_data_dir_bytes
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -102,28 +102,28 @@ groups:
 
       - alert: HydrastorePasswordGuessing
         expr: |
-          sum by (job) (rate(hydrastore_password_attempts_total{outcome=~"wrong|throttled"}[5m]))
-            > 1 + sum by (job) (rate(hydrastore_password_attempts_total{outcome="right"}[5m]))
+          sum by (job) (rate(hydrastore_password_attempts_total{outcome=~"invalid|throttled"}[5m]))
+            > 1 + sum by (job) (rate(hydrastore_password_attempts_total{outcome="success"}[5m]))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: More passwords are wrong than right. Somebody guesses, or an application has an old password.
           description: The audit trail names the users and the addresses. Block an address that guesses at your proxy.
 
-      - alert: HydrastoreClockOff
-        expr: (hydrastore_clock_spread_seconds and hydrastore_raft_leader == 1) > 1
+      - alert: HydrastoreClockSkew
+        expr: (hydrastore_clock_skew_seconds and hydrastore_raft_leader == 1) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The nodes' clocks differ by {{ $value | humanizeDuration }}.
           description: Repair the time service (NTP) of the machine that is wrong. Its logs show wrong times.
 
-      - alert: HydrastoreCertificateEnds
-        expr: hydrastore_certificate_end_seconds - time() < 14 * 86400
+      - alert: HydrastoreCertificateExpiring
+        expr: hydrastore_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A certificate of {{ $labels.instance }} ({{ $labels.of }}) ends in {{ $value | humanizeDuration }}.
+          summary: A certificate of {{ $labels.instance }} ({{ $labels.listener }}) ends in {{ $value | humanizeDuration }}.
           description: Put a new one in its place. The node uses it at once.
 
       - alert: HydrastoreNoBackup

@@ -41,17 +41,17 @@ tests:
       - {series: 'hydrastore_members{job="hydrastore", instance="node1"}', values: "1x30"}
       - {series: 'hydrastore_failures_tolerated{job="hydrastore", instance="node1"}', values: "0x30"}
       - {series: 'hydrastore_session_limit_used{job="hydrastore", instance="node1"}', values: "0.5x30"}
-      - {series: 'hydrastore_clock_spread_seconds{job="hydrastore", instance="node1"}', values: "0x30"}
+      - {series: 'hydrastore_clock_skew_seconds{job="hydrastore", instance="node1"}', values: "0x30"}
       - {series: 'hydrastore_raft_leader{job="hydrastore", instance="node1"}', values: "1x30"}
       - {series: 'hydrastore_data_disk_free_bytes{job="hydrastore", instance="node1"}', values: "2e9x30"}
-      - {series: 'hydrastore_data_folder_bytes{job="hydrastore", instance="node1"}', values: "1e8x30"}
-      - {series: 'hydrastore_certificate_end_seconds{job="hydrastore", instance="node1", of="api"}', values: "9e9x30"}
+      - {series: 'hydrastore_data_dir_bytes{job="hydrastore", instance="node1"}', values: "1e8x30"}
+      - {series: 'hydrastore_certificate_expiry_timestamp_seconds{job="hydrastore", instance="node1", listener="api"}', values: "9e9x30"}
       - {series: 'hydrastore_log_writes_total{job="hydrastore", instance="node1"}', values: "0+600x30"}
       - {series: 'hydrastore_log_write_seconds_total{job="hydrastore", instance="node1"}', values: "0+6x30"}
       - {series: 'hydrastore_http_requests_total{job="hydrastore", status="200"}', values: "0+600x30"}
       - {series: 'hydrastore_http_requests_total{job="hydrastore", status="503"}', values: "0+1x30"}
-      - {series: 'hydrastore_password_attempts_total{job="hydrastore", outcome="wrong"}', values: "0+30x30"}
-      - {series: 'hydrastore_password_attempts_total{job="hydrastore", outcome="right"}', values: "0+30x30"}
+      - {series: 'hydrastore_password_attempts_total{job="hydrastore", outcome="invalid"}', values: "0+30x30"}
+      - {series: 'hydrastore_password_attempts_total{job="hydrastore", outcome="success"}', values: "0+30x30"}
       - {series: 'hydrastore_backup_pause_seconds_count{job="hydrastore", instance="node1"}', values: "0x30"}
     promql_expr_test:
       - {expr: *firing, eval_time: 30m}
@@ -60,11 +60,11 @@ tests:
     interval: 1m
     input_series:
       - {series: 'hydrastore_session_limit_used{job="hydrastore", instance="node1"}', values: "0.95x30"}
-      - {series: 'hydrastore_clock_spread_seconds{job="hydrastore", instance="node1"}', values: "3x30"}
+      - {series: 'hydrastore_clock_skew_seconds{job="hydrastore", instance="node1"}', values: "3x30"}
       - {series: 'hydrastore_raft_leader{job="hydrastore", instance="node1"}', values: "1x30"}
       - {series: 'hydrastore_data_disk_free_bytes{job="hydrastore", instance="node1"}', values: "2e9x30"}
-      - {series: 'hydrastore_data_folder_bytes{job="hydrastore", instance="node1"}', values: "1e9x30"}
-      - {series: 'hydrastore_certificate_end_seconds{job="hydrastore", instance="node1", of="api"}', values: "86400x30"}
+      - {series: 'hydrastore_data_dir_bytes{job="hydrastore", instance="node1"}', values: "1e9x30"}
+      - {series: 'hydrastore_certificate_expiry_timestamp_seconds{job="hydrastore", instance="node1", listener="api"}', values: "86400x30"}
       - {series: 'hydrastore_log_writes_total{job="hydrastore", instance="node1"}', values: "0+60x30"}
       - {series: 'hydrastore_log_write_seconds_total{job="hydrastore", instance="node1"}', values: "0+12x30"}
       - {series: 'hydrastore_commit_seconds_bucket{job="hydrastore", instance="node1", le="0.2"}', values: "0+30x30"}
@@ -73,15 +73,15 @@ tests:
       - {series: 'hydrastore_http_requests_total{job="hydrastore", status="200"}', values: "0+600x30"}
       - {series: 'hydrastore_http_requests_total{job="hydrastore", status="503"}', values: "0+60x30"}
       - {series: 'hydrastore_password_attempts_total{job="hydrastore", outcome="throttled"}', values: "0+300x30"}
-      - {series: 'hydrastore_password_attempts_total{job="hydrastore", outcome="right"}', values: "0+30x30"}
+      - {series: 'hydrastore_password_attempts_total{job="hydrastore", outcome="success"}', values: "0+30x30"}
     promql_expr_test:
       - expr: *firing
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="HydrastoreSessionLimit"}', value: 1}
-          - {labels: '{alertname="HydrastoreClockOff"}', value: 1}
+          - {labels: '{alertname="HydrastoreClockSkew"}', value: 1}
           - {labels: '{alertname="HydrastoreDiskFull"}', value: 1}
-          - {labels: '{alertname="HydrastoreCertificateEnds"}', value: 1}
+          - {labels: '{alertname="HydrastoreCertificateExpiring"}', value: 1}
           - {labels: '{alertname="HydrastoreSlowDisk"}', value: 1}
           - {labels: '{alertname="HydrastoreSlowWrites"}', value: 1}
           - {labels: '{alertname="HydrastoreRequestsFail"}', value: 1}

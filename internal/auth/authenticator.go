@@ -46,7 +46,7 @@ type Outcome string
 
 const (
 	OutcomeAccepted    Outcome = "accepted"
-	OutcomeRefused     Outcome = "refused"
+	OutcomeRefused     Outcome = "rejected"
 	OutcomeUnavailable Outcome = "unavailable"
 )
 

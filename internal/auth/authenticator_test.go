@@ -43,14 +43,14 @@ func TestChain(t *testing.T) {
 	}{
 		{"own password", stored, "the cluster's own", nil, nil, "", "local accepted", ""},
 		{"an account's wrong password goes to nobody else", stored, "a directory's", nil, nil, session.CodeUnauthenticated,
-			"local refused", ""},
+			"local rejected", ""},
 		{"the first accepts", "", "p", nil, nil, "", "one accepted", "one"},
-		{"the second accepts", "", "p", auth.ErrRefused, nil, "", "one refused, two accepted", "two"},
+		{"the second accepts", "", "p", auth.ErrRefused, nil, "", "one rejected, two accepted", "two"},
 		{"the second accepts while the first is down", "", "p", down, nil, "", "one unavailable, two accepted", "two"},
 		{"nobody accepts", "", "p", auth.ErrRefused, auth.ErrRefused, session.CodeUnauthenticated,
-			"one refused, two refused", ""},
+			"one rejected, two rejected", ""},
 		{"the first may have accepted", "", "p", down, auth.ErrRefused, session.CodeUnavailable,
-			"one unavailable, two refused", ""},
+			"one unavailable, two rejected", ""},
 		{"nobody can be asked", "", "p", down, down, session.CodeUnavailable, "one unavailable, two unavailable", ""},
 		{"an empty password goes nowhere", "", "", nil, nil, session.CodeUnauthenticated, "", ""},
 	} {
@@ -66,7 +66,7 @@ func TestChain(t *testing.T) {
 		if v.Outside != (c.from != "") || v.Outside && v.Policies[0] != c.from {
 			t.Errorf("%s: got %+v, want the word of %q", c.name, v, c.from)
 		}
-		if judged := strings.Contains(c.asked, "refused") || strings.Contains(c.asked, "accepted"); v.Judged != judged {
+		if judged := strings.Contains(c.asked, "rejected") || strings.Contains(c.asked, "accepted"); v.Judged != judged {
 			t.Errorf("%s: Judged is %v, want %v", c.name, v.Judged, judged)
 		}
 		if c.want == session.CodeUnavailable && (strings.Contains(errorMessage(err), "refused") || !errors.Is(err, down)) {

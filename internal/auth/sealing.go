@@ -24,7 +24,7 @@ type Sealing struct {
 // Validate tells the first password that cannot be used.
 func (s Sealing) Validate() error {
 	if len(s.Previous) > session.MaxSealKeys-1 {
-		return session.TooLarge("tokenizer.safe_password_previous", "at most %d", session.MaxSealKeys-1)
+		return session.TooLarge("encryption.previous_passphrases", "at most %d", session.MaxSealKeys-1)
 	}
 	for _, password := range s.Passwords() {
 		if err := session.ValidateSafePassword(password); err != nil {

@@ -53,6 +53,9 @@ type Config struct {
 // DefaultQueueLines is the default of Config.QueueLines.
 const DefaultQueueLines = 65_536
 
+// ToFile reports whether the audit log is enabled and written to a file.
+func (c Config) ToFile() bool { return c.File != "" && c.File != Stdout }
+
 // Validate tells the first setting that cannot work.
 func (c Config) Validate() error {
 	if c.Nodes != "" && c.Nodes != AllNodes && c.Nodes != LeaderOnly {

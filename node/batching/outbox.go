@@ -77,7 +77,7 @@ func New(l Limits, deliver func(*Batch)) *Outbox {
 		sizes: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: "hydrastore", Name: "batch_commands",
 			// 1 to 1,024
 			Help: "Commands in a batch that this node sent to the leader.", Buckets: prometheus.ExponentialBuckets(1, 2, 11)}),
-		refused: prometheus.NewCounter(prometheus.CounterOpts{Namespace: "hydrastore", Name: "writes_refused_total",
+		refused: prometheus.NewCounter(prometheus.CounterOpts{Namespace: "hydrastore", Name: "writes_rejected_total",
 			Help: "Writes refused because the queue was full."}),
 	}
 	if l.Patient {

@@ -39,7 +39,7 @@ type Options struct {
 	Policies             []session.Policy // beside "default"
 	Others               []session.Member
 	Age                  time.Duration // how old the data of local reads is said to be
-	OwnSessions          bool          // it serves no sessions but its own, as with user.sessionPersistence: false
+	OwnSessions          bool          // it serves no sessions but its own, as with storage.shared_sessions: false
 	// Before is a server whose log this one goes on with; it is stopped. nil = a new log.
 	Before *Server
 	// AuditFile is where an audit trail goes, from which histories are read; "" = there is none.

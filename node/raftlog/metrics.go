@@ -37,7 +37,7 @@ func newMetrics() *metrics {
 		readRounds:    counter("read_index_rounds_total", "Questions to the leader for a read index."),
 		ticks:         counter("ticks_total", "Log entries that this node wrote to carry time, without a command."),
 		removals:      counter("removals_total", "Log entries written only to remove ended sessions, at the leader."),
-		clockSpread: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "hydrastore", Name: "clock_spread_seconds",
+		clockSpread: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "hydrastore", Name: "clock_skew_seconds",
 			Help: "Difference between the voters' wall clocks as the leader last saw it."}),
 	}
 }

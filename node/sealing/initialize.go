@@ -158,14 +158,14 @@ func (s *Ring) judge(ctx context.Context, known []fsm.SealKey) (current bool, er
 	switch {
 	case len(passwords) > 0 && len(known) > 0 && s.Held() == 0:
 		return false, &configMismatch{
-			"tokenizer.safe_password is not the one that this cluster's attributes are sealed with, nor is any of " +
-				"tokenizer.safe_password_previous: give this node the other nodes' values",
+			"encryption.passphrase is not the one that this cluster's attributes are sealed with, nor is any of " +
+				"encryption.previous_passphrases: give this node the other nodes' values",
 		}
 	case missing >= 0:
 		return false, &configMismatch{
 			fmt.Sprintf(
 				"%d attributes are sealed with a key that none of this node's safe passwords gives: put the password that was "+
-					"used before into tokenizer.safe_password_previous",
+					"used before into encryption.previous_passphrases",
 				known[missing].Uses,
 			),
 		}
@@ -201,7 +201,7 @@ func (s *Ring) add(ctx context.Context, last uint32) error {
 		return &configMismatch{
 			fmt.Sprintf(
 				"this cluster has values sealed with %d different keys: bring them down with `hydrastore cluster reseal` before "+
-					"a new tokenizer.safe_password",
+					"a new encryption.passphrase",
 				session.MaxSealKeys,
 			),
 		}
@@ -211,7 +211,7 @@ func (s *Ring) add(ctx context.Context, last uint32) error {
 	}
 	s.put(uint32(result.GetVersion()), key, true)
 	s.config.Logger.Info(
-		"a new safe_password is known; it seals once all nodes have it",
+		"a new encryption.passphrase is known; it seals once all nodes have it",
 		slog.Uint64("seal_key", result.GetVersion()),
 	)
 	return nil

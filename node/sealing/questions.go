@@ -72,7 +72,7 @@ func errCannotOpen(nodes []string) error {
 	return session.Errorf(
 		session.CodeConflict,
 		"what is sealed there opens with no password of node %s, at least in part: "+
-			"give its tokenizer.safe_password, or one of tokenizer.safe_password_previous, the value of the cluster that the "+
+			"give its encryption.passphrase, or one of encryption.previous_passphrases, the value of the cluster that the "+
 			"sessions come from",
 		strings.Join(nodes, ", nor of node "),
 	)

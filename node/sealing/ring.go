@@ -141,7 +141,7 @@ func (s *Ring) Active() (Key, error) {
 	}
 	return Key{}, &session.Error{
 		Code: session.CodeConflict, Field: "sealed_attributes",
-		Message: "this cluster has no seal key that all its nodes have: set the same tokenizer.safe_password on all of them",
+		Message: "this cluster has no seal key that all its nodes have: set the same encryption.passphrase on all of them",
 	}
 }
 

@@ -124,7 +124,7 @@ func (n *Service) Ready(local bool) error {
 		return session.ErrStarting("the cluster's first values are not written yet")
 	}
 	if !n.sealing.Ready() {
-		return session.ErrStarting("its safe_password is compared with the cluster's")
+		return session.ErrStarting("its encryption.passphrase is compared with the cluster's")
 	}
 	if age > most {
 		return &session.Error{

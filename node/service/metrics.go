@@ -26,25 +26,25 @@ type metrics struct {
 func newMetrics(outside []auth.Authenticator) *metrics {
 	m := &metrics{
 		logins: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "logins_total",
-			Help: "Log-ins at this node by outcome: made, refused (the caller's fault), failed (the cluster's)."},
+			Help: "Log-ins at this node by outcome: success, rejected (the caller's fault), failed (the cluster's)."},
 			[]string{"outcome"}),
-		touches: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "uses_total",
+		touches: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "touches_total",
 			Help: "Uses of sessions by what became of them: none (within the window), async, sync."}, []string{"touch"}),
 		expired: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "sessions_ended_total",
 			Help: "Ended sessions by cause, as in the audit trail. Every node counts those of the whole cluster."},
 			[]string{"cause"}),
 		passwords: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "password_attempts_total",
-			Help: "Passwords tried at this node by outcome: right, wrong, throttled (not looked at), failed (overload or no " +
-				"majority)."}, []string{"outcome"}),
+			Help: "Passwords tried at this node by outcome: success, invalid, throttled (not looked at), failed (overload or " +
+				"no majority)."}, []string{"outcome"}),
 		addressMismatches: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "hydrastore", Name: "address_mismatches_total",
 			Help: "Session keys presented at another address than that of their log-in, by what their policy says of that: " +
 				"log, strict (refused)."}, []string{"bind_address"}),
 		authenticated: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "authentications_total",
-			Help: "Passwords judged by each authenticator, by outcome: accepted, refused, unavailable."},
+			Help: "Passwords judged by each authenticator, by outcome: accepted, rejected, unavailable."},
 			[]string{"authenticator", "outcome"}),
 		refusedKeys: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: "hydrastore", Name: "device_bound_keys_refused_total",
+			Namespace: "hydrastore", Name: "device_bound_keys_rejected_total",
 			Help: "Keys of device-bound sessions that were presented at this node after their time: somebody may have copied " +
 				"a cookie."}),
 		backupPause: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: "hydrastore", Name: "backup_pause_seconds",
@@ -55,7 +55,7 @@ func newMetrics(outside []auth.Authenticator) *metrics {
 	for decision, label := range [...]string{touchNone: "none", touchAsync: "async", touchSync: "sync"} {
 		m.touched[decision] = m.touches.WithLabelValues(label)
 	}
-	begin(m.passwords, "right", "wrong", "throttled", "failed")
+	begin(m.passwords, "success", "invalid", "throttled", "failed")
 	begin(m.addressMismatches, string(session.BindLog), string(session.BindStrict))
 	for _, cause := range fsm.Causes() {
 		begin(m.expired, cause.String())
@@ -77,8 +77,8 @@ func begin(c *prometheus.CounterVec, values ...string) {
 
 // Outcomes of a log-in.
 const (
-	outcomeMade    = "made"
-	outcomeRefused = "refused"
+	outcomeMade    = "success"
+	outcomeRefused = "rejected"
 	outcomeFailed  = "failed"
 )
 
@@ -106,9 +106,9 @@ func (m *metrics) passwordTried(err error) {
 	outcome := "failed"
 	switch session.CodeOf(err) {
 	case "":
-		outcome = "right"
+		outcome = "success"
 	case session.CodeUnauthenticated:
-		outcome = "wrong"
+		outcome = "invalid"
 	case session.CodeThrottled:
 		outcome = "throttled"
 	}
@@ -155,7 +155,7 @@ func (n *Service) Collectors() []prometheus.Collector {
 		func() float64 { return float64(n.fsm.Stats().AttemptCounters) },
 	)
 	gauge(
-		"password_attempts_waiting",
+		"password_attempts_queued",
 		"Password checks that wait for their turn at this node.",
 		func() float64 { return float64(n.checks.Waiting() + n.remote.Waiting()) },
 	)
@@ -169,7 +169,7 @@ func (n *Service) Collectors() []prometheus.Collector {
 		"Memory of attributes under policies that leave them to nodes.",
 		func() float64 { return float64(n.Held().LocalAttributeBytes) },
 	)
-	gauge("event_followers", "Open streams of events at this node.", func() float64 {
+	gauge("event_subscribers", "Open streams of events at this node.", func() float64 {
 		return float64(len(n.following.places))
 	})
 	gauge("event_bytes", "Memory of the newest events, for those who follow them.", func() float64 {

@@ -154,8 +154,8 @@ func (n *Service) opensWhatCame() error {
 		for _, m := range n.cluster.Members() {
 			if !slices.Contains(held[m.ID], k.ID) {
 				return &session.Error{Code: session.CodeConflict, Field: session.SealsField, Message: fmt.Sprintf(
-					"%d values are sealed with a key that node %s has not derived, or cannot. Put the tokenizer.safe_password "+
-						"of the cluster that they come from into tokenizer.safe_password_previous at each node, and try again",
+					"%d values are sealed with a key that node %s has not derived, or cannot. Put the encryption.passphrase "+
+						"of the cluster that they come from into encryption.previous_passphrases at each node, and try again",
 					k.Uses, m.Name)}
 			}
 		}

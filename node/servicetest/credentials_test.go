@@ -82,7 +82,7 @@ func refuseCredentials(e *env) {
 		e.Helper()
 		var told *session.Error
 		if !errors.As(err, &told) || told.Code != session.CodeConflict || told.Field != "attributes" ||
-			!strings.Contains(told.Message, "tokenizer.safe_password") {
+			!strings.Contains(told.Message, "encryption.passphrase") {
 			e.Errorf("%s: %v", what, err)
 		}
 	}

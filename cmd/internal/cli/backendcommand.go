@@ -24,8 +24,8 @@ func (p *Program) createTableCommand() *cobra.Command {
 	var flags *config.Flags
 	c := &cobra.Command{
 		Use:   "create-table",
-		Short: "Make the table of DynamoDB that tokenizer.table names",
-		Long: `Makes the table and waits until it serves. Reads the configuration as server would; tokenizer.type must be dynamodb.
+		Short: "Make the table of DynamoDB that storage.table names",
+		Long: `Makes the table and waits until it serves. Reads the configuration as server would; storage.type must be dynamodb.
 The command checks a table that is there already, and leaves it as it is. Permissions: ` + dynamodb.TablePermissions + `.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -34,7 +34,7 @@ The command checks a table that is there already, and leaves it as it is. Permis
 				return err
 			}
 			if settings.DynamoDB.Table == "" {
-				return usagef("backend create-table: tokenizer.type is not dynamodb: name the node's configuration with --config")
+				return usagef("backend create-table: storage.type is not dynamodb: name the node's configuration with --config")
 			}
 			ctx, cancel := context.WithTimeoutCause(
 				c.Context(),

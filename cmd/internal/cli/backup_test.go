@@ -111,7 +111,7 @@ func TestRefusedRestores(t *testing.T) {
 	other, otherNode := clusterHome(t, func(c *node.Config) { c.Sealing.Password = "another-safe-password" })
 	refused("opens with no password of node", "restore --sessions keep "+file+socketOf(other))
 	if err := otherNode.Ready(false); err != nil {
-		t.Errorf("after a restore with another safe_password: %v", err)
+		t.Errorf("after a restore with another encryption.passphrase: %v", err)
 	}
 }
 

@@ -139,11 +139,11 @@ func (p *Program) clusterTransferCommand() *cobra.Command {
 
 func (p *Program) clusterResealCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "reseal", Short: "Seal attributes anew after tokenizer.safe_password was changed", Args: cobra.NoArgs,
-		Long: `Encrypts sealed attributes again with the present tokenizer.safe_password. The cluster goes on serving. Progress is shown
+		Use: "reseal", Short: "Seal attributes anew after encryption.passphrase was changed", Args: cobra.NoArgs,
+		Long: `Encrypts sealed attributes again with the present encryption.passphrase. The cluster goes on serving. Progress is shown
 on standard error.
 
-When nothing is left under an earlier password, remove it from tokenizer.safe_password_previous on all nodes. Where
+When nothing is left under an earlier password, remove it from encryption.previous_passphrases on all nodes. Where
 sessions are kept in a store, nothing is left when this command reports 0 values.`,
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {

@@ -34,8 +34,8 @@ func TestConfigCheckWarnsOfOpenSecrets(t *testing.T) {
 			openFile},
 		"a closed file with a secret":       {"gossip: {keys_file: " + closed + "}", 0o644, ""},
 		"an open configuration without any": {"node: {name: one}", 0o644, ""},
-		"an open file with another password": {"tokenizer: {type: redis, password_file: " + openFile + "}", 0o644,
-			"tokenizer.password_file: "},
+		"an open file with another password": {"storage: {type: redis, password_file: " + openFile + "}", 0o644,
+			"storage.password_file: "},
 	} {
 		file := write("one.yaml", c.text, c.mode)
 		_, stderr, code := newTerminal(t).run("config check " + file)

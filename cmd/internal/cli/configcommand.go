@@ -46,11 +46,11 @@ and line. Nothing is started or changed. If something is wrong, the exit code is
 				what = "no file, the environment and flags"
 			}
 			peers := "none"
-			if settings.Home == config.HomeRaft {
-				peers = settings.Peer.Listen + ", gossip " + settings.Gossip.Listen
+			if settings.Backend == config.BackendRaft {
+				peers = settings.Cluster.PeerListen + ", gossip " + settings.Cluster.GossipListen
 			}
-			fmt.Fprintf(p.Stdout, "ok: %s: node %s of cluster %s, API %s, peers %s, data in %s\n", what, settings.Node.Name,
-				settings.Cluster.Name, settings.API.Listen, peers, settings.DataDir())
+			fmt.Fprintf(p.Stdout, "ok: %s: node %s of cluster %s, API %s, peers %s, data in %s\n", what, settings.Cluster.Name,
+				settings.Cluster.ClusterName, settings.API.Listen, peers, settings.Cluster.Dir)
 			return nil
 		},
 	}

@@ -26,7 +26,7 @@ func (p *Program) migrateCommand() *cobra.Command {
 		Use:   "migrate --from CONFIG|SOCKET --to CONFIG|SOCKET",
 		Short: "Move everything to another cluster, or to another kind of storage",
 		Long: `Moves users, policies and sessions. The keys that clients have stay good. Each side is a running server, named by
-its configuration file or by its Unix socket (api.socket). Any kind of storage can be on either side (tokenizer.type).
+its configuration file or by its Unix socket (api.socket). Any kind of storage can be on either side (storage.type).
 
 1. The new cluster reads a backup and says whether anything stands in the way. The old cluster still serves.
 2. The old cluster closes: it answers every request with 503. A check extends a session, so checks are refused, too.
@@ -36,7 +36,7 @@ If the move fails or is interrupted, the old cluster serves again. If this comma
 To give the move up instead: hydrastore cluster open --socket SOCKET, at the old cluster.
 
 The new cluster must hold no users and sessions, unless --drop-target is given. Sealed attributes need the old cluster's
-tokenizer.safe_password there, at least in tokenizer.safe_password_previous. Idempotency-Keys and counts of wrong
+encryption.passphrase there, at least in encryption.previous_passphrases. Idempotency-Keys and counts of wrong
 passwords are not moved. Settings in the environment are not read: they could not say which side they mean.
 
 The new cluster's encryption.keys_file must contain the old cluster's current key, or "none" if that has no key.`,
@@ -93,7 +93,7 @@ func newSide(name string) (*side, error) {
 		if err != nil {
 			return nil, err
 		}
-		socket = settings.API.Socket
+		socket = settings.Socket
 	}
 	c, err := client.New(client.Config{Socket: socket, UserAgent: "hydrastore-cli"})
 	if err != nil {

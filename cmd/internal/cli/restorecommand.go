@@ -31,7 +31,7 @@ A backup can hold sessions that were ended since. --sessions=keep makes their ke
 all sessions, but keeps application keys. The time since the backup counts as time without use, unless --extend is
 given. The output lists the accounts and application keys that regain access.
 
-The node's encryption.keys_file must contain the backup's key. Sealed attributes need the tokenizer.safe_password of
+The node's encryption.keys_file must contain the backup's key. Sealed attributes need the encryption.passphrase of
 the cluster that made the backup.`,
 	}
 	c.Flags().StringVar(&sessions, "sessions", "", "keep or drop the sessions of the backup; must be given")

@@ -30,7 +30,7 @@ file that HYDRASTORE_ADMIN_PASSWORD_FILE names.`,
 				return err
 			}
 			if p.LimitMemory != nil {
-				p.LimitMemory(settings.Limits.MemoryBytes())
+				p.LimitMemory(settings.Memory())
 			}
 			return server.Run(c.Context(), server.Options{
 				Config: settings, AdminPassword: password, Version: p.version().Version,

@@ -85,7 +85,7 @@ func (p *Program) userAddCommand() *cobra.Command {
 }
 
 const md5LoginHelp = "let it log in by the MD5 of its password, or by a challenge: the cluster keeps that MD5, " +
-	"sealed with tokenizer.safe_password"
+	"sealed with encryption.passphrase"
 
 func (p *Program) userSetCommand() *cobra.Command {
 	var roles, policies []string

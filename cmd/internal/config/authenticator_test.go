@@ -34,10 +34,10 @@ func TestDirectories(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(c.Authenticator.Directories) != 2 {
-		t.Fatalf("got %+v", c.Authenticator.Directories)
+	if len(c.Directories) != 2 {
+		t.Fatalf("got %+v", c.Directories)
 	}
-	open, microsoft := c.Authenticator.Directories[0], c.Authenticator.Directories[1]
+	open, microsoft := c.Directories[0], c.Directories[1]
 	if open.Kind != auth.OpenLDAP || len(open.Servers) != 2 || open.Timeout != 2*time.Second || open.MaxConnections != 8 ||
 		open.Insecure ||
 		open.TLS == nil {
@@ -55,8 +55,8 @@ func TestDirectories(t *testing.T) {
 		microsoft.Timeout != 3*time.Second {
 		t.Errorf("got %+v", microsoft)
 	}
-	if c.Authenticator.Hashing != auth.DefaultParams() {
-		t.Errorf("got the costs %+v", c.Authenticator.Hashing)
+	if c.Hashing.Params != auth.DefaultParams() {
+		t.Errorf("got the costs %+v", c.Hashing.Params)
 	}
 }
 

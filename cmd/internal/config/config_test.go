@@ -39,26 +39,26 @@ func TestDefaults(t *testing.T) {
 		what      string
 		got, want any
 	}{
-		{"node.name is the host's first label", c.Node.Name, "box7"},
-		{"node.data_dir", c.Node.DataDir, "data"},
-		{"node.log_store", c.Node.LogStore, "boltdb"},
+		{"node.name is the host's first label", c.Cluster.Name, "box7"},
+		{"node.data_dir", c.Cluster.Dir, "data"},
+		{"node.log_store", c.Cluster.LogStore, "boltdb"},
 		{"api.listen", c.API.Listen, "127.0.0.1:8700"},
-		{"api.advertise", c.API.Advertise, "127.0.0.1:8700"},
-		{"api.socket", c.API.Socket, filepath.Join("data", "operator.sock")},
+		{"api.advertise", c.Cluster.APIAddress, "127.0.0.1:8700"},
+		{"api.socket", c.Socket, filepath.Join("data", "operator.sock")},
 		{"api.drain_delay", c.API.DrainDelay, 2 * time.Second},
-		{"api.cookie.device_max_age", c.API.DeviceCookie, 5 * time.Minute},
+		{"api.cookie.device_max_age", c.DeviceCookie, 5 * time.Minute},
 		{"api.max_connections", c.API.MaxConnections, 16384},
 		{"api.cookie.name", c.API.CookieName, ""},
-		{"peer.advertise", c.Peer.Advertise, "127.0.0.1:8701"},
-		{"gossip.advertise", c.Gossip.Advertise, "127.0.0.1:8702"},
-		{"cluster.name", c.Cluster.Name, "hydrastore"},
+		{"peer.advertise", c.Cluster.PeerAdvertise, "127.0.0.1:8701"},
+		{"gossip.advertise", c.Cluster.GossipAdvertise, "127.0.0.1:8702"},
+		{"cluster.name", c.Cluster.ClusterName, "hydrastore"},
 		{"cluster.bootstrap_expect", c.Cluster.BootstrapExpect, 1},
 		{"cluster.dead_after", c.Cluster.DeadAfter, 72 * time.Hour},
-		{"cluster.heartbeat_timeout", c.Cluster.HeartbeatTimeout, 500 * time.Millisecond},
-		{"limits.request_timeout", c.Limits.RequestTimeout, 5 * time.Second},
-		{"limits.max_stale", c.Limits.MaxStale, 5 * time.Second},
-		{"limits.attribute_kib", c.Limits.AttributeKiB, 4},
-		{"limits.attributes_kib", c.Limits.AttributesKiB, 16},
+		{"cluster.heartbeat_timeout", c.Cluster.ElectionTimeout, 500 * time.Millisecond},
+		{"limits.request_timeout", c.RequestTimeout, 5 * time.Second},
+		{"limits.max_stale", c.MaxStale, 5 * time.Second},
+		{"limits.attribute_kib", c.Attributes.Bytes, 4 << 10},
+		{"limits.attributes_kib", c.Attributes.AllBytes, 16 << 10},
 		{"throttle.window", c.Throttle.Window, 5 * time.Minute},
 		{"throttle.per_user", c.Throttle.PerUser, 10},
 		{"throttle.per_address", c.Throttle.PerAddress, 100},
@@ -93,8 +93,8 @@ gossip:
   keys: [`+key+`]
 cluster: {name: prod, join: [n2.example:8701, n3.example:8701], bootstrap_expect: 3}
 log: {level: warn, format: text}
-tokenizer: {type: raft, safe_password: a good safe password, safe_password_previous: [an earlier password], seal_credentials: false}
-user: {sessionPersistence: true}
+storage: {type: raft, shared_sessions: true}
+encryption: {passphrase: a good safe password, previous_passphrases: [an earlier password], seal_credentials: false}
 policies:
   web: {idle_timeout_s: 900, absolute_lifetime_s: 28800, touch_window_s: 0, attributes: local, attributes_write: bearer, inactivity_timeout_s: 600, no_tickle: true, bind_address: strict, allow_permanent: true, allow_longer_idle: true, rotate_grace_s: 2.5, key_format: hex64, device_bound: offer,
         max_sessions_per_user: 5, max_sessions_per_address: 50, max_sessions: 1024, on_limit: evict_idle, single_session: true, count_permanent: true}
@@ -103,8 +103,8 @@ policies:
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.API.Advertise != "n1.example:8700" || c.Gossip.Advertise != "n1.example:8702" {
-		t.Errorf("advertised: API %q, gossip %q; want the host of peer.advertise", c.API.Advertise, c.Gossip.Advertise)
+	if c.Cluster.APIAddress != "n1.example:8700" || c.Cluster.GossipAdvertise != "n1.example:8702" {
+		t.Errorf("advertised: API %q, gossip %q; want the host of peer.advertise", c.Cluster.APIAddress, c.Cluster.GossipAdvertise)
 	}
 	if got, want := c.API.TrustedProxies, []netip.Prefix{netip.MustParsePrefix("10.0.0.9/32"),
 		netip.MustParsePrefix("10.0.0.0/8")}; len(
@@ -114,12 +114,12 @@ policies:
 		got[1] != want[1] {
 		t.Errorf("trusted proxies: got %v, want %v", got, want)
 	}
-	if len(c.Gossip.Keys) != 1 || len(c.Gossip.Keys[0]) != 32 {
-		t.Errorf("gossip keys: got %d, want one of 32 bytes", len(c.Gossip.Keys))
+	if len(c.Cluster.GossipKeys) != 1 || len(c.Cluster.GossipKeys[0]) != 32 {
+		t.Errorf("gossip keys: got %d, want one of 32 bytes", len(c.Cluster.GossipKeys))
 	}
-	if s := c.Sealing; s.SafePassword != "a good safe password" || len(s.Previous) != 1 ||
+	if s := c.Sealing; s.Password != "a good safe password" || len(s.Previous) != 1 ||
 		s.Previous[0] != "an earlier password" ||
-		s.Credentials {
+		!s.PlainCredentials {
 		t.Errorf("sealing: got %+v", s)
 	}
 	if c.Log.Level != slog.LevelWarn || c.Cluster.BootstrapExpect != 3 || c.API.CookieName != "__Host-session" {
@@ -169,7 +169,7 @@ func TestMergeKeysAndAliases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.API.Listen != "127.0.0.1:9000" || c.Peer.Listen != "127.0.0.1:9001" {
-		t.Errorf("got %q and %q", c.API.Listen, c.Peer.Listen)
+	if c.API.Listen != "127.0.0.1:9000" || c.Cluster.PeerListen != "127.0.0.1:9001" {
+		t.Errorf("got %q and %q", c.API.Listen, c.Cluster.PeerListen)
 	}
 }

@@ -50,18 +50,18 @@ func TestComposeFileIsUsable(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		if c.Node.Name != name || c.API.Advertise != name+":8700" || c.Gossip.Advertise != name+":8702" ||
-			len(c.Gossip.Keys) != 1 || !c.Encryption.Keys.Enabled() ||
+		if c.Cluster.Name != name || c.Cluster.APIAddress != name+":8700" || c.Cluster.GossipAdvertise != name+":8702" ||
+			len(c.Cluster.GossipKeys) != 1 || !c.Cluster.EncryptionKeys.Enabled() ||
 			len(c.API.TrustedProxies) != 1 {
 			t.Errorf("%s: got %+v", name, c)
 		}
 		if c.Protocols.RedisListen != ":8703" || !slices.Contains(slices.Collect(maps.Values(balancer)), name+":8703") {
 			t.Errorf("%s: HAProxy does not pass the Redis protocol on to it: %v", name, balancer)
 		}
-		if !c.Audit.ToFile() || c.Audit.MaxMiB == 0 || filepath.Dir(c.Audit.File) != "/var/lib/hydrastore" {
+		if !c.Audit.ToFile() || c.Audit.MaxBytes == 0 || filepath.Dir(c.Audit.File) != "/var/lib/hydrastore" {
 			t.Errorf("%s keeps no audit trail of limited size on its volume: %+v", name, c.Audit)
 		}
-		peers[c.Peer.Advertise] = true
+		peers[c.Cluster.PeerAdvertise] = true
 		joins = c.Cluster.Join
 		if c.Cluster.BootstrapExpect != len(c.Cluster.Join) {
 			t.Errorf("%s: expects %d servers, joins %v", name, c.Cluster.BootstrapExpect, c.Cluster.Join)
@@ -142,8 +142,8 @@ func TestTheInstalledConfigurationIsUsable(t *testing.T) {
 	}
 	text := strings.ReplaceAll(string(readFile(t, "deploy/hydrastore.yaml")), "/etc/hydrastore/encryption.keys", keys)
 	c, err := load(t, text, nil, nil)
-	if err != nil || c.DataDir() != "/var/lib/hydrastore" || !c.Audit.ToFile() || len(c.Warnings) != 0 ||
-		!c.Encryption.Keys.Enabled() {
+	if err != nil || c.Cluster.Dir != "/var/lib/hydrastore" || !c.Audit.ToFile() || len(c.Warnings) != 0 ||
+		!c.Cluster.EncryptionKeys.Enabled() {
 		t.Errorf("got %+v, %v", c, err)
 	}
 	more := regexp.MustCompile(`(?m)^# (api:|  \S|protocols:)`).ReplaceAllString(text, "$1")

@@ -1,7 +1,6 @@
-// Package config reads a node's settings: one YAML file, HYDRASTORE_… in the environment and flags, the later over
-// the earlier.
+// Package config reads a node's settings from a YAML file, HYDRASTORE_* variables and flags, in rising precedence.
 //
-// Every setting is one row of a table (settings.go) from which the environment names, the flags, the defaults and
-// the reference page come. What is unknown, mistyped or without effect is refused with the place where it
-// stands, never ignored: a misspelt timeout must not become a default.
+// Each setting is declared once, as a Setting: its key, default, range, description and target field. The variable,
+// the flag and the row in docs/configuration.md are derived from that declaration. Rules that involve several settings
+// are in validate.go. An unknown, mistyped or ineffective setting is rejected with its file and line, never ignored.
 package config

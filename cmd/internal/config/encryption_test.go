@@ -19,13 +19,13 @@ func TestEncryption_RejectsUnusableKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]string{
-		"{keys_file: FILE}\nnode: {data_dir: DIR}":               "inside the data directory",
-		"{keys_file: LINK}\nnode: {data_dir: DIR}":               "inside the data directory",
-		"{keys_file: FILE}\ntokenizer: {type: local, path: DIR}": "inside the data directory",
-		"{keys_file: DIR/absent}":                                "no such file",
-		"{keys_file: FILE, keys: [none]}":                        "not both",
-		"{keys: [password]}":                                     "32 bytes in base64",
-		"{keys: []}":                                             "found 0 keys",
+		"{keys_file: FILE}\nnode: {data_dir: DIR}":             "inside the data directory",
+		"{keys_file: LINK}\nnode: {data_dir: DIR}":             "inside the data directory",
+		"{keys_file: FILE}\nstorage: {type: local, path: DIR}": "inside the data directory",
+		"{keys_file: DIR/absent}":                              "no such file",
+		"{keys_file: FILE, keys: [none]}":                      "use one of them",
+		"{keys: [password]}":                                   "32 bytes in base64",
+		"{keys: []}":                                           "found 0 keys",
 	} {
 		text = strings.NewReplacer("FILE", file, "LINK", link, "DIR", dir).Replace(text)
 		if _, err := load(t, "encryption: "+text, nil, nil); err == nil || !strings.Contains(err.Error(), want) {

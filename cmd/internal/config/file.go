@@ -20,37 +20,33 @@ const MaxFileBytes = 1 << 20
 
 var (
 	serviceLink = regexp.MustCompile(`_SERVICE_HOST$|_SERVICE_PORT(_\w+)?$|_PORT$|_PORT_\d+_(TCP|UDP)(_\w+)?$`)
-	cookieName  = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 	yamlLine    = regexp.MustCompile(`line (\d+): `)
 )
 
-// readYAML reads the file and parses it into nodes, which know their lines. doc is nil when the file says nothing.
-func readYAML(path string) (text []byte, doc *yaml.Node, problem *Problem) {
-	fail := func(format string, args ...any) ([]byte, *yaml.Node, *Problem) {
-		return nil, nil, &Problem{Source: Source{File: path}, Text: fmt.Sprintf(format, args...)}
-	}
-	text, err := readBounded(path, MaxFileBytes)
+// readFile adds the settings of the file to l.given.
+func (l *loader) readFile() {
+	text, err := readBounded(l.in.File, MaxFileBytes)
 	if err != nil {
-		return fail("%v", err)
+		l.problems = append(l.problems, Problem{Source: Source{File: l.in.File}, Text: err.Error()})
+		return
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	var root, second yaml.Node
-	if err := decoder.Decode(&root); errors.Is(err, io.EOF) {
-		return text, nil, nil
-	} else if err != nil {
-		p := yamlProblem(path, text, err)
-		return nil, nil, &p
+	var values any
+	if err = decoder.Decode(&root); errors.Is(err, io.EOF) {
+		return
 	}
-	if err := decoder.Decode(&second); !errors.Is(err, io.EOF) {
-		return fail("the file holds more than one YAML document; only one is read")
+	if err == nil { // Decode resolves merge keys, and rejects duplicate keys and recursive or exploding anchors
+		err = root.Decode(&values)
 	}
-	// Decoding finds what the nodes do not tell: repeated keys, and aliases that contain themselves or grow without end.
-	var whole any
-	if err := root.Decode(&whole); err != nil {
-		p := yamlProblem(path, text, err)
-		return nil, nil, &p
+	switch {
+	case err != nil:
+		l.problems = append(l.problems, yamlProblem(l.in.File, text, err))
+	case !errors.Is(decoder.Decode(&second), io.EOF):
+		l.fileProblem("", &yaml.Node{}, "the file holds more than one YAML document; only one is read")
+	default:
+		l.readSection("", root.Content[0], values)
 	}
-	return text, root.Content[0], nil
 }
 
 // readBounded reads a small regular file, with an error that needs no prefix.
@@ -119,115 +115,72 @@ func yamlHint(found string) string {
 	return ""
 }
 
-// fileWalk notes the line of every setting and finds what is no setting.
-type fileWalk struct {
-	file     string
-	known    map[string]bool
-	sources  map[string]Source
-	problems Problems
-}
-
-// mapping walks the settings under path ("" = the whole file). A nil or null node is an empty section.
-func (w *fileWalk) mapping(path string, n *yaml.Node) {
-	if n == nil || isNull(n) {
-		return
-	}
+// readSection reads the settings below path ("" = the whole file). n has their lines, and values their values.
+func (l *loader) readSection(path string, n *yaml.Node, values any) {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
-	if n.Kind != yaml.MappingNode {
-		text := "a section is needed here: its settings, each on a line of its own, indented, with a colon and a space " +
-			"behind its name"
-		if path == "" {
-			text = "the file must hold sections such as api: and cluster:, each with settings"
-		}
-		w.add(path, n, text)
-		return
-	}
-	for i := 0; i+1 < len(n.Content); i += 2 {
-		w.pair(path, n.Content[i], n.Content[i+1])
-	}
-}
-
-func (w *fileWalk) pair(path string, name, value *yaml.Node) {
-	if name.Value == "<<" && name.Tag == "!!merge" {
-		w.mapping(path, value)
-		return
-	}
-	key := name.Value
-	if path != "" {
-		key = path + "." + name.Value
-	}
 	switch {
-	case w.known[key] && strings.Contains(name.Value, "."):
-		w.add(key, name, "write it as a section: what is before the last dot, a colon, and the rest below it, indented")
-	case w.known[key]:
-		w.sources[key] = Source{File: w.file, Line: name.Line}
-		if key == "policies" {
-			w.noteLines(key, value)
+	case n.Kind == yaml.MappingNode:
+		for i := 0; i+1 < len(n.Content); i += 2 {
+			l.readPair(path, n.Content[i], n.Content[i+1], values)
 		}
-	case w.isSection(key):
-		w.mapping(key, value)
+	case n.Tag == "!!null": // an empty section
+	case path == "":
+		l.fileProblem(path, n, "the file must hold sections such as api: and cluster:, each with settings")
 	default:
-		text := unknownText(key, w.candidates(path))
+		l.fileProblem(path, n, "a section is needed here: its settings, each on a line of its own, indented, with a colon "+
+			"and a space behind its name")
+	}
+}
+
+func (l *loader) readPair(path string, name, n *yaml.Node, values any) {
+	key := strings.TrimPrefix(path+".", ".") + name.Value
+	section, _ := mapping(values)
+	switch known := slices.Contains(l.names, key); {
+	case name.Tag == "!!merge":
+		l.readSection(path, n, values)
+	case known && strings.Contains(name.Value, "."):
+		l.fileProblem(key, name,
+			"write it as a section: what is before the last dot, a colon, and the rest below it, indented")
+	case known:
+		l.given[key] = entry{key, section[name.Value], Source{File: l.in.File, Line: name.Line}}
+		l.recordLines(key, n)
+	case name.Value != "" && len(l.namesIn(key)) > 0:
+		l.readSection(key, n, section[name.Value])
+	case path == "":
+		l.fileProblem(key, name, unknownText(key, slices.Concat(l.names, l.namesIn(""))))
+	default:
+		text := unknownText(key, l.names)
 		if text == noSuchSetting {
-			text += w.settingsOf(path)
+			text += " (" + path + " has " + strings.Join(l.namesIn(path), ", ") + ")"
 		}
-		w.add(key, name, text)
+		l.fileProblem(key, name, text)
 	}
 }
 
-// noteLines remembers where the policies' fields stand.
-func (w *fileWalk) noteLines(path string, n *yaml.Node) {
-	if n.Kind != yaml.MappingNode {
-		return
-	}
-	for i := 0; i+1 < len(n.Content); i += 2 {
+// recordLines records the lines of nested fields, such as those of policies.
+func (l *loader) recordLines(path string, n *yaml.Node) {
+	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
 		key := path + "." + n.Content[i].Value
-		w.sources[key] = Source{File: w.file, Line: n.Content[i].Line}
-		w.noteLines(key, n.Content[i+1])
+		l.given[key] = entry{source: Source{File: l.in.File, Line: n.Content[i].Line}}
+		l.recordLines(key, n.Content[i+1])
 	}
 }
 
-func (w *fileWalk) add(key string, n *yaml.Node, text string) {
-	w.problems = append(w.problems, Problem{Source: Source{File: w.file, Line: n.Line}, Key: key, Text: text})
+func (l *loader) fileProblem(key string, n *yaml.Node, text string) {
+	l.problems = append(l.problems, Problem{Source: Source{File: l.in.File, Line: n.Line}, Key: key, Text: text})
 }
 
-func (w *fileWalk) isSection(key string) bool {
-	for k := range w.known {
-		if strings.HasPrefix(k, key+".") {
-			return true
-		}
-	}
-	return false
-}
-
-// candidates are the keys that a misspelt one may have meant: all settings, and at the top the sections too.
-func (w *fileWalk) candidates(path string) []string {
-	var all []string
-	for _, s := range Settings() {
-		all = append(all, s.Key)
-		if section, _, nested := strings.Cut(s.Key, "."); nested && path == "" {
-			all = append(all, section)
-		}
-	}
-	return all
-}
-
-// settingsOf lists what the section has, for who looks for the right name; "" for the whole file.
-func (w *fileWalk) settingsOf(path string) string {
-	if path == "" {
-		return ""
-	}
+// namesIn returns the sorted names of the settings and subsections of a section ("" = the whole file).
+func (l *loader) namesIn(section string) []string {
 	var names []string
-	for key := range w.known {
-		if rest, below := strings.CutPrefix(key, path+"."); below {
+	for _, key := range l.names {
+		if rest, below := strings.CutPrefix(key, section+"."); below || section == "" {
 			name, _, _ := strings.Cut(rest, ".")
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
-	return " (" + path + " has " + strings.Join(slices.Compact(names), ", ") + ")"
+	return slices.Compact(names)
 }
-
-func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Tag == "!!null" }

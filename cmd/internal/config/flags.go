@@ -8,38 +8,30 @@ import (
 
 // Flags offers every setting that is no secret as a flag, and --config.
 type Flags struct {
-	set  *pflag.FlagSet
-	file string
+	byName map[string]*pflag.Flag // by key or alias
+	file   string
 }
 
 // AddFlags defines the flags on set.
 func AddFlags(set *pflag.FlagSet) *Flags {
-	f := &Flags{set: set}
+	f := &Flags{byName: map[string]*pflag.Flag{}}
 	AddFileFlag(set, &f.file, "YAML file with settings (also HYDRASTORE_CONFIG)")
 	for _, s := range Settings() {
 		if s.Secret {
 			continue
 		}
-		set.String(s.Flag(), "", plainHelp(s))
-		if s.Type() == "true or false" {
-			set.Lookup(s.Flag()).NoOptDefVal = "true"
+		for _, name := range s.names() {
+			set.String(flagName(name), "", plainHelp(s))
+			flag := set.Lookup(flagName(name))
+			flag.Hidden = name == s.Alias
+			if s.value.kind == kindBoolean {
+				flag.NoOptDefVal = "true"
+			}
+			f.byName[name] = flag
 		}
-		set.Lookup(s.Flag()).DefValue = "" // shown in the help's text instead: an empty flag is not a default
-	}
-	for _, removed := range removedSettings() {
-		name := Setting{Key: removed.key}.Flag()
-		set.Var(removedFlag(removed.text), name, "")
-		set.Lookup(name).NoOptDefVal, set.Lookup(name).Hidden = "true", true
 	}
 	return f
 }
-
-// removedFlag is the flag of a setting that is gone: it answers every value with what to do.
-type removedFlag string
-
-func (f removedFlag) String() string   { return "" }
-func (f removedFlag) Type() string     { return "string" }
-func (f removedFlag) Set(string) error { return errors.New(string(f)) }
 
 // AddFileFlag defines --config on set. It refuses an empty name: that is a script's unset variable, and would start a
 // node with defaults in place of the settings that were meant.
@@ -68,12 +60,9 @@ func (f *Flags) Input(environ []string, lookup func(string) string) Input {
 	if in.File == "" {
 		in.File = lookup(EnvPrefix + "CONFIG")
 	}
-	for _, s := range Settings() {
-		if s.Secret {
-			continue
-		}
-		if flag := f.set.Lookup(s.Flag()); flag.Changed {
-			in.Flags[s.Key] = flag.Value.String()
+	for name, flag := range f.byName {
+		if flag.Changed {
+			in.Flags[name] = flag.Value.String()
 		}
 	}
 	return in

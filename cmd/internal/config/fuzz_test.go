@@ -30,7 +30,7 @@ func FuzzLoad(f *testing.F) {
 		var problems config.Problems
 		switch {
 		case err == nil:
-			if c.Node.Name == "" || c.API.Listen == "" || len(c.Policies) == 0 {
+			if c.Cluster.Name == "" || c.API.Listen == "" || len(c.Policies) == 0 {
 				t.Errorf("accepted, but incomplete: %+v", c)
 			}
 		case !errors.As(err, &problems) || len(problems) == 0:

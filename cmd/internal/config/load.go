@@ -1,191 +1,224 @@
 package config
 
 import (
+	"cmp"
+	"crypto/tls"
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
-	"github.com/knadh/koanf/parsers/yaml"
-	"github.com/knadh/koanf/providers/env/v2"
-	"github.com/knadh/koanf/v2"
-
-	"github.com/hydrastore/hydrastore/api/backchannel"
+	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Input is where settings come from. Later ones win: file, environment, flags.
+// Input lists the sources of settings. Flags override the environment, which overrides the file.
 type Input struct {
 	File    string            // path of the YAML file; "" = none
-	Environ []string          // as os.Environ gives it
-	Flags   map[string]string // text by the setting's key, of the flags that were given
-	// Dev turns on what a cluster to look at and to try has on: protocols that nothing is said about.
-	Dev bool
-	// Hostname names this machine, for node.name. Default: os.Hostname.
+	Environ []string          // as os.Environ returns it
+	Flags   map[string]string // the flags that were given, by the setting's key or alias
+	Dev     bool              // use the defaults of `hydrastore dev`
+	// Hostname returns the default of node.name. Default: os.Hostname.
 	Hostname func() (string, error)
 }
 
-// Load reads, merges and checks. Its error is a Problems. It reads the files that settings
-// name and changes nothing.
+// Load reads, merges and validates the settings. It reads the files that they name and writes nothing. The error is a
+// Problems.
 func Load(in Input) (Config, error) {
-	l := loader{in: in, k: koanf.New("."), sources: map[string]Source{}}
-	l.readFile()
-	l.readEnviron()
-	l.readFlags()
-	if len(l.problems) == 0 { // decoding what was misread would only repeat the problem
-		l.decode()
-	}
-	if len(l.problems) == 0 {
-		l.complete()
-	}
-	if len(l.problems) > 0 {
-		return Config{}, l.problems.ordered()
+	l := newLoader(in)
+	for _, step := range []func(){l.read, l.parse, l.validate} {
+		if step(); len(l.problems) > 0 { // the next step would report follow-up errors
+			return Config{}, l.problems.ordered()
+		}
 	}
 	return l.config, nil
 }
 
-// loader gathers all problems before it gives up, so that a person mends a file once.
+// loader holds the state of one Load. Each step collects all its problems, so that the operator can fix them at once.
 type loader struct {
 	in       Input
-	k        *koanf.Koanf
-	sources  map[string]Source // who gave the value that won, by key
-	config   Config
+	settings []Setting        // bound to the fields below
+	names    []string         // all keys and aliases
+	given    map[string]entry // by key or alias; also has the lines of the fields of policies
+	parsed   map[string]any   // by key, including defaults
 	problems Problems
+
+	config Config
+
+	// Targets of the settings that validate moves into config.
+	peerTLS             node.PeerTLS
+	storage             storageInput
+	authenticators      []string
+	openldap, microsoft auth.DirectoryConfig
 }
 
+// entry is a value that the operator gave.
+type entry struct {
+	name   string // the key or alias that was used
+	raw    any    // nil = a key without a value in the file
+	source Source
+}
+
+func newLoader(in Input) *loader {
+	clientTLS := func() *tls.Config { return &tls.Config{MinVersion: tls.VersionTLS12} }
+	l := &loader{
+		in: in, given: map[string]entry{}, parsed: map[string]any{},
+		config:    Config{Config: node.DefaultConfig(), API: API{Config: api.DefaultConfig()}},
+		storage:   storageInput{tls: clientTLS()},
+		openldap:  auth.DirectoryConfig{Kind: auth.OpenLDAP, TLS: clientTLS()},
+		microsoft: auth.DirectoryConfig{Kind: auth.Microsoft, TLS: clientTLS()},
+	}
+	l.config.Policies, l.config.Hashing.Params, l.config.OIDC.TLS = nil, auth.DefaultParams(), clientTLS()
+	l.settings = l.declare()
+	for _, s := range l.settings {
+		l.names = append(l.names, s.names()...)
+	}
+	return l
+}
+
+// isGiven reports whether the operator gave the setting, with any value.
+func (l *loader) isGiven(key string) bool {
+	_, given := l.given[key]
+	return given
+}
+
+// isSet reports whether the setting has a value other than false, 0, "" or the empty list.
+func (l *loader) isSet(key string) bool {
+	v := reflect.ValueOf(l.parsed[key])
+	return v.IsValid() && !v.IsZero() && (v.Kind() != reflect.Slice || v.Len() > 0)
+}
+
+// problem records a problem under the name that the operator used. A field of a policy that has no line of its own is
+// reported at the nearest section that has one.
 func (l *loader) problem(key, format string, args ...any) {
-	l.problems = append(l.problems, Problem{Source: l.sources[key], Key: key, Text: fmt.Sprintf(format, args...)})
+	section := key
+	for !l.isGiven(section) && strings.Contains(section, ".") {
+		section = section[:strings.LastIndexByte(section, '.')]
+	}
+	l.problems = append(l.problems, Problem{
+		Source: l.given[section].source, Key: cmp.Or(l.given[key].name, key), Text: fmt.Sprintf(format, args...),
+	})
 }
 
-func (l *loader) readFile() {
-	if l.in.File == "" {
-		return
-	}
-	text, doc, problem := readYAML(l.in.File)
-	if problem != nil {
-		l.problems = append(l.problems, *problem)
-		return
-	}
-	walk := fileWalk{file: l.in.File, sources: l.sources, known: knownKeys()}
-	walk.mapping("", doc)
-	l.problems = append(l.problems, walk.problems...)
-	if len(walk.problems) > 0 {
-		return
-	}
-	if err := l.k.Load(rawText(text), yaml.Parser()); err != nil {
-		l.problems = append(l.problems, yamlProblem(l.in.File, text, err))
+// report records err as a problem, unless it is nil.
+func (l *loader) report(key string, err error) {
+	if e, ok := errors.AsType[*session.Error](err); ok {
+		l.problem(key, "%s", e.Message)
+	} else if err != nil {
+		l.problem(key, "%v", err)
 	}
 }
 
-func (l *loader) readEnviron() {
-	byEnv := map[string]Setting{}
-	for _, s := range Settings() {
-		byEnv[s.Env()] = s
+// reportField records the error of a package's Validate, whose field names are keys within the section.
+func (l *loader) reportField(section string, err error) {
+	if e, ok := errors.AsType[*session.Error](err); ok {
+		section += e.Field
+	}
+	l.report(section, err)
+}
+
+// read fills l.given from the three sources.
+func (l *loader) read() {
+	if l.in.File != "" {
+		l.readFile()
+	}
+	var variables []string
+	for _, name := range l.names {
+		variables = append(variables, envName(name))
 	}
 	for _, pair := range l.in.Environ {
-		name, _, _ := strings.Cut(pair, "=")
-		if s, known := byEnv[name]; known {
-			l.sources[s.Key] = Source{Name: name}
-		} else if strings.HasPrefix(name, EnvPrefix) && !isOtherVariable(name) {
-			l.problems = append(l.problems, Problem{Source: Source{Name: name}, Text: unknownText(name, envNames())})
+		variable, value, _ := strings.Cut(pair, "=")
+		if i := slices.Index(variables, variable); i >= 0 {
+			l.given[l.names[i]] = entry{l.names[i], value, Source{Name: variable}}
+		} else if strings.HasPrefix(variable, EnvPrefix) && !isOtherVariable(variable) {
+			message := unknownText(variable, slices.Concat(variables, otherVariables()))
+			l.problems = append(l.problems, Problem{Source: Source{Name: variable}, Text: message})
 		}
 	}
-	toKey := func(name, value string) (string, any) { return byEnv[name].Key, value } // "" = not ours: left out
-	provider := env.Provider(
-		".",
-		env.Opt{Prefix: EnvPrefix, TransformFunc: toKey, EnvironFunc: func() []string { return l.in.Environ }},
-	)
-	if err := l.k.Load(provider, nil); err != nil {
-		l.problems = append(l.problems, Problem{Text: "read environment: " + err.Error()})
-	}
-}
-
-func (l *loader) readFlags() {
-	for _, s := range Settings() {
-		value, given := l.in.Flags[s.Key]
-		if !given || s.Secret {
-			continue
-		}
-		l.sources[s.Key] = Source{Name: "--" + s.Flag()}
-		if err := l.k.Set(s.Key, value); err != nil {
-			l.problem(s.Key, "%v", err)
-		}
-	}
-}
-
-// decode puts every value into its field.
-func (l *loader) decode() {
-	l.config.Cluster.BootstrapExpect = expectUnset
-	for _, s := range Settings() {
-		value := l.k.Get(s.Key)
-		if value == nil {
-			if s.Default == "" {
-				continue
+	for _, s := range l.settings {
+		for _, name := range s.names() {
+			if value, given := l.in.Flags[name]; given && !s.Secret {
+				l.given[name] = entry{name, value, Source{Name: "--" + flagName(name)}}
 			}
-			value = s.Default
-		}
-		if list, ok := s.field(&l.config).(*[]session.Policy); ok {
-			*list = l.policies(s.Key, value)
-			continue
-		}
-		if list, ok := s.field(&l.config).(*[]backchannel.Issuer); ok {
-			*list = l.issuers(s.Key, value)
-			continue
-		}
-		if text := assign(s.field(&l.config), value, s.Secret); text != "" {
-			l.problem(s.Key, "%s", text)
 		}
 	}
 }
 
-// rawText is a koanf provider of bytes that were read already.
-type rawText []byte
-
-func (t rawText) ReadBytes() ([]byte, error)    { return t, nil }
-func (t rawText) Read() (map[string]any, error) { return nil, fmt.Errorf("raw text needs a parser") }
-
-func knownKeys() map[string]bool {
-	known := map[string]bool{}
-	for _, s := range Settings() {
-		known[s.Key] = true
+// parse stores every setting in its target. For a setting that has no effect, it reports that and not a bad value.
+func (l *loader) parse() {
+	errs := make([]error, len(l.settings))
+	for i, s := range l.settings {
+		errs[i] = l.parseSetting(s)
 	}
-	return known
+	for i, s := range l.settings {
+		if e, ok := errors.AsType[valueError](errs[i]); ok && s.Secret {
+			errs[i] = errors.New(strings.TrimRight(e.want, ",;") + ": put it in quotes")
+		}
+		l.report(s.Key, cmp.Or(l.checkApplies(s), errs[i]))
+	}
 }
 
-func envNames() []string {
-	var names []string
-	for _, s := range Settings() {
-		names = append(names, s.Env())
+func (l *loader) parseSetting(s Setting) (err error) {
+	alias, hasAlias := l.given[s.Alias]
+	if hasAlias && l.given[s.Key].raw == nil {
+		l.given[s.Key], hasAlias = alias, false
 	}
-	return append(names, otherVariables()...)
+	raw := l.given[s.Key].raw
+	switch {
+	case raw != nil:
+	case l.isGiven(s.Key) && s.Secret:
+		raw = ""
+	case l.in.Dev && s.DevDefault != "" && !l.isGiven(s.Key):
+		raw = s.DevDefault
+	case s.Default != "":
+		raw = s.Default
+	default:
+		return nil
+	}
+	if l.parsed[s.Key], err = s.value.set(raw); err != nil || !hasAlias || alias.raw == nil {
+		return err
+	}
+	if other, err := s.value.set(alias.raw); err != nil || !reflect.DeepEqual(other, l.parsed[s.Key]) {
+		return fmt.Errorf("its alias %s has a different value (%v): remove one of them", s.Alias, alias.source)
+	}
+	return nil
 }
 
-// removedSetting is one that earlier versions had.
-type removedSetting struct{ key, text string }
-
-func removedSettings() []removedSetting {
-	return []removedSetting{{"peer.insecure_peers", "this setting is gone, because traffic between nodes is always " +
-		"encrypted: remove it. A node that is alone needs nothing else. The nodes of a cluster share a key: make one " +
-		"with `hydrastore cluster key > FILE`, and set gossip.keys_file to a copy of FILE on each node"}}
+// checkApplies rejects a given setting that the node would ignore.
+func (l *loader) checkApplies(s Setting) error {
+	backend := l.config.Backend
+	switch {
+	case !l.isGiven(s.Key):
+	case s.backends != nil && !slices.Contains(s.backends, backend):
+		if backend == BackendLocal && strings.HasPrefix(s.Key, "cluster.") {
+			return errors.New("storage.type local is for one server. Remove this, or let the nodes share sessions with " +
+				"storage.type raft, redis or dynamodb")
+		}
+		return fmt.Errorf("has no effect while storage.type is %s: remove it", cmp.Or(backend, "invalid"))
+	case l.given[s.Key].raw == "":
+	case s.requires != "" && !l.isSet(s.requires):
+		return fmt.Errorf("has no effect without %s: set that too, or remove this", s.requires)
+	case l.isSet(s.excludes):
+		return fmt.Errorf("%s is set too: use one of them", s.excludes)
+	}
+	return nil
 }
 
 const noSuchSetting = "there is no such setting"
 
-// unknownText is the sentence for a name that is no setting.
+// unknownText returns the message for an unknown name, with the nearest candidate as a suggestion.
 func unknownText(name string, candidates []string) string {
-	for _, removed := range removedSettings() {
-		if name == removed.key || name == (Setting{Key: removed.key}).Env() {
-			return removed.text
-		}
-	}
-	text := noSuchSetting
 	near := Nearest(name, candidates)
 	if at := slices.IndexFunc(candidates, func(c string) bool { return strings.HasSuffix(c, "."+name) }); at >= 0 {
 		near = candidates[at] // its section is missing
 	}
-	if near != "" {
-		text += "; did you mean " + near + "?"
+	if near == "" {
+		return noSuchSetting
 	}
-	return text
+	return noSuchSetting + "; did you mean " + near + "?"
 }
 
 // otherVariables are the variables of Hydrastore that are no settings of a node.

@@ -18,9 +18,9 @@ func TestPagesAreChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct{ settings, want string }{
-		{`{cookie: {name: s}, pages: {folder: "` + dir + `"}}`, "login.html:2:"},
-		{`{pages: {folder: "` + dir + `"}}`, "they need api.cookie.name"},
-		{`{cookie: {name: s}, pages: {prefix: "", folder: "` + dir + `"}}`, "they need api.cookie.name"},
+		{`{cookie: {name: s}, pages: {dir: "` + dir + `"}}`, "login.html:2:"},
+		{`{pages: {dir: "` + dir + `"}}`, "they need api.cookie.name"},
+		{`{cookie: {name: s}, pages: {prefix: "", dir: "` + dir + `"}}`, "they need api.cookie.name"},
 		{`{cookie: {name: s}, pages: {prefix: /v1/x}}`, "api.pages.prefix"},
 		{`{cookie: {name: s}, pages: {prefix: x}}`, "api.pages.prefix"},
 	} {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,208 +14,147 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// policyFields are the words of the API, so that a policy reads the same in the file and in an answer.
-func policyFields() []string {
-	return []string{
-		"idle_timeout_s", "absolute_lifetime_s", "inactivity_timeout_s", "no_tickle", "touch_window_s", "bind_address",
-		"attributes", "attributes_write",
-		"allow_permanent", "allow_longer_idle", "rotate_grace_s", "key_format", "device_bound",
-		"max_sessions_per_user",
-		"max_sessions_per_address", "max_sessions", "on_limit", "single_session", "count_permanent",
+// policyFields binds the fields of a policy. Their names are those of the REST API.
+func policyFields(p *session.Policy) map[string]binding {
+	touchWindow := parser[time.Duration]{parse: func(raw any) (time.Duration, error) {
+		if raw == -1 {
+			return session.TouchWindowAuto, nil
+		}
+		return seconds().parse(raw)
+	}}
+	textOrOff := parser[string]{parse: func(raw any) (string, error) {
+		if raw == false { // YAML 1.1 tools turn an unquoted off into false
+			raw = "off"
+		}
+		return text().parse(raw)
+	}}
+	return map[string]binding{
+		"preset":                   oneOfPresets().into(p),
+		"idle_timeout_s":           seconds().into(&p.IdleTimeout),
+		"absolute_lifetime_s":      seconds().into(&p.AbsoluteLifetime),
+		"inactivity_timeout_s":     seconds().into(&p.InactivityTimeout),
+		"touch_window_s":           touchWindow.into(&p.TouchWindow),
+		"rotate_grace_s":           seconds().into(&p.RotateGrace),
+		"no_tickle":                boolean().into(&p.NoTickle),
+		"allow_permanent":          boolean().into(&p.PermanentAllowed),
+		"count_permanent":          boolean().into(&p.PermanentCounted),
+		"allow_longer_idle":        boolean().into(&p.LongerIdleAllowed),
+		"single_session":           boolean().into(&p.SingleSession),
+		"bind_address":             textOrOff.into((*string)(&p.BindAddress)),
+		"device_bound":             textOrOff.into((*string)(&p.DeviceBound)),
+		"attributes":               text().into((*string)(&p.Attributes)),
+		"attributes_write":         text().into((*string)(&p.AttributesWrite)),
+		"key_format":               text().into((*string)(&p.KeyFormat)),
+		"on_limit":                 text().into((*string)(&p.OnLimit)),
+		"max_sessions":             integer().into(&p.MaxSessions),
+		"max_sessions_per_user":    integer().into(&p.MaxSessionsPerUser),
+		"max_sessions_per_address": integer().into(&p.MaxSessionsPerAddress),
 	}
 }
 
-// policies reads the block: policy name → fields. Absent fields take the defaults of a new policy; the policy "default"
-// is always among the result.
-func (l *loader) policies(key string, value any) []session.Policy {
-	block, ok := value.(map[string]any)
-	if text, isText := value.(string); isText { // from a variable or a flag
-		if err := yaml.Unmarshal([]byte(text), &block); err != nil {
-			l.problem(key, "a YAML or JSON text with policies by name is needed here: %v", err)
-			return nil
+// setField sets one field of a nested section, or suggests the nearest name if there is no such field.
+func setField(fields map[string]binding, name string, raw any) error {
+	field, known := fields[name]
+	if !known {
+		return errors.New(unknownText(name, slices.Sorted(maps.Keys(fields))))
+	}
+	_, err := field.set(raw)
+	return err
+}
+
+// seconds accepts a number of seconds and truncates it to milliseconds.
+func seconds() parser[time.Duration] {
+	return parser[time.Duration]{parse: func(raw any) (time.Duration, error) {
+		s, ok := raw.(float64)
+		if n, isInt := raw.(int); isInt {
+			s, ok = float64(n), true
+		}
+		if !ok {
+			return 0, valueError{"a number of seconds is needed here,", raw}
+		}
+		if limit := session.MaxTimeout.Seconds(); !(s >= 0 && s <= limit) { // also rejects NaN
+			return 0, valueError{fmt.Sprintf("a number of seconds from 0 to %.0f is needed here,", limit), raw}
+		}
+		return time.Duration(s*1000) * time.Millisecond, nil
+	}}
+}
+
+func oneOfPresets() parser[session.Policy] {
+	return parser[session.Policy]{parse: func(raw any) (session.Policy, error) {
+		p, found := session.Preset(fmt.Sprint(raw))
+		if !found {
+			return p, valueError{"use one of " + strings.Join(session.PresetNames(), ", ") + ";", raw}
+		}
+		return p, nil
+	}}
+}
+
+// parsePolicies sets Config.Policies from a mapping of policy names to fields.
+func (l *loader) parsePolicies(raw any) (any, error) {
+	policies, ok := mapping(raw)
+	if s, isString := raw.(string); isString { // from a variable or a flag
+		if err := yaml.Unmarshal([]byte(s), &policies); err != nil {
+			return nil, fmt.Errorf("a YAML or JSON text with policies by name is needed here: %w", err)
 		}
 	} else if !ok {
-		l.problem(key, "policies by name are needed here, this is %s", describe(value))
-		return nil
+		return nil, valueError{"policies by name are needed here,", raw}
 	}
-	list := make([]session.Policy, 0, len(block))
-	for _, name := range slices.Sorted(maps.Keys(block)) {
-		if p, ok := l.policy(key, name, block[name]); ok {
-			list = append(list, p)
-		}
+	if len(policies) > session.MaxPolicies {
+		return nil, fmt.Errorf("there are at most %d policies, these are %d", session.MaxPolicies, len(policies))
 	}
-	if len(list) > session.MaxPolicies {
-		l.problem(key, "there are at most %d policies, these are %d", session.MaxPolicies, len(list))
+	for _, name := range slices.Sorted(maps.Keys(policies)) {
+		l.config.Policies = append(l.config.Policies, l.parsePolicy(name, policies[name]))
 	}
-	return list
+	return policies, nil
 }
 
-// impliedPolicies adds the policies that must be there and that no one gave: "default", and those of the protocols.
-func (l *loader) impliedPolicies() {
-	c := &l.config
-	imply := func(p session.Policy) {
-		if !slices.ContainsFunc(c.Policies, func(given session.Policy) bool { return given.Name == p.Name }) {
-			c.Policies, c.implied = append(c.Policies, p), append(c.implied, p.Name)
+// parsePolicy reports problems at the line of each field. Absent fields keep the value of the preset, or the default.
+func (l *loader) parsePolicy(name string, raw any) session.Policy {
+	p, key, before := session.DefaultPolicy(), "policies."+name, len(l.problems)
+	values, ok := mapping(raw)
+	if !ok && raw != nil {
+		l.report(key, valueError{"the fields of a policy are needed here,", raw})
+	}
+	fields := policyFields(&p)
+	if preset, given := values["preset"]; given { // first, because it overwrites all fields
+		l.report(key+".preset", setField(fields, "preset", preset))
+	}
+	for _, field := range slices.Sorted(maps.Keys(values)) {
+		if field != "preset" {
+			l.report(key+"."+field, setField(fields, field, values[field]))
 		}
-	}
-	imply(session.DefaultPolicy())
-	for _, name := range c.Protocols.policies() {
-		if preset, found := session.Preset(name); found {
-			imply(preset)
-		}
-	}
-	sortPolicies(c.Policies)
-}
-
-func sortPolicies(list []session.Policy) {
-	slices.SortFunc(list, func(a, b session.Policy) int { return cmp.Compare(a.Name, b.Name) })
-}
-
-func (l *loader) policy(block, name string, value any) (session.Policy, bool) {
-	key := block + "." + name
-	fields, ok := value.(map[string]any)
-	if !ok && value != nil {
-		l.policyProblem(key, block, "the fields of a policy are needed here, this is %s", describe(value))
-		return session.Policy{}, false
-	}
-	p := session.DefaultPolicy()
-	before := len(l.problems)
-	if preset, given := fields["preset"]; given {
-		p = l.preset(key+".preset", block, preset)
 	}
 	p.Name = name
-	for _, field := range slices.Sorted(maps.Keys(fields)) {
-		if field == "preset" {
-			continue
+	var invalid *session.Error
+	if len(l.problems) == before && errors.As(p.Validate(), &invalid) {
+		if _, isField := fields[invalid.Field]; isField {
+			key += "." + invalid.Field
 		}
-		if text := setPolicyField(&p, field, fields[field]); text != "" {
-			l.policyProblem(key+"."+field, block, "%s", text)
-		}
-	}
-	if len(l.problems) > before {
-		return p, false
-	}
-	if err := p.Validate(); err != nil {
-		var e *session.Error
-		if errors.As(err, &e) && slices.Contains(policyFields(), e.Field) {
-			l.policyProblem(key+"."+e.Field, block, "%s", e.Message)
-		} else if errors.As(err, &e) {
-			l.policyProblem(key, block, "%s", e.Message)
-		}
-		return p, false
-	}
-	return p, true
-}
-
-// preset finds the rules that a policy begins with.
-func (l *loader) preset(key, block string, value any) session.Policy {
-	name, _ := value.(string)
-	p, found := session.Preset(name)
-	if !found {
-		l.policyProblem(key, block, "use one of %s; this is %s", strings.Join(session.PresetNames(), ", "), describe(value))
+		l.report(key, invalid)
 	}
 	return p
 }
 
-// policyProblem blames the nearest place that is known: the field, its policy, or the block.
-func (l *loader) policyProblem(key, block, format string, args ...any) {
-	at := key
-	for at != block {
-		if _, known := l.sources[at]; known {
-			break
+func (l *loader) hasPolicy(name string) bool {
+	return slices.ContainsFunc(l.config.Policies, func(p session.Policy) bool { return p.Name == name })
+}
+
+// addImpliedPolicies adds the policy "default" and those of the enabled protocols, unless they are configured.
+func (l *loader) addImpliedPolicies() {
+	c := &l.config
+	imply := func(p session.Policy) {
+		if !l.hasPolicy(p.Name) {
+			c.Policies, c.implied = append(c.Policies, p), append(c.implied, p.Name)
 		}
-		cut := strings.LastIndexByte(at, '.')
-		at = at[:max(cut, len(block))]
 	}
-	l.problems = append(l.problems, Problem{Source: l.sources[at], Key: key, Text: fmt.Sprintf(format, args...)})
-}
-
-func setPolicyField(p *session.Policy, field string, value any) string {
-	switch field {
-	case "idle_timeout_s":
-		return setSeconds(&p.IdleTimeout, value)
-	case "absolute_lifetime_s":
-		return setSeconds(&p.AbsoluteLifetime, value)
-	case "touch_window_s":
-		if value == -1 {
-			p.TouchWindow = session.TouchWindowAuto
-			return ""
+	imply(session.DefaultPolicy())
+	for name, enabled := range map[string]bool{
+		session.PresetFairCom: c.Protocols.FairCom, session.PresetNetX: c.Protocols.NetX,
+		session.PresetLiveJournalShort: c.Protocols.LiveJournal, session.PresetLiveJournalLong: c.Protocols.LiveJournal,
+	} {
+		if preset, _ := session.Preset(name); enabled {
+			imply(preset)
 		}
-		return setSeconds(&p.TouchWindow, value)
-	case "inactivity_timeout_s":
-		return setSeconds(&p.InactivityTimeout, value)
-	case "no_tickle":
-		return assignBool(&p.NoTickle, value)
-	case "allow_permanent":
-		return assignBool(&p.PermanentAllowed, value)
-	case "allow_longer_idle":
-		return assignBool(&p.LongerIdleAllowed, value)
-	case "bind_address":
-		return setSwitch((*string)(&p.BindAddress), value)
-	case "attributes":
-		return assignText((*string)(&p.Attributes), value, false)
-	case "attributes_write":
-		return assignText((*string)(&p.AttributesWrite), value, false)
-	case "rotate_grace_s":
-		return setSeconds(&p.RotateGrace, value)
-	case "key_format":
-		return assignText((*string)(&p.KeyFormat), value, false)
-	case "device_bound":
-		return setSwitch((*string)(&p.DeviceBound), value)
-	case "max_sessions_per_user":
-		return setCount(&p.MaxSessionsPerUser, value)
-	case "max_sessions_per_address":
-		return setCount(&p.MaxSessionsPerAddress, value)
-	case "max_sessions":
-		return setCount(&p.MaxSessions, value)
-	case "on_limit":
-		return assignText((*string)(&p.OnLimit), value, false)
-	case "count_permanent":
-		return assignBool(&p.PermanentCounted, value)
-	case "single_session":
-		return assignBool(&p.SingleSession, value)
 	}
-	return unknownText(field, append(policyFields(), "preset"))
-}
-
-// setSwitch reads a word that may be off. YAML takes a bare off for false, and that is what people write.
-func setSwitch(field *string, value any) string {
-	if value == false {
-		value = "off"
-	}
-	return assignText(field, value, false)
-}
-
-func setCount(field *int, value any) string {
-	n, ok := value.(int)
-	if !ok {
-		return "a whole number is needed here, this is " + describe(value)
-	}
-	*field = n
-	return ""
-}
-
-// setSeconds reads a number of seconds, to the millisecond.
-func setSeconds(field *time.Duration, value any) string {
-	var seconds float64
-	switch v := value.(type) {
-	case int:
-		seconds = float64(v)
-	case float64:
-		seconds = v
-	default:
-		return "a number of seconds is needed here, this is " + describe(value)
-	}
-	if !(seconds >= 0 && seconds <= session.MaxTimeout.Seconds()) { // also refuses NaN
-		return "a number of seconds from 0 to " + strconv.FormatFloat(
-			session.MaxTimeout.Seconds(),
-			'f',
-			0,
-			64,
-		) + " is needed here, this is " + describe(
-			value,
-		)
-	}
-	*field = time.Duration(seconds*1000) * time.Millisecond
-	return ""
+	slices.SortFunc(c.Policies, func(a, b session.Policy) int { return cmp.Compare(a.Name, b.Name) })
 }

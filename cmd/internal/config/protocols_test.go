@@ -95,10 +95,10 @@ func TestRedisProtocol(t *testing.T) {
 		"dev":             {config.Input{Dev: true}, "127.0.0.1:8703"},
 		"dev, turned off": {config.Input{Dev: true, Flags: flags{"protocols.redis.listen": ""}}, ""},
 		"dev, where each node serves its own sessions": {
-			config.Input{Dev: true, Flags: flags{"user.sessionPersistence": "false"}}, "",
+			config.Input{Dev: true, Flags: flags{"storage.shared_sessions": "false"}}, "",
 		},
 		"each node serves its own sessions": {
-			config.Input{Flags: flags{"user.sessionPersistence": "false", "protocols.redis.listen": ":8703"}},
+			config.Input{Flags: flags{"storage.shared_sessions": "false", "protocols.redis.listen": ":8703"}},
 			"the Redis protocol needs sessions that all nodes serve",
 		},
 		"the API's port": {
@@ -119,7 +119,7 @@ func TestRedisProtocol(t *testing.T) {
 
 func TestApplicationValue(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]config.Size{
+	for text, want := range map[string]int{
 		"": 4 << 20, "1MiB": 1 << 20, " 1 KiB ": 1 << 10, "4097KiB": 0, "0KiB": 0, "65536": 0, "64KB": 0, "-1KiB": 0,
 	} {
 		flags := map[string]string{}
@@ -127,7 +127,7 @@ func TestApplicationValue(t *testing.T) {
 			flags["limits.application_value"] = text
 		}
 		c, err := config.Load(config.Input{Flags: flags, Hostname: func() (string, error) { return "here", nil }})
-		if got := c.Limits.ApplicationValue; (err == nil) != (want != 0) || err == nil && got != want {
+		if got := c.ApplicationValueBytes; (err == nil) != (want != 0) || err == nil && got != want {
 			t.Errorf("%q: got %d, %v; want %d", text, got, err, want)
 		}
 	}
@@ -137,7 +137,7 @@ func TestMemory_IsConfiguredOrDetected(t *testing.T) {
 	t.Parallel()
 	load := func(text string) (int64, error) {
 		c, err := config.Load(config.Input{Flags: map[string]string{"limits.memory": text}})
-		return c.Limits.MemoryBytes(), err
+		return c.Memory(), err
 	}
 	for text, want := range map[string]int64{
 		"700MiB": 700 << 20, "8GiB": 8 << 30, "255MiB": 0, "700MB": 0, "700": 0, "65537GiB": 0, "17179869185GiB": 0,

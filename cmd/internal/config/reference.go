@@ -15,24 +15,33 @@ func Reference() string {
 		if s.Default != "" {
 			value = "`" + s.Default + "`"
 		}
-		help := s.Help
+		help := s.fullHelp()
 		if s.Secret {
 			help += " Secret: file or environment only, there is no flag."
 		}
-		fmt.Fprintf(&out, "| `%s` | %s | %s | %s |\n", s.Key, s.Type(), value, help)
+		if s.Alias != "" {
+			help += " Alias: `" + s.Alias + "`."
+		}
+		fmt.Fprintf(&out, "| `%s` | %s | %s | %s |\n", s.Key, s.value.kind, value, help)
 	}
 	return out.String()
 }
 
-// link is one of Markdown, from a page in docs to the file $1.
-var link = regexp.MustCompile(`\[[^]]*\]\(([^)#]*)[^)]*\)`)
+// link is one of Markdown, from a page in docs with the text $1 to the file $2.
+var link = regexp.MustCompile(`\[([^]]*)\]\(([^)#]*)[^)]*\)`)
 
-// plainHelp is a setting's help for a terminal: no Markdown, links as the file's place, the default at the end.
+func (s Setting) fullHelp() string {
+	if s.DevDefault == "" {
+		return s.Help
+	}
+	return s.Help + " Default in `hydrastore dev`: `" + s.DevDefault + "`."
+}
+
+// plainHelp returns the help of a flag: without Markdown, with links as file paths, and with the type and the default.
 func plainHelp(s Setting) string {
-	help := strings.ReplaceAll(s.Help, "`", "")
-	help = link.ReplaceAllString(help, "docs/$1")
+	help := link.ReplaceAllString(s.fullHelp(), "$1 (docs/$2)") + " Type: " + s.value.kind + "."
 	if s.Default != "" {
 		help += " Default: " + s.Default + "."
 	}
-	return help
+	return strings.ReplaceAll(help, "`", "")
 }

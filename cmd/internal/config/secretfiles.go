@@ -22,15 +22,12 @@ func (l *loader) secretFiles() {
 		l.config.Warnings = append(l.config.Warnings, Problem{Source: source, Key: key,
 			Text: file + " holds a secret, and every user of this machine can read it: chmod o= " + file})
 	}
-	for _, s := range Settings() {
-		source, given := l.sources[s.Key]
-		path, isPath := s.field(&l.config).(*string)
-		switch {
-		case !given:
-		case s.Secret && source.File != "":
-			warn(source, s.Key, source.File)
-		case s.SecretFile && isPath:
-			warn(source, s.Key, *path)
+	for _, s := range l.settings {
+		given := l.given[s.Key]
+		if path, _ := l.parsed[s.Key].(string); s.SecretFile {
+			warn(given.source, given.name, path)
+		} else if s.Secret {
+			warn(given.source, given.name, given.source.File)
 		}
 	}
 	const adminPasswordFile = EnvPrefix + "ADMIN_PASSWORD_FILE"

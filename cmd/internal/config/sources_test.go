@@ -76,12 +76,12 @@ func TestLaterSourcesWin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Cluster.DeadAfter != time.Hour || c.Cluster.HeartbeatTimeout != 2*time.Second || c.Cluster.Name != "flag" {
+	if c.Cluster.DeadAfter != time.Hour || c.Cluster.ElectionTimeout != 2*time.Second || c.Cluster.ClusterName != "flag" {
 		t.Errorf(
 			"got %v (want 1h from the file), %v (want 2s from the environment), %q (want flag)",
 			c.Cluster.DeadAfter,
-			c.Cluster.HeartbeatTimeout,
-			c.Cluster.Name,
+			c.Cluster.ElectionTimeout,
+			c.Cluster.ClusterName,
 		)
 	}
 }

@@ -25,7 +25,7 @@ type cluster struct {
 	// policies are those that the demo user may log in under: all that the settings name, so that every protocol takes it.
 	policies []string
 	seals    bool // the nodes have a safe password
-	// ownSessions: only the node that made a session serves it (user.sessionPersistence: false).
+	// ownSessions: only the node that made a session serves it (storage.shared_sessions: false).
 	ownSessions bool
 	redis       bool   // the nodes speak the Redis protocol
 	audit       string // the first node's audit trail
@@ -53,8 +53,8 @@ func start(ctx context.Context, o Options, dir string) (*cluster, error) {
 			places:      places,
 			failed:      make(chan error, nodes),
 			policies:    demoPolicies(o.Base.Policies),
-			seals:       o.Base.Sealing.SafePassword != "",
-			ownSessions: o.Base.OwnSessions,
+			seals:       o.Base.Sealing.Password != "",
+			ownSessions: o.Base.SessionsAtNode,
 			redis:       o.Base.Protocols.RedisListen != "",
 		}
 		err = c.start(ctx, o)
@@ -107,20 +107,20 @@ func demoPolicies(policies []session.Policy) []string {
 // settings are those of the user with the places of this node.
 func (c *cluster) settings(base config.Config, i int) config.Config {
 	p := c.places[i]
-	base.Node = config.Node{Name: p.name, DataDir: p.dir, LogStore: base.Node.LogStore}
-	base.API.Listen, base.API.Advertise = p.api, p.api
-	base.API.Socket = filepath.Join(p.dir, "operator.sock")
+	base.Cluster.Name, base.Cluster.Dir, base.LocalPath = p.name, p.dir, ""
+	base.API.Listen, base.Cluster.APIAddress = p.api, p.api
+	base.Socket = filepath.Join(p.dir, "operator.sock")
 	if base.Protocols.RedisListen != "" {
 		base.Protocols.RedisListen = p.redis
 	}
-	if base.Limits.Memory == 0 { // the nodes share one process
-		base.Limits.Memory = config.Size(base.Limits.MemoryBytes() / nodes)
+	if base.MemoryBytes == 0 { // the nodes share one process
+		base.MemoryBytes = base.Memory() / nodes
 	}
-	base.API.TLS = config.CertFiles{}
+	base.API.TLSCertFile, base.API.TLSKeyFile = "", ""
 	base.API.ProxyProtocol = false // this program asks the nodes directly
 	base.API.DrainDelay = 0        // no load balancer looks
-	base.Peer = config.Peer{Listen: p.peer, Advertise: p.peer}
-	base.Gossip.Listen, base.Gossip.Advertise = p.gossip, p.gossip
+	base.Cluster.PeerListen, base.Cluster.PeerAdvertise, base.Cluster.TLS = p.peer, p.peer, nil
+	base.Cluster.GossipListen, base.Cluster.GossipAdvertise = p.gossip, p.gossip
 	switch {
 	case base.Audit.File == "":
 		base.Audit.File = filepath.Join(p.dir, "audit.log")

@@ -75,21 +75,19 @@ func Run(ctx context.Context, o Options) (err error) {
 	if printed {
 		o.AdminPassword = strings.ToLower(rand.Text())
 	}
-	if o.Base.Protocols.LiveJournal && o.Data == "" && o.Base.Sealing.SafePassword == "" &&
+	if o.Base.Protocols.LiveJournal && o.Data == "" && o.Base.Sealing.Password == "" &&
 		len(o.Base.Sealing.Previous) == 0 {
-		o.Base.Sealing = config.Sealing{
-			Credentials:  o.Base.Sealing.Credentials,
-			SafePassword: rand.Text(),
-			Params:       auth.Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1},
-		} // for challenges; nothing that it seals is kept
+		// For challenges. Nothing that is sealed with this passphrase outlives the process.
+		o.Base.Sealing.Password = rand.Text()
+		o.Base.Sealing.Params = auth.Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1}
 	}
-	if len(o.Base.Gossip.Keys) == 0 {
-		if o.Base.Gossip.Keys, err = node.ParseGossipKeys([]string{node.NewGossipKey()}); err != nil {
+	if len(o.Base.Cluster.GossipKeys) == 0 {
+		if o.Base.Cluster.GossipKeys, err = node.ParseGossipKeys([]string{node.NewGossipKey()}); err != nil {
 			return err
 		}
 	}
-	if !o.Base.Encryption.Keys.Enabled() {
-		if o.Base.Encryption.Keys, err = encryptionKeys(dir); err != nil {
+	if !o.Base.Cluster.EncryptionKeys.Enabled() {
+		if o.Base.Cluster.EncryptionKeys, err = encryptionKeys(dir); err != nil {
 			return err
 		}
 	}

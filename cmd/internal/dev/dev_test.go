@@ -31,8 +31,8 @@ func options(t *testing.T, out io.Writer) dev.Options {
 
 // unhurried is for a busy machine, and for CI's race detector: nothing here judges time.
 func unhurried(c *config.Config) {
-	c.Cluster.HeartbeatTimeout = time.Duration(testutil.Count(1, 2)) * time.Second
-	c.Limits.RequestTimeout = 20 * time.Second
+	c.Cluster.ElectionTimeout = time.Duration(testutil.Count(1, 2)) * time.Second
+	c.RequestTimeout = 20 * time.Second
 }
 
 // shortDir is a folder for Unix sockets, whose paths must be short.
@@ -76,7 +76,7 @@ func TestOnce(t *testing.T) {
 func TestOwnSessions(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "own.yaml")
-	if err := os.WriteFile(file, []byte("user: {sessionPersistence: false}\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("storage: {shared_sessions: false}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	base, err := config.Load(config.Input{File: file, Dev: true})

@@ -13,17 +13,20 @@ import (
 // certificateCollector shows when the node's certificates end. Renewed ones are in use as soon as their files are
 // there, so these are read for each scrape.
 type certificateCollector struct {
-	ends *prometheus.Desc
-	api  config.CertFiles
-	peer config.PeerTLS
+	ends  *prometheus.Desc
+	files map[string][2]string // certificate and key, by listener
 }
 
 func newCertificateCollector(c config.Config) *certificateCollector {
+	files := map[string][2]string{"api": {c.API.TLSCertFile, c.API.TLSKeyFile}, "peer": {}}
+	if peer := c.Cluster.TLS; peer != nil {
+		files["peer"] = [2]string{peer.Cert, peer.Key}
+	}
 	return &certificateCollector{
-		ends: prometheus.NewDesc("hydrastore_certificate_end_seconds",
-			"When a certificate of this node ends, in seconds since the Unix epoch; +Inf without one.", []string{"of"}, nil),
-		api:  c.API.TLS,
-		peer: c.Peer.TLS,
+		ends: prometheus.NewDesc("hydrastore_certificate_expiry_timestamp_seconds",
+			"When a certificate of this node ends, in seconds since the Unix epoch; +Inf without one.",
+			[]string{"listener"}, nil),
+		files: files,
 	}
 }
 
@@ -44,6 +47,7 @@ func (c *certificateCollector) Describe(out chan<- *prometheus.Desc) { out <- c.
 
 // Collect implements prometheus.Collector.
 func (c *certificateCollector) Collect(out chan<- prometheus.Metric) {
-	out <- prometheus.MustNewConstMetric(c.ends, prometheus.GaugeValue, endOf(c.api.CertFile, c.api.KeyFile), "api")
-	out <- prometheus.MustNewConstMetric(c.ends, prometheus.GaugeValue, endOf(c.peer.CertFile, c.peer.KeyFile), "peer")
+	for listener, f := range c.files {
+		out <- prometheus.MustNewConstMetric(c.ends, prometheus.GaugeValue, endOf(f[0], f[1]), listener)
+	}
 }

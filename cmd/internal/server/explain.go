@@ -34,10 +34,10 @@ func explainStart(c config.Config, err error) error {
 	var listening *net.OpError
 	if errors.As(err, &listening) && listening.Op == "listen" {
 		setting := "peer.listen"
-		if listening.Addr != nil && listening.Addr.String() == c.Gossip.Listen {
+		if listening.Addr != nil && listening.Addr.String() == c.Cluster.GossipListen {
 			setting = "gossip.listen"
 		}
-		address := c.Peer.Listen
+		address := c.Cluster.PeerListen
 		if listening.Addr != nil {
 			address = listening.Addr.String()
 		}
@@ -47,16 +47,16 @@ func explainStart(c config.Config, err error) error {
 		return fmt.Errorf("the audit trail cannot be written to %s (audit.file): %w", c.Audit.File, err)
 	}
 	setting := "node.data_dir"
-	if c.DataDir() != c.Node.DataDir {
-		setting = "tokenizer.path"
+	if c.LocalPath != "" {
+		setting = "storage.path"
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("this user may not write to the data folder %s (%s): %w", c.DataDir(), setting, err)
+		return fmt.Errorf("this user may not write to the data folder %s (%s): %w", c.Cluster.Dir, setting, err)
 	case errors.Is(err, syscall.ENOTDIR):
-		return fmt.Errorf("%s is no folder, so it cannot hold data; change %s: %w", c.DataDir(), setting, err)
+		return fmt.Errorf("%s is no folder, so it cannot hold data; change %s: %w", c.Cluster.Dir, setting, err)
 	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("the disk of the data folder %s (%s) is full: free some space: %w", c.DataDir(), setting, err)
+		return fmt.Errorf("the disk of the data folder %s (%s) is full: free some space: %w", c.Cluster.Dir, setting, err)
 	}
 	return err
 }

@@ -46,11 +46,11 @@ func scrapeWith(t *testing.T, home string, settings map[string]string) string {
 	}
 	flags := map[string]string{
 		"webhook.url": "http://127.0.0.1:1/", "webhook.secret_file": secret,
-		"node.data_dir": dir, "api.listen": "127.0.0.1:0", "api.drain_delay": "0s", "tokenizer.type": home,
+		"node.data_dir": dir, "api.listen": "127.0.0.1:0", "api.drain_delay": "0s", "storage.type": home,
 		"audit.file": filepath.Join(dir, "audit.log"), "protocols.netx": "true",
 		"protocols.redis.listen": "127.0.0.1:0",
 	}
-	if home == config.HomeRaft {
+	if home == config.BackendRaft {
 		flags["peer.listen"], flags["gossip.listen"] = "127.0.0.1:0", "127.0.0.1:0"
 	}
 	maps.Copy(flags, settings)
@@ -69,7 +69,7 @@ func scrapeWith(t *testing.T, home string, settings map[string]string) string {
 			t.Error(err)
 		}
 	})
-	addApplication(t, s, c.API.Socket)
+	addApplication(t, s, c.Socket)
 	scheme := "http://"
 	if settings["api.tls.cert_file"] != "" {
 		scheme = "https://"
@@ -160,8 +160,8 @@ func TestMetricsPage(t *testing.T) {
 		}
 		rows[row[1]] = row[2]
 	}
-	served, ofStore := helpOf(firstScrape(t, config.HomeRaft)), helpOf(storeScrape(t))
-	if alone := helpOf(firstScrape(t, config.HomeLocal)); !maps.Equal(alone, served) {
+	served, ofStore := helpOf(firstScrape(t, config.BackendRaft)), helpOf(storeScrape(t))
+	if alone := helpOf(firstScrape(t, config.BackendLocal)); !maps.Equal(alone, served) {
 		t.Errorf("a server with its sessions in a folder has other metrics than a node of a cluster:\n%v\n%v", alone, served)
 	}
 	for name, help := range ofStore {
@@ -185,7 +185,7 @@ func TestMetricsPage(t *testing.T) {
 // TestAlertsAndDashboardNameMetricsThatExist: an expression with a metric that no node has never tells anything.
 func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	t.Parallel()
-	scrape := firstScrape(t, config.HomeRaft)
+	scrape := firstScrape(t, config.BackendRaft)
 	for _, name := range []string{
 		"deploy/prometheus/alerts.yml", "deploy/prometheus/alerts_test.yml", "deploy/grafana/hydrastore.json",
 		"docs/monitoring.md",
@@ -228,13 +228,13 @@ func TestEachAlertHasAChapter(t *testing.T) {
 // TestSeriesBeginAtZero: an alarm on the growth of a counter misses the event with which the counter appears.
 func TestSeriesBeginAtZero(t *testing.T) {
 	t.Parallel()
-	scrape := "\n" + firstScrape(t, config.HomeRaft)
+	scrape := "\n" + firstScrape(t, config.BackendRaft)
 	for _, series := range []string{
 		`hydrastore_password_attempts_total{outcome="throttled"}`,
-		`hydrastore_logins_total{outcome="made"}`, `hydrastore_logins_total{outcome="refused"}`, `hydrastore_logins_total{outcome="failed"}`,
+		`hydrastore_logins_total{outcome="success"}`, `hydrastore_logins_total{outcome="rejected"}`, `hydrastore_logins_total{outcome="failed"}`,
 		`hydrastore_sessions_ended_total{cause="idle"}`, `hydrastore_sessions_ended_total{cause="logout"}`,
 		`hydrastore_sessions_ended_total{cause="evicted"}`, `hydrastore_sessions_ended_total{cause="reused_key"}`,
-		`hydrastore_address_mismatches_total{bind_address="strict"}`, `hydrastore_uses_total{touch="sync"}`,
+		`hydrastore_address_mismatches_total{bind_address="strict"}`, `hydrastore_touches_total{touch="sync"}`,
 		`hydrastore_authentications_total{authenticator="local",outcome="unavailable"}`,
 		`hydrastore_http_requests_total{method="POST",route="/v1/sessions",status="429"}`,
 		`hydrastore_http_requests_total{method="GET",route="/v1/session",status="503"}`,
@@ -260,16 +260,16 @@ func TestTheEndOfCertificatesIsShown(t *testing.T) {
 	api := map[string]string{"api.tls.cert_file": cert, "api.tls.key_file": key}
 	want := func(scrape, of, value string) {
 		t.Helper()
-		series := fmt.Sprintf("hydrastore_certificate_end_seconds{of=%q} %s\n", of, value)
+		series := fmt.Sprintf("hydrastore_certificate_expiry_timestamp_seconds{listener=%q} %s\n", of, value)
 		if !strings.Contains(scrape, series) {
 			t.Errorf("there is no %s", series)
 		}
 	}
-	scrape, seconds := scrapeWith(t, config.HomeRaft, api), strconv.FormatFloat(float64(end.Unix()), 'g', -1, 64)
+	scrape, seconds := scrapeWith(t, config.BackendRaft, api), strconv.FormatFloat(float64(end.Unix()), 'g', -1, 64)
 	want(scrape, "api", seconds)
 	want(scrape, "peer", "+Inf")
 	peer := map[string]string{"peer.tls.ca_file": files.CA, "peer.tls.cert_file": cert, "peer.tls.key_file": key}
-	scrape = scrapeWith(t, config.HomeRaft, peer)
+	scrape = scrapeWith(t, config.BackendRaft, peer)
 	want(scrape, "api", "+Inf")
 	want(scrape, "peer", seconds)
 }

@@ -33,13 +33,13 @@ func (s *Server) protocols(o Options) ([]protocol.Protocol, error) {
 		on = append(on, netx.New(p.NetXPath, s.node))
 	}
 	if providers := o.Config.OIDC; len(providers.Issuers) > 0 {
-		on = append(on, backchannel.New(
-			backchannel.Config{Issuers: providers.Issuers, TLS: providers.TLS, Logger: s.log}, s.node))
+		providers.Logger = s.log
+		on = append(on, backchannel.New(providers, s.node))
 	}
 	if o.Config.API.ShowsPages() {
 		shown, err := pages.New(o.Config.API.Pages, s.node)
 		if err != nil {
-			return nil, fmt.Errorf("read the pages (api.pages.folder): %w", err)
+			return nil, fmt.Errorf("read the pages (api.pages.dir): %w", err)
 		}
 		on = append(on, shown)
 	}
@@ -55,8 +55,9 @@ func (s *Server) protocols(o Options) ([]protocol.Protocol, error) {
 
 // host is what the node says of itself to FairCom's clients: nothing that the cluster's members are not told either.
 func (s *Server) host(o Options) faircom.Host {
-	h := faircom.Host{Name: o.Config.Node.Name, UUID: uuidOf(s.node.NodeID()), ServerNamePort: o.Config.Cluster.Name}
-	host, _, _ := net.SplitHostPort(o.Config.API.Advertise)
+	c := o.Config.Cluster
+	h := faircom.Host{Name: c.Name, UUID: uuidOf(s.node.NodeID()), ServerNamePort: c.ClusterName}
+	host, _, _ := net.SplitHostPort(c.APIAddress)
 	if _, err := netip.ParseAddr(host); err == nil {
 		h.Addresses = []string{host}
 	}

@@ -26,12 +26,12 @@ func (s *Server) listenRedis(ctx context.Context, o Options) (net.Listener, erro
 // newRedis makes the server of the Redis protocol. What the API is told of its surroundings is true for it, too.
 func (s *Server) newRedis(o Options, registry *prometheus.Registry) (*redis.Server, error) {
 	c := redis.DefaultConfig()
-	c.TLSCertFile, c.TLSKeyFile = o.Config.API.TLS.CertFile, o.Config.API.TLS.KeyFile
+	c.TLSCertFile, c.TLSKeyFile = o.Config.API.TLSCertFile, o.Config.API.TLSKeyFile
 	c.TrustedProxies = o.Config.API.TrustedProxies
 	c.MaxConnections = s.maxConnections(o.Config)
 	c.MaxConnectionsPerNetwork = o.Config.API.MaxConnectionsPerNetwork
 	c.DrainDelay = o.Config.API.DrainDelay
-	c.RequestTimeout = o.Config.Limits.RequestTimeout
+	c.RequestTimeout = o.Config.RequestTimeout
 	c.Logger = o.Logger.With("node", s.node.NodeID())
 	c.Registerer = registry
 	s.memory.limitRedis(&c)
@@ -44,6 +44,6 @@ func (s *Server) tellRedis(o Options, c *api.Config) {
 	if s.redisAddress == "" || err != nil {
 		return
 	}
-	c.RedisPort, c.RedisTLS = address.Port, !o.Config.API.TLS.IsZero()
-	c.OperatorHost, _, _ = net.SplitHostPort(o.Config.API.Advertise)
+	c.RedisPort, c.RedisTLS = address.Port, o.Config.API.TLSCertFile != ""
+	c.OperatorHost, _, _ = net.SplitHostPort(o.Config.Cluster.APIAddress)
 }

@@ -27,7 +27,7 @@ func TestRedisProtocol(t *testing.T) {
 		t.Fatal(err)
 	}
 	testutil.Eventually(t, "ready", func() bool { return s.Ready() == nil })
-	operator, err := client.New(client.Config{Socket: c.API.Socket})
+	operator, err := client.New(client.Config{Socket: c.Socket})
 	if err != nil {
 		t.Fatal(err)
 	}

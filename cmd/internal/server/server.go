@@ -55,9 +55,9 @@ type Server struct {
 // Start opens the API's listener, the operator socket and the node, and answers when requests are taken. The node may
 // still be waiting for its cluster then: /readyz tells. ctx bounds Start alone. When it fails nothing is left open.
 func Start(ctx context.Context, o Options) (_ *Server, err error) {
-	o.Logger = o.Logger.With("name", o.Config.Node.Name) // the rooms below add the node's id
+	o.Logger = o.Logger.With("name", o.Config.Cluster.Name) // the rooms below add the node's id
 	s := &Server{log: o.Logger, drain: o.Config.API.DrainDelay, fatal: o.Fatal}
-	s.memory = nodeMemory(o.Config.Limits.MemoryBytes())
+	s.memory = nodeMemory(o.Config.Memory())
 	for _, w := range o.Config.Warnings {
 		o.Logger.Warn(w.String())
 	}
@@ -81,11 +81,11 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		}
 	}()
 	s.address = public.Addr().String()
-	if o.Config.API.Advertise == "" {
-		o.Config.API.Advertise = s.address
+	if o.Config.Cluster.APIAddress == "" {
+		o.Config.Cluster.APIAddress = s.address
 	}
-	if o.Config.Home == config.HomeRaft {
-		if err := probe(ctx, "gossip.listen", o.Config.Gossip.Listen); err != nil {
+	if o.Config.Backend == config.BackendRaft {
+		if err := probe(ctx, "gossip.listen", o.Config.Cluster.GossipListen); err != nil {
 			return nil, err
 		}
 	}
@@ -100,7 +100,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 			_ = s.node.Shutdown(cancelled()) // err is what the operator needs
 		}
 	}()
-	operator, err := api.ListenOperator(o.Config.API.Socket)
+	operator, err := api.ListenOperator(o.Config.Socket)
 	if err != nil {
 		return nil, fmt.Errorf("open the operator socket (api.socket): %w", err)
 	}
@@ -132,37 +132,33 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.unwatch = cancel
 	s.serving.Go(func() { s.comparePolicies(watching, o.Config.GivenPolicies()) })
-	warnUnencrypted(s.log, o.Config.Encryption.Keys)
+	warnUnencrypted(s.log, o.Config.Cluster.EncryptionKeys)
 	s.log.Info("node started", "node", s.node.NodeID(), "version", o.Version, "api", s.address, "redis", s.redisAddress,
-		"peers", s.node.PeerAddress(), "data", o.Config.DataDir(), "sessions", o.Config.Home, "memory_bytes", int64(s.memory))
+		"peers", s.node.PeerAddress(), "data", o.Config.Cluster.Dir, "sessions", o.Config.Backend,
+		"memory_bytes", int64(s.memory))
 	return s, nil
 }
 
 func (s *Server) nodeConfig(o Options, registry *prometheus.Registry) (node.Config, error) {
-	c, err := nodeConfig(o.Config)
+	c := o.Config.Config
 	c.AdminPassword = o.AdminPassword
-	c.Socket = o.Config.API.Socket
 	c.Version = o.Version
 	c.Logger = o.Logger
 	c.Registerer = registry
 	c.Fatal = s.fail
 	s.memory.limitNode(&c)
+	var err error
+	c.Authenticators, err = directories(o.Config)
 	return c, err
 }
 
 func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config, error) {
-	c := api.DefaultConfig()
+	c := o.Config.API.Config
 	c.Node = s.node.NodeID()
 	c.Term = s.node.Term
-	c.TrustedProxies = o.Config.API.TrustedProxies
-	c.ProxyProtocol = o.Config.API.ProxyProtocol
-	c.CookieName = o.Config.API.CookieName
-	c.TLSCertFile, c.TLSKeyFile = o.Config.API.TLS.CertFile, o.Config.API.TLS.KeyFile
 	c.MaxConnections = s.maxConnections(o.Config)
-	c.MaxConnectionsPerNetwork = o.Config.API.MaxConnectionsPerNetwork
-	c.DrainDelay = o.Config.API.DrainDelay
-	c.MaxBodyBytes = api.BodyBytes(o.Config.Limits.Attributes())
-	c.WriteTimeout = max(c.WriteTimeout, 2*o.Config.Limits.RequestTimeout)
+	c.MaxBodyBytes = api.BodyBytes(o.Config.Attributes)
+	c.WriteTimeout = max(c.WriteTimeout, 2*o.Config.RequestTimeout)
 	c.Logger = o.Logger
 	if !o.Config.Log.Requests {
 		c.AccessLevel = slog.LevelDebug

@@ -56,7 +56,7 @@ func settingsIn(t *testing.T, dir string, more map[string]string) config.Config 
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Gossip.Keys = [][]byte{[]byte("the key of tests")} // for those that start a second node
+	c.Cluster.GossipKeys = [][]byte{[]byte("the key of tests")} // for those that start a second node
 	return c
 }
 
@@ -140,7 +140,7 @@ func TestOneNodeServesAndStops(t *testing.T) {
 		!strings.Contains(answer["text"].(string), "hydrastore_") {
 		t.Error("/metrics lacks the process's or the node's figures")
 	}
-	socket, err := os.Stat(filepath.Join(c.Node.DataDir, "operator.sock"))
+	socket, err := os.Stat(filepath.Join(c.Cluster.Dir, "operator.sock"))
 	if err != nil || socket.Mode().Perm() != 0o600 {
 		t.Errorf("the operator socket: got %v, %v; want mode 0600", socket.Mode(), err)
 	}
@@ -224,9 +224,9 @@ func TestRunEndsWhenTheNodeCannotGoOn(t *testing.T) {
 	first, second := c, settings(t)
 	second.Cluster.BootstrapExpect = 2
 	free := freeAddresses(t, 3)
-	first.Peer.Listen, first.Peer.Advertise = free[0], free[0]
-	second.Peer.Listen, second.Peer.Advertise = free[1], free[1]
-	first.Gossip.Listen, first.Gossip.Advertise = free[2], free[2]
+	first.Cluster.PeerListen, first.Cluster.PeerAdvertise = free[0], free[0]
+	second.Cluster.PeerListen, second.Cluster.PeerAdvertise = free[1], free[1]
+	first.Cluster.GossipListen, first.Cluster.GossipAdvertise = free[2], free[2]
 	first.Cluster.Join, second.Cluster.Join = free[:2], free[:2]
 	told := make(chan error, 1)
 	ended := make(chan error, 1)
@@ -290,11 +290,11 @@ func TestMistakesAtTheStart(t *testing.T) {
 			[]string{address + " is in use", "api.listen"},
 		},
 		"busy peer port": {
-			func(c *config.Config) { c.Peer.Listen, c.Peer.Advertise = address, address },
+			func(c *config.Config) { c.Cluster.PeerListen, c.Cluster.PeerAdvertise = address, address },
 			[]string{address + " is in use", "peer.listen"},
 		},
 		"busy gossip port": {
-			func(c *config.Config) { c.Gossip.Listen, c.Gossip.Advertise = address, address },
+			func(c *config.Config) { c.Cluster.GossipListen, c.Cluster.GossipAdvertise = address, address },
 			[]string{address + " is in use", "gossip.listen"},
 		},
 		"not our address": {
@@ -302,14 +302,14 @@ func TestMistakesAtTheStart(t *testing.T) {
 			[]string{"192.0.2.1:8700 is no address of this machine", "api.listen"},
 		},
 		"audit file in no folder": {
-			func(c *config.Config) { c.Audit.File = filepath.Join(c.Node.DataDir, "no", "audit.log") },
+			func(c *config.Config) { c.Audit.File = filepath.Join(c.Cluster.Dir, "no", "audit.log") },
 			[]string{"audit.file", "no such file"},
 		},
 		"folder that cannot be": {
-			func(c *config.Config) { c.Node.DataDir = filepath.Join(os.DevNull, "x") },
+			func(c *config.Config) { c.Cluster.Dir = filepath.Join(os.DevNull, "x") },
 			[]string{os.DevNull, "change node.data_dir"},
 		},
-		"socket path is a file": {func(c *config.Config) { c.API.Socket = os.DevNull }, []string{"api.socket"}},
+		"socket path is a file": {func(c *config.Config) { c.Socket = os.DevNull }, []string{"api.socket"}},
 	}
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -330,7 +330,7 @@ func TestMistakesAtTheStart(t *testing.T) {
 			}
 			// Nothing is left open: the same folder can be used at once.
 			again := settings(t)
-			again.Node.DataDir = c.Node.DataDir
+			again.Cluster.Dir = c.Cluster.Dir
 			if name == "folder that cannot be" {
 				return
 			}

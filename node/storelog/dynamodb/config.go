@@ -109,7 +109,7 @@ func (c Config) client(ctx context.Context, clock *clock) (client *dynamodb.Clie
 		return nil, nil, fmt.Errorf("read AWS settings: %w", err)
 	}
 	if loaded.Region == "" {
-		return nil, nil, errors.New("read AWS settings: the region is not set: set tokenizer.aws_region_name, or AWS_REGION")
+		return nil, nil, errors.New("read AWS settings: the region is not set: set storage.aws_region_name, or AWS_REGION")
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:forcetypeassert // says net/http
 	if built, ok := loaded.HTTPClient.(*awshttp.BuildableClient); ok {

@@ -79,7 +79,7 @@ func rightKey(t *types.TableDescription) error {
 		}
 	}
 	return fmt.Errorf(
-		"it has another key: the only one must be a partition key named %s of type string; give tokenizer.table another name",
+		"it has another key: the only one must be a partition key named %s of type string; give storage.table another name",
 		keyAttribute,
 	)
 }

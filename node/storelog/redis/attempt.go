@@ -120,7 +120,7 @@ func judge(err error) *attempt.Fault {
 		return f
 	case errors.As(err, &lag):
 		unavailable.Message = fmt.Sprintf(
-			"only %d of the %d replicas that tokenizer.wait_replicas asks for have what is in Redis: "+
+			"only %d of the %d replicas that storage.wait_replicas asks for have what is in Redis: "+
 				"the others are not connected, or do not keep up",
 			lag.have,
 			lag.want,

@@ -88,14 +88,14 @@ func (c Config) withDefaults() Config {
 // warn tells operators at each start what they have chosen.
 func (c Config) warn() {
 	if c.WaitReplicas == 0 && (c.Sentinel.Master != "" || len(c.Cluster) > 0) {
-		c.Logger.Warn("a failover of Redis can undo log-ins and log-outs that were acknowledged: set tokenizer.wait_replicas")
+		c.Logger.Warn("a failover of Redis can undo log-ins and log-outs that were acknowledged: set storage.wait_replicas")
 	}
 	switch {
 	case c.TLS == nil && !c.isLocal():
-		c.Logger.Warn("sessions travel to Redis in the clear: set tokenizer.options.ssl, unless the network is closed")
+		c.Logger.Warn("sessions travel to Redis in the clear: set storage.options.ssl, unless the network is closed")
 	case c.TLS != nil && c.TLS.InsecureSkipVerify:
 		c.Logger.Warn(
-			"Redis's certificate is NOT VERIFIED (tokenizer.options.ssl_verify: false): whoever is on the way can read and " +
+			"Redis's certificate is NOT VERIFIED (storage.options.ssl_verify: false): whoever is on the way can read and " +
 				"change every session",
 		)
 	}

@@ -84,7 +84,7 @@ func TestWaitReplicas(t *testing.T) {
 	wantCode(t, "ready", s.Ready(), session.CodeUnavailable)
 	if text := s.Ready().Error(); !strings.Contains(
 		text,
-		"only 0 of the 1 replicas that tokenizer.wait_replicas asks for",
+		"only 0 of the 1 replicas that storage.wait_replicas asks for",
 	) {
 		t.Errorf("not ready: %s", text)
 	}
@@ -152,7 +152,7 @@ func TestTooFewReplicas(t *testing.T) {
 	s := open(t, c)
 	testutil.Eventually(t, "the reason", func() bool {
 		err := s.Ready()
-		return err != nil && strings.Contains(err.Error(), "only 1 of the 2 replicas that tokenizer.wait_replicas asks for")
+		return err != nil && strings.Contains(err.Error(), "only 1 of the 2 replicas that storage.wait_replicas asks for")
 	})
 	_, err := s.Put(t.Context(), "ada", []byte("one"), "")
 	wantCode(t, "put", err, session.CodeOutcomeUnknown)

@@ -122,7 +122,7 @@ func TestFailoverIsWarnedOf(t *testing.T) {
 		log := &lines{}
 		c.Logger = log.logger()
 		open(t, c)
-		if got, want := strings.Contains(log.String(), "tokenizer.wait_replicas"), what == "Sentinels" ||
+		if got, want := strings.Contains(log.String(), "storage.wait_replicas"), what == "Sentinels" ||
 			what == "a cluster"; got != want {
 			t.Errorf("%s: warned %v, want %v: %s", what, got, want, log)
 		}

@@ -15,18 +15,18 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// seedFile is the seed's block for local tokens, as it stands there but for the folder.
-const seedFile = `tokenizer:
+// queryCommanderFile is QueryCommander's example for local tokens, without the directory.
+const queryCommanderFile = `tokenizer:
   type: local
   timeout: 20 # minutes
   safe_password: abc123456abcdef
   path: `
 
-// localSettings are what the seed's words alone give, on a free port and in a folder of the test.
+// localSettings are what that example gives, on a free port and in a folder of the test.
 func localSettings(t *testing.T, dir string) config.Config {
 	t.Helper()
 	file := filepath.Join(dir, "settings.yml")
-	if err := os.WriteFile(file, []byte(seedFile+filepath.Join(dir, "tokens")+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(queryCommanderFile+filepath.Join(dir, "tokens")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	c, err := config.Load(config.Input{File: file, Flags: map[string]string{
@@ -88,13 +88,13 @@ func bearer(t *testing.T, method, url, key string) (int, string) {
 	return response.StatusCode, text.String()
 }
 
-// TestSessionsInAFolder: the seed's settings start a server that keeps its sessions over restarts, without peers.
+// TestSessionsInAFolder: QueryCommander's settings start a server that keeps its sessions over restarts, without peers.
 func TestSessionsInAFolder(t *testing.T) {
 	t.Parallel()
 	c := localSettings(t, folder(t))
 	c.Audit.File = filepath.Join(t.TempDir(), "audit.log")
-	if c.Home != config.HomeLocal || len(c.GivenPolicies()) != 1 || c.GivenPolicies()[0].IdleTimeout != 20*time.Minute {
-		t.Fatalf("home %q, policies %+v", c.Home, c.GivenPolicies())
+	if c.Backend != config.BackendLocal || len(c.GivenPolicies()) != 1 || c.GivenPolicies()[0].IdleTimeout != 20*time.Minute {
+		t.Fatalf("home %q, policies %+v", c.Backend, c.GivenPolicies())
 	}
 	s := startLocal(t, c)
 	base := "http://" + s.Address()
@@ -113,7 +113,7 @@ func TestSessionsInAFolder(t *testing.T) {
 	}
 	if _, text := do(t, "GET", base+"/metrics", ""); !strings.Contains(
 		text["text"].(string),
-		`hydrastore_password_attempts_total{outcome="right"} 1`,
+		`hydrastore_password_attempts_total{outcome="success"} 1`,
 	) {
 		t.Errorf("metrics: %v", text)
 	}
@@ -147,47 +147,18 @@ func TestSessionsInAFolder(t *testing.T) {
 	}
 }
 
-// TestAFolderOfAnEarlierBuild is refused, with what to do, and stays as it is.
-func TestAFolderOfAnEarlierBuild(t *testing.T) {
-	t.Parallel()
-	for name, at := range map[string]string{"given": "tokens", "the default": filepath.Join("tokens", "sessions")} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := localSettings(t, folder(t))
-			former := filepath.Join(filepath.Dir(c.DataDir()), at, "sessions.db")
-			if err := os.MkdirAll(filepath.Dir(former), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(former, []byte("sessions"), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			_, err := server.Start(
-				t.Context(),
-				server.Options{Config: c, Logger: slog.New(slog.DiscardHandler), Fatal: fatal(t)},
-			)
-			if err == nil || !strings.Contains(err.Error(), former+" holds sessions of an earlier build") {
-				t.Errorf("got %v", err)
-			}
-			left, err := os.ReadDir(c.DataDir())
-			if text, failed := os.ReadFile(former); err != nil || failed != nil || string(text) != "sessions" || len(left) != 1 {
-				t.Errorf("the folder has changed: %v, %v %v, %q", left, err, failed, text)
-			}
-		})
-	}
-}
-
 // TestSealCredentials: the setting reaches a node and a server before a store.
 func TestSealCredentials(t *testing.T) {
 	t.Parallel()
 	inCluster := settingsIn(t, folder(t), map[string]string{"tokenizer.timeout": "20"})
-	own := settingsIn(t, folder(t), map[string]string{"tokenizer.timeout": "20", "user.sessionPersistence": "false"})
+	own := settingsIn(t, folder(t), map[string]string{"tokenizer.timeout": "20", "storage.shared_sessions": "false"})
 	for name, c := range map[string]config.Config{"raft": inCluster, "local": localSettings(t, folder(t)),
 		"a node's own": own} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c.Sealing.SafePassword = ""
+			c.Sealing.Password = ""
 			for _, seal := range []bool{true, false} {
-				c.Sealing.Credentials = seal
+				c.Sealing.PlainCredentials = !seal
 				s := startLocal(t, c)
 				status, answer := do(
 					t,
@@ -210,7 +181,7 @@ func TestAnotherSafePassword(t *testing.T) {
 	t.Parallel()
 	c := localSettings(t, folder(t))
 	stop(t, startLocal(t, c))
-	c.Sealing.SafePassword = "quite another one"
+	c.Sealing.Password = "quite another one"
 	failed := make(chan error, 1)
 	s, err := server.Start(
 		t.Context(),
@@ -219,7 +190,7 @@ func TestAnotherSafePassword(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := <-failed; !strings.Contains(err.Error(), "tokenizer.safe_password is not the one") {
+	if err := <-failed; !strings.Contains(err.Error(), "encryption.passphrase is not the one") {
 		t.Errorf("got %v", err)
 	}
 	stop(t, s)

@@ -100,7 +100,7 @@ func TestRefusals(t *testing.T) {
 		{
 			name: "attributes too long",
 			yaml: "limits: {attribute_kib: 65}",
-			want: []string{"limits.attribute_kib: must be from 4 to 64"},
+			want: []string{"limits.attribute_kib: a number from 4 to 64"},
 		},
 		{
 			name: "one attribute longer than all",
@@ -201,16 +201,6 @@ func TestRefusals(t *testing.T) {
 			yaml: "cluster: {join: ['n1:8701'], bootstrap_expect: 0}",
 			want: []string{"gossip.keys: a node that joins a cluster needs the cluster's key: copy the file"},
 		},
-		{
-			name: "gone setting",
-			yaml: "peer:\n  insecure_peers: false",
-			want: []string{":2: peer.insecure_peers: this setting is gone", "remove it", "hydrastore cluster key"},
-		},
-		{
-			name:    "gone variable",
-			environ: []string{"HYDRASTORE_PEER_INSECURE_PEERS=true"},
-			want:    []string{"HYDRASTORE_PEER_INSECURE_PEERS: this setting is gone"},
-		},
 		{name: "half a certificate", yaml: "api: {tls: {cert_file: x}}", want: []string{"api.tls needs both"}},
 		{
 			name: "missing certificate",
@@ -241,8 +231,8 @@ func TestRefusals(t *testing.T) {
 		},
 		{
 			name: "folder of sessions is a file",
-			yaml: "tokenizer: {type: local, path: " + file("plain too", "") + "}",
-			want: []string{"tokenizer.path: ", "is not a folder"},
+			yaml: "storage: {type: local, path: " + file("plain too", "") + "}",
+			want: []string{"storage.path: ", "is not a folder"},
 		},
 		{
 			name: "log store",
@@ -272,72 +262,72 @@ func TestRefusals(t *testing.T) {
 		},
 		{
 			name: "safe password of the example",
-			yaml: "tokenizer: {safe_password: default_password}",
-			want: []string{":1: tokenizer.safe_password: the empty one and the one of the example are refused"},
+			yaml: "encryption: {passphrase: default_password}",
+			want: []string{":1: encryption.passphrase: the empty one and the one of the example are refused"},
 		},
 		{
 			name: "empty safe password",
-			yaml: "tokenizer: {safe_password: ''}",
-			want: []string{"tokenizer.safe_password: the empty one"},
+			yaml: "encryption: {passphrase: ''}",
+			want: []string{"encryption.passphrase: the empty one"},
 		},
 		{
 			name:    "short safe password",
-			environ: []string{"HYDRASTORE_TOKENIZER_SAFE_PASSWORD=short"},
-			want:    []string{"HYDRASTORE_TOKENIZER_SAFE_PASSWORD: tokenizer.safe_password: has at least 12 bytes, this has 5"},
+			environ: []string{"HYDRASTORE_ENCRYPTION_PASSPHRASE=short"},
+			want:    []string{"HYDRASTORE_ENCRYPTION_PASSPHRASE: encryption.passphrase: has at least 12 bytes, this has 5"},
 		},
 		{
 			name: "safe password of another kind",
-			yaml: "tokenizer: {safe_password: [hidden-word]}",
-			want: []string{"tokenizer.safe_password: a text is needed here: put it in quotes"},
+			yaml: "encryption: {passphrase: [hidden-word]}",
+			want: []string{"encryption.passphrase: a text is needed here: put it in quotes"},
 		},
 		{
 			name: "earlier safe password of the example",
-			yaml: "tokenizer: {safe_password_previous: [default_password]}",
-			want: []string{"tokenizer.safe_password_previous: the empty one"},
+			yaml: "encryption: {previous_passphrases: [default_password]}",
+			want: []string{"encryption.previous_passphrases: the empty one"},
 		},
 		{
 			name: "tokenizer nonsense",
-			yaml: "tokenizer: {type: paper}",
-			want: []string{`tokenizer.type: use raft or local or redis or dynamodb, this is "paper"`},
+			yaml: "storage: {type: paper}",
+			want: []string{`storage.type: use raft or local or redis or dynamodb, this is "paper"`},
 		},
 		{
 			name: "tokenizer path",
-			yaml: "tokenizer: {path: /tmp}",
-			want: []string{":1: tokenizer.path: has no effect while tokenizer.type is raft"},
+			yaml: "storage: {path: /tmp}",
+			want: []string{":1: storage.path: has no effect while storage.type is raft"},
 		},
 		{
 			name: "several local nodes",
-			yaml: "tokenizer: {type: local}\ncluster: {bootstrap_expect: 3, join: ['a:1', 'b:1']}",
+			yaml: "storage: {type: local}\ncluster: {bootstrap_expect: 3, join: ['a:1', 'b:1']}",
 			want: []string{
-				":2: cluster.bootstrap_expect: tokenizer.type local is for one server",
-				"cluster.join: tokenizer.type local is for one server",
+				":2: cluster.bootstrap_expect: storage.type local is for one server",
+				"cluster.join: storage.type local is for one server",
 			},
 		},
 		{
 			name: "peers without a cluster",
-			yaml: "tokenizer: {type: redis}\npeer: {listen: 'a:1'}",
-			want: []string{":2: peer.listen: has no effect while tokenizer.type is redis"},
+			yaml: "storage: {type: redis}\npeer: {listen: 'a:1'}",
+			want: []string{":2: peer.listen: has no effect while storage.type is redis"},
 		},
 		{
 			name: "peers of a local node",
-			yaml: "tokenizer: {type: local}\ngossip: {keys: [x]}",
-			want: []string{":2: gossip.keys: has no effect while tokenizer.type is local"},
+			yaml: "storage: {type: local}\ngossip: {keys: [x]}",
+			want: []string{":2: gossip.keys: has no effect while storage.type is local"},
 		},
 		{
 			name: "tokenizer timeout",
 			yaml: "tokenizer: {timeout: 0}",
 			want: []string{":1: tokenizer.timeout: a number above 0"},
 		},
-		{name: "seed timers", yaml: "user: {sessionDuration: 99999999999}\nuserdata: {maxsessionkeyage: -1}", want: []string{
+		{name: "compat timers", yaml: "user: {sessionDuration: 99999999999}\nuserdata: {maxsessionkeyage: -1}", want: []string{
 			":1: user.sessionDuration: gives the policy netx a value that cannot be: must be between",
 			":2: userdata.maxsessionkeyage: gives the policy flowtraq"}},
 		{
-			name: "seed word misspelt",
+			name: "compat word misspelt",
 			yaml: "user: {sesionDuration: 30}",
 			want: []string{"did you mean user.sessionDuration?"},
 		},
 		{
-			name: "seed word unknown",
+			name: "compat word unknown",
 			yaml: "jsonActionApiDefaults: {defaultCommit: x}",
 			want: []string{"jsonActionApiDefaults.defaultCommit: there is no such setting"},
 		},
@@ -355,7 +345,7 @@ func TestRefusals(t *testing.T) {
 		{
 			name: "negative for a protocol",
 			yaml: "jsonActionApiDefaults: {idleCursorTimeoutSeconds: -1}",
-			want: []string{"a number that is not negative"},
+			want: []string{"a number from 0 to"},
 		},
 		{
 			name: "long names",
@@ -363,7 +353,7 @@ func TestRefusals(t *testing.T) {
 			want: []string{":1: livejournal.maxUserName: a number from 1 to 128"},
 		},
 		{
-			name: "seed minutes",
+			name: "compat minutes",
 			yaml: "user: {sessionDuration: 30m}",
 			want: []string{":1: user.sessionDuration: a whole number is needed here"},
 		},

@@ -1,0 +1,75 @@
+package config
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// EnvPrefix is the prefix of Hydrastore's environment variables.
+const EnvPrefix = "HYDRASTORE_"
+
+// Setting is the declaration of one setting. To add a setting, add one to a group that loader.declare lists.
+type Setting struct {
+	Key        string // as in the file: section.name
+	Alias      string // the key in a compatible system, also valid in the file, the environment and flags
+	Default    string // as the operator would write it; "" = none, or derived as Help describes
+	DevDefault string // replaces Default in `hydrastore dev`
+	Help       string // Markdown: meaning, unit and cost
+
+	Secret     bool // has no flag, so that it stays out of the process list, and never appears in an error
+	SecretFile bool // is the path of a file that should not be world-readable
+
+	value    binding         // type, range and target
+	backends []string        // the storage backends that it applies to; nil = all
+	requires string          // a setting without which it has no effect
+	excludes string          // a setting that it replaces
+	policy   *session.Policy // the preset that its target belongs to; setting it creates that policy
+}
+
+// Settings returns all settings, in the order of the reference.
+func Settings() []Setting { return newLoader(Input{}).settings }
+
+func (l *loader) declare() []Setting {
+	return slices.Concat(
+		l.nodeSettings(), l.storageSettings(), l.encryptionSettings(), l.apiSettings(), l.clusterSettings(),
+		l.authenticatorSettings(), l.throttleSettings(), l.limitSettings(), l.outputSettings(), l.protocolSettings(),
+		l.compatSettings(),
+	)
+}
+
+// onlyFor restricts settings to the given storage backends.
+func onlyFor(backends []string, settings []Setting) []Setting {
+	for i := range settings {
+		settings[i].backends = backends
+	}
+	return settings
+}
+
+// Env returns the name of the setting's environment variable.
+func (s Setting) Env() string { return envName(s.Key) }
+
+// Flag returns the name of the setting's flag without the dashes, or "" for a secret.
+func (s Setting) Flag() string {
+	if s.Secret {
+		return ""
+	}
+	return flagName(s.Key)
+}
+
+// names returns the key, followed by the alias if there is one.
+func (s Setting) names() []string {
+	if s.Alias == "" {
+		return []string{s.Key}
+	}
+	return []string{s.Key, s.Alias}
+}
+
+func envName(key string) string {
+	return EnvPrefix + strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
+}
+
+func flagName(key string) string {
+	return strings.ToLower(strings.NewReplacer(".", "-", "_", "-").Replace(key))
+}

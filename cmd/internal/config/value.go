@@ -1,0 +1,334 @@
+package config
+
+import (
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A parser converts and validates a raw value: a decoded YAML node, or the string of a variable or flag.
+type parser[T any] struct {
+	kind  string // the type and range, as the reference shows them
+	parse func(raw any) (T, error)
+}
+
+// A binding is a parser together with its target. set also returns the parsed value.
+type binding struct {
+	kind string
+	set  func(raw any) (any, error)
+}
+
+// check returns a parser that also rejects the values that validate rejects.
+func (p parser[T]) check(validate func(T) error) parser[T] {
+	return convert(p, func(v T) (T, error) { return v, validate(v) })
+}
+
+// apply binds the parser to a function that stores the value or rejects it.
+func (p parser[T]) apply(store func(T) error) binding {
+	return binding{p.kind, func(raw any) (any, error) {
+		v, err := p.parse(raw)
+		if err != nil {
+			return v, err
+		}
+		return v, store(v)
+	}}
+}
+
+// into binds the parser to a variable.
+func (p parser[T]) into(target *T) binding {
+	return p.apply(func(v T) error { *target = v; return nil })
+}
+
+// convert returns a parser that passes the result of p through f.
+func convert[T, U any](p parser[T], f func(T) (U, error)) parser[U] {
+	return parser[U]{p.kind, func(raw any) (zero U, _ error) {
+		v, err := p.parse(raw)
+		if err != nil {
+			return zero, err
+		}
+		return f(v)
+	}}
+}
+
+// valueError reports a value of the wrong type or out of range. The loader leaves got out if the setting is a secret.
+type valueError struct {
+	want string // ends with the punctuation that precedes the value
+	got  any
+}
+
+func (e valueError) Error() string { return e.want + " this is " + describe(e.got) }
+
+func text() parser[string] {
+	return parser[string]{"string", func(raw any) (string, error) {
+		switch v := raw.(type) {
+		case string:
+			return strings.TrimSpace(v), nil
+		case int:
+			return strconv.Itoa(v), nil
+		}
+		return "", valueError{"a text is needed here,", raw}
+	}}
+}
+
+// optional calls f only for a non-empty string, so that an empty variable or flag unsets a setting of the file.
+func optional(f func(string) error) func(string) error {
+	return func(s string) error {
+		if s == "" {
+			return nil
+		}
+		return f(s)
+	}
+}
+
+func oneOf(allowed ...string) parser[string] {
+	p := text().check(func(s string) error {
+		if slices.Contains(allowed, s) {
+			return nil
+		}
+		return valueError{"use " + strings.Join(allowed, " or ") + ",", s}
+	})
+	p.kind = "`" + strings.Join(allowed, "`, `") + "`"
+	return p
+}
+
+const kindBoolean = "boolean"
+
+func boolean() parser[bool] {
+	return parser[bool]{kindBoolean, func(raw any) (bool, error) {
+		s := strings.ToLower(strings.TrimSpace(fmt.Sprint(raw)))
+		if s != "true" && s != "false" {
+			return false, valueError{"true or false is needed here,", raw}
+		}
+		return s == "true", nil
+	}}
+}
+
+// negated binds a boolean to a variable with the opposite meaning.
+func negated(target *bool) binding {
+	return boolean().apply(func(v bool) error { *target = !v; return nil })
+}
+
+func integer() parser[int] {
+	return parser[int]{"integer", func(raw any) (int, error) {
+		s, _ := text().parse(raw)
+		n, err := strconv.Atoi(s)
+		if err != nil {
+			return 0, valueError{"a whole number is needed here,", raw}
+		}
+		return n, nil
+	}}
+}
+
+// number accepts an integer from lo to hi, inclusive.
+func number(lo, hi int) parser[int] { return between(integer(), "a number", lo, hi, strconv.Itoa) }
+
+// scaled binds an integer to a variable with a smaller unit: it stores n × unit.
+func scaled[T ~int | ~int64 | ~uint32](p parser[int], unit T, target *T) binding {
+	return p.apply(func(n int) error { *target = T(n) * unit; return nil })
+}
+
+func anyDuration() parser[time.Duration] {
+	return parser[time.Duration]{"duration", func(raw any) (time.Duration, error) {
+		s, _ := raw.(string)
+		d, err := time.ParseDuration(strings.TrimSpace(s))
+		if err != nil {
+			return 0, valueError{"a duration with its unit is needed here, such as 500ms, 5s or 72h;", raw}
+		}
+		return d, nil
+	}}
+}
+
+// duration accepts a duration from lo to hi, inclusive.
+func duration(lo, hi time.Duration) parser[time.Duration] {
+	return between(anyDuration(), "a duration", lo, hi, time.Duration.String)
+}
+
+// size accepts a Size from lo to hi, inclusive, and returns bytes.
+func size[T int | int64](lo, hi T) parser[T] {
+	p := parser[T]{"size", func(raw any) (T, error) {
+		var s Size
+		if err := s.Set(fmt.Sprint(raw)); err != nil {
+			return 0, valueError{err.Error() + ";", raw}
+		}
+		return T(s), nil
+	}}
+	return between(p, "a size", lo, hi, func(n T) string { return new(Size(n)).String() })
+}
+
+func between[T ~int | ~int64](p parser[T], noun string, lo, hi T, format func(T) string) parser[T] {
+	bounds := format(lo) + " to " + format(hi)
+	p.kind += ", " + bounds
+	return p.check(func(v T) error {
+		if v < lo || v > hi {
+			return fmt.Errorf("%s from %s is needed here, this is %s", noun, bounds, format(v))
+		}
+		return nil
+	})
+}
+
+// orZero also accepts 0, with or without a unit.
+func orZero[T ~int64](p parser[T]) parser[T] {
+	return parser[T]{p.kind + ", or 0", func(raw any) (T, error) {
+		if d, err := time.ParseDuration(strings.TrimSpace(fmt.Sprint(raw))); err == nil && d == 0 {
+			return 0, nil
+		}
+		return p.parse(raw)
+	}}
+}
+
+// list accepts a YAML list of strings, or one string with comma-separated items. It drops empty items.
+func list() parser[[]string] {
+	return parser[[]string]{"list", func(raw any) (items []string, _ error) {
+		switch v := raw.(type) {
+		case string:
+			items = strings.Split(v, ",")
+		case []any:
+			for _, item := range v {
+				s, ok := item.(string)
+				if !ok {
+					return nil, valueError{"every item must be a text,", item}
+				}
+				items = append(items, s)
+			}
+		default:
+			return nil, valueError{"a list is needed here,", raw}
+		}
+		for i := range items {
+			items[i] = strings.TrimSpace(items[i])
+		}
+		return slices.DeleteFunc(items, func(s string) bool { return s == "" }), nil
+	}}
+}
+
+// listOf accepts a list and converts each item.
+func listOf[T any](item func(string) (T, error)) parser[[]T] {
+	return convert(list(), func(items []string) (all []T, _ error) {
+		for _, s := range items {
+			v, err := item(s)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, v)
+		}
+		return all, nil
+	})
+}
+
+// maxItems rejects a list with more than n items.
+func maxItems(n int) func([]string) error {
+	return func(items []string) error {
+		if len(items) > n {
+			return fmt.Errorf("at most %d, these are %d", n, len(items))
+		}
+		return nil
+	}
+}
+
+// file binds a path to a function that receives the file's content. The file may have at most limit bytes.
+func file(limit int64, store func(content string) error) binding {
+	return text().apply(optional(func(path string) error {
+		content, err := readBounded(path, limit)
+		if err == nil {
+			err = store(string(content))
+		}
+		if err != nil {
+			return fmt.Errorf("%s %w", path, err)
+		}
+		return nil
+	}))
+}
+
+// caFile binds the path of a PEM file to a pool of CA certificates.
+func caFile(target **x509.CertPool) binding {
+	return text().apply(optional(func(path string) (err error) {
+		*target, err = readCAs(path)
+		return err
+	}))
+}
+
+func readCAs(path string) (*x509.CertPool, error) {
+	pem, err := readBounded(path, MaxFileBytes)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s holds no PEM certificate", path)
+	}
+	return pool, nil
+}
+
+func checkListenAddress(address string) error {
+	host, port, err := net.SplitHostPort(address)
+	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || strings.ContainsAny(host, " /") {
+		return valueError{"host:port is needed here, such as 127.0.0.1:8700 or :8700 for all addresses;", address}
+	}
+	return nil
+}
+
+// checkDialAddress accepts an address that another machine can connect to.
+func checkDialAddress(address string) error {
+	host, port, _ := net.SplitHostPort(address)
+	if checkListenAddress(address) != nil || isUnspecified(host) || strings.Trim(port, "0") == "" {
+		return valueError{"the host:port that others dial is needed here, such as node1.example:8701;", address}
+	}
+	return nil
+}
+
+func dialAddresses() parser[[]string] {
+	return listOf(func(s string) (string, error) { return s, checkDialAddress(s) })
+}
+
+// isUnspecified reports whether host means all addresses of the machine.
+func isUnspecified(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return host == "" || err == nil && ip.IsUnspecified()
+}
+
+// parseNetwork accepts a CIDR prefix or a single address.
+func parseNetwork(s string) (netip.Prefix, error) {
+	if ip, err := netip.ParseAddr(s); err == nil {
+		return netip.PrefixFrom(ip, ip.BitLen()), nil
+	}
+	prefix, err := netip.ParsePrefix(s)
+	if err != nil {
+		return prefix, valueError{"an address or a network is needed here, such as 10.0.0.5 or 10.0.0.0/8;", s}
+	}
+	return prefix.Masked(), nil
+}
+
+// mapping returns a YAML mapping with its keys as strings.
+func mapping(raw any) (map[string]any, bool) {
+	m, ok := raw.(map[string]any)
+	if mixed, isMixed := raw.(map[any]any); isMixed {
+		m, ok = map[string]any{}, true
+		for key, v := range mixed {
+			m[fmt.Sprint(key)] = v
+		}
+	}
+	return m, ok
+}
+
+// describe shows a value of the wrong kind, briefly.
+func describe(value any) string {
+	switch v := value.(type) {
+	case string:
+		const most = 60
+		if len(v) > most {
+			v = v[:most] + "…"
+		}
+		return strconv.Quote(v)
+	case map[string]any, map[any]any:
+		return "a section"
+	case []any:
+		return "a list"
+	case nil:
+		return "nothing"
+	}
+	return fmt.Sprint(value)
+}
