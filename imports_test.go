@@ -25,7 +25,7 @@ func arrows() map[string][]string {
 		"keyspace":   {},
 		"fsm":        {"keyspace", "session"},
 		"fsm/backup": {"internal/encryption", "fsm", "keyspace", "session"},
-		"cluster":    {"internal/connlimit", "internal/encryption", "internal/socket"},
+		"cluster":    {"internal/tlsreload", "internal/connlimit", "internal/encryption", "internal/socket"},
 		"node": {
 			"node/service", "node/sealing", "node/raftlog", "node/storelog", "node/batching", "node/audit",
 			"node/events", "node/webhook", "cluster", "internal/encryption", "fsm/backup", "fsm", "internal/auth",
@@ -42,11 +42,13 @@ func arrows() map[string][]string {
 		"node/nodepb":   {},
 		"node/batching": {"fsm", "session"},
 		"node/audit":    {"fsm", "session"},
-		"node/events":   {"fsm", "session"},
+		"node/events":   {"node/nodepb", "fsm", "session"},
 		"node/webhook":  {"session"},
-		"api":           {"api/apiv1", "internal/connlimit", "internal/requestlog", "internal/socket", "keyspace", "session"},
-		"api/apiv1":     {"session"}, // the client imports it, so it must not import the server
-		"client":        {"api/apiv1", "session"},
+		"api": {
+			"api/apiv1", "internal/connlimit", "internal/tlsreload", "internal/requestlog", "internal/socket", "keyspace", "session",
+		},
+		"api/apiv1": {"session"}, // the client imports it, so it must not import the server
+		"client":    {"api/apiv1", "session"},
 		"cmd": {
 			"api", "node", "node/audit", "node/webhook", "node/storelog", "fsm/backup", "client", "keyspace", "session",
 			"api/apiv1", "internal/auth", "internal/encryption", "internal/load", "internal/profile", "internal/requestlog",
@@ -61,6 +63,7 @@ func arrows() map[string][]string {
 		"internal/profile":    {"keyspace", "session"},
 		"internal/requestlog": {},
 		"internal/socket":     {},
+		"internal/tlsreload":  {},
 	}
 }
 
@@ -98,6 +101,7 @@ func places() map[string][]string {
 		"filippo.io/age":                      {"internal/encryption"},
 		"golang.org/x/text":                   {"session"},
 		"github.com/go-ldap/ldap":             {"internal/auth"},
+		"github.com/jackc/puddle":             {"internal/auth"},
 		"github.com/go-jose/go-jose":          {"internal/auth"},
 		"google.golang.org/protobuf":          {"fsm", "cluster", "node"},
 		"github.com/redis/go-redis":           {"node/storelog", "cmd", "api", "e2e"}, // api, e2e: tests

@@ -11,9 +11,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hydrastore/hydrastore/api/certfile"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/tlsreload"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -195,9 +195,9 @@ func (c Config) tls() (*tls.Config, error) {
 	if c.TLSCertFile == "" {
 		return nil, nil
 	}
-	pair, err := certfile.Load(c.TLSCertFile, c.TLSKeyFile, c.Logger)
+	config, err := tlsreload.ServerConfig(c.TLSCertFile, c.TLSKeyFile, c.Logger, "h2", "http/1.1")
 	if err != nil {
 		return nil, fmt.Errorf("api: %w", err)
 	}
-	return pair.Config("h2", "http/1.1"), nil
+	return config, nil
 }

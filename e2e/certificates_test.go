@@ -46,7 +46,7 @@ func TestCertificatesOfTheCommand(t *testing.T) {
 		t.Errorf("another name gives no new certificate:\n%s", out)
 	}
 	o.does(0, "health --address https://"+c.nodes[0].api, "")
-	if log := c.nodes[0].log(); !strings.Contains(log, "certificate files were read again") {
+	if log := c.nodes[0].log(); !strings.Contains(log, "certificate files reloaded") {
 		t.Error("the running node has not read its new certificate")
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hydrastore/hydrastore/api/certfile"
 	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/tlsreload"
 )
 
 // Config is copied by New and not changed afterwards. Start from DefaultConfig.
@@ -105,11 +105,11 @@ func (c Config) tls() (*tls.Config, error) {
 	if c.TLSCertFile == "" {
 		return nil, nil
 	}
-	pair, err := certfile.Load(c.TLSCertFile, c.TLSKeyFile, c.Logger)
+	config, err := tlsreload.ServerConfig(c.TLSCertFile, c.TLSKeyFile, c.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("redis protocol: %w", err)
 	}
-	return pair.Config(), nil
+	return config, nil
 }
 
 func (c Config) isTrusted(address netip.Addr) bool {

@@ -8,8 +8,8 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"sync"
-	"time"
+
+	"github.com/hydrastore/hydrastore/internal/tlsreload"
 )
 
 // sanPrefix and the cluster's name make the SAN that every node's certificate must carry.
@@ -19,56 +19,18 @@ const sanPrefix = "node."
 type credentials struct {
 	files  TLSFiles
 	san    string
-	logger *slog.Logger
-
-	mu     sync.Mutex
-	stamp  [3]fileStamp // of the files as last tried
-	loaded *tls.Config  // what the last good files gave; serves both sides
-}
-
-// fileStamp tells a changed file.
-type fileStamp struct {
-	modified time.Time
-	size     int64
+	config *tlsreload.Reloader[*tls.Config] // serves both sides
 }
 
 // loadCredentials reads the files for the first time.
 func loadCredentials(files TLSFiles, clusterName string, logger *slog.Logger) (*credentials, error) {
-	c := &credentials{files: files, san: sanPrefix + clusterName, logger: logger, stamp: stampOf(files)}
+	c := &credentials{files: files, san: sanPrefix + clusterName}
 	var err error
-	c.loaded, err = c.load()
+	c.config, err = tlsreload.New([]string{files.CA, files.Cert, files.Key}, c.load, logger)
 	return c, err
 }
 
-// current returns the configuration for one handshake. Files that changed but cannot be used are logged once, and what
-// was loaded before stays in force: half-written files must not cut a node off.
-func (c *credentials) current() *tls.Config {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	stamp := stampOf(c.files)
-	if stamp == c.stamp {
-		return c.loaded
-	}
-	c.stamp = stamp
-	fresh, err := c.load()
-	if err != nil {
-		c.logger.Warn("the changed certificate files cannot be used, so those before stay in use; correct the files",
-			"error", err)
-		return c.loaded
-	}
-	c.logger.Info("certificate files were read again", "cert", c.files.Cert)
-	c.loaded = fresh
-	return fresh
-}
-
-func stampOf(files TLSFiles) (s [3]fileStamp) {
-	for i, name := range []string{files.CA, files.Cert, files.Key} {
-		if info, err := os.Stat(name); err == nil {
-			s[i] = fileStamp{info.ModTime(), info.Size()}
-		}
-	}
-	return s
-}
+func (c *credentials) current() *tls.Config { return c.config.Current() }
 
 // load makes the TLS configuration of both sides from the files.
 func (c *credentials) load() (*tls.Config, error) {

@@ -182,7 +182,7 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	if err := dial(); err != nil {
 		t.Errorf("an unusable file must not cut the node off: %v", err)
 	}
-	if !strings.Contains(p.serverLog.String(), "stay in use") {
+	if !strings.Contains(p.serverLog.String(), "stays in use") {
 		t.Error("the unusable file was not logged")
 	}
 }

@@ -1,4 +1,4 @@
-package certfile_test
+package tlsreload_test
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hydrastore/hydrastore/api/certfile"
+	"github.com/hydrastore/hydrastore/internal/tlsreload"
 )
 
 // files are those of a server, and what the server says about them.
@@ -58,11 +58,10 @@ func TestRenewedFilesAreReadAgain(t *testing.T) {
 	cert, key := certificate(t, "first")
 	f.write(f.cert, cert)
 	f.write(f.key, key)
-	pair, err := certfile.Load(f.cert, f.key, slog.New(slog.NewTextHandler(&f.log, nil)))
+	config, err := tlsreload.ServerConfig(f.cert, f.key, slog.New(slog.NewTextHandler(&f.log, nil)), "h2")
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := pair.Config("h2")
 	if got := f.shown(config); got != "first" {
 		t.Errorf("at first it shows %q", got)
 	}
@@ -93,11 +92,10 @@ func TestFilesThatBecomeReadable(t *testing.T) {
 		cert, key := certificate(t, "first")
 		f.write(f.cert, cert)
 		f.write(f.key, key)
-		pair, err := certfile.Load(f.cert, f.key, slog.New(slog.NewTextHandler(&f.log, nil)))
+		config, err := tlsreload.ServerConfig(f.cert, f.key, slog.New(slog.NewTextHandler(&f.log, nil)), "h2")
 		if err != nil {
 			t.Fatal(err)
 		}
-		config := pair.Config("h2")
 		cert, key = certificate(t, "second")
 		f.write(f.cert, cert)
 		f.write(f.key, make([]byte, len(key))) // as good as one that the server must not read
@@ -118,7 +116,7 @@ func TestFilesThatBecomeReadable(t *testing.T) {
 
 func TestLoadNamesTheFiles(t *testing.T) {
 	t.Parallel()
-	_, err := certfile.Load("/none.pem", "/none.key", slog.New(slog.DiscardHandler))
+	_, err := tlsreload.ServerConfig("/none.pem", "/none.key", slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "/none.pem") {
 		t.Errorf("got %v", err)
 	}

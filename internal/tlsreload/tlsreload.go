@@ -1,0 +1,95 @@
+// Package tlsreload reloads TLS certificates when their files are renewed, without a restart.
+package tlsreload
+
+import (
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"time"
+)
+
+// retryInterval is how soon unusable files are read again although they look unchanged: neither a change of owner nor
+// a copy that preserves the modification time is detected.
+const retryInterval = 5 * time.Second
+
+// Reloader caches a value that is loaded from files. It is safe for concurrent use.
+type Reloader[T any] struct {
+	files []string
+	load  func() (T, error)
+	log   *slog.Logger
+
+	mu       sync.Mutex
+	versions []fileVersion // at the last attempt
+	failedAt time.Time     // of the last attempt; zero if it succeeded
+	value    T             // from the last successful attempt
+}
+
+type fileVersion struct {
+	modified time.Time
+	size     int64
+}
+
+// New calls load, which reads the given files, and returns its error.
+func New[T any](files []string, load func() (T, error), log *slog.Logger) (*Reloader[T], error) {
+	r := &Reloader[T]{files: files, load: load, log: log}
+	r.versions = r.stat()
+	var err error
+	r.value, err = load()
+	return r, err
+}
+
+// Current returns the value, after reloading it if a file has changed. If the reload fails, for example because only
+// one of the files has been replaced so far, it logs that once and returns the previous value.
+func (r *Reloader[T]) Current() T {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	versions := r.stat()
+	changed := !slices.Equal(versions, r.versions)
+	if !changed && (r.failedAt.IsZero() || time.Since(r.failedAt) < retryInterval) {
+		return r.value
+	}
+	r.versions = versions
+	value, err := r.load()
+	if err != nil {
+		r.failedAt = time.Now()
+		if changed {
+			r.log.Warn("cannot load the changed certificate files, so the previous certificate stays in use", "error", err)
+		}
+		return r.value
+	}
+	r.value, r.failedAt = value, time.Time{}
+	r.log.Info("certificate files reloaded", "files", r.files)
+	return value
+}
+
+func (r *Reloader[T]) stat() []fileVersion {
+	versions := make([]fileVersion, len(r.files))
+	for i, name := range r.files {
+		if info, err := os.Stat(name); err == nil {
+			versions[i] = fileVersion{info.ModTime(), info.Size()}
+		}
+	}
+	return versions
+}
+
+// ServerConfig returns a server configuration that presents the current certificate of two PEM files to each new
+// connection. protocols are offered by ALPN.
+func ServerConfig(certFile, keyFile string, log *slog.Logger, protocols ...string) (*tls.Config, error) {
+	r, err := New([]string{certFile, keyFile}, func() (*tls.Certificate, error) {
+		pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+		if err != nil {
+			return nil, fmt.Errorf("load the certificate %s and its key %s: %w", certFile, keyFile, err)
+		}
+		return &pair, nil
+	}, log)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{
+		MinVersion: tls.VersionTLS12, NextProtos: protocols,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return r.Current(), nil },
+	}, nil
+}
