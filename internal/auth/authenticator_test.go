@@ -96,7 +96,7 @@ func TestChainWithoutOthersCostsTheSame(t *testing.T) {
 		func(name string, o auth.Outcome, _ error) { asked = name + " " + string(o) },
 	)
 	if _, err := chain.Authenticate(t.Context(), "nobody", "", "p"); session.CodeOf(err) != session.CodeUnauthenticated ||
-		asked != "local refused" {
+		asked != "local rejected" {
 		t.Errorf("got %v after %q", err, asked)
 	}
 }

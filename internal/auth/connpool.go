@@ -1,16 +1,17 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
+	"github.com/jackc/puddle/v2"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -32,72 +33,87 @@ type server struct {
 
 func (s server) address() string { return net.JoinHostPort(s.host, s.port) }
 
-// directoryConn is one connection. Whoever uses it binds first, which ends what the user before was allowed to: an
-// accepted bind replaces the connection's identity and a refused one makes it anonymous (RFC 4511 4.2.1).
+// directoryConn is a pool slot, which connects when it is used: only the caller knows which server to try, and for
+// how long. Every user binds first, which resets the previous authorization: a successful bind replaces the
+// connection's identity and a failed one makes it anonymous (RFC 4511 4.2.1).
 type directoryConn struct {
-	raw       net.Conn // closing it ends every wait
-	ldap      *ldap.Conn
-	idleSince time.Time
+	raw  net.Conn   // closing it interrupts every wait
+	ldap *ldap.Conn // nil = not connected
 }
 
 func (c *directoryConn) close() {
-	c.raw.Close()
-	c.ldap.Close()
+	if c.ldap != nil {
+		c.raw.Close()
+		c.ldap.Close()
+		*c = directoryConn{}
+	}
 }
 
-// connPool bounds and reuses the connections to a directory.
+// connPool bounds and reuses the connections to a directory, and fails over between its servers.
 type connPool struct {
 	servers []server
 	first   atomic.Int32 // the server that answered last: asked first
 	tls     *tls.Config
 	dial    func(ctx context.Context, network, address string) (net.Conn, error)
 
-	turns   chan struct{}
-	waiting atomic.Int64
-
-	mu     sync.Mutex
-	idle   []*directoryConn // the one used last at the end
-	closed bool
+	slots      *puddle.Pool[*directoryConn]
+	callers    atomic.Int64 // that hold a slot or wait for one
+	maxCallers int64
 }
 
-func newConnPool(c DirectoryConfig, servers []server) *connPool {
-	p := &connPool{servers: servers, tls: c.TLS, dial: c.Dial, turns: make(chan struct{}, c.MaxConnections)}
-	if p.tls == nil {
-		p.tls = &tls.Config{MinVersion: tls.VersionTLS12}
+func newConnPool(c DirectoryConfig, servers []server) (*connPool, error) {
+	p := &connPool{
+		servers: servers, tls: cmp.Or(c.TLS, &tls.Config{MinVersion: tls.VersionTLS12}), dial: c.Dial,
+		maxCallers: int64(c.MaxConnections) * (1 + waitersPerConnection),
 	}
 	if p.dial == nil {
 		p.dial = (&net.Dialer{}).DialContext
 	}
-	return p
+	var err error
+	p.slots, err = puddle.NewPool(&puddle.Config[*directoryConn]{
+		Constructor: func(context.Context) (*directoryConn, error) { return &directoryConn{}, nil },
+		Destructor:  (*directoryConn).close,
+		MaxSize:     int32(c.MaxConnections),
+	})
+	return p, err
 }
 
 // use gives f a connection for as long as ctx allows. Where there is no answer f is tried again, over a fresh
 // connection to each server in turn, so it must bear to be called several times.
 func (p *connPool) use(ctx context.Context, f func(*ldap.Conn) error) error {
-	if err := p.turn(ctx); err != nil {
-		return err
+	defer p.callers.Add(-1)
+	if p.callers.Add(1) > p.maxCallers {
+		return &session.Error{
+			Code: session.CodeOverloaded, RetryAfter: retryPause, Message: "too many log-ins are waiting for a directory",
+		}
 	}
-	defer func() { <-p.turns }()
-	if c := p.take(); c != nil {
+	slot, err := p.slots.Acquire(ctx)
+	if err != nil {
+		return fmt.Errorf("wait for a connection to the directory: %w", err)
+	}
+	defer slot.Release()
+	c := slot.Value()
+	if c.ldap != nil && !c.ldap.IsClosing() && slot.IdleDuration() < keepIdle {
 		share, cancel := part(ctx, len(p.servers))
-		err := p.with(share, c, f)
+		err := c.run(share, f)
 		cancel()
 		if !errors.Is(err, errNoAnswer) || ctx.Err() != nil {
 			return err
 		}
 	}
-	return p.useFresh(ctx, f)
+	c.close()
+	return p.useFresh(ctx, c, f)
 }
 
 // useFresh tries the servers in turn. Each may use an equal share of the time that is left, so that one which swallows
 // packets, or takes connections and says nothing, does not keep the log-in from the others.
-func (p *connPool) useFresh(ctx context.Context, f func(*ldap.Conn) error) error {
+func (p *connPool) useFresh(ctx context.Context, c *directoryConn, f func(*ldap.Conn) error) error {
 	var errs []error
 	begin := int(p.first.Load())
 	for i := range p.servers {
 		at := (begin + i) % len(p.servers)
 		share, cancel := part(ctx, len(p.servers)-i)
-		err := p.useServer(share, p.servers[at], f)
+		err := p.useServer(share, p.servers[at], c, f)
 		cancel()
 		if !errors.Is(err, errNoAnswer) {
 			p.first.Store(int32(at))
@@ -110,50 +126,27 @@ func (p *connPool) useFresh(ctx context.Context, f func(*ldap.Conn) error) error
 	return errors.Join(errs...)
 }
 
-func (p *connPool) useServer(ctx context.Context, s server, f func(*ldap.Conn) error) error {
-	c, err := p.open(ctx, s)
+func (p *connPool) useServer(ctx context.Context, s server, c *directoryConn, f func(*ldap.Conn) error) error {
+	opened, err := p.open(ctx, s)
 	if err != nil {
 		return fmt.Errorf("%w: connect: %w", errNoAnswer, err)
 	}
-	return p.with(ctx, c, f)
-}
-
-// turn waits for one of the places.
-func (p *connPool) turn(ctx context.Context) error {
-	select {
-	case p.turns <- struct{}{}:
-		return nil
-	default:
-	}
-	defer p.waiting.Add(-1)
-	if p.waiting.Add(1) > int64(cap(p.turns)*waitersPerConnection) {
-		return &session.Error{
-			Code:       session.CodeOverloaded,
-			Message:    "too many log-ins are waiting for a directory",
-			RetryAfter: retryPause,
-		}
-	}
-	select {
-	case p.turns <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("wait for a connection to the directory: %w", ctx.Err())
-	}
+	*c = *opened
+	return c.run(ctx, f)
 }
 
 // errNoAnswer marks what is no word of a directory on what it was asked: somebody else may know.
 var errNoAnswer = errors.New("the directory does not answer")
 
-// with runs f on c, and keeps c if it is still good.
-func (p *connPool) with(ctx context.Context, c *directoryConn, f func(*ldap.Conn) error) error {
-	stop := context.AfterFunc(ctx, func() { c.raw.Close() })
+// run calls f, and closes the connection if it is no longer usable.
+func (c *directoryConn) run(ctx context.Context, f func(*ldap.Conn) error) error {
+	raw := c.raw
+	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	err := f(c.ldap)
 	inTime := stop()
 	unanswered := err != nil && (!inTime || c.ldap.IsClosing() || isNoAnswer(err)) && !errors.Is(err, ErrRefused)
 	if !inTime || unanswered || c.ldap.IsClosing() {
 		c.close()
-	} else {
-		p.keep(c)
 	}
 	switch {
 	case !unanswered:
@@ -169,42 +162,6 @@ func isNoAnswer(err error) bool {
 	var answer *ldap.Error
 	return errors.As(err, &answer) && (answer.ResultCode >= ldap.ErrorNetwork ||
 		answer.ResultCode == ldap.LDAPResultBusy || answer.ResultCode == ldap.LDAPResultUnavailable)
-}
-
-// take returns a kept connection, nil when there is none that may still be good.
-func (p *connPool) take() *directoryConn {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.idle) > 0 {
-		c := p.idle[len(p.idle)-1]
-		p.idle = p.idle[:len(p.idle)-1]
-		if !c.ldap.IsClosing() && time.Since(c.idleSince) < keepIdle {
-			return c
-		}
-		c.close()
-	}
-	return nil
-}
-
-func (p *connPool) keep(c *directoryConn) {
-	c.idleSince = time.Now()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed {
-		c.close()
-		return
-	}
-	p.idle = append(p.idle, c)
-}
-
-func (p *connPool) close() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.closed = true
-	for _, c := range p.idle {
-		c.close()
-	}
-	p.idle = nil
 }
 
 // part is a context with 1/n of the time that ctx has left.

@@ -107,7 +107,11 @@ func NewDirectory(c DirectoryConfig) (*Directory, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Directory{config: c, names: names, rules: rules, pool: newConnPool(c, servers)}, nil
+	pool, err := newConnPool(c, servers)
+	if err != nil {
+		return nil, session.Invalid("max_connections", "%v", err)
+	}
+	return &Directory{config: c, names: names, rules: rules, pool: pool}, nil
 }
 
 // parseServers reads the servers' addresses.
@@ -139,8 +143,8 @@ func parseServers(c DirectoryConfig) ([]server, error) {
 // Name implements Authenticator.
 func (d *Directory) Name() string { return string(d.config.Kind) }
 
-// Close implements Authenticator.
-func (d *Directory) Close() { d.pool.close() }
+// Close implements Authenticator. It waits for the logins in progress, at most DirectoryConfig.Timeout.
+func (d *Directory) Close() { d.pool.slots.Close() }
 
 // Authenticate implements Authenticator.
 func (d *Directory) Authenticate(ctx context.Context, user, password string) (Grant, error) {
