@@ -9,8 +9,10 @@ import (
 	"slices"
 	"sync"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"github.com/hydrastore/hydrastore/fsm"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
 const (
@@ -54,9 +56,12 @@ func (b *Buffer) Entry(index uint64, clockMS int64, events []fsm.Event) {
 	defer b.mu.Unlock()
 	b.last = index
 	added := false
+	var scratch [16]byte
 	for i := range events {
-		if e, kind := describe(&events[i]); kind >= 0 {
-			b.add(byte(kind), events[i].Cause, Place{index, uint32(i)}, clockMS, &e)
+		if kind := slices.Index(kinds(), events[i].Kind); kind >= 0 {
+			e := Describe(&events[i])
+			record := newRecord(kind, events[i].Cause, Place{index, uint32(i)}, clockMS, &e, scratch[:])
+			b.add(&record)
 			added = true
 		}
 	}
@@ -66,14 +71,17 @@ func (b *Buffer) Entry(index uint64, clockMS int64, events []fsm.Event) {
 	}
 }
 
-func (b *Buffer) add(kind byte, cause fsm.Cause, p Place, clockMS int64, e *session.Event) {
-	most := mostBytes(e)
-	if n := len(b.blocks); n == 0 || cap(b.blocks[n-1].data)-len(b.blocks[n-1].data) < most {
-		b.addBlock(max(b.blockBytes, most))
+// add appends a length-prefixed record to the newest block.
+func (b *Buffer) add(record *nodepb.Event) {
+	size := record.SizeVT()
+	needed := protowire.SizeBytes(size)
+	if n := len(b.blocks); n == 0 || cap(b.blocks[n-1].data)-len(b.blocks[n-1].data) < needed {
+		b.addBlock(max(b.blockBytes, needed))
 	}
 	newest := &b.blocks[len(b.blocks)-1]
-	newest.data = appendRecord(newest.data, kind, cause, p, clockMS, e)
-	newest.last = p
+	data := protowire.AppendVarint(newest.data, uint64(size))
+	newest.data, newest.last = data[:len(data)+size], Place{record.Index, record.Position}
+	_, _ = record.MarshalToSizedBufferVT(newest.data[len(data):]) // cannot fail: it has no nested messages
 }
 
 // addBlock drops the oldest block where there is no room for one more.

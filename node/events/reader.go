@@ -49,8 +49,8 @@ func (b *Buffer) Behind(p Place) (*Reader, bool) {
 		return r, true
 	}
 	for data := b.blocks[at].data; ; {
-		record, rest := cut(data)
-		if placeOf(record).compare(p) > 0 {
+		_, next, rest := decode(data)
+		if next.compare(p) > 0 {
 			return r, true
 		}
 		r.offset, data = r.offset+len(data)-len(rest), rest
@@ -76,10 +76,8 @@ func (r *Reader) Next() (out Read) {
 		return out
 	}
 	for len(data) > 0 {
-		var record []byte
-		record, data = cut(data)
-		e, at := decode(record)
-		out.Events, out.Places = append(out.Events, e), append(out.Places, at)
+		e, at, rest := decode(data)
+		out.Events, out.Places, data = append(out.Events, e), append(out.Places, at), rest
 	}
 	return out
 }
