@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	autopilot "github.com/hashicorp/raft-autopilot"
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
-	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
 const (

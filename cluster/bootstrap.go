@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
-	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
 // Bounds of the search for fellows.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
-	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
 // serveProbe answers where this node stands.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
-	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 

@@ -16,9 +16,10 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
-	"github.com/hydrastore/hydrastore/cluster/link"
-	"github.com/hydrastore/hydrastore/cluster/storage"
-	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/link"
+	"github.com/hydrastore/hydrastore/cluster/internal/readindex"
+	"github.com/hydrastore/hydrastore/cluster/internal/storage"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 )
 
 // Cluster is one node's part in one replicated state machine. Its methods may be
@@ -40,7 +41,7 @@ type Cluster struct {
 	leadership *leadershipState
 	peers      *peers
 	reason     *statusReason
-	confirmer  *confirmer
+	confirmer  *readindex.Confirmer
 	bootstrap  *bootstrap
 	pilot      *pilot
 
@@ -64,12 +65,6 @@ type Cluster struct {
 	closing    sync.Once
 	closed     chan struct{} // closed when Shutdown is done
 	closeErr   error         // set before closed closes
-}
-
-// Vote is a voter's report of its Raft term. See ReadIndex.
-type Vote struct {
-	NodeID string
-	Term   uint64
 }
 
 // Open readies a node: it checks cfg, opens the data folder with the node's
@@ -137,9 +132,9 @@ func (c *Cluster) open(sm StateMachine) error {
 		established: c.onEstablished, configured: c.onConfigured, committed: c.onCommitted,
 		fatal: c.fatal,
 	}
-	c.confirmer = &confirmer{
-		self: c.NodeID(), timeout: c.cfg.ElectionTimeout, peers: map[string]bool{},
-		leading: c.Leading, commit: c.readableIndex, voters: c.voters, ask: c.askTerm,
+	c.confirmer = &readindex.Confirmer{
+		Self: c.NodeID(), Timeout: c.cfg.ElectionTimeout,
+		Leading: c.Leading, Commit: c.readableIndex, Voters: c.voters, QueryTerm: c.askTerm,
 	}
 	c.bootstrap = newBootstrap(c)
 	c.pilot = newPilot(c)
@@ -318,7 +313,7 @@ func (c *Cluster) leads(epoch uint64) bool {
 // ConfirmLeadership returns nil if at some moment after the call began no leader
 // of a later epoch had been elected. See ReadIndex.
 func (c *Cluster) ConfirmLeadership(ctx context.Context, votes ...Vote) error {
-	_, _, err := c.confirmer.confirm(ctx, votes)
+	_, _, err := c.confirmLeadership(ctx, votes)
 	return err
 }
 
@@ -335,13 +330,20 @@ func (c *Cluster) ConfirmLeadership(ctx context.Context, votes ...Vote) error {
 // The error is ErrNotLeader if this node does not lead or has learned of a later
 // term, or the context's.
 func (c *Cluster) ReadIndex(ctx context.Context, votes ...Vote) (index, epoch uint64, err error) {
-	return c.confirmer.confirm(ctx, votes)
+	return c.confirmLeadership(ctx, votes)
+}
+
+func (c *Cluster) confirmLeadership(ctx context.Context, votes []Vote) (index, epoch uint64, err error) {
+	if index, epoch, err = c.confirmer.Confirm(ctx, votes); errors.Is(err, readindex.ErrNotLeader) {
+		err = ErrNotLeader
+	}
+	return index, epoch, err
 }
 
 // ReadIndexNow is ReadIndex for a caller that has votes enough. With too few it
 // returns false, and does not wait for more.
 func (c *Cluster) ReadIndexNow(votes ...Vote) (index, epoch uint64, ok bool) {
-	return c.confirmer.confirmNow(votes)
+	return c.confirmer.ConfirmNow(votes)
 }
 
 // Term returns Raft's current term, which is durable before this node grants a

@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
-	"github.com/hydrastore/hydrastore/cluster/link"
-	"github.com/hydrastore/hydrastore/cluster/storage"
+	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
@@ -167,9 +166,6 @@ type Config struct {
 	// Faults lets tests cut and delay. nil: none.
 	Faults *Faults
 }
-
-// TLSFiles names the PEM files with which nodes authenticate each other.
-type TLSFiles = link.TLSFiles
 
 // DefaultConfig returns the defaults that the fields of Config name.
 func DefaultConfig() Config {

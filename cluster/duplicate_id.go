@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
-	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/cluster/internal/link"
 	"google.golang.org/protobuf/proto"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
-	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
 // member opens the peer port of a node that belongs to the cluster already.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"net"
 
-	"github.com/hydrastore/hydrastore/cluster/storage"
-	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/storage"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 )
 
 // Faults are the hooks of tests that cut, delay and fail. Each may be nil.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hydrastore/hydrastore/cluster/storage"
+	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
 
 // A node ends when it cannot write its log. In a cluster of several the others go on. A node that is alone keeps some

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
-	"github.com/hydrastore/hydrastore/cluster/link"
-	"github.com/hydrastore/hydrastore/cluster/storage"
+	"github.com/hydrastore/hydrastore/cluster/internal/link"
+	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
-	"github.com/hydrastore/hydrastore/cluster/storage"
-	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/storage"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
-	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
 // probeAll asks every known address where it stands; the answers are by node id,

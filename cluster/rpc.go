@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
-	"github.com/hydrastore/hydrastore/cluster/link"
+	"github.com/hydrastore/hydrastore/cluster/internal/link"
 	"google.golang.org/protobuf/proto"
 )
 

@@ -1,6 +1,6 @@
 package cluster
 
-import "github.com/hydrastore/hydrastore/cluster/link"
+import "github.com/hydrastore/hydrastore/cluster/internal/link"
 
 // openStandalone readies a node without a peer port: nobody can call it, and it calls nobody. It refuses the folder of
 // a node whose cluster has others, because without them it could never lead.

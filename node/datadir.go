@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hydrastore/hydrastore/cluster/storage"
+	"github.com/hydrastore/hydrastore/cluster"
 )
 
 // folderCollector shows what the data folder takes, and what is left on its disk. What cannot be found out has no
@@ -36,7 +36,7 @@ func (c folderCollector) Collect(out chan<- prometheus.Metric) {
 	if size, err := folderBytes(c.dir); err == nil {
 		out <- prometheus.MustNewConstMetric(c.size, prometheus.GaugeValue, float64(size))
 	}
-	if free, known := storage.FreeBytes(c.dir); known {
+	if free, known := cluster.FreeBytes(c.dir); known {
 		out <- prometheus.MustNewConstMetric(c.free, prometheus.GaugeValue, float64(free))
 	}
 }

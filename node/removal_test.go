@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/cluster/storage"
+	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -21,8 +21,8 @@ type hangingDisk struct {
 	mended chan struct{}
 }
 
-func (d *hangingDisk) BeforeWrite(op storage.Op) error {
-	for op == storage.OpAppend {
+func (d *hangingDisk) BeforeWrite(op cluster.DiskOp) error {
+	for op == cluster.DiskAppend {
 		if hangs := d.hangs.Load(); hangs == nil || !(*hangs)() {
 			return nil
 		}
@@ -35,7 +35,7 @@ func (d *hangingDisk) BeforeWrite(op storage.Op) error {
 	return nil
 }
 
-func (d *hangingDisk) AfterWrite(storage.Op) error { return nil }
+func (d *hangingDisk) AfterWrite(cluster.DiskOp) error { return nil }
 
 // A node whose disk hangs, once it knows what time it is, still answers while the others remove what has ended: it has
 // applied all that decides who lives, and reads do not wait for what only clears away the dead.

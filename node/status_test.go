@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hydrastore/hydrastore/cluster/transport"
+	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 )
@@ -181,14 +181,14 @@ func TestAMemberAtAnotherAddressNeedsNoGossip(t *testing.T) {
 // starving keeps Raft's entries from one member. Its heartbeats, and everything else, reach it.
 type starving struct{ id atomic.Pointer[string] }
 
-func (s *starving) Request(m transport.Message) error {
-	if id := s.id.Load(); id != nil && string(m.ToID) == *id && m.Kind == transport.KindAppendEntries {
+func (s *starving) Request(m cluster.RaftMessage) error {
+	if id := s.id.Load(); id != nil && string(m.ToID) == *id && m.Kind == cluster.RaftAppendEntries {
 		return errors.New("kept from it")
 	}
 	return nil
 }
 
-func (*starving) Response(transport.Message) error { return nil }
+func (*starving) Response(cluster.RaftMessage) error { return nil }
 
 // A member that answers and does not get the log cannot replace another one that is lost. Every node says so.
 func TestAMemberWithoutTheLogIsNoReserve(t *testing.T) {

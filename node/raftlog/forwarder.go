@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hydrastore/hydrastore/cluster"
-	"github.com/hydrastore/hydrastore/cluster/link"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/nodepb"
@@ -114,7 +113,7 @@ func (f *forwarder) ask(lead cluster.Leadership, a *attempt, request *nodepb.Sub
 	}
 	answer, err := f.log.cluster.Call(ctx, lead.NodeID, methodSubmit, payload)
 	switch {
-	case errors.Is(err, link.ErrUnreachable), errors.Is(err, cluster.ErrUnknownNode):
+	case errors.Is(err, cluster.ErrUnreachable), errors.Is(err, cluster.ErrUnknownNode):
 		return verdictUnsent
 	case err != nil:
 		return verdictUnknown

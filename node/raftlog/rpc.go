@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hydrastore/hydrastore/cluster"
-	"github.com/hydrastore/hydrastore/cluster/link"
 	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
@@ -27,22 +26,22 @@ func (l *Log) handleCalls() {
 	l.cluster.Handle(methodSubmit, l.handleSubmit)
 	l.cluster.Handle(methodReadIndex, l.handleReadIndex)
 	l.cluster.HandleQuickly(methodReadIndex, l.answerReadIndex)
-	l.cluster.Handle(methodHeartbeat, func(_ context.Context, _ link.Identity, payload []byte) ([]byte, error) {
+	l.cluster.Handle(methodHeartbeat, func(_ context.Context, _ cluster.Identity, payload []byte) ([]byte, error) {
 		var heartbeat nodepb.Heartbeat
 		if err := proto.Unmarshal(payload, &heartbeat); err != nil {
 			return nil, err
 		}
 		return proto.Marshal(l.handleHeartbeat(&heartbeat))
 	})
-	l.cluster.Handle(methodTime, func(context.Context, link.Identity, []byte) ([]byte, error) {
+	l.cluster.Handle(methodTime, func(context.Context, cluster.Identity, []byte) ([]byte, error) {
 		return proto.Marshal(l.handleTime())
 	})
-	l.cluster.Handle(methodPeers, func(context.Context, link.Identity, []byte) ([]byte, error) {
+	l.cluster.Handle(methodPeers, func(context.Context, cluster.Identity, []byte) ([]byte, error) {
 		return proto.Marshal(l.reportPeers())
 	})
 }
 
-func (l *Log) handleSubmit(ctx context.Context, from link.Identity, payload []byte) ([]byte, error) {
+func (l *Log) handleSubmit(ctx context.Context, from cluster.Identity, payload []byte) ([]byte, error) {
 	var request nodepb.SubmitRequest
 	if err := proto.Unmarshal(payload, &request); err != nil {
 		return nil, err
@@ -66,14 +65,14 @@ func (l *Log) handleSubmit(ctx context.Context, from link.Identity, payload []by
 	return proto.Marshal(response)
 }
 
-func (l *Log) handleReadIndex(ctx context.Context, from link.Identity, payload []byte) ([]byte, error) {
+func (l *Log) handleReadIndex(ctx context.Context, from cluster.Identity, payload []byte) ([]byte, error) {
 	var request nodepb.ReadIndexRequest
 	if err := proto.Unmarshal(payload, &request); err != nil {
 		return nil, err
 	}
 	answer, err := l.leaderReadIndex(ctx, cluster.Vote{NodeID: from.NodeID, Term: request.Term})
 	if errors.Is(err, errNotLeading) || errors.Is(err, cluster.ErrNotLeader) {
-		return nil, link.Error(codeNotLeading, "this node does not lead")
+		return nil, cluster.RPCError(codeNotLeading, "this node does not lead")
 	}
 	if err != nil {
 		return nil, err
@@ -82,7 +81,7 @@ func (l *Log) handleReadIndex(ctx context.Context, from link.Identity, payload [
 }
 
 // answerReadIndex is handleReadIndex where the follower's vote is enough, and nothing else has to be waited for.
-func (l *Log) answerReadIndex(from link.Identity, payload []byte) ([]byte, bool) {
+func (l *Log) answerReadIndex(from cluster.Identity, payload []byte) ([]byte, bool) {
 	var request nodepb.ReadIndexRequest
 	if err := proto.Unmarshal(payload, &request); err != nil {
 		return nil, false

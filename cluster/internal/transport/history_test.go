@@ -1,0 +1,225 @@
+package transport_test
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
+)
+
+var (
+	histories = flag.Int("histories", 16, "how many random histories are tried")
+	firstSeed = flag.Uint64("seed", rand.Uint64N(1<<32), "of the first random history")
+)
+
+// TestRandomHistories: whatever happens to networks, disks, leaders and members, all state machines apply the same
+// entries, each of them once, and none before a majority has written it. With -histories 1000 it takes minutes.
+func TestRandomHistories(t *testing.T) {
+	t.Parallel()
+	for i := range uint64(*histories) {
+		t.Run(fmt.Sprintf("seed=%d", *firstSeed+i), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { newHistory(t, *firstSeed+i).run() })
+		})
+	}
+}
+
+// history is a cluster to which things happen.
+type history struct {
+	*testing.T
+	*rand.Rand
+	network    *transport.Network
+	servers    []*server
+	handedOver uint64 // the newest term whose leader was to hand over
+
+	mu      sync.Mutex
+	entries map[uint64]string  // by index, as the first one applied them
+	members raft.Configuration // committed
+	changed uint64             // index of members
+}
+
+func newHistory(t *testing.T, seed uint64) *history {
+	h := &history{
+		T: t, Rand: rand.New(rand.NewPCG(seed, 0)),
+		network: transport.NewNetwork(500 * time.Millisecond), entries: map[uint64]string{},
+	}
+	var all raft.Configuration
+	for _, addr := range []raft.ServerAddress{"a", "b", "c", "d", "e"}[:3+2*h.IntN(2)] {
+		s := &server{history: h, addr: addr, votes: raft.NewInmemStore(), log: raft.NewInmemStore()}
+		h.servers = append(h.servers, s)
+		all.Servers = append(all.Servers, raft.Server{ID: s.id(), Address: addr})
+	}
+	for _, s := range h.servers {
+		s.start()
+		t.Cleanup(s.crash)
+	}
+	if err := h.servers[0].now().BootstrapCluster(all).Error(); err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+func (h *history) run() {
+	const events = 60
+	h.agree()
+	var (
+		writes sync.WaitGroup
+		over   atomic.Bool
+	)
+	writes.Go(func() { h.write(&over) })
+	defer writes.Wait()
+	defer over.Store(true)
+	for range events {
+		h.happen()
+		time.Sleep(h.upTo(time.Second))
+	}
+	h.heal()
+	over.Store(true)
+	writes.Wait()
+	h.agree()
+}
+
+// write sends each entry once, and does not wait for its outcome.
+func (h *history) write(over *atomic.Bool) {
+	for i := 0; !over.Load(); i++ {
+		if lead := h.leader(); lead != nil {
+			lead.Apply(fmt.Append(nil, i), 10*time.Millisecond)
+		}
+		time.Sleep(time.Duration(i%7) * 10 * time.Millisecond)
+	}
+}
+
+func (h *history) upTo(most time.Duration) time.Duration { return time.Duration(h.Int64N(int64(most))) }
+
+// happen lets one thing happen.
+func (h *history) happen() {
+	s, other := h.servers[h.IntN(len(h.servers))], h.servers[h.IntN(len(h.servers))]
+	events := []func(){
+		h.heal,
+		h.network.Heal,
+		func() { h.network.Cut(s.addr, other.addr) },
+		func() { h.network.Isolate(s.addr) },
+		func() { h.network.Delay(s.addr, other.addr, h.upTo(300*time.Millisecond)) },
+		func() { s.disk.Store(int64(h.upTo(time.Millisecond))) },
+		func() { s.disk.Store(int64(h.upTo(50 * time.Millisecond))) },
+		func() { s.disk.Store(int64(h.upTo(time.Second))) },
+		func() { s.fails.Store(true) },
+		func() { s.crash(); time.Sleep(h.upTo(time.Second)); s.start() },
+		func() { h.handOver(other) },
+		func() { h.standAside(other) },
+		func() { h.heal(); h.replace(s) },
+	}
+	events[h.IntN(len(events))]()
+}
+
+func (h *history) heal() {
+	h.network.Heal()
+	for _, s := range h.servers {
+		s.disk.Store(0)
+	}
+}
+
+// handOver is called once for each leader: raft never ends a second transfer to a follower that does not answer.
+func (h *history) handOver(to *server) {
+	if lead := h.leader(); lead != nil && lead.CurrentTerm() > h.handedOver {
+		h.handedOver = lead.CurrentTerm()
+		lead.LeadershipTransferToServer(to.id(), to.addr)
+	}
+}
+
+// standAside lets another server stand for election at once, as a leader does whose disk hangs.
+func (h *history) standAside(to *server) {
+	if lead := h.leader(); lead != nil {
+		request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+		_ = lead.transport.TimeoutNow(to.id(), to.addr, request, new(raft.TimeoutNowResponse))
+	}
+}
+
+// replace removes a server, and adds it again without its log.
+func (h *history) replace(s *server) {
+	h.change(func() bool { return !h.isMember(s) }, func(lead *life) { lead.RemoveServer(s.id(), 0, time.Second) })
+	s.crash()
+	s.empty()
+	s.start()
+	h.change(func() bool { return h.isMember(s) }, func(lead *life) { lead.AddVoter(s.id(), s.addr, 0, time.Second) })
+}
+
+func (h *history) change(done func() bool, do func(lead *life)) {
+	testutil.Eventually(h.T, "the members have changed", func() bool {
+		if lead := h.leader(); !done() && lead != nil {
+			do(lead)
+			time.Sleep(time.Second / 2)
+		}
+		return done()
+	})
+}
+
+func (h *history) isMember(s *server) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.ContainsFunc(h.members.Servers, func(m raft.Server) bool { return m.ID == s.id() })
+}
+
+// leader is a node that thinks it leads; nil = none.
+func (h *history) leader() *life {
+	for _, s := range h.servers {
+		if node := s.now(); node.leads() {
+			return node
+		}
+	}
+	return nil
+}
+
+// agree waits until all have applied the same, and checks it.
+func (h *history) agree() {
+	const last = "last"
+	testutil.Eventually(h.T, "one history", func() bool {
+		if lead := h.leader(); lead != nil {
+			lead.Apply([]byte(last), time.Second)
+		}
+		time.Sleep(time.Second / 5)
+		return !slices.ContainsFunc(h.servers, func(s *server) bool {
+			state := s.now().state
+			return state.last() != last || state.all() != h.servers[0].now().state.all()
+		})
+	})
+	seen := map[string]bool{}
+	for _, entry := range strings.Split(h.servers[0].now().state.all(), "|") {
+		if seen[entry] && entry != last {
+			h.Errorf("entry %q is there twice", entry)
+		}
+		seen[entry] = true
+	}
+}
+
+// check is called with each entry that a node applies. A majority is as many servers with and without the one that is
+// being replaced.
+func (h *history) check(log *raft.Log) {
+	written := 0
+	for _, s := range h.servers {
+		if s.has(log.Index, log.Term) {
+			written++
+		}
+	}
+	if written <= len(h.servers)/2 {
+		h.Errorf("entry %d of term %d is applied, and %d of %d servers have written it", log.Index, log.Term, written,
+			len(h.servers))
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if first, known := h.entries[log.Index]; known && first != string(log.Data) {
+		h.Errorf("entry %d is %q here and %q there", log.Index, log.Data, first)
+	}
+	h.entries[log.Index] = string(log.Data)
+}

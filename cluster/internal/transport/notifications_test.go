@@ -1,0 +1,68 @@
+package transport_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/internal/testutil"
+)
+
+// hashicorp/consul#6852, hashicorp/vault#8547: raft reports its leadership from its main loop. The guard takes each
+// report, whether or not anybody looks at it.
+func TestNobodyWaitsForTheConsumerOfReports(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		notifications := transport.NewNotifications()
+		defer notifications.Close()
+		for i := range 1000 {
+			select {
+			case notifications.Channel() <- i%2 == 0:
+			case <-time.After(time.Minute):
+				t.Fatalf("report %d is not taken", i+1)
+			}
+		}
+		synctest.Wait()
+		if leading, count := notifications.Leading(); leading || count != 1000 {
+			t.Errorf("leading %v after %d reports, want false after 1000", leading, count)
+		}
+	})
+}
+
+// Many changes of leadership, none of which is taken by anybody.
+func TestNoReportIsLostWhileTheConsumerStalls(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const changes = 40
+		network := transport.NewNetwork(time.Second)
+		notifications := transport.NewNotifications()
+		defer notifications.Close()
+		observed := start(t, network.Join("a"), func(cfg *raft.Config) { cfg.NotifyCh = notifications.Channel() })
+		other := start(t, network.Join("b"), func(cfg *raft.Config) { // never stands for election before a
+			cfg.HeartbeatTimeout, cfg.ElectionTimeout = time.Hour, time.Hour
+		})
+		defer stop(t, observed, other)
+		bootstrap(t, observed, other)
+		for i := range uint64(changes) {
+			leader(t, observed)
+			network.Isolate("a")
+			testutil.Eventually(t, "the leader steps down", func() bool { return observed.State() != raft.Leader })
+			network.Heal()
+			testutil.Eventually(t, "the reports", func() bool { _, count := notifications.Leading(); return count >= 2*i+2 })
+		}
+		leader(t, observed)
+		synctest.Wait()
+		if leading, count := notifications.Leading(); !leading || count != 2*changes+1 {
+			t.Errorf("leading %v after %d reports, want true after %d", leading, count, 2*changes+1)
+		}
+		<-notifications.Changed()
+		select {
+		case <-notifications.Changed():
+			t.Error("one look is not enough to see all changes")
+		default:
+		}
+	})
+}
