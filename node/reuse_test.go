@@ -72,7 +72,7 @@ func TestRequestsUnderWayOutliveARotation(t *testing.T) {
 		served := app
 		served.Subject = &session.Presented{Key: keys[name]}
 		h := hold(t.Context(), name, func(ctx context.Context) error { return request(ctx, with(keys[name]), served) })
-		h.awaitIn(t, "raftlog.(*readGate).wait", "service.(*Service).readFrom", "batching.(*Outbox).Submit")
+		h.awaitIn(t, "raftlog.(*readGate).wait", "core.(*Core).readFrom", "batching.(*Outbox).Submit")
 		all = append(all, h)
 	}
 	next := map[string]session.Key{}

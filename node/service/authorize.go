@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -14,7 +15,7 @@ import (
 // apply judges it again at the entry's clock.
 type principal struct {
 	call   session.Call
-	point  readPoint
+	point  core.ReadPoint
 	record fsm.Record // of the caller's own session; zero for the operator, and with verified only its user and roles
 	hash   session.KeyHash
 	spent  spentKeys // when the request came
@@ -31,7 +32,7 @@ func (n *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 		return nil, session.ErrKeyMissing()
 	}
 	spent := n.spentOf(ctx, c)
-	point, err := n.read(ctx, c)
+	point, err := n.core.Read(ctx, c)
 	if err != nil {
 		return nil, session.AsError("read", err)
 	}

@@ -41,7 +41,7 @@ func reserved(list []fsm.Attribute) (out session.Attributes) {
 
 // checked gives the public form of a record with its roles and attributes.
 func (n *Service) checked(r fsm.Record, m session.Meta) session.Checked {
-	now := n.nowMS()
+	now := n.core.NowMS()
 	return session.Checked{
 		Session: view(
 			r,

@@ -12,15 +12,15 @@ import (
 func (n *Service) Lease(
 	ctx context.Context, self, name string, d time.Duration, note []byte,
 ) (held bool, noted []byte, err error) {
-	ctx, cancel := n.limit(ctx)
+	ctx, cancel := n.core.WithTimeout(ctx)
 	defer cancel()
-	if err := n.serves(); err != nil {
+	if err := n.core.CheckOpen(); err != nil {
 		return false, nil, err
 	}
-	if now := n.fsm.Lease(name); now.Node != self && now.EndMS > n.nowMS() {
+	if now := n.fsm.Lease(name); now.Node != self && now.EndMS > n.core.NowMS() {
 		return false, nil, nil
 	}
-	result, index, err := n.submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_HoldLease{
+	result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_HoldLease{
 		HoldLease: &fsmpb.HoldLease{Name: name, LeaseMs: d.Milliseconds(), Note: note},
 	}})
 	if err == nil {

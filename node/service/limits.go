@@ -9,13 +9,13 @@ import (
 
 // GetLimits implements session.Policies.
 func (n *Service) GetLimits(ctx context.Context, c session.Call) (session.ClusterLimitsResult, error) {
-	ctx, cancel := n.limit(ctx)
+	ctx, cancel := n.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := n.reader(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
-	return session.ClusterLimitsResult{ClusterLimits: n.fsm.Limits(), Meta: n.readMeta(c, p.point)}, nil
+	return session.ClusterLimitsResult{ClusterLimits: n.fsm.Limits(), Meta: n.core.ReadMeta(c, p.point)}, nil
 }
 
 // PatchLimits implements session.Policies.
@@ -24,7 +24,7 @@ func (n *Service) PatchLimits(
 	c session.Call,
 	ch session.ClusterLimitsChange,
 ) (session.ClusterLimitsResult, error) {
-	ctx, cancel := n.limit(ctx)
+	ctx, cancel := n.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := n.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
@@ -40,12 +40,12 @@ func (n *Service) PatchLimits(
 	if ch.OnLimit != nil {
 		put.OnLimit = onLimitTo(*ch.OnLimit)
 	}
-	_, index, err := n.submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
+	_, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
 	if err := n.log.WaitApplied(ctx, index); err != nil {
 		return session.ClusterLimitsResult{}, session.ErrOutcomeUnknown() // written, but what they are now is not known
 	}
-	return session.ClusterLimitsResult{ClusterLimits: n.fsm.Limits(), Meta: n.writeMeta(index)}, nil
+	return session.ClusterLimitsResult{ClusterLimits: n.fsm.Limits(), Meta: n.core.WriteMeta(index)}, nil
 }

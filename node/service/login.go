@@ -17,7 +17,7 @@ func (n *Service) Login(ctx context.Context, c session.Call, l session.Login) (s
 }
 
 func (n *Service) logIn(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
-	ctx, cancel := n.limit(ctx)
+	ctx, cancel := n.core.WithTimeout(ctx)
 	defer cancel()
 	spent := n.spentOf(ctx, c)
 	l, err := l.Normal(n.config.Attributes)
@@ -247,7 +247,7 @@ func (n *Service) createOnTerms(
 		if known.KeyFormat != session.KeyNative {
 			create.KeyFormat = keyFormatTo(known.KeyFormat)
 		}
-		result, index, err = n.submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: create}})
+		result, index, err = n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: create}})
 		switch {
 		case errors.Is(err, fsm.OutdatedPolicy):
 			terms++

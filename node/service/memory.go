@@ -46,12 +46,12 @@ func (n *Service) ReportMemory(ctx context.Context, self fsm.NodeMemory) {
 
 // submitMemory ignores errors: the next poll retries.
 func (n *Service) submitMemory(ctx context.Context, self fsm.NodeMemory, departed string) {
-	ctx, cancel := n.limit(ctx)
+	ctx, cancel := n.core.WithTimeout(ctx)
 	defer cancel()
 	if _, _, err := n.log.Confirm(ctx); err != nil || !self.Replaces(n.fsm.SmallestNode(), departed) {
 		return
 	}
-	_, _, err := n.submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
+	_, _, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
 		ReportMemory: &fsmpb.ReportMemory{Bytes: self.Bytes, Departed: departed},
 	}})
 	if err == nil && n.fsm.SmallestNode() == self {

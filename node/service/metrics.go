@@ -11,8 +11,6 @@ import (
 // metrics are the node's figures for operators. docs/metrics.md explains each.
 type metrics struct {
 	logins            *prometheus.CounterVec
-	touches           *prometheus.CounterVec
-	touched           [touchSync + 1]prometheus.Counter // the series of touches: nearly every request counts in one
 	expired           *prometheus.CounterVec
 	passwords         *prometheus.CounterVec
 	addressMismatches *prometheus.CounterVec
@@ -28,8 +26,6 @@ func newMetrics(outside []auth.Authenticator) *metrics {
 		logins: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "logins_total",
 			Help: "Log-ins at this node by outcome: success, rejected (the caller's fault), failed (the cluster's)."},
 			[]string{"outcome"}),
-		touches: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "touches_total",
-			Help: "Uses of sessions by what became of them: none (within the window), async, sync."}, []string{"touch"}),
 		expired: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "sessions_ended_total",
 			Help: "Ended sessions by cause, as in the audit trail. Every node counts those of the whole cluster."},
 			[]string{"cause"}),
@@ -52,9 +48,6 @@ func newMetrics(outside []auth.Authenticator) *metrics {
 			Buckets: prometheus.ExponentialBuckets(0.00005, 2, 18)}),
 	}
 	begin(m.logins, outcomeMade, outcomeRefused, outcomeFailed)
-	for decision, label := range [...]string{touchNone: "none", touchAsync: "async", touchSync: "sync"} {
-		m.touched[decision] = m.touches.WithLabelValues(label)
-	}
 	begin(m.passwords, "success", "invalid", "throttled", "failed")
 	begin(m.addressMismatches, string(session.BindLog), string(session.BindStrict))
 	for _, cause := range fsm.Causes() {
@@ -119,8 +112,8 @@ func (m *metrics) passwordTried(err error) {
 func (n *Service) Collectors() []prometheus.Collector {
 	m := n.metrics
 	all := []prometheus.Collector{
-		m.logins, m.touches, m.expired, m.passwords, m.addressMismatches, m.authenticated, m.refusedKeys, m.backupPause,
-		newMemoryCollector(n.fsm),
+		m.logins, m.expired, m.passwords, m.addressMismatches, m.authenticated, m.refusedKeys, m.backupPause,
+		n.core.Collector(), newMemoryCollector(n.fsm),
 	}
 	gauge := func(name, help string, value func() float64) {
 		all = append(

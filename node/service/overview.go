@@ -8,20 +8,20 @@ import (
 
 // Activity implements session.Overview.
 func (n *Service) Activity(ctx context.Context, c session.Call) (session.Activity, error) {
-	ctx, cancel := n.limit(ctx)
+	ctx, cancel := n.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := n.reader(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.Activity{}, err
 	}
 	return session.Activity{
-		Step: session.ActivityStepLength, Steps: n.fsm.Activity(n.nowMS()), Meta: n.readMeta(c, p.point),
+		Step: session.ActivityStepLength, Steps: n.fsm.Activity(n.core.NowMS()), Meta: n.core.ReadMeta(c, p.point),
 	}, nil
 }
 
 // History implements session.Overview.
 func (n *Service) History(ctx context.Context, c session.Call, q session.HistoryQuery) (session.History, error) {
-	ctx, cancel := n.limit(ctx)
+	ctx, cancel := n.core.WithTimeout(ctx)
 	defer cancel()
 	var err error
 	if q.Limit, err = (session.Page{Limit: q.Limit}).Size(); err != nil {
@@ -51,7 +51,7 @@ func (n *Service) History(ctx context.Context, c session.Call, q session.History
 func (n *Service) PreviewPolicy(
 	ctx context.Context, c session.Call, name string, ch session.PolicyChange,
 ) (session.PolicyPreview, error) {
-	ctx, cancel := n.limit(ctx)
+	ctx, cancel := n.core.WithTimeout(ctx)
 	defer cancel()
 	preview, err := n.GetPolicy(ctx, c, name)
 	if err != nil {
@@ -69,7 +69,7 @@ func (n *Service) PreviewPolicy(
 		return session.PolicyPreview{}, err
 	}
 	defer done()
-	effect, err := n.fsm.PreviewPolicy(preview.Policy, n.nowMS(), func() bool { return ctx.Err() == nil })
+	effect, err := n.fsm.PreviewPolicy(preview.Policy, n.core.NowMS(), func() bool { return ctx.Err() == nil })
 	if err == nil {
 		err = ctx.Err()
 	}

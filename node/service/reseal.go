@@ -16,7 +16,7 @@ const resealsAtOnce = 64
 // Reseal implements session.Cluster: it looks at one page of sessions and seals anew what an older key has sealed.
 // Whoever changes such a value meanwhile wins.
 func (n *Service) Reseal(ctx context.Context, c session.Call, from string) (session.Resealed, error) {
-	ctx, cancel := n.limit(ctx)
+	ctx, cancel := n.core.WithTimeout(ctx)
 	defer cancel()
 	at, err := parseResealCursor(from)
 	if err != nil {
@@ -70,7 +70,7 @@ func (n *Service) resealed(key sealing.Key, out session.Resealed) session.Reseal
 			out.Left += k.Uses
 		}
 	}
-	out.Meta = n.writeMeta(n.log.Applied())
+	out.Meta = n.core.WriteMeta(n.log.Applied())
 	return out
 }
 
@@ -95,7 +95,7 @@ func (n *Service) resealAll(ctx context.Context, commands []*fsmpb.Command) (cou
 		places <- struct{}{}
 		work.Go(func() {
 			defer func() { <-places }()
-			result, index, failed := n.submit(ctx, command)
+			result, index, failed := n.core.Submit(ctx, command)
 			if session.CodeOf(failed) == session.CodeNotFound {
 				failed = nil // it has ended meanwhile
 			}

@@ -7,16 +7,20 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/node/backup"
+	"github.com/hydrastore/hydrastore/node/internal/core"
+	"github.com/hydrastore/hydrastore/node/kv"
 	"github.com/hydrastore/hydrastore/node/sealing"
 	"github.com/hydrastore/hydrastore/session"
 )
+
+// Log is the replicated log of commands that a Service runs over.
+type Log = core.Log
 
 // Config of a Service. It is copied by New and not changed after. All fields are needed where nothing else is said.
 type Config struct {
@@ -60,6 +64,10 @@ type Config struct {
 
 // Service implements the interfaces of package session. Its methods are safe for concurrent use.
 type Service struct {
+	*backup.Manager
+
+	core    *core.Core
+	kv      *kv.Service
 	config  Config
 	logger  *slog.Logger
 	metrics *metrics
@@ -71,23 +79,12 @@ type Service struct {
 	log               Log
 	cluster           Cluster
 	sealing           *sealing.Ring
-	touches           *touches
 	reuseDetector     *reuseDetector
 	local             *localAttributes
-	classifiers       sync.Map // application name → *classifier
-	applicationKeys   keyUses
-	incidents         pendingIncidents
-	scriptQueues      scriptQueues
-	compiled          scriptCache
 	failures          *loginFailures // nil = they are not reported
 	addressMismatches addressMismatches
-	backups           chan struct{} // holds one for each that is being written
 	heavy             chan struct{} // holds one for each search, history or preview that runs
 	following         following
-	largeCommands     fairLock
-
-	historyName atomic.Pointer[historyName]
-	lastToken   atomic.Pointer[indexToken]
 }
 
 // New makes a service over a state machine, the log that the machine follows, and the servers that share it. Whoever
@@ -99,14 +96,23 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Ring) *
 	c.ApplicationValueBytes = cmp.Or(c.ApplicationValueBytes, session.DefaultApplicationValueBytes)
 	n := &Service{
 		config: c, logger: c.Logger, metrics: newMetrics(c.Authenticators), fsm: m, log: l, cluster: servers, sealing: ring,
-		local: newLocalAttributes(c.LocalAttributeBytes, c.Attributes.AllBytes), backups: make(chan struct{}, maxBackups),
-		heavy:        newHeavy(),
-		scriptQueues: scriptQueues{slots: make(chan struct{}, maxRunningScripts), byKey: map[session.KeyHash]*keyQueues{}},
+		local: newLocalAttributes(c.LocalAttributeBytes, c.Attributes.AllBytes),
+		heavy: newHeavy(),
 	}
+	n.core = core.New(core.Config{
+		RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, CommandBytes: c.CommandBytes, AsyncTouches: c.AsyncTouches,
+	}, m, l)
+	n.kv = kv.New(kv.Config{
+		RequestTimeout: c.RequestTimeout, ApplicationValueBytes: c.ApplicationValueBytes, TouchKey: n.touchApplicationKey,
+		Monotonic: c.Monotonic, Random: c.Random, Logger: c.Logger,
+	}, n.core, m, l)
+	n.Manager = backup.New(backup.Config{
+		Keys: c.BackupKeys, CommandBytes: c.CommandBytes, Owner: c.Owner, Authorize: n.backupAuthority,
+		Members: servers.Members, Sealing: ring, Pause: n.metrics.backupPause, Monotonic: c.Monotonic, Logger: c.Logger,
+	}, n.core, m, l)
 	n.following = newFollowing(c, m)
 	n.checks, n.remote = c.Throttle.NewQueues(c.Hasher)
 	n.chain = auth.NewChain(c.Hasher, c.Authenticators, n.authenticated)
-	n.touches = newTouches(n, c.AsyncTouches)
 	n.reuseDetector = newReuseDetector(n, c.AsyncTouches)
 	n.addressMismatches.service = n
 	if c.ReportFailures {
@@ -152,7 +158,7 @@ type Held struct {
 
 // Held tells what this service holds.
 func (n *Service) Held() Held {
-	h := Held{Touches: n.touches.underWay()}
+	h := Held{Touches: n.core.TouchesInFlight()}
 	h.LocalAttributes, h.LocalAttributeBytes = n.local.held()
 	return h
 }

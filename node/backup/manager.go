@@ -1,0 +1,48 @@
+// Package backup takes backups of a running cluster, restores them through the log, and performs the steps of a
+// migration between storage backends. The file format is in fsm/backup.
+package backup
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/node/internal/core"
+	"github.com/hydrastore/hydrastore/node/sealing"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Config configures a Manager. All fields but Owner are required.
+type Config struct {
+	Keys         encryption.Keyring // encrypt and authenticate backups
+	CommandBytes int                // size of the largest command that fits into one log entry
+	Owner        string             // this node's id if sessions are node-local; otherwise ""
+
+	// Authorize admits the operator, also during a migration, and admins. It returns the caller as the log records it.
+	Authorize func(context.Context, session.Call) (*fsmpb.Authority, error)
+	Members   func() []session.Member
+	Sealing   *sealing.Ring
+
+	Pause     prometheus.Observer  // receives the seconds for which a backup blocked writes
+	Monotonic func() time.Duration // time since a fixed moment
+	Logger    *slog.Logger
+}
+
+// Manager serves backups, restores and migrations. Its methods are safe for concurrent use.
+type Manager struct {
+	config  Config
+	core    *core.Core
+	fsm     *fsm.Machine
+	log     core.Log
+	backups chan struct{} // semaphore of the backups being written
+}
+
+// New returns a Manager over the state machine and the log of requests.
+func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Manager {
+	return &Manager{config: c, core: requests, fsm: m, log: l, backups: make(chan struct{}, maxBackups)}
+}

@@ -1,0 +1,63 @@
+// Package core is the request path that the packages service, kv and backup share: request timeouts, read consistency,
+// submitting commands to the log, and touches. It does not authorize anything.
+package core
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Config configures a Core. All fields are required.
+type Config struct {
+	RequestTimeout time.Duration
+	MaxStale       time.Duration // maximum staleness of a local read
+	CommandBytes   int           // size of the largest command that fits into one log entry
+	AsyncTouches   int           // maximum number of asynchronous touches in flight
+}
+
+// Core reads from a state machine and writes through its log. Its methods are safe for concurrent use.
+type Core struct {
+	config Config
+	fsm    *fsm.Machine
+	log    Log
+
+	largeCommands fairLock
+	touches       *touches
+	historyName   atomic.Pointer[historyName]
+	lastToken     atomic.Pointer[indexToken]
+}
+
+// New returns a Core for a state machine and the log that it applies.
+func New(c Config, m *fsm.Machine, l Log) *Core {
+	return &Core{config: c, fsm: m, log: l, touches: newTouches()}
+}
+
+// Collector returns the metric hydrastore_touches_total.
+func (n *Core) Collector() prometheus.Collector { return n.touches.total }
+
+// WithTimeout bounds a request by the request timeout, and lets it be judged by when it came.
+func (n *Core) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return LazyTimeout(session.WithArrival(ctx), n.config.RequestTimeout)
+}
+
+// CheckOpen refuses while the cluster is not open.
+func (n *Core) CheckOpen() error {
+	if n.fsm.Phase() == fsm.PhaseOpen {
+		return nil
+	}
+	if m := n.fsm.Moving(); m.Phase != fsm.PhaseOpen {
+		return m.Refusal()
+	}
+	return nil
+}
+
+// NowMS is the replicated time as this node knows it: it goes on where no entry carries the clock.
+func (n *Core) NowMS() int64 {
+	return max(n.fsm.ClockMS(), n.log.NowMS())
+}

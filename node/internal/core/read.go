@@ -1,0 +1,180 @@
+package core
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// MinIndexFreshness is how old a node's data may be when it answers a min_index read: such reads promise G3 and the
+// upper bound of G4, which allows a second in all.
+const MinIndexFreshness = 800 * time.Millisecond
+
+// FreshnessPoll is how often such a read looks whether they are.
+const FreshnessPoll = 25 * time.Millisecond
+
+// Read waits until this node may answer c as it asks to. A cluster whose sessions are being moved answers nobody.
+func (n *Core) Read(ctx context.Context, c session.Call) (ReadPoint, error) {
+	point, err := n.ReadDuringMigration(ctx, c)
+	if err == nil {
+		err = n.CheckOpen()
+	}
+	return point, err
+}
+
+// ReadDuringMigration is Read for what goes on while sessions are being moved.
+func (n *Core) ReadDuringMigration(ctx context.Context, c session.Call) (ReadPoint, error) {
+	if err := n.CheckLog(); err != nil {
+		return ReadPoint{}, err
+	}
+	switch {
+	case c.MinIndex != "":
+		return n.readFrom(ctx, c.MinIndex)
+	case c.Consistency == session.Local:
+		return n.ReadLocal()
+	case c.Consistency == session.Linearizable:
+		return n.ReadLinearizable(ctx)
+	default:
+		return ReadPoint{}, session.Invalid("consistency", "must be \"local\" or absent")
+	}
+}
+
+// ReadPoint is what a read may rely on.
+type ReadPoint struct {
+	Index  uint64        // applied by this node
+	TimeMS int64         // the log's time, for the touch economy; 0 for reads that do not ask for it
+	Age    time.Duration // staleness; 0 for a linearizable read
+}
+
+// ReadLinearizable waits until this node has applied every write that was acknowledged before the call.
+func (n *Core) ReadLinearizable(ctx context.Context) (ReadPoint, error) {
+	index, timeMS, err := n.log.Confirm(ctx)
+	return ReadPoint{Index: index, TimeMS: timeMS}, err
+}
+
+// ReadLocal does not wait. It fails with CodeTooStale if this node's data may be older than Config.MaxStale.
+func (n *Core) ReadLocal() (ReadPoint, error) {
+	age, known := n.log.Age()
+	if !known || age > n.config.MaxStale {
+		return ReadPoint{}, &session.Error{
+			Code: session.CodeTooStale, RetryAfter: session.ElectionPause,
+			Message: fmt.Sprintf(
+				"this node has not heard of a leader with a majority for longer than max_stale (%v)",
+				n.config.MaxStale,
+			),
+		}
+	}
+	return ReadPoint{Index: n.log.Applied(), Age: age}, nil
+}
+
+// readFrom waits for an index of this history, and then until the node's data is fresh.
+func (n *Core) readFrom(ctx context.Context, token session.IndexToken) (ReadPoint, error) {
+	index, err := n.parseToken(token)
+	if err != nil {
+		return ReadPoint{}, err
+	}
+	if err := n.log.WaitApplied(ctx, index); err != nil {
+		return ReadPoint{}, errIndexTimeout()
+	}
+	for {
+		if age, known := n.log.Age(); known && age <= MinIndexFreshness && !n.clockIsLate() {
+			return ReadPoint{Index: n.log.Applied(), Age: age}, nil
+		}
+		select {
+		case <-time.After(FreshnessPoll):
+		case <-ctx.Done():
+			return ReadPoint{}, errIndexTimeout()
+		}
+	}
+}
+
+// clockIsLate reports whether this node may show sessions that should have ended a while ago. Its data can be fresh all
+// the same: a leader whose majority answers, but writes no entry for a slow disk, brings no time into the log either.
+func (n *Core) clockIsLate() bool {
+	limit := n.log.NowMS() - MinIndexFreshness.Milliseconds()
+	if n.fsm.ClockMS() >= limit {
+		return false
+	}
+	deadline, some := n.fsm.NextDeadlineMS()
+	return some && deadline <= limit
+}
+
+func errIndexTimeout() *session.Error {
+	return &session.Error{
+		Code: session.CodeIndexTimeout, Field: "min_index", RetryAfter: session.ElectionPause,
+		Message: "this node did not reach that index within the request timeout; ask another node or leave min_index out",
+	}
+}
+
+// History names the present history: the cluster and how often it was restored. It changes when indexes begin anew.
+func (n *Core) History() string {
+	number, log := n.fsm.History(), n.log.ID()
+	if known := n.historyName.Load(); known != nil && known.number == number && known.log == log {
+		return known.name
+	}
+	sum := sha256.Sum256([]byte(log))
+	name := hex.EncodeToString(sum[:4]) + "-" + strconv.FormatUint(number, 10)
+	if log != "" {
+		n.historyName.Store(&historyName{number: number, log: log, name: name})
+	}
+	return name
+}
+
+// historyName is the name of a history, made once: every answer carries it.
+type historyName struct {
+	number uint64
+	log    string // its id
+	name   string
+}
+
+// token names an index of the present history. The last one is kept: between two writes, all answers have the same.
+func (n *Core) token(index uint64) session.IndexToken {
+	history := n.History()
+	if last := n.lastToken.Load(); last != nil && last.index == index && last.history == history {
+		return last.token
+	}
+	token := session.IndexToken(history + ":" + strconv.FormatUint(index, 10))
+	n.lastToken.Store(&indexToken{history: history, index: index, token: token})
+	return token
+}
+
+type indexToken struct {
+	history string
+	index   uint64
+	token   session.IndexToken
+}
+
+func (n *Core) parseToken(token session.IndexToken) (uint64, error) {
+	history, text, found := strings.Cut(string(token), ":")
+	index, err := strconv.ParseUint(text, 10, 64)
+	if !found || err != nil {
+		return 0, session.Invalid("min_index", "must be the value of a Hydrastore-Index header")
+	}
+	if history != n.History() {
+		return 0, &session.Error{
+			Code: session.CodeHistoryMismatch, Field: "min_index",
+			Message: "that index belongs to another cluster, or to the time before a restore",
+		}
+	}
+	return index, nil
+}
+
+// ReadMeta describes an answer to a read.
+func (n *Core) ReadMeta(c session.Call, p ReadPoint) session.Meta {
+	m := session.Meta{Index: n.token(p.Index), Age: -1}
+	if c.Consistency == session.Local || c.MinIndex != "" {
+		m.Age = p.Age
+	}
+	return m
+}
+
+// WriteMeta describes an answer to a write.
+func (n *Core) WriteMeta(index uint64) session.Meta {
+	return session.Meta{Index: n.token(index), Age: -1}
+}

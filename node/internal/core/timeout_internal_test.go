@@ -1,0 +1,75 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestTimeoutsAreThoseOfContext holds LazyTimeout to context.WithTimeout, whenever somebody begins to wait.
+func TestTimeoutsAreThoseOfContext(t *testing.T) {
+	t.Parallel()
+	const most = time.Second
+	for name, test := range map[string]struct {
+		parent, late time.Duration // when the parent ends, and when somebody looks; 0 = never, and at once
+		finish       bool
+		after        time.Duration
+		want         error
+	}{
+		"in time":              {after: most, want: context.DeadlineExceeded},
+		"looked at later":      {late: most / 2, after: most / 2, want: context.DeadlineExceeded},
+		"looked at too late":   {late: 2 * most, want: context.DeadlineExceeded},
+		"finished before":      {finish: true, want: context.Canceled},
+		"the parent is sooner": {parent: most / 4, after: most / 4, want: context.Canceled},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				parent, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				if test.parent != 0 {
+					time.AfterFunc(test.parent, cancel)
+				}
+				ctx, finish := LazyTimeout(parent, most)
+				defer finish()
+				child, stop := context.WithCancel(ctx)
+				defer stop()
+				if test.late != 0 {
+					ctx, finish = LazyTimeout(parent, most) // one that no child looks at
+					defer finish()
+					time.Sleep(test.late)
+					if err := ctx.Err(); (err != nil) != (test.late >= most) {
+						t.Errorf("after %v, before anybody waits: %v", test.late, err)
+					}
+				} else if err := ctx.Err(); err != nil {
+					t.Errorf("before its end: %v", err)
+				}
+				if test.finish {
+					finish()
+				}
+				began := time.Now()
+				<-ctx.Done()
+				if took := time.Since(began); took != test.after || !errors.Is(ctx.Err(), test.want) {
+					t.Errorf("got %v after %v, want %v after %v", ctx.Err(), took, test.want, test.after)
+				}
+				if <-child.Done(); child.Err() == nil {
+					t.Error("a context made of it goes on")
+				}
+			})
+		})
+	}
+}
+
+// TestAskingATimeoutNeedsNoTimer, because every request asks.
+func TestAskingATimeoutNeedsNoTimer(t *testing.T) {
+	ctx, finish := LazyTimeout(t.Context(), time.Hour)
+	defer finish()
+	if allocated := testing.AllocsPerRun(100, func() { _ = ctx.Err() }); allocated != 0 {
+		t.Errorf("%v allocations", allocated)
+	}
+	if ctx.(*timeout).timed != nil {
+		t.Error("the timer runs although nobody waits")
+	}
+}

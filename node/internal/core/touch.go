@@ -1,0 +1,109 @@
+package core
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// TouchMode is how a use of a session is recorded.
+type TouchMode int
+
+// The touch modes.
+const (
+	TouchNone  TouchMode = iota // the recorded use is young enough: the deadline holds without a write
+	TouchAsync                  // past half the window: written without waiting, so that later uses need not wait
+	TouchSync                   // past the window: written before the answer
+)
+
+// LastSeenWindow is how exact the last use of a session is recorded whose timers no use moves.
+const LastSeenWindow = time.Minute
+
+// TouchModeOf returns how a use, or a tickle, at leader time nowMS must be recorded. Each deadline is the last recorded
+// use or activity + timeout + window. So a use within the window needs no write: a session never expires early, and at
+// most one window late.
+func TouchModeOf(r fsm.Record, nowMS int64, tickle bool) TouchMode {
+	recorded := r.LastActivityMS // never later than the last use
+	timed := r.IdleMS != 0 || r.InactivityMS != 0
+	if tickle {
+		recorded = r.LastUseMS
+		timed = r.IdleMS != 0
+		if r.NoTickle && !r.Permanent {
+			return TouchNone
+		}
+	}
+	since := nowMS - recorded
+	switch {
+	case !timed && since > max(r.WindowMS, LastSeenWindow.Milliseconds()):
+		return TouchAsync // no promise hangs on it
+	case !timed:
+		return TouchNone
+	case nowMS == 0 || r.WindowMS == 0 || since > r.WindowMS:
+		return TouchSync
+	case since > r.WindowMS/2:
+		return TouchAsync
+	default:
+		return TouchNone
+	}
+}
+
+// touches tracks the asynchronous touches in flight, and counts all touches.
+type touches struct {
+	total  *prometheus.CounterVec
+	byMode [TouchSync + 1]prometheus.Counter // the series of total, cached because nearly every request counts
+
+	mu       sync.Mutex
+	inFlight map[session.ID]struct{}
+}
+
+func newTouches() *touches {
+	t := &touches{inFlight: map[session.ID]struct{}{}, total: prometheus.NewCounterVec(prometheus.CounterOpts{
+		Namespace: "hydrastore", Name: "touches_total",
+		Help: "Uses of sessions by what became of them: none (within the window), async, sync.",
+	}, []string{"touch"})}
+	for mode, label := range [...]string{TouchNone: "none", TouchAsync: "async", TouchSync: "sync"} {
+		t.byMode[mode] = t.total.WithLabelValues(label)
+	}
+	return t
+}
+
+// CountTouch counts one use of a session in the metrics.
+func (n *Core) CountTouch(mode TouchMode) { n.touches.byMode[mode].Inc() }
+
+// TouchesInFlight returns the number of unfinished asynchronous touches.
+func (n *Core) TouchesInFlight() int {
+	n.touches.mu.Lock()
+	defer n.touches.mu.Unlock()
+	return len(n.touches.inFlight)
+}
+
+// SubmitTouch submits a touch without waiting. It drops the touch if the session has one in flight, or the node has
+// Config.AsyncTouches: the next use after the touch window is then written synchronously.
+func (n *Core) SubmitTouch(id session.ID, command *fsmpb.Command) {
+	t := n.touches
+	t.mu.Lock()
+	_, busy := t.inFlight[id]
+	full := len(t.inFlight) >= n.config.AsyncTouches
+	if !busy && !full {
+		t.inFlight[id] = struct{}{}
+	}
+	t.mu.Unlock()
+	if busy || full {
+		return
+	}
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), n.config.RequestTimeout)
+		defer cancel()
+		// A failure needs no care: nothing was promised, and the deadline covers the uses so far.
+		_, _, _ = n.Submit(ctx, command)
+		t.mu.Lock()
+		delete(t.inFlight, id)
+		t.mu.Unlock()
+	}()
+}

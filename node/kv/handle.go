@@ -1,0 +1,64 @@
+package kv
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// The cluster does not know the id in a session key, so SCAN and notifications show a handle after the prefix: a mark,
+// the key's hash, and a MAC under the application's key, without which a stolen disk yields no handle. It has only
+// letters and digits, because applications filter listed names.
+const (
+	handleMark     = "handle"
+	handleMACBytes = 16
+	handleLength   = len(handleMark) + 2*(len(session.KeyHash{})+handleMACBytes)
+)
+
+// keyName returns the name of an encoded key for the client.
+func (k *applicationKey) keyName(key string) string {
+	name, hash, isSession := fsm.ParseKey(key)
+	if !isSession {
+		return name
+	}
+	// Without the suffix, HMAC would reduce a long key to the hash that the cluster stores.
+	mac := hmac.New(sha256.New, []byte(k.call.Key.Reveal()+handleMark))
+	mac.Write(hash[:])
+	return name + handleMark + hex.EncodeToString(mac.Sum(hash[:])[:len(hash)+handleMACBytes])
+}
+
+// parseHandle is the inverse of keyName for session keys.
+func (k *applicationKey) parseHandle(name string) (key string, ok bool) {
+	start := len(name) - handleLength
+	if start < 0 || name[start:start+len(handleMark)] != handleMark {
+		return "", false
+	}
+	raw, err := hex.DecodeString(name[start+len(handleMark):])
+	if err != nil {
+		return "", false
+	}
+	key = fsm.SessionKey(session.KeyHash(raw), name[:start])
+	return key, hmac.Equal([]byte(k.keyName(key)), []byte(name))
+}
+
+// nameKeys replaces the encoded keys in the reply to a command. A key that the command names, as BLPOP does, keeps its
+// name.
+func (k *applicationKey) nameKeys(r *keyspace.Reply, c session.Command) {
+	for i := range r.Elems {
+		k.nameKeys(&r.Elems[i], c)
+	}
+	if r.Kind != keyspace.KindKey {
+		return
+	}
+	_, hash, isSession := fsm.ParseKey(r.Str)
+	*r = keyspace.Bulk(k.keyName(r.Str))
+	for _, i := range keyspace.Lookup(c.Name).KeyIndexes(c.Args) {
+		if isSession && fsm.HashName(&k.salt, c.Args[i]) == hash {
+			r.Str = c.Args[i]
+		}
+	}
+}

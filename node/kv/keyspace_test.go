@@ -1,0 +1,228 @@
+package kv_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
+	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+var operator = session.Call{Operator: true}
+
+// scenario interprets one section of a file in testdata/keyspace, whose README.md has the notation.
+type scenario struct {
+	t           *testing.T
+	s           *nodetest.Server
+	app         session.Application
+	conn, other session.Keyspace
+	watches     []session.Watch
+	messages    []string
+	index       uint64
+	key         session.Key
+	backup      bytes.Buffer
+}
+
+func TestKeyspace_Scenarios(t *testing.T) {
+	t.Parallel()
+	files, _ := filepath.Glob("testdata/keyspace/*.txt")
+	if len(files) == 0 {
+		t.Fatal("no scenarios")
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, section := range strings.Split(string(text), "== ")[1:] {
+			lines := strings.Split(strings.TrimSpace(section), "\n")
+			t.Run(lines[0], func(t *testing.T) { synctest.Test(t, func(t *testing.T) { runScenario(t, lines[1:]) }) })
+		}
+	}
+}
+
+func runScenario(t *testing.T, lines []string) {
+	sc := &scenario{t: t, s: nodetest.New(t, nodetest.Options{})}
+	sc.app = session.Application{Name: "shop", SessionPatterns: []string{"s:{id}"}, UserField: "user"}
+	created, err := sc.s.CreateApplication(t.Context(), operator, sc.app)
+	sc.ok(err)
+	sc.key = created.Key
+	sc.connect()
+	for _, line := range lines {
+		step, want, checked := strings.Cut(line, " => ")
+		got := sc.step(step)
+		if checked && !keyspace.Match(strings.NewReplacer(`[`, `\[`, `\`, `\\`).Replace(want), got) ||
+			!checked && strings.HasPrefix(got, "-") {
+			t.Fatalf("%s: got %.300s", line, got)
+		}
+	}
+}
+
+func (sc *scenario) connect() {
+	conn, err := sc.s.OpenKeyspace(sc.t.Context(), session.Call{Key: sc.key}, "")
+	sc.ok(err)
+	sc.conn, sc.other = conn, conn.Clone()
+	sc.t.Cleanup(conn.Listen(func(e session.KeyspaceEvent) { sc.messages = append(sc.messages, e.Channel+" "+e.Message) }))
+}
+
+func (sc *scenario) ok(err error) {
+	sc.t.Helper()
+	if err != nil {
+		sc.t.Fatal(err)
+	}
+}
+
+func (sc *scenario) step(line string) (result string) {
+	ctx := sc.t.Context()
+	var err error
+	switch directive, arg, _ := strings.Cut(line, " "); directive {
+	case "#":
+	case "@pass":
+		d, _ := time.ParseDuration(arg)
+		synctest.Wait()
+		err = sc.s.Log.Advance(d)
+	case "@repeat":
+		count, rest, _ := strings.Cut(arg, " ")
+		n, _ := strconv.Atoi(count)
+		for i := range n {
+			result = sc.step(strings.ReplaceAll(rest, "$i", strconv.Itoa(i)))
+		}
+	case "@other":
+		return sc.exec(sc.other, arg, nil)
+	case "@watch":
+		sc.watches, err = sc.conn.Watch(ctx, 0, strings.Fields(arg))
+	case "@exec":
+		return sc.exec(sc.conn, arg, sc.watches)
+	case "@revoke":
+		_, err = sc.s.RevokeUserSessions(ctx, operator, "shop/"+arg, session.UserSessions{})
+	case "@app":
+		sc.configure(strings.Cut(arg, " "))
+	case "@backup":
+		sc.saveBackup()
+	case "@disable":
+		_, err = sc.s.UpdateUser(ctx, operator, "shop/"+arg, session.UserChange{Disabled: new(true)})
+	case "@restore":
+		if arg == "elsewhere" {
+			now := sc.s.Now()
+			sc.s = nodetest.New(sc.t, nodetest.Options{})
+			err = sc.s.Log.Advance(now.Sub(sc.s.Now()))
+		}
+		sc.restore(session.RestoreOptions{Sessions: session.KeepSessions})
+		sc.connect()
+	case "@users", "@incidents", "@messages", "@entries", "@show":
+		return fmt.Sprint(sc.inspect(directive))
+	default:
+		return sc.exec(sc.conn, line, nil)
+	}
+	sc.ok(err)
+	return result
+}
+
+func (sc *scenario) inspect(what string) (all []string) {
+	time.Sleep(time.Second) // virtual time, in which touches and incidents are replicated
+	switch what {
+	case "@users":
+		list, err := sc.s.ListSessions(sc.t.Context(), operator, session.Filter{Application: "shop"}, session.Page{})
+		sc.ok(err)
+		for _, s := range list.Items {
+			all = append(all, "<"+strings.TrimPrefix(s.User, "shop/")+">")
+		}
+	case "@incidents":
+		for _, i := range sc.conn.Application().Usage.Incidents {
+			all = append(all, fmt.Sprintf("%s/%s/%d", i.Kind, i.Detail, i.Count))
+		}
+	case "@show":
+		a, _, err := sc.s.GetApplication(sc.t.Context(), operator, "shop")
+		sc.ok(err)
+		all = append([]string{"<" + a.Framework + ">"}, a.Warnings...)
+	case "@messages":
+		all, sc.messages = sc.messages, nil
+	case "@entries":
+		all, sc.index = []string{fmt.Sprint(sc.s.Log.Applied() - sc.index)}, sc.s.Log.Applied()
+	}
+	return all
+}
+
+func (sc *scenario) configure(setting, value string, _ bool) {
+	switch setting {
+	case "patterns":
+		sc.app.SessionPatterns = strings.Fields(value)
+	case "framework":
+		sc.app.Framework, sc.app.UserField = value, ""
+	case "field":
+		sc.app.UserField = value
+	case "memory":
+		sc.app.MaxMemoryBytes, _ = strconv.ParseInt(value, 10, 64)
+	case "eviction":
+		sc.app.Eviction = session.Eviction(value)
+	case "scripts":
+		sc.app.ScriptsDisabled = value == "off"
+	default:
+		sc.t.Fatalf("unknown setting %q", setting)
+	}
+	_, _, err := sc.s.UpdateApplication(sc.t.Context(), operator, sc.app)
+	sc.ok(err)
+}
+
+func (sc *scenario) saveBackup() {
+	saved, err := sc.s.Backup(sc.t.Context(), operator)
+	sc.ok(err)
+	sc.ok(saved.Save(&sc.backup))
+	saved.Release()
+}
+
+func (sc *scenario) restore(o session.RestoreOptions) {
+	_, err := sc.s.Restore(sc.t.Context(), operator, &sc.backup, o)
+	sc.ok(err)
+}
+
+func (sc *scenario) exec(conn session.Keyspace, line string, watches []session.Watch) string {
+	tx := session.Transaction{Watches: watches}
+	for command := range strings.SplitSeq(line, " ; ") {
+		words, db := splitWords(command), 0
+		if slices.Contains(words, keyspace.NotifySetting) {
+			db = keyspace.SystemDatabase
+		}
+		tx.Commands = append(tx.Commands, session.Command{DB: db, Name: words[0], Args: words[1:]})
+	}
+	switch r := conn.Exec(sc.t.Context(), []session.Transaction{tx})[0]; {
+	case r.Err != nil:
+		return "-" + r.Err.Error()
+	case r.Aborted:
+		return "aborted"
+	case len(r.Replies) == 1:
+		return keyspacetest.Format(r.Replies[0])
+	default:
+		return keyspacetest.Format(keyspace.Array(r.Replies...))
+	}
+}
+
+func splitWords(command string) (words []string) {
+	for i, part := range strings.Split(command, "`") {
+		if i%2 == 1 {
+			words = append(words, part)
+			continue
+		}
+		for word := range strings.FieldsSeq(part) {
+			if n, err := strconv.Atoi(strings.TrimPrefix(word, "x*")); err == nil && word[0] == 'x' {
+				word = strings.Repeat("x", n)
+			} else if word == "<10k>" {
+				word = `{"cart":"` + strings.Repeat("x", 10_000) + `"}`
+			} else if word[0] == '<' {
+				word = `{"user":"` + strings.Trim(word, "<>") + `"}`
+			}
+			words = append(words, word)
+		}
+	}
+	return words
+}

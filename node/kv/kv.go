@@ -1,0 +1,58 @@
+// Package kv serves the Redis keyspace of applications: transactions, Lua scripts, and the classification of keys by
+// framework profile. The caller authenticates the application key.
+package kv
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/node/internal/core"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Config configures a Service. All fields are required.
+type Config struct {
+	RequestTimeout        time.Duration
+	ApplicationValueBytes int // maximum size of one value
+
+	// TouchKey records a use of the application key of call, whose session is record as of the read point.
+	TouchKey func(ctx context.Context, call session.Call, point core.ReadPoint, record fsm.Record) error
+
+	Monotonic func() time.Duration // time since a fixed moment
+	Random    io.Reader
+	Logger    *slog.Logger
+}
+
+// Service holds the state that all connections of a node share. Its methods are safe for concurrent use.
+type Service struct {
+	config Config
+	core   *core.Core
+	fsm    *fsm.Machine
+	log    core.Log
+
+	classifiers     sync.Map // application name → *classifier
+	applicationKeys keyUses
+	incidents       pendingIncidents
+	scriptQueues    scriptQueues
+	compiled        scriptCache
+}
+
+// New returns a Service over the state machine and the log of requests.
+func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
+	return &Service{
+		config: c, core: requests, fsm: m, log: l,
+		scriptQueues: scriptQueues{slots: make(chan struct{}, maxRunningScripts), byKey: map[session.KeyHash]*keyQueues{}},
+	}
+}
+
+// Open returns the keyspace for one connection. call.Key must be a valid key of the application. address is the
+// client's address as the log encodes it.
+func (n *Service) Open(application *fsm.Settings, call session.Call, address []byte) session.Keyspace {
+	return &connection{applicationKey: &applicationKey{
+		service: n, name: application.Name, salt: application.Salt, call: call, hash: call.Key.Hash(), address: address,
+	}}
+}

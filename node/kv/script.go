@@ -1,0 +1,168 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/keyspace/script"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// The limits of one run of a script.
+const (
+	scriptTimeout  = time.Second
+	maxScriptBytes = 32 << 20
+)
+
+func isScriptCommand(c session.Command) bool {
+	return c.Name == "script" || strings.HasPrefix(c.Name, "eval")
+}
+
+func hasScript(t session.Transaction) bool { return slices.ContainsFunc(t.Commands, isScriptCommand) }
+
+// scriptRun runs a transaction with scripts on a draft.
+type scriptRun struct {
+	encoder
+	draft   *fsm.Draft
+	replies []keyspace.Reply // valid once the transaction has committed
+	err     error            // rejects the whole transaction
+}
+
+func (r *scriptRun) transaction(ctx context.Context, t session.Transaction) (tx *fsmpb.Transaction) {
+	if r.settings.ScriptsDisabled {
+		r.Report(session.IncidentUnsupported, "scripts (disabled)")
+		r.err = keyspace.Error("NOPERM scripts are disabled for this application")
+		return nil
+	}
+	tx, r.err = r.header(t)
+	r.draft.Begin(tx)
+	replyBytes := 0
+	for i := 0; i < len(t.Commands) && r.err == nil; i++ {
+		r.replies = append(r.replies, r.dispatch(ctx, t.Commands[i]))
+		if replyBytes += r.replies[i].Size(); replyBytes > maxScriptBytes {
+			r.err = keyspace.Error(keyspace.CodeTooLarge + " the replies of the transaction exceed 32 MiB")
+		}
+	}
+	r.bytes += r.draft.End() + replyBytes
+	return tx
+}
+
+func (r *scriptRun) dispatch(ctx context.Context, c session.Command) keyspace.Reply {
+	switch {
+	case !isScriptCommand(c):
+		return r.call(c, r.draft.Run)
+	case c.Name == "script" && len(c.Args) > 0:
+		return r.scriptCommand(strings.ToLower(c.Args[0]), c.Args[1:])
+	case len(c.Args) < 2:
+		return wrongArity(c.Name)
+	}
+	return r.eval(ctx, c)
+}
+
+func errorReply(message string) keyspace.Reply { return keyspace.Fail(keyspace.Error(message)) }
+
+func wrongArity(name string) keyspace.Reply {
+	return errorReply("ERR wrong number of arguments for '" + name + "' command")
+}
+
+// call runs a data command with Draft.Run or Draft.Peek.
+func (r *scriptRun) call(c session.Command, run func(*fsmpb.Operation) (keyspace.Reply, error)) (reply keyspace.Reply) {
+	var op *fsmpb.Operation
+	if r.err == nil {
+		op, r.err = r.operation(c)
+	}
+	if r.err == nil {
+		op.InScript = true
+		reply, r.err = run(op)
+	}
+	if r.err != nil {
+		return keyspace.Fail(r.err)
+	}
+	r.nameKeys(&reply, c)
+	return reply
+}
+
+func (r *scriptRun) eval(ctx context.Context, c session.Command) keyspace.Reply {
+	keys, err := keyspace.ParseInt(c.Args[1])
+	switch {
+	case err != nil:
+		return keyspace.Fail(err)
+	case keys < 0:
+		return errorReply("ERR Number of keys can't be negative")
+	case keys > int64(len(c.Args)-2):
+		return errorReply("ERR Number of keys can't be greater than number of args")
+	}
+	find := r.scriptOfSource
+	if strings.HasPrefix(c.Name, "evalsha") {
+		find = r.scriptOfSHA
+	}
+	compiled, err := find(c.Args[0])
+	if err != nil {
+		return keyspace.Fail(err)
+	}
+	host := scriptHost{scriptRun: r, db: c.DB, readOnly: strings.HasSuffix(c.Name, "_ro") || compiled.ReadOnly()}
+	reply, err := compiled.Run(ctx, script.Invocation{
+		Keys: c.Args[2 : 2+keys], Args: c.Args[2+keys:], Call: host.redisCall,
+		Limits: script.Limits{Timeout: scriptTimeout, MaxBytes: maxScriptBytes},
+	})
+	if r.err == nil {
+		r.err = err
+	}
+	return reply
+}
+
+// scriptHost serves redis.call for one script.
+type scriptHost struct {
+	*scriptRun
+	db       int
+	readOnly bool
+}
+
+func (h *scriptHost) redisCall(words []string) keyspace.Reply {
+	command, args := keyspace.Lookup(words[0]), words[1:]
+	switch {
+	case command == nil && strings.EqualFold(words[0], "select") && len(args) == 1:
+		return h.selectDatabase(args[0])
+	case command == nil:
+		h.Report(session.IncidentUnsupported, commandName(words[0])+" (in a script)")
+		return errorReply(keyspace.CodeUnsupported + " Unknown Redis command called from script, or not allowed from script")
+	case command.CheckArity(args) != nil:
+		if len(args) > 0 && errors.Is(command.CheckArity(args), keyspace.UnknownSubcommand(command.Name, args[0])) {
+			return errorReply("ERR Unknown Redis command called from script")
+		}
+		return errorReply("ERR Wrong number of args calling Redis command from script")
+	case h.readOnly && command.Flags&keyspace.Write != 0:
+		return errorReply("ERR Write commands are not allowed from read-only scripts.")
+	}
+	reply := h.call(session.Command{DB: h.db, Name: command.Name, Args: args}, h.draft.Run)
+	if reply.Kind == keyspace.KindError && h.err == nil {
+		h.reportError(reply.Str, command.Name)
+	}
+	return reply
+}
+
+func (h *scriptHost) selectDatabase(arg string) keyspace.Reply {
+	db, err := keyspace.ParseInt(arg)
+	if err == nil && (db < 0 || db >= keyspace.Databases) {
+		err = keyspace.ErrDatabase
+	}
+	if err != nil {
+		return keyspace.Fail(err)
+	}
+	h.db = int(db)
+	return keyspace.OK()
+}
+
+// commandName hides a word that is too long or too varied for a command, and so may be a misplaced secret.
+func commandName(word string) string {
+	if len(word) > 14 || strings.Trim(strings.ToLower(word), "abcdefghijklmnopqrstuvwxyz._") != "" {
+		return session.OtherIncidents
+	}
+	return strings.ToLower(word)
+}

@@ -1,0 +1,131 @@
+package service
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// firstAdmin is the name of the user that AdminPassword creates.
+const firstAdmin = "admin"
+
+// Seed writes, at a new leader, what the cluster should have and does not: first policies, the first admin, and the
+// format level that all members support. Each is a create that fails when it is there. It does so again after sessions
+// were moved into the cluster, which begins a new history.
+func (n *Service) Seed(ctx context.Context) {
+	serves, warn := true, time.Duration(0)
+	for seeded := uint64(0); ctx.Err() == nil; {
+		if refusal := n.core.CheckOpen(); (refusal == nil) != serves {
+			serves = refusal == nil
+			n.tellWhetherItServes(refusal)
+		}
+		if history := n.fsm.History(); history != seeded && n.core.CheckOpen() == nil {
+			err := n.seedOnce(ctx)
+			if err == nil && n.fsm.FormatLevel() >= fsm.SupportedFormatLevel {
+				seeded = history
+			}
+			if err != nil && ctx.Err() == nil {
+				n.logger.Warn("the first policies and the first admin are not written yet, so nobody may be able to log in; "+
+					"trying again", slog.Any("error", err))
+			}
+		}
+		if seeded != 0 && seeded == n.fsm.History() {
+			warn = n.warnOfNoAdmin(warn)
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// seedOnce writes the policy "default" last: Ready takes it for the sign that all is there, so that nobody who waited
+// for that finds no admin.
+func (n *Service) seedOnce(ctx context.Context) error {
+	if err := n.seedAdmin(ctx); err != nil {
+		return err
+	}
+	if err := n.raiseFormat(ctx); err != nil {
+		return err
+	}
+	for _, p := range defaultLast(n.config.Policies) {
+		if _, known := n.fsm.Policy(p.Name); known {
+			continue
+		}
+		put := fsm.PutWholePolicy(p)
+		put.Mode, put.Authority = fsmpb.PutPolicy_MODE_CREATE, &fsmpb.Authority{System: true}
+		if err := n.seedWith(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func defaultLast(policies []session.Policy) []session.Policy {
+	return slices.SortedStableFunc(slices.Values(policies), func(a, b session.Policy) int {
+		return rank(a) - rank(b)
+	})
+}
+
+func rank(p session.Policy) int {
+	if p.Name == session.DefaultPolicyName {
+		return 1
+	}
+	return 0
+}
+
+// tellWhetherItServes tells operators that sessions are being moved, and that this is over.
+func (n *Service) tellWhetherItServes(refusal error) {
+	if refusal == nil {
+		n.logger.Info("the cluster serves its sessions again")
+		return
+	}
+	n.logger.Warn("the cluster serves nobody", slog.Any("cause", refusal))
+}
+
+func (n *Service) seedAdmin(ctx context.Context) error {
+	if n.config.AdminPassword == "" || n.fsm.HasAdmin() {
+		return nil
+	}
+	hash, err := n.config.Hasher.Hash(ctx, n.config.AdminPassword)
+	if err != nil {
+		return err
+	}
+	return n.seedWith(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
+		Name: firstAdmin, Mode: fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN, PasswordHash: &hash,
+		Authority: &fsmpb.Authority{System: true},
+	}}})
+}
+
+// raiseFormat raises the format level to what all members have announced, so that an old node never meets an entry that
+// it cannot apply.
+func (n *Service) raiseFormat(ctx context.Context) error {
+	level := uint32(fsm.SupportedFormatLevel)
+	for _, m := range n.cluster.Members() {
+		if m.FormatLevel == 0 {
+			return nil // not announced yet; seed asks again
+		}
+		level = min(level, m.FormatLevel)
+	}
+	if level <= n.fsm.FormatLevel() {
+		return nil
+	}
+	return n.seedWith(
+		ctx,
+		&fsmpb.Command{Kind: &fsmpb.Command_SetFormatLevel{SetFormatLevel: &fsmpb.SetFormatLevel{Level: level}}},
+	)
+}
+
+func (n *Service) seedWith(ctx context.Context, c *fsmpb.Command) error {
+	ctx, cancel := n.core.WithTimeout(ctx)
+	defer cancel()
+	if _, _, err := n.core.Submit(ctx, c); session.CodeOf(err) != session.CodeExists {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package service
+
+import (
+	"context"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Delegate implements session.Sessions.
+func (n *Service) Delegate(ctx context.Context, c session.Call, d session.Delegation) (session.Issued, error) {
+	ctx, cancel := n.core.WithTimeout(ctx)
+	defer cancel()
+	d, err := d.Normal()
+	if err != nil {
+		return session.Issued{}, err
+	}
+	c.Consistency, c.MinIndex = session.Linearizable, ""
+	t, err := n.target(ctx, c)
+	if err != nil {
+		return session.Issued{}, err
+	}
+	id, err := session.NewID(n.config.Random)
+	if err != nil {
+		return session.Issued{}, session.ErrInternal("delegate session", err)
+	}
+	key, err := session.NewKeyFor(t.record.User, session.KeyNative, n.config.Random)
+	if err != nil {
+		return session.Issued{}, session.ErrInternal("delegate session", err)
+	}
+	parent, hash := t.presented.Key.Hash(), key.Hash()
+	delegate := &fsmpb.DelegateSession{
+		KeyHash: parent[:], Address: addressBytes(t.presented.Address), Authority: t.authority(), Judged: true,
+		NewKeyHash: hash[:], Id: id[:], Label: d.Label, UserAgent: d.UserAgent,
+	}
+	if delegate.UserAgent == "" {
+		delegate.UserAgent = session.CutUserAgent(t.presented.UserAgent)
+	}
+	if d.IdleTimeout != nil && *d.IdleTimeout != 0 {
+		delegate.IdleMs = ptr(d.IdleTimeout.Milliseconds())
+	}
+	result, index, err := n.core.Submit(
+		ctx,
+		&fsmpb.Command{Kind: &fsmpb.Command_DelegateSession{DelegateSession: delegate}},
+	)
+	if err != nil {
+		return session.Issued{}, err
+	}
+	r := recordFrom(result.GetSession(), fsm.Record{})
+	return session.Issued{
+		Key:        key.WithNumber(r.Number),
+		Session:    view(r, n.core.NowMS()),
+		Attributes: n.attributesOf(r),
+		Meta:       n.core.WriteMeta(index),
+	}, nil
+}
+
+// EndIdentity implements session.Sessions.
+func (n *Service) EndIdentity(ctx context.Context, c session.Call, e session.IdentityEnd) (session.Revoked, error) {
+	ctx, cancel := n.core.WithTimeout(ctx)
+	defer cancel()
+	if err := e.ValidateEnd(); err != nil {
+		return session.Revoked{}, err
+	}
+	p, err := n.writer(ctx, c, session.RoleAdmin, session.RoleService)
+	if err != nil {
+		return session.Revoked{}, err
+	}
+	subject, sid := e.SubjectHash(), e.SIDHash()
+	end := &fsmpb.EndIdentity{
+		Authority:   p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN),
+		SubjectHash: orNone(subject), SidHash: orNone(sid), TokenHash: orNone(e.Token),
+	}
+	if e.Token != (session.IdentityHash{}) {
+		end.TokenEndMs = e.TokenEnd.UnixMilli()
+	}
+	for _, people := range e.People {
+		of := session.Application{People: people}
+		if person := of.Person(e.Subject); person != "" {
+			end.Persons = append(end.Persons, person)
+		}
+	}
+	var done session.Revoked
+	for {
+		result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_EndIdentity{EndIdentity: end}})
+		if err != nil {
+			return session.Revoked{}, session.ErrPartlyRevoked(err, done.Count)
+		}
+		done.Count += int(result.GetCount())
+		if done.Meta = n.core.WriteMeta(index); !result.More {
+			return done, nil
+		}
+	}
+}
+
+func orNone(h session.IdentityHash) []byte {
+	if h == (session.IdentityHash{}) {
+		return nil
+	}
+	return h[:]
+}
