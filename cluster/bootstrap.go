@@ -204,13 +204,13 @@ func (b *bootstrap) complete(
 func (b *bootstrap) offer(ctx context.Context, to candidate, p *proposedCluster) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	var a clusterpb.Accepted
+	var a clusterpb.AcceptResponse
 	err := b.c.ask(
 		ctx,
 		link.Peer{Addr: to.PeerAddress, NodeID: to.ID},
 		link.PurposeBootstrap,
 		methodAccept,
-		&clusterpb.Accept{Proposal: toProposal(p)},
+		&clusterpb.AcceptRequest{Proposal: toProposal(p)},
 		&a,
 	)
 	if err != nil {
@@ -273,7 +273,7 @@ func (b *bootstrap) release() {
 func (b *bootstrap) enterBy(ctx context.Context, clusterID string, member *clusterpb.Peer) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	var a clusterpb.Announced
+	var a clusterpb.AnnounceResponse
 	err := b.c.ask(
 		ctx,
 		link.Peer{Addr: member.GetPeerAddress(), NodeID: member.GetId()},

@@ -78,13 +78,13 @@ func TestADeadNodeIsForgotten(t *testing.T) {
 	b := openAlone(t, 3).bootstrap
 	dead := candidate{ID: "dead", Name: "dead", PeerAddress: "127.0.0.1:1"}
 	other := &clusterpb.Probe{
-		Peer:  toPeer(candidate{ID: "other", Name: "other", PeerAddress: "127.0.0.1:2"}),
-		Known: toPeers([]candidate{dead}),
+		Peer:       toPeer(candidate{ID: "other", Name: "other", PeerAddress: "127.0.0.1:2"}),
+		Discovered: toPeers([]candidate{dead}),
 	}
 	wantTold := func(want bool, when string) {
 		t.Helper()
 		told := false
-		for _, p := range b.report().Known {
+		for _, p := range b.report().Discovered {
 			told = told || p.Id == dead.ID
 		}
 		if told != want {

@@ -21,8 +21,8 @@ func (b *bootstrap) serveProbe(_ context.Context, from link.Identity, q *cluster
 
 // serveAccept stores a proposal.
 func (b *bootstrap) serveAccept(
-	_ context.Context, from link.Identity, q *clusterpb.Accept,
-) (*clusterpb.Accepted, error) {
+	_ context.Context, from link.Identity, q *clusterpb.AcceptRequest,
+) (*clusterpb.AcceptResponse, error) {
 	p := fromProposal(q.GetProposal())
 	if !p.has(from.NodeID) {
 		return nil, newError(CodeInvalid, "the proposal does not list the node that sent it")
@@ -32,11 +32,13 @@ func (b *bootstrap) serveAccept(
 		b.c.fatal(err)
 		return nil, err
 	}
-	return &clusterpb.Accepted{Proposal: toProposal(stored)}, nil
+	return &clusterpb.AcceptResponse{Proposal: toProposal(stored)}, nil
 }
 
 // serveInvite makes this node ask at the address of a cluster that wants it.
-func (b *bootstrap) serveInvite(_ context.Context, _ link.Identity, q *clusterpb.Invite) (*clusterpb.Invited, error) {
+func (b *bootstrap) serveInvite(
+	_ context.Context, _ link.Identity, q *clusterpb.InviteRequest,
+) (*clusterpb.InviteResponse, error) {
 	if q.GetClusterName() != b.c.cfg.ClusterName {
 		return nil, newError(
 			CodeConflict,
@@ -56,7 +58,7 @@ func (b *bootstrap) serveInvite(_ context.Context, _ link.Identity, q *clusterpb
 	if !slices.Contains(b.invited, q.GetPeerAddress()) && len(b.invited) < maxKnown {
 		b.invited = append(b.invited, q.GetPeerAddress())
 	}
-	return &clusterpb.Invited{NodeId: b.c.NodeID()}, nil
+	return &clusterpb.InviteResponse{NodeId: b.c.NodeID()}, nil
 }
 
 func toPeer(p candidate) *clusterpb.Peer {

@@ -63,20 +63,22 @@ func (c *Cluster) transferResult(err error) error {
 }
 
 // serveChange makes a change for another node.
-func (c *Cluster) serveChange(ctx context.Context, _ link.Identity, q *clusterpb.Change) (*clusterpb.Change, error) {
+func (c *Cluster) serveChange(
+	ctx context.Context, _ link.Identity, q *clusterpb.ChangeRequest,
+) (*clusterpb.ChangeRequest, error) {
 	if _, ok := c.Leading(); !ok {
 		return nil, ErrNotLeader
 	}
 	return q, c.change(ctx, q)
 }
 
-func (c *Cluster) change(ctx context.Context, q *clusterpb.Change) error {
+func (c *Cluster) change(ctx context.Context, q *clusterpb.ChangeRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	switch q.GetKind() {
-	case clusterpb.Change_REMOVE:
+	case clusterpb.ChangeRequest_REMOVE:
 		return c.evict(ctx, q.GetId())
-	case clusterpb.Change_TRANSFER:
+	case clusterpb.ChangeRequest_TRANSFER:
 		return c.handOver(ctx, q.GetId())
 	default:
 		return newError(CodeInvalid, "unknown change %v: a newer release asks", q.GetKind())
@@ -84,13 +86,13 @@ func (c *Cluster) change(ctx context.Context, q *clusterpb.Change) error {
 }
 
 // changeAtLeader makes a change wherever the leader is.
-func (c *Cluster) changeAtLeader(ctx context.Context, q *clusterpb.Change) error {
+func (c *Cluster) changeAtLeader(ctx context.Context, q *clusterpb.ChangeRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	return c.atLeader(ctx,
 		func(ctx context.Context) error { return c.change(ctx, q) },
 		func(ctx context.Context, to link.Peer) error {
-			return c.ask(ctx, to, link.PurposeRPC, methodChange, q, new(clusterpb.Change))
+			return c.ask(ctx, to, link.PurposeRPC, methodChange, q, new(clusterpb.ChangeRequest))
 		})
 }
 
@@ -99,7 +101,7 @@ func (c *Cluster) changeAtLeader(ctx context.Context, q *clusterpb.Change) error
 // majority, or the voters fewer than bootstrap_expect; the latter does not count
 // when the member is dead already. Removing a removed member again succeeds.
 func (c *Cluster) RemoveMember(ctx context.Context, id string) error {
-	return c.changeAtLeader(ctx, &clusterpb.Change{Kind: clusterpb.Change_REMOVE, Id: id})
+	return c.changeAtLeader(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_REMOVE, Id: id})
 }
 
 // TransferLeadership makes the voter with the given id leader, or with "" the
@@ -109,7 +111,7 @@ func (c *Cluster) TransferLeadership(ctx context.Context, id string) error {
 	if l, _ := c.Leadership(); id != "" && l.NodeID == id {
 		return nil
 	}
-	return c.changeAtLeader(ctx, &clusterpb.Change{Kind: clusterpb.Change_TRANSFER, Id: id})
+	return c.changeAtLeader(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_TRANSFER, Id: id})
 }
 
 // configure makes one change of the configuration and waits until it is

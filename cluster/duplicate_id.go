@@ -30,9 +30,9 @@ func (c *Cluster) refuseStart(ctx context.Context) error {
 // a copy may have counted more starts than the node itself.
 func (c *Cluster) verifyClaim(ctx context.Context, m *clusterpb.Member) (*clusterpb.Member, error) {
 	known := c.latest(m.GetId())
-	if known != nil && known.GetRun() != m.GetRun() {
+	if known != nil && known.GetRunId() != m.GetRunId() {
 		run := c.runAt(ctx, known.GetPeerAddress(), m.GetId())
-		if run != "" && run != m.GetRun() {
+		if run != "" && run != m.GetRunId() {
 			return nil, c.copied(m.GetId(), known.GetPeerAddress())
 		}
 		if known.GetIncarnation() >= m.GetIncarnation() {
@@ -47,7 +47,7 @@ func (c *Cluster) verifyClaim(ctx context.Context, m *clusterpb.Member) (*cluste
 // verifyClaimLater takes in what gossip says of a node, which may be old.
 func (c *Cluster) verifyClaimLater(m *clusterpb.Member) {
 	known := c.latest(m.GetId())
-	old := known.GetRun() == m.GetRun() || known.GetIncarnation() >= m.GetIncarnation()
+	old := known.GetRunId() == m.GetRunId() || known.GetIncarnation() >= m.GetIncarnation()
 	if old || m.GetId() == c.NodeID() || !c.peers.ask(m.GetId()) {
 		return
 	}
@@ -73,7 +73,7 @@ func (c *Cluster) runAt(ctx context.Context, addr, id string) string {
 	if err := c.ask(ctx, to, link.PurposeBootstrap, methodProbe, c.bootstrap.report(), &a); err != nil {
 		return ""
 	}
-	return a.GetRun()
+	return a.GetRunId()
 }
 
 func (c *Cluster) copied(id, addr string) error {

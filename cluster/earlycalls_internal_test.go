@@ -44,9 +44,9 @@ func TestCallsWaitForTheClusterID(t *testing.T) {
 			}
 		},
 		"at admission": func(t *testing.T, c *Cluster, m *link.Link, call func()) {
-			admit := func(context.Context, link.Identity, *clusterpb.Announce) (*clusterpb.Announced, error) {
+			admit := func(context.Context, link.Identity, *clusterpb.AnnounceRequest) (*clusterpb.AnnounceResponse, error) {
 				call()
-				return &clusterpb.Announced{ClusterId: "ours"}, nil
+				return &clusterpb.AnnounceResponse{ClusterId: "ours"}, nil
 			}
 			m.Handle(methodAnnounce, link.PurposeBootstrap, serve(admit))
 			m.Serve()

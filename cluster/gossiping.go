@@ -28,7 +28,7 @@ const (
 func (c *Cluster) startGossip() error {
 	id := c.ident.get()
 	meta, err := proto.Marshal(
-		&clusterpb.Member{Id: id.NodeID, PeerAddress: c.PeerAddress(), Incarnation: id.Incarnation, Run: c.run},
+		&clusterpb.Member{Id: id.NodeID, PeerAddress: c.PeerAddress(), Incarnation: id.Incarnation, RunId: c.run},
 	)
 	if err != nil {
 		return err

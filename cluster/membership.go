@@ -47,11 +47,11 @@ func (c *Cluster) admit(ctx context.Context, m *clusterpb.Member) error {
 			m.GetId(),
 		)
 	}
-	if !member && m.GetTerms() != c.cfg.Terms {
+	if !member && m.GetSharedSettings() != c.cfg.Terms {
 		return newError(
 			CodeTerms,
 			"this node says %s, and the cluster's leader says %s: all nodes must say the same",
-			m.GetTerms(),
+			m.GetSharedSettings(),
 			c.cfg.Terms,
 		)
 	}

@@ -25,19 +25,20 @@ const presenceGrace = 5 * time.Second
 const maxAddressBytes = 512
 
 // announcement is what this node says about itself.
-func (c *Cluster) announcement() *clusterpb.Announce {
+func (c *Cluster) announcement() *clusterpb.AnnounceRequest {
 	id := c.ident.get()
 	incarnation := id.Incarnation
-	if record := c.table.get(id.NodeID); record.GetRun() == c.run {
+	if record := c.table.get(id.NodeID); record.GetRunId() == c.run {
 		incarnation = record.GetIncarnation() // the others may have counted on: see believe
 	}
-	return &clusterpb.Announce{
+	return &clusterpb.AnnounceRequest{
 		ClusterName: c.cfg.ClusterName,
 		ClusterId:   id.ClusterID,
 		Member: &clusterpb.Member{
 			Id: id.NodeID, Name: c.name, PeerAddress: c.PeerAddress(), ApiAddress: c.cfg.APIAddress,
-			GossipAddress: c.gossipAddress(), FormatLevel: c.cfg.FormatLevel, Incarnation: incarnation, Terms: c.cfg.Terms,
-			Run: c.run,
+			GossipAddress: c.gossipAddress(), FormatLevel: c.cfg.FormatLevel, Incarnation: incarnation,
+			SharedSettings: c.cfg.Terms,
+			RunId:          c.run,
 		},
 	}
 }
@@ -122,7 +123,7 @@ func (c *Cluster) announce(ctx context.Context) error {
 	}
 	err := error(ErrNoLeader)
 	for _, to := range c.contacts() {
-		err = c.ask(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.Announced))
+		err = c.ask(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
 		if err == nil || !temporary(err) {
 			return err
 		}
@@ -162,8 +163,8 @@ func (c *Cluster) contacts() []link.Peer {
 func (c *Cluster) serveAnnounce(
 	ctx context.Context,
 	from link.Identity,
-	q *clusterpb.Announce,
-) (*clusterpb.Announced, error) {
+	q *clusterpb.AnnounceRequest,
+) (*clusterpb.AnnounceResponse, error) {
 	clusterID := c.ClusterID()
 	switch {
 	case clusterID == "" || c.raft.Load() == nil:
@@ -187,7 +188,7 @@ func (c *Cluster) serveAnnounce(
 	if err := c.passOn(ctx, q); err != nil {
 		return nil, err
 	}
-	return &clusterpb.Announced{ClusterId: clusterID}, nil
+	return &clusterpb.AnnounceResponse{ClusterId: clusterID}, nil
 }
 
 // wellFormed reports whether a record may go into the log: every snapshot and
@@ -198,12 +199,12 @@ func wellFormed(m *clusterpb.Member) bool {
 			return false
 		}
 	}
-	return m.GetId() != "" && len(m.GetId()) <= link.MaxIDBytes && len(m.GetTerms()) <= MaxTermsBytes &&
+	return m.GetId() != "" && len(m.GetId()) <= link.MaxIDBytes && len(m.GetSharedSettings()) <= MaxTermsBytes &&
 		m.GetPeerAddress() != "" &&
 		len(m.GetName()) <= MaxNameBytes
 }
 
-func (c *Cluster) passOn(ctx context.Context, q *clusterpb.Announce) error {
+func (c *Cluster) passOn(ctx context.Context, q *clusterpb.AnnounceRequest) error {
 	if _, ok := c.Leading(); ok {
 		return c.admit(ctx, q.GetMember())
 	}
@@ -214,7 +215,7 @@ func (c *Cluster) passOn(ctx context.Context, q *clusterpb.Announce) error {
 	return c.atLeaderOnce(ctx,
 		func(ctx context.Context) error { return c.admit(ctx, q.GetMember()) },
 		func(ctx context.Context, to link.Peer) error {
-			return c.ask(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.Announced))
+			return c.ask(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
 		})
 }
 
@@ -244,8 +245,8 @@ func (c *Cluster) Join(ctx context.Context, peerAddress string) error {
 	if c.raft.Load() == nil {
 		return ErrNoCluster
 	}
-	var a clusterpb.Invited
-	q := &clusterpb.Invite{ClusterName: c.cfg.ClusterName, ClusterId: c.ClusterID(), PeerAddress: c.PeerAddress()}
+	var a clusterpb.InviteResponse
+	q := &clusterpb.InviteRequest{ClusterName: c.cfg.ClusterName, ClusterId: c.ClusterID(), PeerAddress: c.PeerAddress()}
 	err := c.ask(ctx, link.Peer{Addr: peerAddress}, link.PurposeBootstrap, methodInvite, q, &a)
 	if errors.Is(err, link.ErrUnreachable) {
 		return codeError(

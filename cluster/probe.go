@@ -83,14 +83,14 @@ func (b *bootstrap) report() *clusterpb.Probe {
 		BootstrapExpect: uint32(b.c.cfg.BootstrapExpect),
 		ClusterId:       id.ClusterID,
 		Proposal:        toProposal(id.Proposal),
-		Run:             b.c.run,
+		RunId:           b.c.run,
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p.Candidates = toPeers(b.candidates)
 	for _, k := range b.known {
 		if k.progress != "" { // or nodes would keep a dead one known by telling each other of it
-			p.Known = append(p.Known, toPeer(k.candidate))
+			p.Discovered = append(p.Discovered, toPeer(k.candidate))
 		}
 	}
 	return p
@@ -105,7 +105,7 @@ func (b *bootstrap) hear(m *clusterpb.Probe) {
 	defer b.mu.Unlock()
 	now := time.Now()
 	maps.DeleteFunc(b.known, func(_ string, k knownPeer) bool { return now.Sub(k.heard) > knownFor })
-	for i, peer := range append([]*clusterpb.Peer{m.GetPeer()}, m.GetKnown()...) {
+	for i, peer := range append([]*clusterpb.Peer{m.GetPeer()}, m.GetDiscovered()...) {
 		known, old := b.known[peer.GetId()]
 		if !wellFormed(&clusterpb.Member{Id: peer.GetId(), Name: peer.GetName(), PeerAddress: peer.GetPeerAddress()}) ||
 			peer.GetId() == b.c.NodeID() ||

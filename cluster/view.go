@@ -32,7 +32,7 @@ func (c *Cluster) member(r *raft.Raft, s raft.Server, leader bool) Member {
 	}
 	if t := c.table.get(id); t != nil {
 		m.Name, m.APIAddress, m.GossipAddress, m.FormatLevel, m.Terms = t.GetName(), t.GetApiAddress(), t.GetGossipAddress(),
-			t.GetFormatLevel(), t.GetTerms()
+			t.GetFormatLevel(), t.GetSharedSettings()
 	}
 	if m.Self {
 		m.Alive, m.Healthy, m.LastSeen = true, true, time.Now()

@@ -76,7 +76,7 @@ func (b *savedState) Release() {
 // ownerAfterRestore returns who owns a restored session: its node, if that is a member of this cluster. Otherwise it is
 // this node, or where nodes share their sessions "", which stands for all.
 func (n *Manager) ownerAfterRestore(node string) string {
-	if slices.ContainsFunc(n.config.Members(), func(m session.Member) bool { return m.ID == node }) {
+	if slices.ContainsFunc(n.config.Members(), func(member session.Member) bool { return member.ID == node }) {
 		return node
 	}
 	return n.config.Owner

@@ -38,14 +38,14 @@ func (n *Manager) Moving(ctx context.Context, c session.Call) (session.Moving, e
 }
 
 func (n *Manager) moving(meta session.Meta) session.Moving {
-	m := n.fsm.Moving()
-	out := session.Moving{Origin: m.Origin, Target: m.Target, Users: m.Accounts, Sessions: m.Sessions, Meta: meta}
-	out.Phase, out.At = PhaseOf(m)
-	switch m.Phase {
+	state := n.fsm.Moving()
+	out := session.Moving{Origin: state.Origin, Target: state.Target, Users: state.Accounts, Sessions: state.Sessions, Meta: meta}
+	out.Phase, out.At = PhaseOf(state)
+	switch state.Phase {
 	case fsm.PhaseFilling:
-		out.Number = m.Filling
+		out.Number = state.Filling
 	case fsm.PhaseClosed, fsm.PhaseMoved:
-		out.Number = m.Closing
+		out.Number = state.Closing
 	}
 	return out
 }
@@ -141,12 +141,12 @@ func (n *Manager) opensWhatCame() error {
 		if k.Uses == 0 {
 			continue
 		}
-		for _, m := range n.config.Members() {
-			if !slices.Contains(held[m.ID], k.ID) {
+		for _, member := range n.config.Members() {
+			if !slices.Contains(held[member.ID], k.ID) {
 				return &session.Error{Code: session.CodeConflict, Field: session.SealsField, Message: fmt.Sprintf(
 					"%d values are sealed with a key that node %s has not derived, or cannot. Put the encryption.passphrase "+
 						"of the cluster that they come from into encryption.previous_passphrases at each node, and try again",
-					k.Uses, m.Name)}
+					k.Uses, member.Name)}
 			}
 		}
 	}

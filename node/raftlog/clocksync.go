@@ -116,11 +116,13 @@ func (l *leader) askForTime(ctx context.Context) (voters int, answers []clockRep
 
 func (l *leader) askOneForTime(ctx context.Context, id string) *clockReport {
 	payload, err := l.log.cluster.Call(ctx, id, methodTime, nil)
-	var reply nodepb.TimeReply
+	var reply nodepb.TimeResponse
 	if err != nil || proto.Unmarshal(payload, &reply) != nil {
 		return nil
 	}
-	return &clockReport{continuation: reply.ContinuationUs, epoch: reply.Epoch, heard: reply.Heard, wall: reply.WallUs}
+	return &clockReport{
+		continuation: reply.LeaderTimeUs, epoch: reply.Epoch, heard: reply.HasLeaderTime, wall: reply.WallUs,
+	}
 }
 
 // reportClock tells what this node knows of time.
@@ -129,7 +131,7 @@ func (l *Log) reportClock() clockReport {
 	return clockReport{continuation: us, epoch: epoch, heard: heard, wall: l.config.Clock.Wall().UnixMicro()}
 }
 
-func (l *Log) handleTime() *nodepb.TimeReply {
+func (l *Log) handleTime() *nodepb.TimeResponse {
 	t := l.reportClock()
-	return &nodepb.TimeReply{Heard: t.heard, ContinuationUs: t.continuation, Epoch: t.epoch, WallUs: t.wall}
+	return &nodepb.TimeResponse{HasLeaderTime: t.heard, LeaderTimeUs: t.continuation, Epoch: t.epoch, WallUs: t.wall}
 }

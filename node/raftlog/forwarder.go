@@ -93,7 +93,7 @@ const (
 
 // ask asks the leader once for the outcome of a.
 func (f *forwarder) ask(lead cluster.Leadership, a *attempt, request *nodepb.SubmitRequest) verdict {
-	request.Oldest = f.tracker.oldest()
+	request.OldestPending = f.tracker.oldest()
 	if lead.Self {
 		return f.askSelf(a, request)
 	}
@@ -127,7 +127,7 @@ func (f *forwarder) ask(lead cluster.Leadership, a *attempt, request *nodepb.Sub
 
 func (f *forwarder) accept(a *attempt, r *nodepb.SubmitResponse) verdict {
 	switch r.Outcome {
-	case nodepb.SubmitResponse_OUTCOME_REFUSED:
+	case nodepb.SubmitResponse_OUTCOME_REJECTED:
 		return verdictRefused
 	case nodepb.SubmitResponse_OUTCOME_APPLIED:
 		results := make([]*fsmpb.Result, len(r.Results))
@@ -161,7 +161,7 @@ func (f *forwarder) askSelf(a *attempt, request *nodepb.SubmitRequest) verdict {
 	case nodepb.SubmitResponse_OUTCOME_APPLIED:
 		f.tracker.resolve(a, item.index, item.results)
 		return verdictApplied
-	case nodepb.SubmitResponse_OUTCOME_REFUSED:
+	case nodepb.SubmitResponse_OUTCOME_REJECTED:
 		return verdictRefused
 	default:
 		return verdictUnknown

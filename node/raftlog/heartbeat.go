@@ -156,7 +156,9 @@ func (b *heartbeats) sendOne(
 	}
 }
 
-func (b *heartbeats) ask(ctx context.Context, id string, heartbeat *nodepb.Heartbeat) (*nodepb.HeartbeatReply, error) {
+func (b *heartbeats) ask(
+	ctx context.Context, id string, heartbeat *nodepb.Heartbeat,
+) (*nodepb.HeartbeatResponse, error) {
 	payload, err := proto.Marshal(heartbeat)
 	if err != nil {
 		return nil, err
@@ -165,7 +167,7 @@ func (b *heartbeats) ask(ctx context.Context, id string, heartbeat *nodepb.Heart
 	if err != nil {
 		return nil, err
 	}
-	reply := new(nodepb.HeartbeatReply)
+	reply := new(nodepb.HeartbeatResponse)
 	return reply, proto.Unmarshal(answer, reply)
 }
 
@@ -230,14 +232,14 @@ func (b *heartbeats) tellWrongClocks(offsets map[string]int64, median int64) {
 // handleHeartbeat takes the leader's heartbeat. How fresh it makes this node's data is measured by this node's own
 // clock over a round trip: the heartbeat gives back what this clock showed before the leader was confirmed. So a
 // heartbeat that was held up on its way, or by a process that stood still, makes nothing look fresher than it is.
-func (l *Log) handleHeartbeat(heartbeat *nodepb.Heartbeat) *nodepb.HeartbeatReply {
+func (l *Log) handleHeartbeat(heartbeat *nodepb.Heartbeat) *nodepb.HeartbeatResponse {
 	l.time.hear(heartbeat.Epoch, heartbeat.TimeMs*1000)
 	l.alive.hear(int(heartbeat.MembersAlive), int(heartbeat.FailuresTolerated))
 	if heartbeat.Confirmed && heartbeat.Incarnation == l.cluster.Incarnation() {
 		l.freshness.confirm(time.Duration(heartbeat.ClockUs)*time.Microsecond, heartbeat.CommitIndex)
 	}
-	return &nodepb.HeartbeatReply{
-		Term: l.cluster.Term(), WallUs: l.config.Clock.Wall().UnixMicro(), Applied: l.cluster.AppliedIndex(),
+	return &nodepb.HeartbeatResponse{
+		Term: l.cluster.Term(), WallUs: l.config.Clock.Wall().UnixMicro(), AppliedIndex: l.cluster.AppliedIndex(),
 		Version: l.config.Version, DiskFree: l.cluster.DiskFree(),
 		Incarnation: l.cluster.Incarnation(), ClockUs: l.config.Clock.Monotonic().Microseconds(),
 	}

@@ -33,7 +33,7 @@ func (i *item) answer(o nodepb.SubmitResponse_Outcome, index uint64, results []*
 func (i *item) refused() bool {
 	select {
 	case <-i.done:
-		return i.outcome == nodepb.SubmitResponse_OUTCOME_REFUSED
+		return i.outcome == nodepb.SubmitResponse_OUTCOME_REJECTED
 	default:
 		return false
 	}
@@ -111,7 +111,7 @@ func (b *inbox) submit(from string, r *nodepb.SubmitRequest) *item {
 	if known := o.items[r.Number]; known != nil && !known.refused() {
 		return known
 	}
-	o.forget(r.Oldest)
+	o.forget(r.OldestPending)
 	if r.Number < o.oldest || len(o.items) >= b.limits.InboxBatches {
 		return refuse(fresh) // a late copy of a question whose answer was taken
 	}
@@ -125,7 +125,7 @@ func (b *inbox) submit(from string, r *nodepb.SubmitRequest) *item {
 }
 
 func refuse(i *item) *item {
-	i.answer(nodepb.SubmitResponse_OUTCOME_REFUSED, 0, nil)
+	i.answer(nodepb.SubmitResponse_OUTCOME_REJECTED, 0, nil)
 	return i
 }
 

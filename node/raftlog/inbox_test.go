@@ -13,7 +13,7 @@ import (
 
 const (
 	applied = nodepb.SubmitResponse_OUTCOME_APPLIED
-	refused = nodepb.SubmitResponse_OUTCOME_REFUSED
+	refused = nodepb.SubmitResponse_OUTCOME_REJECTED
 	unknown = nodepb.SubmitResponse_OUTCOME_UNKNOWN
 )
 
@@ -32,12 +32,12 @@ func limits() raftlog.Limits {
 
 func request(epoch, incarnation, number, oldest uint64) *nodepb.SubmitRequest {
 	return &nodepb.SubmitRequest{
-		Epoch:       epoch,
-		Incarnation: incarnation,
-		Number:      number,
-		Oldest:      oldest,
-		Commands:    1,
-		Batch:       []byte{1},
+		Epoch:         epoch,
+		Incarnation:   incarnation,
+		Number:        number,
+		OldestPending: oldest,
+		Commands:      1,
+		Batch:         []byte{1},
 	}
 }
 

@@ -187,7 +187,7 @@ func (l *leader) proposeEntry(epoch uint64, items []*item) {
 func conclude(items []*item, err error) {
 	outcome := nodepb.SubmitResponse_OUTCOME_UNKNOWN
 	if errors.Is(err, cluster.ErrNotLeader) {
-		outcome = nodepb.SubmitResponse_OUTCOME_REFUSED
+		outcome = nodepb.SubmitResponse_OUTCOME_REJECTED
 	}
 	for _, it := range items {
 		it.answer(outcome, 0, nil)

@@ -37,7 +37,7 @@ func (l *Log) Status(ctx context.Context) session.ClusterStatus {
 	for _, m := range s.Members {
 		report := reports[m.ID]
 		// Without a leader nobody gets the log, so nobody is healthy. It still shows who answers this node.
-		m.Healthy = led && report != nil && !report.Behind
+		m.Healthy = led && report != nil && !report.Lagging
 		m.Alive = m.Self || report != nil && (!led || answers(report))
 		status.Members = append(status.Members, l.member(m, s, report))
 		if m.Suffrage == cluster.Voter {
@@ -91,8 +91,8 @@ func (l *Log) Disagreeing() (names []string) {
 func (l *Log) peerReports(
 	ctx context.Context,
 	s cluster.Status,
-) (reports map[string]*nodepb.PeersReply_Peer, led bool) {
-	reports = map[string]*nodepb.PeersReply_Peer{}
+) (reports map[string]*nodepb.PeersResponse_Peer, led bool) {
+	reports = map[string]*nodepb.PeersResponse_Peer{}
 	if s.LeaderID == s.NodeID {
 		for _, p := range l.reportPeers().Peers {
 			reports[p.Id] = p
@@ -116,10 +116,10 @@ func (l *Log) peerReports(
 }
 
 // selfReports asks all members at once what they are, and returns the answers that came.
-func (l *Log) selfReports(ctx context.Context, s cluster.Status) []*nodepb.PeersReply_Peer {
+func (l *Log) selfReports(ctx context.Context, s cluster.Status) []*nodepb.PeersResponse_Peer {
 	ctx, cancel := context.WithTimeout(ctx, peerReportTimeout)
 	defer cancel()
-	answers := make([]*nodepb.PeersReply_Peer, len(s.Members))
+	answers := make([]*nodepb.PeersResponse_Peer, len(s.Members))
 	var asking sync.WaitGroup
 	for i, m := range s.Members {
 		if m.Self {
@@ -128,20 +128,20 @@ func (l *Log) selfReports(ctx context.Context, s cluster.Status) []*nodepb.Peers
 		asking.Go(func() {
 			for _, p := range l.askPeers(ctx, m.ID).GetPeers() {
 				if p.Id == m.ID {
-					answers[i] = &nodepb.PeersReply_Peer{
-						Id: p.Id, Applied: p.Applied, Version: p.Version, SilentUs: -1, DiskFree: p.DiskFree,
+					answers[i] = &nodepb.PeersResponse_Peer{
+						Id: p.Id, AppliedIndex: p.AppliedIndex, Version: p.Version, LastContactUs: -1, DiskFree: p.DiskFree,
 					}
 				}
 			}
 		})
 	}
 	asking.Wait()
-	return slices.DeleteFunc(answers, func(p *nodepb.PeersReply_Peer) bool { return p == nil })
+	return slices.DeleteFunc(answers, func(p *nodepb.PeersResponse_Peer) bool { return p == nil })
 }
 
 // askPeers returns what node id reports of the members; nil without an answer.
-func (l *Log) askPeers(ctx context.Context, id string) *nodepb.PeersReply {
-	reply := &nodepb.PeersReply{}
+func (l *Log) askPeers(ctx context.Context, id string) *nodepb.PeersResponse {
+	reply := &nodepb.PeersResponse{}
 	if payload, err := l.cluster.Call(ctx, id, methodPeers, nil); err != nil || proto.Unmarshal(payload, reply) != nil {
 		return nil
 	}
@@ -149,22 +149,23 @@ func (l *Log) askPeers(ctx context.Context, id string) *nodepb.PeersReply {
 }
 
 // reportPeers is what this node, leading, knows of all nodes and itself.
-func (l *Log) reportPeers() *nodepb.PeersReply {
+func (l *Log) reportPeers() *nodepb.PeersResponse {
 	reply := l.peers.report(l.config.Clock.Monotonic())
-	reply.Peers = append(reply.Peers, &nodepb.PeersReply_Peer{
-		Id: l.cluster.NodeID(), Applied: l.cluster.AppliedIndex(), Version: l.config.Version, DiskFree: l.cluster.DiskFree(),
+	reply.Peers = append(reply.Peers, &nodepb.PeersResponse_Peer{
+		Id: l.cluster.NodeID(), AppliedIndex: l.cluster.AppliedIndex(), Version: l.config.Version,
+		DiskFree: l.cluster.DiskFree(),
 	})
 	if _, leading := l.cluster.Leading(); !leading {
 		return reply
 	}
 	for _, m := range l.cluster.Members() {
-		of := func(p *nodepb.PeersReply_Peer) bool { return p.Id == m.ID }
+		of := func(p *nodepb.PeersResponse_Peer) bool { return p.Id == m.ID }
 		i := slices.IndexFunc(reply.Peers, of)
 		if i < 0 {
 			i = len(reply.Peers)
-			reply.Peers = append(reply.Peers, &nodepb.PeersReply_Peer{Id: m.ID, SilentUs: -1})
+			reply.Peers = append(reply.Peers, &nodepb.PeersResponse_Peer{Id: m.ID, LastContactUs: -1})
 		}
-		reply.Peers[i].Behind = !m.Healthy
+		reply.Peers[i].Lagging = !m.Healthy
 	}
 	return reply
 }
@@ -174,14 +175,14 @@ func (l *Log) reportPeers() *nodepb.PeersReply {
 const answerWithin = 3 * time.Second
 
 // answers reports whether a member has answered the leader lately, or is the leader.
-func answers(p *nodepb.PeersReply_Peer) bool {
-	return p.SilentUs >= 0 && p.SilentUs < answerWithin.Microseconds()
+func answers(p *nodepb.PeersResponse_Peer) bool {
+	return p.LastContactUs >= 0 && p.LastContactUs < answerWithin.Microseconds()
 }
 
 // peerReportTimeout bounds the question to the leader, and then to all, for a page that must come in any case.
 const peerReportTimeout = time.Second
 
-func (l *Log) member(m cluster.Member, s cluster.Status, report *nodepb.PeersReply_Peer) session.Member {
+func (l *Log) member(m cluster.Member, s cluster.Status, report *nodepb.PeersResponse_Peer) session.Member {
 	out := memberFrom(m)
 	switch {
 	case m.Self:
@@ -190,9 +191,9 @@ func (l *Log) member(m cluster.Member, s cluster.Status, report *nodepb.PeersRep
 			out.LastContact = s.LastContact
 		}
 	case report != nil:
-		out.Applied, out.Version, out.DiskFree = report.Applied, report.Version, report.DiskFree
-		if report.SilentUs >= 0 {
-			out.LastContact = time.Duration(report.SilentUs) * time.Microsecond
+		out.Applied, out.Version, out.DiskFree = report.AppliedIndex, report.Version, report.DiskFree
+		if report.LastContactUs >= 0 {
+			out.LastContact = time.Duration(report.LastContactUs) * time.Microsecond
 		}
 	}
 	if out.Applied != 0 && s.CommitIndex > out.Applied {

@@ -23,20 +23,20 @@ type peer struct {
 
 func newPeers() *peers { return &peers{last: map[string]peer{}} }
 
-func (p *peers) heard(id string, r *nodepb.HeartbeatReply, at time.Duration) {
+func (p *peers) heard(id string, r *nodepb.HeartbeatResponse, at time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.last[id] = peer{applied: r.Applied, version: r.Version, free: r.DiskFree, at: at}
+	p.last[id] = peer{applied: r.AppliedIndex, version: r.Version, free: r.DiskFree, at: at}
 }
 
 // report lists what is known at the given moment.
-func (p *peers) report(now time.Duration) *nodepb.PeersReply {
+func (p *peers) report(now time.Duration) *nodepb.PeersResponse {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	reply := &nodepb.PeersReply{}
+	reply := &nodepb.PeersResponse{}
 	for id, known := range p.last {
-		reply.Peers = append(reply.Peers, &nodepb.PeersReply_Peer{
-			Id: id, Applied: known.applied, Version: known.version, SilentUs: (now - known.at).Microseconds(),
+		reply.Peers = append(reply.Peers, &nodepb.PeersResponse_Peer{
+			Id: id, AppliedIndex: known.applied, Version: known.version, LastContactUs: (now - known.at).Microseconds(),
 			DiskFree: known.free,
 		})
 	}

@@ -57,7 +57,8 @@ func (n *Service) Identify(ctx context.Context, c session.Call) (session.Identif
 	if err := n.useUnlessLocal(ctx, p); err != nil {
 		return session.Identified{}, err
 	}
-	return session.Identified{User: p.record.User, Roles: slices.Clone(p.record.Roles), Meta: n.core.ReadMeta(c, p.point)}, nil
+	meta := n.core.ReadMeta(c, p.point)
+	return session.Identified{User: p.record.User, Roles: slices.Clone(p.record.Roles), Meta: meta}, nil
 }
 
 // unrecorded tells whether the caller has proved by a password to be a user of whom the cluster has no record, and so

@@ -160,10 +160,11 @@ func (n *Service) takeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Atte
 		_, err := n.core.Read(ctx, session.Call{})
 		return nil, session.AsError("read user", err)
 	}
-	result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: &fsmpb.TakeAttempt{
+	take := &fsmpb.TakeAttempt{
 		Address: addressBytes(c.address), UserHash: uint32(n.attemptHash(c.user)),
 		PerUser: perUser(t).Proto(), PerAddress: perAddress(t).Proto(),
-	}}})
+	}
+	result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}})
 	if err != nil {
 		return nil, err
 	}

@@ -107,7 +107,8 @@ func (n *Service) patch(ctx context.Context, c session.Call, command *fsmpb.Patc
 	if err := n.sealCredentials(ctx, c, command); err != nil {
 		return session.Checked{}, err
 	}
-	result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PatchAttributes{PatchAttributes: command}})
+	kind := &fsmpb.Command_PatchAttributes{PatchAttributes: command}
+	result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: kind})
 	if errors.Is(err, fsm.OutdatedPlace) {
 		return session.Checked{}, errOtherPlacement
 	}

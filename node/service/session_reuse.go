@@ -24,10 +24,10 @@ func (s spentKeys) called(c session.Call) bool {
 }
 
 // spentOf is asked before anything waits. Asked again for the same request, it answers the same.
-func (n *Service) spentOf(ctx context.Context, c session.Call) (s spentKeys) {
-	s.own = session.SpentAtArrival(ctx, c.Key.Hash(), n.knowsSpent)
-	s.subject = c.Subject != nil && session.SpentAtArrival(ctx, c.Subject.Key.Hash(), n.knowsSpent)
-	return s
+func (n *Service) spentOf(ctx context.Context, c session.Call) (spent spentKeys) {
+	spent.own = session.SpentAtArrival(ctx, c.Key.Hash(), n.knowsSpent)
+	spent.subject = c.Subject != nil && session.SpentAtArrival(ctx, c.Subject.Key.Hash(), n.knowsSpent)
+	return spent
 }
 
 // knowsSpent reports whether a key was rotated and its grace is over, by what this node has heard, however long ago

@@ -245,11 +245,11 @@ func (n *Service) RevokeUserSessions(
 // currentID finds the session that "except=current" means: the caller's own, or the one that it presents.
 func (n *Service) currentID(ctx context.Context, p *principal, user string) ([]byte, error) {
 	current := p.record
-	if s := p.call.Subject; s != nil {
+	if subject := p.call.Subject; subject != nil {
 		if !p.has(session.RoleService, session.RoleAdmin) {
 			return nil, session.ErrMayNotPresent()
 		}
-		record, ok, err := n.open(ctx, p.call, *s, p.spent.subject)
+		record, ok, err := n.open(ctx, p.call, *subject, p.spent.subject)
 		if err != nil {
 			return nil, err
 		}

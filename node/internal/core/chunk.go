@@ -20,16 +20,16 @@ const (
 
 // submitLarge is Submit for a command that exceeds a log entry. A node sends one at a time: an entry holds only one
 // chunk, and leaves space for small commands.
-func (n *Core) submitLarge(ctx context.Context, c *fsmpb.Command, size int) (*fsmpb.Result, uint64, error) {
+func (n *Core) submitLarge(ctx context.Context, command *fsmpb.Command, size int) (*fsmpb.Result, uint64, error) {
 	if size > fsm.MaxCommandBytes {
 		return nil, 0, session.TooLarge("", "the write has %d bytes, at most %d are allowed", size, fsm.MaxCommandBytes)
 	}
-	owner := commandOwner(c)
+	owner := commandOwner(command)
 	if !n.largeCommands.lock(ctx, string(owner)) {
 		return nil, 0, fsm.ErrStagingBusy()
 	}
 	defer n.largeCommands.unlock()
-	encoded, err := c.MarshalVT()
+	encoded, err := command.MarshalVT()
 	if err != nil {
 		return nil, 0, session.ErrInternal("encode command", err)
 	}

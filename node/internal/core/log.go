@@ -53,15 +53,15 @@ func (n *Core) CheckLog() error {
 
 // Submit sends a command through the log. A refusal is an error, too: that of the state machine, with the index of its
 // entry. The command may have up to fsm.MaxCommandBytes.
-func (n *Core) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
-	if size := c.SizeVT(); size > n.config.CommandBytes {
-		return n.submitLarge(ctx, c, size)
+func (n *Core) Submit(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	if size := command.SizeVT(); size > n.config.CommandBytes {
+		return n.submitLarge(ctx, command, size)
 	}
-	return n.submitDirect(ctx, c)
+	return n.submitDirect(ctx, command)
 }
 
-func (n *Core) submitDirect(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
-	result, index, err := n.log.Submit(ctx, c)
+func (n *Core) submitDirect(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	result, index, err := n.log.Submit(ctx, command)
 	if err == nil {
 		err = fsm.Refused(result)
 	}

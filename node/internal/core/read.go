@@ -19,9 +19,9 @@ const MinIndexFreshness = 800 * time.Millisecond
 // FreshnessPoll is how often such a read looks whether they are.
 const FreshnessPoll = 25 * time.Millisecond
 
-// Read waits until this node may answer c as it asks to. A cluster whose sessions are being moved answers nobody.
-func (n *Core) Read(ctx context.Context, c session.Call) (ReadPoint, error) {
-	point, err := n.ReadDuringMigration(ctx, c)
+// Read waits until this node may serve the call at the consistency that it requests. A cluster whose sessions are being moved answers nobody.
+func (n *Core) Read(ctx context.Context, call session.Call) (ReadPoint, error) {
+	point, err := n.ReadDuringMigration(ctx, call)
 	if err == nil {
 		err = n.CheckOpen()
 	}
@@ -29,16 +29,16 @@ func (n *Core) Read(ctx context.Context, c session.Call) (ReadPoint, error) {
 }
 
 // ReadDuringMigration is Read for what goes on while sessions are being moved.
-func (n *Core) ReadDuringMigration(ctx context.Context, c session.Call) (ReadPoint, error) {
+func (n *Core) ReadDuringMigration(ctx context.Context, call session.Call) (ReadPoint, error) {
 	if err := n.CheckLog(); err != nil {
 		return ReadPoint{}, err
 	}
 	switch {
-	case c.MinIndex != "":
-		return n.readFrom(ctx, c.MinIndex)
-	case c.Consistency == session.Local:
+	case call.MinIndex != "":
+		return n.readFrom(ctx, call.MinIndex)
+	case call.Consistency == session.Local:
 		return n.ReadLocal()
-	case c.Consistency == session.Linearizable:
+	case call.Consistency == session.Linearizable:
 		return n.ReadLinearizable(ctx)
 	default:
 		return ReadPoint{}, session.Invalid("consistency", "must be \"local\" or absent")
@@ -166,9 +166,9 @@ func (n *Core) parseToken(token session.IndexToken) (uint64, error) {
 }
 
 // ReadMeta describes an answer to a read.
-func (n *Core) ReadMeta(c session.Call, p ReadPoint) session.Meta {
+func (n *Core) ReadMeta(call session.Call, p ReadPoint) session.Meta {
 	m := session.Meta{Index: n.token(p.Index), Age: -1}
-	if c.Consistency == session.Local || c.MinIndex != "" {
+	if call.Consistency == session.Local || call.MinIndex != "" {
 		m.Age = p.Age
 	}
 	return m

@@ -19,6 +19,7 @@
 // Every write carries a new random version. A write whose answer is lost is sent again with the same version: if the
 // record has it, the first try was done. See attempt.go.
 //
-// With Config.WaitReplicas the store sends WAIT after each question and each write, on the same connection (pipeline.go).
+// With Config.WaitReplicas the store sends WAIT after each question and each write, on the same connection
+// (pipeline.go).
 // What a caller has seen is on the replicas by then, so a failover undoes nothing that the caller concludes.
 package redis
