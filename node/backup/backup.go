@@ -24,33 +24,33 @@ const maxClockLead = 10 * time.Second
 const busyPause = 10 * time.Second
 
 // Backup implements session.Backups.
-func (n *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (m *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, error) {
+	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
-	by, err := n.config.Authorize(ctx, c)
+	by, err := m.config.Authorize(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if n.fsm.Phase() == fsm.PhaseFilling {
-		return nil, n.core.CheckOpen()
+	if m.fsm.Phase() == fsm.PhaseFilling {
+		return nil, m.core.CheckOpen()
 	}
 	select {
-	case n.backups <- struct{}{}:
+	case m.backups <- struct{}{}:
 	default:
 		return nil, &session.Error{
 			Code: session.CodeOverloaded, RetryAfter: busyPause, Message: "this node is writing other backups",
 		}
 	}
-	b := &savedState{cluster: n.log.ID(), keys: n.config.Keys, leave: func() { <-n.backups }}
+	b := &savedState{cluster: m.log.ID(), keys: m.config.Keys, leave: func() { <-m.backups }}
 	report := &fsmpb.Command{Kind: &fsmpb.Command_ReportBackup{ReportBackup: &fsmpb.ReportBackup{Authority: by}}}
-	if _, _, err := n.core.Submit(ctx, report); err != nil {
+	if _, _, err := m.core.Submit(ctx, report); err != nil {
 		b.leave()
 		return nil, err
 	}
-	if err := n.log.Between(ctx, func() {
-		begun := n.config.Monotonic()
-		b.state = n.fsm.Snapshot()
-		n.config.Pause.Observe((n.config.Monotonic() - begun).Seconds())
+	if err := m.log.Between(ctx, func() {
+		begun := m.config.Monotonic()
+		b.state = m.fsm.Snapshot()
+		m.config.Pause.Observe((m.config.Monotonic() - begun).Seconds())
 	}); err != nil {
 		b.leave()
 		return nil, session.AsError("back up", err)
@@ -75,23 +75,23 @@ func (b *savedState) Release() {
 
 // ownerAfterRestore returns who owns a restored session: its node, if that is a member of this cluster. Otherwise it is
 // this node, or where nodes share their sessions "", which stands for all.
-func (n *Manager) ownerAfterRestore(node string) string {
-	if slices.ContainsFunc(n.config.Members(), func(member session.Member) bool { return member.ID == node }) {
+func (m *Manager) ownerAfterRestore(node string) string {
+	if slices.ContainsFunc(m.config.Members(), func(member session.Member) bool { return member.ID == node }) {
 		return node
 	}
-	return n.config.Owner
+	return m.config.Owner
 }
 
 // Restore implements session.Backups.
-func (n *Manager) Restore(
+func (m *Manager) Restore(
 	ctx context.Context, c session.Call, file io.Reader, o session.RestoreOptions,
 ) (session.Restored, error) {
-	asking, cancel := n.core.WithTimeout(ctx)
+	asking, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
-	if _, err := n.operate(asking, c); err != nil {
+	if _, err := m.operate(asking, c); err != nil {
 		return session.Restored{}, err
 	}
-	history := n.fsm.History()
+	history := m.fsm.History()
 	if o.Sessions != session.KeepSessions && o.Sessions != session.DropSessions {
 		return session.Restored{}, session.Invalid("sessions",
 			"must be %q or %q: a backup can hold sessions that were ended since", session.KeepSessions, session.DropSessions)
@@ -106,7 +106,7 @@ func (n *Manager) Restore(
 		return session.Restored{}, session.Invalid("body", "%v", err)
 	}
 	from := fsm.New(fsm.Options{})
-	if err := read.Restore(from, n.config.Keys); err != nil {
+	if err := read.Restore(from, m.config.Keys); err != nil {
 		return session.Restored{}, session.Invalid("body", "%v", err)
 	}
 	if from.Phase() == fsm.PhaseFilling {
@@ -115,24 +115,24 @@ func (n *Manager) Restore(
 	if o.Move == session.FillForMove && from.Phase() == fsm.PhaseOpen {
 		return session.Restored{}, session.Invalid("body", "the backup was made before its cluster was closed for the move")
 	}
-	n.awaitTime(ctx, from.ClockMS())
-	if now := n.log.NowMS(); now != 0 && from.ClockMS() > now {
+	m.awaitTime(ctx, from.ClockMS())
+	if now := m.log.NowMS(); now != 0 && from.ClockMS() > now {
 		return session.Restored{}, session.Invalid("body",
 			"the backup was made at %s, and by this cluster's clock that is still to come",
 			time.UnixMilli(from.ClockMS()).UTC().Format(time.RFC3339))
 	}
 	r := &restore{
-		manager: n, move: o.Move, history: history,
+		manager: m, move: o.Move, history: history,
 		origin: fsm.RestoreOrigin + rand.Text(), // no other restore may take this one's filling for its own
 	}
 	restart := true
 	if o.Move != "" {
 		r.origin = movedOrigin(read.Info.Cluster, from.Moving())
-		restart = o.Replace || sameMove(n.fsm.Moving(), r.origin)
+		restart = o.Replace || sameMove(m.fsm.Moving(), r.origin)
 	}
 	r.content = backup.NewContent(from, backup.Options{
 		Origin: r.origin, Restart: restart, DropSessions: o.Sessions == session.DropSessions, Extend: o.Extend,
-		Owner: n.ownerAfterRestore,
+		Owner: m.ownerAfterRestore,
 	})
 	if r.seals, err = r.content.Seals(); err != nil {
 		return session.Restored{}, session.Invalid("body", "%v", err)
@@ -143,7 +143,7 @@ func (n *Manager) Restore(
 	restored := session.Restored{
 		Time: read.Info.Time, Users: r.content.Accounts, Sessions: r.content.Sessions, TimedOut: r.content.TimedOut,
 		Regained: r.regained[:min(len(r.regained), session.MaxRegained)], RegainedTotal: len(r.regained),
-		Meta: n.core.WriteMeta(n.log.Applied()),
+		Meta: m.core.WriteMeta(m.log.Applied()),
 	}
 	if o.Move == session.FillForMove {
 		restored.Origin, restored.Filling = r.origin, history+1
@@ -152,10 +152,10 @@ func (n *Manager) Restore(
 }
 
 // awaitTime waits for a clock that is a little behind the one of the backup's cluster.
-func (n *Manager) awaitTime(ctx context.Context, timeMS int64) {
+func (m *Manager) awaitTime(ctx context.Context, timeMS int64) {
 	ctx, cancel := context.WithTimeout(ctx, maxClockLead)
 	defer cancel()
-	for now := n.log.NowMS(); now != 0 && now < timeMS && timeMS-now <= maxClockLead.Milliseconds(); now = n.log.NowMS() {
+	for now := m.log.NowMS(); now != 0 && now < timeMS && timeMS-now <= maxClockLead.Milliseconds(); now = m.log.NowMS() {
 		select {
 		case <-time.After(restorePause):
 		case <-ctx.Done():

@@ -15,31 +15,33 @@ import (
 )
 
 // operate lets operators through, and makes sure that this node knows where a move stands.
-func (n *Manager) operate(ctx context.Context, c session.Call) (core.ReadPoint, error) {
+func (m *Manager) operate(ctx context.Context, c session.Call) (core.ReadPoint, error) {
 	if !c.Operator {
-		if _, err := n.config.Authorize(ctx, c); err != nil {
+		if _, err := m.config.Authorize(ctx, c); err != nil {
 			return core.ReadPoint{}, err
 		}
 		return core.ReadPoint{}, session.ErrOperatorOnly()
 	}
-	point, err := n.core.ReadDuringMigration(ctx, session.Call{})
+	point, err := m.core.ReadDuringMigration(ctx, session.Call{})
 	return point, session.AsError("read", err)
 }
 
 // Moving implements session.Moves.
-func (n *Manager) Moving(ctx context.Context, c session.Call) (session.Moving, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (m *Manager) Moving(ctx context.Context, c session.Call) (session.Moving, error) {
+	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
-	point, err := n.operate(ctx, c)
+	point, err := m.operate(ctx, c)
 	if err != nil {
 		return session.Moving{}, err
 	}
-	return n.moving(n.core.WriteMeta(point.Index)), nil
+	return m.moving(m.core.WriteMeta(point.Index)), nil
 }
 
-func (n *Manager) moving(meta session.Meta) session.Moving {
-	state := n.fsm.Moving()
-	out := session.Moving{Origin: state.Origin, Target: state.Target, Users: state.Accounts, Sessions: state.Sessions, Meta: meta}
+func (m *Manager) moving(meta session.Meta) session.Moving {
+	state := m.fsm.Moving()
+	out := session.Moving{
+		Origin: state.Origin, Target: state.Target, Users: state.Accounts, Sessions: state.Sessions, Meta: meta,
+	}
 	out.Phase, out.At = PhaseOf(state)
 	switch state.Phase {
 	case fsm.PhaseFilling:
@@ -59,57 +61,57 @@ func PhaseOf(m fsm.Moving) (phase session.MovePhase, since time.Time) {
 }
 
 // Move implements session.Moves.
-func (n *Manager) Move(ctx context.Context, c session.Call, s session.MoveStep) (session.Moving, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (m *Manager) Move(ctx context.Context, c session.Call, s session.MoveStep) (session.Moving, error) {
+	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
-	if _, err := n.operate(ctx, c); err != nil {
+	if _, err := m.operate(ctx, c); err != nil {
 		return session.Moving{}, err
 	}
 	switch s.Kind {
 	case session.MoveClose:
-		return n.closeCluster(ctx)
+		return m.closeCluster(ctx)
 	case session.MoveReopen:
-		closing := cmp.Or(s.Number, n.fsm.Moving().Closing) // one that comes late must not undo a later closing
+		closing := cmp.Or(s.Number, m.fsm.Moving().Closing) // one that comes late must not undo a later closing
 		open := &fsmpb.OpenCluster{Closing: closing, Force: s.Force}
-		return n.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: open}})
+		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: open}})
 	case session.MoveLeave:
 		leave := &fsmpb.LeaveCluster{Closing: s.Number, Target: s.Target}
-		return n.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_LeaveCluster{LeaveCluster: leave}})
+		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_LeaveCluster{LeaveCluster: leave}})
 	case session.MoveFinish:
 		finish := &fsmpb.FinishImport{
 			Origin: s.Origin, Filling: s.Number, Users: uint64(max(0, s.Users)), Sessions: uint64(max(0, s.Sessions)),
 		}
-		return n.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: finish}})
+		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: finish}})
 	}
 	return session.Moving{}, session.Invalid("step", "must be %q, %q, %q or %q",
 		session.MoveClose, session.MoveReopen, session.MoveLeave, session.MoveFinish)
 }
 
 // closeCluster answers with the number of this closing: there may have been another one since.
-func (n *Manager) closeCluster(ctx context.Context) (session.Moving, error) {
+func (m *Manager) closeCluster(ctx context.Context) (session.Moving, error) {
 	c := &fsmpb.Command{Kind: &fsmpb.Command_CloseCluster{CloseCluster: &fsmpb.CloseCluster{}}}
-	result, index, err := n.throughLog(ctx, c)
+	result, index, err := m.throughLog(ctx, c)
 	if err != nil {
 		return session.Moving{}, err
 	}
-	closed := n.moving(n.core.WriteMeta(index))
+	closed := m.moving(m.core.WriteMeta(index))
 	closed.Number = result.GetClosing()
 	return closed, nil
 }
 
 // step takes a step through the log.
-func (n *Manager) step(ctx context.Context, c *fsmpb.Command) (session.Moving, error) {
-	_, index, err := n.throughLog(ctx, c)
+func (m *Manager) step(ctx context.Context, c *fsmpb.Command) (session.Moving, error) {
+	_, index, err := m.throughLog(ctx, c)
 	if err != nil {
 		return session.Moving{}, err
 	}
-	return n.moving(n.core.WriteMeta(index)), nil
+	return m.moving(m.core.WriteMeta(index)), nil
 }
 
 // throughLog returns when this node has applied the command, too. So it knows why one was refused.
-func (n *Manager) throughLog(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
-	result, index, err := n.core.Submit(ctx, c)
-	if n.log.WaitApplied(ctx, index) != nil && err == nil {
+func (m *Manager) throughLog(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	result, index, err := m.core.Submit(ctx, c)
+	if m.log.WaitApplied(ctx, index) != nil && err == nil {
 		err = session.ErrOutcomeUnknown()
 	}
 	return result, index, err
@@ -119,9 +121,9 @@ func (n *Manager) throughLog(ctx context.Context, c *fsmpb.Command) (*fsmpb.Resu
 const sealKeysPoll = 100 * time.Millisecond
 
 // awaitSealKeys waits until every member can open what has come.
-func (n *Manager) awaitSealKeys(ctx context.Context) error {
+func (m *Manager) awaitSealKeys(ctx context.Context) error {
 	for {
-		err := n.opensWhatCame()
+		err := m.opensWhatCame()
 		if err == nil {
 			return nil
 		}
@@ -134,14 +136,14 @@ func (n *Manager) awaitSealKeys(ctx context.Context) error {
 }
 
 // opensWhatCame refuses to serve values that some member could not open.
-func (n *Manager) opensWhatCame() error {
-	known, _ := n.fsm.SealKeys()
-	held := n.config.Sealing.HeldBy()
+func (m *Manager) opensWhatCame() error {
+	known, _ := m.fsm.SealKeys()
+	held := m.config.Sealing.HeldBy()
 	for _, k := range known {
 		if k.Uses == 0 {
 			continue
 		}
-		for _, member := range n.config.Members() {
+		for _, member := range m.config.Members() {
 			if !slices.Contains(held[member.ID], k.ID) {
 				return &session.Error{Code: session.CodeConflict, Field: session.SealsField, Message: fmt.Sprintf(
 					"%d values are sealed with a key that node %s has not derived, or cannot. Put the encryption.passphrase "+

@@ -83,25 +83,25 @@ func (r *restore) brokenOff(err error) error {
 // begin asks all nodes, before anything is changed, whether they can open what is sealed in the backup. It returns what
 // the cluster says of the filling.
 func (r *restore) begin(ctx context.Context) (fsm.Moving, error) {
-	n := r.manager
+	m := r.manager
 	err := r.insist(ctx, func(ctx context.Context) error {
-		if err := n.config.Sealing.OpensEverywhere(ctx, r.seals); err != nil {
+		if err := m.config.Sealing.OpensEverywhere(ctx, r.seals); err != nil {
 			return err
 		}
-		if _, err := n.core.ReadDuringMigration(ctx, session.Call{}); err != nil {
+		if _, err := m.core.ReadDuringMigration(ctx, session.Call{}); err != nil {
 			return err
 		}
 		begin := r.content.Begin(r.history)
 		switch {
 		case r.move == session.CheckForMove:
-			return n.fsm.MayBeFilled(begin.GetBeginImport())
+			return m.fsm.MayBeFilled(begin.GetBeginImport())
 		case r.begun(): // by an earlier attempt, whose answer was lost
 			return nil
 		}
-		_, _, err := n.throughLog(ctx, begin)
+		_, _, err := m.throughLog(ctx, begin)
 		return err
 	})
-	into := n.fsm.Moving()
+	into := m.fsm.Moving()
 	into.Filling = r.history + 1 // another one may have begun since: then the log refuses what this one sends
 	return into, err
 }

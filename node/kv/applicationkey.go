@@ -47,9 +47,9 @@ func (k *applicationKey) command(t *fsmpb.Transact) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: t}}
 }
 
-func (n *Service) newSeed() ([]byte, error) {
+func (s *Service) newSeed() ([]byte, error) {
 	seed := make([]byte, session.IDBytes)
-	if _, err := io.ReadFull(n.config.Random, seed); err != nil {
+	if _, err := io.ReadFull(s.config.Random, seed); err != nil {
 		return nil, session.ErrInternal("generate a seed", err)
 	}
 	return seed, nil

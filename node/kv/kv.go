@@ -51,8 +51,8 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 
 // Open returns the keyspace for one connection. call.Key must be a valid key of the application. address is the
 // client's address as the log encodes it.
-func (n *Service) Open(application *fsm.Settings, call session.Call, address []byte) session.Keyspace {
+func (s *Service) Open(application *fsm.Settings, call session.Call, address []byte) session.Keyspace {
 	return &connection{applicationKey: &applicationKey{
-		service: n, name: application.Name, salt: application.Salt, call: call, hash: call.Key.Hash(), address: address,
+		service: s, name: application.Name, salt: application.Salt, call: call, hash: call.Key.Hash(), address: address,
 	}}
 }

@@ -35,8 +35,8 @@ func CompileProfile(a session.Application) (*profile.Classifier, error) {
 }
 
 // classifierOf also resumes a reclassification, whose first node may have failed.
-func (n *Service) classifierOf(settings *fsm.Settings) (*classifier, error) {
-	cached, _ := n.classifiers.Load(settings.Name)
+func (s *Service) classifierOf(settings *fsm.Settings) (*classifier, error) {
+	cached, _ := s.classifiers.Load(settings.Name)
 	c, _ := cached.(*classifier)
 	if c == nil || c.settings != settings {
 		compiled, err := CompileProfile(settings.Application)
@@ -44,10 +44,10 @@ func (n *Service) classifierOf(settings *fsm.Settings) (*classifier, error) {
 			return nil, err
 		}
 		c = &classifier{Classifier: compiled, settings: settings}
-		n.classifiers.Store(settings.Name, c)
+		s.classifiers.Store(settings.Name, c)
 	}
 	if settings.Reclassifying {
-		n.startReclassification(c)
+		s.startReclassification(c)
 	}
 	return c, nil
 }
@@ -80,54 +80,54 @@ func (e detectedError) Error() string { return "detected the framework " + e.fra
 func (detectedError) Unwrap() error { return fsm.ErrOldGeneration }
 
 // submitClassify pins a detected framework or, with "", ends a reclassification.
-func (n *Service) submitClassify(ctx context.Context, settings *fsm.Settings, framework string) error {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) submitClassify(ctx context.Context, settings *fsm.Settings, framework string) error {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	_, _, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Classify{Classify: &fsmpb.Classify{
+	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Classify{Classify: &fsmpb.Classify{
 		Application: settings.Name, Generation: settings.Generation, DetectedFramework: framework,
 	}}})
 	return err
 }
 
 // startReclassification returns a channel that is closed at its end, or nil during the backoff.
-func (n *Service) startReclassification(c *classifier) <-chan struct{} {
+func (s *Service) startReclassification(c *classifier) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.running != nil || n.config.Monotonic() < c.retryAt {
+	if c.running != nil || s.config.Monotonic() < c.retryAt {
 		return c.running
 	}
 	c.running = make(chan struct{})
 	go func() {
-		if err := n.reclassify(c); err != nil && !errors.Is(err, fsm.ErrOldGeneration) {
-			n.config.Logger.Warn("reclassifying keys failed and will be retried", "application", c.settings.Name, "error", err)
+		if err := s.reclassify(c); err != nil && !errors.Is(err, fsm.ErrOldGeneration) {
+			s.config.Logger.Warn("reclassifying keys failed and will be retried", "application", c.settings.Name, "error", err)
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		close(c.running)
-		c.running, c.retryAt = nil, n.config.Monotonic()+reclassifyBackoff
+		c.running, c.retryAt = nil, s.config.Monotonic()+reclassifyBackoff
 	}()
 	return c.running
 }
 
 // AwaitReclassification waits briefly, so that a change of a small application is complete when its command returns.
-func (n *Service) AwaitReclassification(ctx context.Context, application string) {
-	ctx, cancel := context.WithTimeout(ctx, n.config.RequestTimeout/2)
+func (s *Service) AwaitReclassification(ctx context.Context, application string) {
+	ctx, cancel := context.WithTimeout(ctx, s.config.RequestTimeout/2)
 	defer cancel()
 	for ctx.Err() == nil {
-		settings := n.fsm.Settings(application)
+		settings := s.fsm.Settings(application)
 		if settings == nil || !settings.Reclassifying {
 			return
 		}
-		c, err := n.classifierOf(settings)
+		c, err := s.classifierOf(settings)
 		if err != nil {
 			return
 		}
-		if done := n.startReclassification(c); done != nil {
+		if done := s.startReclassification(c); done != nil {
 			select {
 			case <-done:
 			case <-ctx.Done():
 			}
-		} else if n.fsm.Settings(application) == settings {
+		} else if s.fsm.Settings(application) == settings {
 			return
 		}
 	}
@@ -135,19 +135,19 @@ func (n *Service) AwaitReclassification(ctx context.Context, application string)
 
 // reclassify brings the stored keys in line with the profile. Without one, it detects it from them. Several nodes may
 // do this at once.
-func (n *Service) reclassify(c *classifier) (err error) {
+func (s *Service) reclassify(c *classifier) (err error) {
 	var batch []*fsmpb.Transaction
 	var detected string
 	var incomplete error
 	flush := func() {
-		err, batch = n.submitReclassified(c.settings.Name, batch, &incomplete), nil
+		err, batch = s.submitReclassified(c.settings.Name, batch, &incomplete), nil
 	}
-	n.fsm.WalkKeys(c.settings.Name, func(k fsm.KeyInfo) bool {
+	s.fsm.WalkKeys(c.settings.Name, func(k fsm.KeyInfo) bool {
 		if p := c.detectStored(k); p != nil {
 			detected = p.Name
 		} else if op := c.reclassification(k); op != nil {
 			tx := &fsmpb.Transaction{Operations: []*fsmpb.Operation{op}, Generation: c.settings.Generation}
-			tx.Seed, err = n.newSeed()
+			tx.Seed, err = s.newSeed()
 			if batch = append(batch, tx); len(batch) == maxBatchTransactions && err == nil {
 				flush()
 			}
@@ -161,7 +161,7 @@ func (n *Service) reclassify(c *classifier) (err error) {
 	if err != nil {
 		return err
 	}
-	return n.submitClassify(context.Background(), c.settings, detected)
+	return s.submitClassify(context.Background(), c.settings, detected)
 }
 
 func (c *classifier) detectStored(k fsm.KeyInfo) *profile.Profile {
@@ -197,11 +197,11 @@ func (c *classifier) reclassification(k fsm.KeyInfo) *fsmpb.Operation {
 }
 
 // submitReclassified sets incomplete if a key needs another pass.
-func (n *Service) submitReclassified(application string, batch []*fsmpb.Transaction, incomplete *error) error {
-	ctx, cancel := n.core.WithTimeout(context.Background())
+func (s *Service) submitReclassified(application string, batch []*fsmpb.Transaction, incomplete *error) error {
+	ctx, cancel := s.core.WithTimeout(context.Background())
 	defer cancel()
 	for ticket := uint64(0); len(batch) > 0; {
-		result, _, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
+		result, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
 			Authority: &fsmpb.Authority{System: true}, Application: application, Transactions: batch, Ticket: ticket,
 		}}})
 		if err != nil {
@@ -224,13 +224,13 @@ func (n *Service) submitReclassified(application string, batch []*fsmpb.Transact
 }
 
 // WithWarnings lists the reasons why revoking a user of an application may not log that user out.
-func (n *Service) WithWarnings(a session.Application) session.Application {
-	settings := n.fsm.Settings(a.Name)
+func (s *Service) WithWarnings(a session.Application) session.Application {
+	settings := s.fsm.Settings(a.Name)
 	if settings == nil {
 		return a
 	}
 	warn := func(format string, args ...any) { a.Warnings = append(a.Warnings, fmt.Sprintf(format, args...)) }
-	c, err := n.classifierOf(settings)
+	c, err := s.classifierOf(settings)
 	if err != nil {
 		warn("This node cannot use the profile: %v.", err)
 		return a

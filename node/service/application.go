@@ -15,18 +15,18 @@ import (
 const deleteDraws = 5
 
 // OpenKeyspace implements session.Applications.
-func (n *Service) OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	point, err := n.core.Read(ctx, c)
+	point, err := s.core.Read(ctx, c)
 	if err != nil {
 		return nil, session.AsError("read", err)
 	}
 	p := &principal{call: c, point: point, hash: c.Key.Hash()}
-	p.record, _ = n.fsm.SessionByKey(p.hash)
-	application := n.fsm.ApplicationOf(p.hash)
-	if application == nil || !p.record.ApplicationKey || !n.allowsAddress(p.record, c.Address) {
+	p.record, _ = s.fsm.SessionByKey(p.hash)
+	application := s.fsm.ApplicationOf(p.hash)
+	if application == nil || !p.record.ApplicationKey || !s.allowsAddress(p.record, c.Address) {
 		return nil, session.ErrNoApplicationKey()
 	}
 	if name != "" {
@@ -34,39 +34,39 @@ func (n *Service) OpenKeyspace(ctx context.Context, c session.Call, name string)
 			return nil, session.ErrNoApplicationKey()
 		}
 	}
-	if err := n.useCaller(ctx, p); err != nil {
+	if err := s.useCaller(ctx, p); err != nil {
 		return nil, err
 	}
-	return n.kv.Open(application, c, addressBytes(c.Address)), nil
+	return s.kv.Open(application, c, addressBytes(c.Address)), nil
 }
 
 // touchApplicationKey implements kv.Config.TouchKey.
-func (n *Service) touchApplicationKey(ctx context.Context, c session.Call, point core.ReadPoint, r fsm.Record) error {
-	return n.useCaller(ctx, &principal{call: c, point: point, record: r, hash: c.Key.Hash()})
+func (s *Service) touchApplicationKey(ctx context.Context, c session.Call, point core.ReadPoint, r fsm.Record) error {
+	return s.useCaller(ctx, &principal{call: c, point: point, record: r, hash: c.Key.Hash()})
 }
 
 // CreateApplication implements session.Applications. The account, the application and its key are one log entry.
-func (n *Service) CreateApplication(
+func (s *Service) CreateApplication(
 	ctx context.Context, c session.Call, a session.Application,
 ) (made session.NewApplication, err error) {
 	salt := make([]byte, len(fsm.Settings{}.Salt))
-	if _, err := io.ReadFull(n.config.Random, salt); err != nil {
+	if _, err := io.ReadFull(s.config.Random, salt); err != nil {
 		return made, session.ErrInternal("make an application", err)
 	}
 	put := &fsmpb.PutApplication{Create: true, Salt: salt}
-	if made.Key, put.Key, err = n.newApplicationKey(); err != nil {
+	if made.Key, put.Key, err = s.newApplicationKey(); err != nil {
 		return made, err
 	}
-	made.Application, made.Meta, err = n.putApplication(ctx, c, a, put)
+	made.Application, made.Meta, err = s.putApplication(ctx, c, a, put)
 	return made, err
 }
 
 // newApplicationKey draws a key, and what makes its session.
-func (n *Service) newApplicationKey() (key session.Key, made *fsmpb.CreateSession, err error) {
-	if key, err = session.NewKeyFor("", session.KeyNative, n.config.Random); err != nil {
+func (s *Service) newApplicationKey() (key session.Key, made *fsmpb.CreateSession, err error) {
+	if key, err = session.NewKeyFor("", session.KeyNative, s.config.Random); err != nil {
 		return key, nil, session.ErrInternal("make a key", err)
 	}
-	id, err := session.NewID(n.config.Random)
+	id, err := session.NewID(s.config.Random)
 	if err != nil {
 		return key, nil, session.ErrInternal("make a key", err)
 	}
@@ -75,39 +75,39 @@ func (n *Service) newApplicationKey() (key session.Key, made *fsmpb.CreateSessio
 }
 
 // UpdateApplication implements session.Applications.
-func (n *Service) UpdateApplication(
+func (s *Service) UpdateApplication(
 	ctx context.Context, c session.Call, a session.Application,
 ) (session.Application, session.Meta, error) {
-	return n.putApplication(ctx, c, a, &fsmpb.PutApplication{})
+	return s.putApplication(ctx, c, a, &fsmpb.PutApplication{})
 }
 
 // IssueApplicationKey implements session.Applications.
-func (n *Service) IssueApplicationKey(
+func (s *Service) IssueApplicationKey(
 	ctx context.Context, c session.Call, name string,
 ) (issued session.NewApplication, err error) {
-	a, _, err := n.GetApplication(ctx, c, name)
+	a, _, err := s.GetApplication(ctx, c, name)
 	if err != nil {
 		return issued, err
 	}
 	put := &fsmpb.PutApplication{}
-	if issued.Key, put.Key, err = n.newApplicationKey(); err != nil {
+	if issued.Key, put.Key, err = s.newApplicationKey(); err != nil {
 		return issued, err
 	}
-	issued.Application, issued.Meta, err = n.putApplication(ctx, c, a, put)
+	issued.Application, issued.Meta, err = s.putApplication(ctx, c, a, put)
 	return issued, err
 }
 
 // putApplication fills in what an application is to be like, and writes it.
-func (n *Service) putApplication(
+func (s *Service) putApplication(
 	ctx context.Context, c session.Call, a session.Application, put *fsmpb.PutApplication,
 ) (session.Application, session.Meta, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	a, err := a.Normal()
 	if err != nil {
 		return a, session.Meta{}, err
 	}
-	p, err := n.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return a, session.Meta{}, err
 	}
@@ -115,33 +115,33 @@ func (n *Service) putApplication(
 		return a, session.Meta{}, err
 	}
 	if a.Policy == session.PresetApplication {
-		if err := n.ensureApplicationPolicy(ctx, p); err != nil {
+		if err := s.ensureApplicationPolicy(ctx, p); err != nil {
 			return a, session.Meta{}, err
 		}
 	}
 	put.Name, put.Settings = a.Name, fsm.SettingsToProto(a)
 	put.Authority = p.authority(false, fsmpb.Role_ROLE_ADMIN)
-	_, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: put}})
+	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: put}})
 	if err != nil {
 		return a, session.Meta{}, err
 	}
-	if err := n.log.WaitApplied(ctx, index); err != nil {
+	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return a, session.Meta{}, session.ErrOutcomeUnknown() // written, but what it looks like now is not known
 	}
-	n.kv.AwaitReclassification(ctx, a.Name)
-	a, err = n.applicationNow(a.Name)
-	return a, n.core.WriteMeta(index), err
+	s.kv.AwaitReclassification(ctx, a.Name)
+	a, err = s.applicationNow(a.Name)
+	return a, s.core.WriteMeta(index), err
 }
 
 // ensureApplicationPolicy gives the policy of applications that name none its first values.
-func (n *Service) ensureApplicationPolicy(ctx context.Context, p *principal) error {
-	if _, known := n.fsm.Policy(session.PresetApplication); known {
+func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) error {
+	if _, known := s.fsm.Policy(session.PresetApplication); known {
 		return nil
 	}
 	policy, _ := session.Preset(session.PresetApplication)
 	put := fsm.PutWholePolicy(policy)
 	put.Mode, put.Authority = fsmpb.PutPolicy_MODE_CREATE, p.authority(false, fsmpb.Role_ROLE_ADMIN)
-	_, _, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
+	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if session.CodeOf(err) == session.CodeExists {
 		return nil
 	}
@@ -149,64 +149,64 @@ func (n *Service) ensureApplicationPolicy(ctx context.Context, p *principal) err
 }
 
 // ListApplications implements session.Applications.
-func (n *Service) ListApplications(ctx context.Context, c session.Call) ([]session.Application, session.Meta, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) ListApplications(ctx context.Context, c session.Call) ([]session.Application, session.Meta, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.reader(ctx, c, session.RoleAdmin)
+	p, err := s.reader(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return nil, session.Meta{}, err
 	}
-	all := n.fsm.Applications()
+	all := s.fsm.Applications()
 	for i := range all {
-		all[i] = n.kv.WithWarnings(all[i])
+		all[i] = s.kv.WithWarnings(all[i])
 	}
-	return all, n.core.ReadMeta(c, p.point), nil
+	return all, s.core.ReadMeta(c, p.point), nil
 }
 
 // GetApplication implements session.Applications.
-func (n *Service) GetApplication(
+func (s *Service) GetApplication(
 	ctx context.Context, c session.Call, name string,
 ) (session.Application, session.Meta, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	folded, err := session.FoldUserName(name)
 	if err != nil {
 		return session.Application{}, session.Meta{}, err
 	}
-	p, err := n.reader(ctx, c, session.RoleAdmin)
+	p, err := s.reader(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.Application{}, session.Meta{}, err
 	}
-	a, err := n.applicationNow(folded)
-	return a, n.core.ReadMeta(c, p.point), err
+	a, err := s.applicationNow(folded)
+	return a, s.core.ReadMeta(c, p.point), err
 }
 
-func (n *Service) applicationNow(name string) (session.Application, error) {
-	a, ok := n.fsm.Application(name)
+func (s *Service) applicationNow(name string) (session.Application, error) {
+	a, ok := s.fsm.Application(name)
 	if !ok {
 		return session.Application{}, session.ErrNoSuchApplication()
 	}
-	return n.kv.WithWarnings(a), nil
+	return s.kv.WithWarnings(a), nil
 }
 
 // DeleteApplication implements session.Applications. The keys end first, so that the application makes no more
 // sessions. If a later step fails, asking again does the rest.
-func (n *Service) DeleteApplication(ctx context.Context, c session.Call, name string) (session.Revoked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name string) (session.Revoked, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	folded, err := session.FoldUserName(name)
 	if err != nil {
 		return session.Revoked{}, err
 	}
-	p, err := n.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.Revoked{}, err
 	}
-	if _, err := n.applicationNow(folded); err != nil {
+	if _, err := s.applicationNow(folded); err != nil {
 		return session.Revoked{}, err
 	}
 	for _, permanent := range []bool{true, false} {
-		if _, err := n.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
+		if _, err := s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
 			RevokeUserSessions: &fsmpb.RevokeUserSessions{
 				User: folded, Permanent: permanent, Authority: p.authority(false, fsmpb.Role_ROLE_ADMIN),
 			},
@@ -214,28 +214,28 @@ func (n *Service) DeleteApplication(ctx context.Context, c session.Call, name st
 			return session.Revoked{}, err
 		}
 	}
-	return n.deleteEmptied(ctx, p, folded)
+	return s.deleteEmptied(ctx, p, folded)
 }
 
 // deleteEmptied ends an application's sessions and removes it. A session that was on its way when the keys ended may
 // come after the list.
-func (n *Service) deleteEmptied(ctx context.Context, p *principal, name string) (ended session.Revoked, err error) {
+func (s *Service) deleteEmptied(ctx context.Context, p *principal, name string) (ended session.Revoked, err error) {
 	remove := &fsmpb.Command{Kind: &fsmpb.Command_DeleteApplication{DeleteApplication: &fsmpb.DeleteApplication{
 		Name: name, Authority: p.authority(false, fsmpb.Role_ROLE_ADMIN),
 	}}}
 	for range deleteDraws {
-		ids, _, err := n.selectIDs(
+		ids, _, err := s.selectIDs(
 			ctx, session.Filter{Application: name}, session.ID{}, func(fsm.Record) bool { return true },
 		)
 		if err != nil {
 			return session.Revoked{}, session.ErrPartlyRevoked(err, ended.Count)
 		}
-		part, err := n.revokeIDs(ctx, p, ids, false, session.Meta{})
+		part, err := s.revokeIDs(ctx, p, ids, false, session.Meta{})
 		if err != nil {
 			return session.Revoked{}, session.ErrPartlyRevoked(err, ended.Count)
 		}
 		ended.Count += part.Count
-		if ended.Meta, err = n.write(ctx, remove); session.CodeOf(err) != session.CodeConflict {
+		if ended.Meta, err = s.write(ctx, remove); session.CodeOf(err) != session.CodeConflict {
 			return ended, err
 		}
 	}

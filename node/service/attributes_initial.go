@@ -25,18 +25,18 @@ type firstAttributes struct {
 
 // place puts a session's first attributes into the command, or where its policy says so into this node's memory, where
 // those of the session that it replaces may be already.
-func (n *Service) place(id session.ID, create *fsmpb.CreateSession, terms fsm.LoginTerms, first firstAttributes) error {
-	seals := n.sealsCredentials(create, terms)
+func (s *Service) place(id session.ID, create *fsmpb.CreateSession, terms fsm.LoginTerms, first firstAttributes) error {
+	seals := s.sealsCredentials(create, terms)
 	if seals {
 		first = first.withCredentialsSealed()
 	}
 	create.AttributesLocal = terms.Attributes == session.AttributesLocal
 	create.Attributes, create.Carried = newReserved(first.reserved), nil
 	create.WritesLocal = create.AttributesLocal && len(first.open) > 0
-	n.local.drop(id)
+	s.local.drop(id)
 	switch {
 	case !create.AttributesLocal:
-		return n.sealFirst(id, create, first)
+		return s.sealFirst(id, create, first)
 	case first.sealing:
 		return errSealLocal()
 	case first.credentials:
@@ -44,20 +44,20 @@ func (n *Service) place(id session.ID, create *fsmpb.CreateSession, terms fsm.Lo
 	}
 	all := session.Attributes{}
 	if takesAlong(create) {
-		if old, ok := n.fsm.SessionByKey(session.KeyHash(create.Replaces)); ok && old.AttributesLocal &&
+		if old, ok := s.fsm.SessionByKey(session.KeyHash(create.Replaces)); ok && old.AttributesLocal &&
 			carriesOver(
 				old,
 				create.User,
 				addressFrom(create.Address),
 			) && fsm.CarriesAttributes(old.AttributesWrite, terms.AttributesWrite) {
-			all = n.local.get(old.ID)
+			all = s.local.get(old.ID)
 		}
 	}
 	if seals {
 		delete(all, session.CredentialsAttribute)
 	}
 	maps.Copy(all, first.open)
-	return n.local.change(id, session.AttributePatch(all))
+	return s.local.change(id, session.AttributePatch(all))
 }
 
 // withCredentialsSealed moves the credentials to what is sealed: the log-in's own, or those that it carries over.
@@ -87,24 +87,24 @@ func withCredentials(a session.Attributes, value json.RawMessage) session.Attrib
 }
 
 // sealFirst puts the first attributes into the command, sealed where they are to be.
-func (n *Service) sealFirst(id session.ID, create *fsmpb.CreateSession, first firstAttributes) error {
+func (s *Service) sealFirst(id session.ID, create *fsmpb.CreateSession, first firstAttributes) error {
 	if first.unasked {
 		credentials, own := first.sealed[session.CredentialsAttribute]
 		if !own {
 			credentials = first.taken[session.CredentialsAttribute]
 		}
-		if err := n.takesCredentials(credentials); err != nil {
+		if err := s.takesCredentials(credentials); err != nil {
 			return err
 		}
 	}
-	if err := n.config.Attributes.CheckSealed(first.sealed); err != nil {
+	if err := s.config.Attributes.CheckSealed(first.sealed); err != nil {
 		return err
 	}
-	sealed, err := n.sealing.Seal(id, first.sealed)
+	sealed, err := s.sealing.Seal(id, first.sealed)
 	if err != nil {
 		return err
 	}
 	create.Attributes = slices.Concat(newAttributes(first.open), create.Attributes, sealed)
-	create.Carried, err = n.sealing.Seal(id, first.taken)
+	create.Carried, err = s.sealing.Seal(id, first.taken)
 	return err
 }

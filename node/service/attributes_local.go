@@ -135,29 +135,29 @@ func (l *localAttributes) held() (sessions, bytes int) {
 	return len(l.of), l.used
 }
 
-func (n *Service) alive(id session.ID) bool {
-	_, ok := n.fsm.SessionByID(id)
+func (s *Service) alive(id session.ID) bool {
+	_, ok := s.fsm.SessionByID(id)
 	return ok
 }
 
 // attributesOf gives the attributes of a session that are neither sealed nor reserved, wherever they are.
-func (n *Service) attributesOf(r fsm.Record) session.Attributes {
+func (s *Service) attributesOf(r fsm.Record) session.Attributes {
 	if r.AttributesLocal {
-		return n.local.get(r.ID)
+		return s.local.get(r.ID)
 	}
 	return attributes(r.Attributes)
 }
 
 // patchLocal changes attributes that are at this node. The session and the right to change it are judged by a
 // linearizable read, and the use of the key counts like any other. errOtherPlacement: they are in the log by now.
-func (n *Service) patchLocal(
+func (s *Service) patchLocal(
 	ctx context.Context,
 	c session.Call,
 	p session.AttributePatch,
 	ifMatch *uint64,
 ) (session.Checked, error) {
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := n.target(ctx, c)
+	t, err := s.target(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
@@ -171,47 +171,47 @@ func (n *Service) patchLocal(
 		return session.Checked{}, session.ErrAttributesForbidden()
 	}
 	if value, some := p[session.CredentialsAttribute]; some && !session.IsDeletion(value) &&
-		n.keepsCredentialsSealed(*t.record) {
+		s.keepsCredentialsSealed(*t.record) {
 		return session.Checked{}, session.ErrCredentialsLocal()
 	}
-	r, index, err := n.useTarget(ctx, t, false)
+	r, index, err := s.useTarget(ctx, t, false)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	if err := n.local.change(r.ID, p); err != nil {
+	if err := s.local.change(r.ID, p); err != nil {
 		return session.Checked{}, err
 	}
-	if !n.alive(r.ID) { // it has ended meanwhile, perhaps before it was there to be dropped
-		n.local.drop(r.ID)
+	if !s.alive(r.ID) { // it has ended meanwhile, perhaps before it was there to be dropped
+		s.local.drop(r.ID)
 	}
-	return n.shown(r, n.core.WriteMeta(index), t.maySeeSealed())
+	return s.shown(r, s.core.WriteMeta(index), t.maySeeSealed())
 }
 
 // isLocal tells, by what this node knows, whether the called session has its attributes at nodes. Before it says no of
 // a session that it has not heard of it asks: what goes to the log by mistake is refused there, but is on disks until
 // the log is compacted.
-func (n *Service) isLocal(ctx context.Context, c session.Call) (bool, error) {
+func (s *Service) isLocal(ctx context.Context, c session.Call) (bool, error) {
 	key := c.Key
 	if c.Subject != nil {
 		key = c.Subject.Key
 	}
-	r, known := n.sessionOf(key)
+	r, known := s.sessionOf(key)
 	if !known {
-		if _, err := n.core.Read(ctx, session.Call{}); err != nil {
+		if _, err := s.core.Read(ctx, session.Call{}); err != nil {
 			return false, session.AsError("read", err)
 		}
-		r, known = n.sessionOf(key)
+		r, known = s.sessionOf(key)
 	}
 	return known && r.AttributesLocal, nil
 }
 
 // hearOf waits until this node knows what was acknowledged of a policy before a log-in under it, if it has not heard of
 // the policy at all: otherwise it would send attributes to the log that are to stay at nodes (see isLocal).
-func (n *Service) hearOf(ctx context.Context, create *fsmpb.CreateSession) error {
-	if create.Policy == "" || n.fsm.LoginTerms(create.User, create.Policy).Policy == create.Policy {
+func (s *Service) hearOf(ctx context.Context, create *fsmpb.CreateSession) error {
+	if create.Policy == "" || s.fsm.LoginTerms(create.User, create.Policy).Policy == create.Policy {
 		return nil
 	}
-	if _, err := n.core.Read(ctx, session.Call{}); err != nil {
+	if _, err := s.core.Read(ctx, session.Call{}); err != nil {
 		return session.AsError("read policy", err)
 	}
 	return nil

@@ -14,29 +14,29 @@ import (
 )
 
 // SealAttributes implements session.Sessions.
-func (n *Service) SealAttributes(
+func (s *Service) SealAttributes(
 	ctx context.Context,
 	c session.Call,
 	p session.AttributePatch,
 	ifMatch *uint64,
 ) (session.Checked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	patch, err := p.Canonical(n.config.Attributes)
+	patch, err := p.Canonical(s.config.Attributes)
 	if err != nil {
 		return session.Checked{}, session.OfSealed(err)
 	}
-	id, err := n.calledID(ctx, c)
+	id, err := s.calledID(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
 	command := &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: changes(patch)}
 	values := maps.Clone(session.Attributes(patch))
 	maps.DeleteFunc(values, func(_ string, value json.RawMessage) bool { return session.IsDeletion(value) })
-	if err := n.config.Attributes.CheckSealed(values); err != nil {
+	if err := s.config.Attributes.CheckSealed(values); err != nil {
 		return session.Checked{}, err
 	}
-	sealed, err := n.sealing.Seal(id, values)
+	sealed, err := s.sealing.Seal(id, values)
 	if err != nil {
 		return session.Checked{}, err
 	}
@@ -45,7 +45,7 @@ func (n *Service) SealAttributes(
 			change.Value = sealed[i].Value
 		}
 	}
-	checked, err := n.patch(ctx, c, command)
+	checked, err := s.patch(ctx, c, command)
 	if errors.Is(err, errOtherPlacement) {
 		return session.Checked{}, errSealLocal()
 	}
@@ -56,22 +56,22 @@ func (n *Service) SealAttributes(
 // with those in the clear: what is sealed opens in its own session only. The log-in's own win. Where that session's key
 // opens nothing, nothing is carried. The credentials that it has in the clear are told apart, for the new session may
 // keep them sealed. Apply refuses the log-in where either was changed since.
-func (n *Service) carryOver(
+func (s *Service) carryOver(
 	ctx context.Context,
 	create *fsmpb.CreateSession,
 	first firstAttributes,
 ) (firstAttributes, error) {
 	create.CarriesDigest = nil
-	if !takesAlong(create) || n.sealing.Held() == 0 && n.config.PlainCredentials {
+	if !takesAlong(create) || s.sealing.Held() == 0 && s.config.PlainCredentials {
 		return first, nil
 	}
 	hash := session.KeyHash(create.Replaces)
-	old, ok := n.fsm.SessionByKey(hash)
+	old, ok := s.fsm.SessionByKey(hash)
 	if !ok { // perhaps made a moment ago at another node
-		if _, err := n.core.Read(ctx, session.Call{}); err != nil {
+		if _, err := s.core.Read(ctx, session.Call{}); err != nil {
 			return first, session.AsError("read", err)
 		}
-		old, ok = n.fsm.SessionByKey(hash)
+		old, ok = s.fsm.SessionByKey(hash)
 	}
 	if !ok || !carriesOver(old, create.User, addressFrom(create.Address)) {
 		return first, nil
@@ -81,7 +81,7 @@ func (n *Service) carryOver(
 	if _, own := first.sealed[session.CredentialsAttribute]; !own && !old.AttributesLocal {
 		first.carried = attributes(old.Attributes)[session.CredentialsAttribute]
 	}
-	before, err := n.sealing.Open(old.ID, old.Attributes)
+	before, err := s.sealing.Open(old.ID, old.Attributes)
 	if err != nil || before == nil {
 		return first, err
 	}
@@ -108,16 +108,16 @@ func carriesOver(old fsm.Record, user string, address netip.Addr) bool {
 
 // calledID finds the id of the called session, by which its values are sealed. A key that this node does not know may
 // have been issued a moment ago at another one, or it is spent, and then this is a use of it.
-func (n *Service) calledID(ctx context.Context, c session.Call) (session.ID, error) {
+func (s *Service) calledID(ctx context.Context, c session.Call) (session.ID, error) {
 	key := c.Key
 	if c.Subject != nil {
 		key = c.Subject.Key
 	}
-	if record, ok := n.sessionOf(key); ok {
+	if record, ok := s.sessionOf(key); ok {
 		return record.ID, nil
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := n.target(ctx, c)
+	t, err := s.target(ctx, c)
 	if err != nil {
 		return session.ID{}, err
 	}

@@ -24,15 +24,15 @@ type principal struct {
 }
 
 // authenticate reads at the consistency that c asks for and finds the caller's session.
-func (n *Service) authenticate(ctx context.Context, c session.Call) (*principal, error) {
+func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal, error) {
 	if c.Credentials != nil {
-		return n.authenticateByPassword(ctx, c)
+		return s.authenticateByPassword(ctx, c)
 	}
 	if !c.Operator && c.Key.IsZero() {
 		return nil, session.ErrKeyMissing()
 	}
-	spent := n.spentOf(ctx, c)
-	point, err := n.core.Read(ctx, c)
+	spent := s.spentOf(ctx, c)
+	point, err := s.core.Read(ctx, c)
 	if err != nil {
 		return nil, session.AsError("read", err)
 	}
@@ -41,7 +41,7 @@ func (n *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 		return p, nil
 	}
 	p.hash = c.Key.Hash()
-	record, ok, err := n.open(ctx, c, session.Presented{Key: c.Key, Address: c.Address}, spent.own)
+	record, ok, err := s.open(ctx, c, session.Presented{Key: c.Key, Address: c.Address}, spent.own)
 	if err != nil {
 		return nil, err
 	}
@@ -54,21 +54,21 @@ func (n *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 
 // authenticateAs authenticates a caller that needs one of the roles, by a linearizable read, and counts the use of its
 // key.
-func (n *Service) authenticateAs(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
+func (s *Service) authenticateAs(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	return n.reader(ctx, c, roles...)
+	return s.reader(ctx, c, roles...)
 }
 
 // reader is authenticateAs for a request that only reads: at the consistency that c asks for. A local read is no use.
-func (n *Service) reader(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
-	p, err := n.authenticate(ctx, c)
+func (s *Service) reader(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
+	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	if !p.has(roles...) {
 		return nil, session.ErrNeedsRole(roles[len(roles)-1])
 	}
-	if err := n.useUnlessLocal(ctx, p); err != nil {
+	if err := s.useUnlessLocal(ctx, p); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -78,16 +78,16 @@ func (n *Service) reader(ctx context.Context, c session.Call, roles ...session.R
 // the entry's clock and counts the use of the key, so a caller whom this node knows needs no read before; one whom it
 // does not know, or not with such a role, may have changed a moment ago at another node, and is read, as is one at
 // another address than its log-in's.
-func (n *Service) writer(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
+func (s *Service) writer(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
 	if c.Operator {
 		return &principal{call: c}, nil
 	}
-	if record, ok := n.sessionOf(c.Key); ok && !addressMismatch(record, c.Address) {
-		if p := (&principal{call: c, record: record, hash: c.Key.Hash(), spent: n.spentOf(ctx, c)}); p.has(roles...) {
+	if record, ok := s.sessionOf(c.Key); ok && !addressMismatch(record, c.Address) {
+		if p := (&principal{call: c, record: record, hash: c.Key.Hash(), spent: s.spentOf(ctx, c)}); p.has(roles...) {
 			return p, nil
 		}
 	}
-	return n.authenticateAs(ctx, c, roles...)
+	return s.authenticateAs(ctx, c, roles...)
 }
 
 // has tells whether the caller has one of the roles; the operator has all.
@@ -130,8 +130,8 @@ type target struct {
 }
 
 // target finds the called session. The use of a service's own key is counted here, unless the read is local.
-func (n *Service) target(ctx context.Context, c session.Call) (*target, error) {
-	p, err := n.authenticate(ctx, c)
+func (s *Service) target(ctx context.Context, c session.Call) (*target, error) {
+	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +148,7 @@ func (n *Service) target(ctx context.Context, c session.Call) (*target, error) {
 	if !p.has(session.RoleService, session.RoleAdmin) {
 		return nil, session.ErrMayNotPresent()
 	}
-	record, ok, err := n.open(ctx, c, *c.Subject, p.spent.subject)
+	record, ok, err := s.open(ctx, c, *c.Subject, p.spent.subject)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +156,7 @@ func (n *Service) target(ctx context.Context, c session.Call) (*target, error) {
 		return nil, session.ErrSubject()
 	}
 	if p.extends() {
-		if err := n.useCaller(ctx, p); err != nil {
+		if err := s.useCaller(ctx, p); err != nil {
 			return nil, err
 		}
 	}

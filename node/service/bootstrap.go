@@ -17,25 +17,25 @@ const firstAdmin = "admin"
 // Seed writes, at a new leader, what the cluster should have and does not: first policies, the first admin, and the
 // format level that all members support. Each is a create that fails when it is there. It does so again after sessions
 // were moved into the cluster, which begins a new history.
-func (n *Service) Seed(ctx context.Context) {
+func (s *Service) Seed(ctx context.Context) {
 	serves, warn := true, time.Duration(0)
 	for seeded := uint64(0); ctx.Err() == nil; {
-		if refusal := n.core.CheckOpen(); (refusal == nil) != serves {
+		if refusal := s.core.CheckOpen(); (refusal == nil) != serves {
 			serves = refusal == nil
-			n.tellWhetherItServes(refusal)
+			s.tellWhetherItServes(refusal)
 		}
-		if history := n.fsm.History(); history != seeded && n.core.CheckOpen() == nil {
-			err := n.seedOnce(ctx)
-			if err == nil && n.fsm.FormatLevel() >= fsm.SupportedFormatLevel {
+		if history := s.fsm.History(); history != seeded && s.core.CheckOpen() == nil {
+			err := s.seedOnce(ctx)
+			if err == nil && s.fsm.FormatLevel() >= fsm.SupportedFormatLevel {
 				seeded = history
 			}
 			if err != nil && ctx.Err() == nil {
-				n.logger.Warn("the first policies and the first admin are not written yet, so nobody may be able to log in; "+
+				s.logger.Warn("the first policies and the first admin are not written yet, so nobody may be able to log in; "+
 					"trying again", slog.Any("error", err))
 			}
 		}
-		if seeded != 0 && seeded == n.fsm.History() {
-			warn = n.warnOfNoAdmin(warn)
+		if seeded != 0 && seeded == s.fsm.History() {
+			warn = s.warnOfNoAdmin(warn)
 		}
 		select {
 		case <-time.After(time.Second):
@@ -46,20 +46,20 @@ func (n *Service) Seed(ctx context.Context) {
 
 // seedOnce writes the policy "default" last: Ready takes it for the sign that all is there, so that nobody who waited
 // for that finds no admin.
-func (n *Service) seedOnce(ctx context.Context) error {
-	if err := n.seedAdmin(ctx); err != nil {
+func (s *Service) seedOnce(ctx context.Context) error {
+	if err := s.seedAdmin(ctx); err != nil {
 		return err
 	}
-	if err := n.raiseFormat(ctx); err != nil {
+	if err := s.raiseFormat(ctx); err != nil {
 		return err
 	}
-	for _, p := range defaultLast(n.config.Policies) {
-		if _, known := n.fsm.Policy(p.Name); known {
+	for _, p := range defaultLast(s.config.Policies) {
+		if _, known := s.fsm.Policy(p.Name); known {
 			continue
 		}
 		put := fsm.PutWholePolicy(p)
 		put.Mode, put.Authority = fsmpb.PutPolicy_MODE_CREATE, &fsmpb.Authority{System: true}
-		if err := n.seedWith(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}}); err != nil {
+		if err := s.seedWith(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}}); err != nil {
 			return err
 		}
 	}
@@ -80,23 +80,23 @@ func rank(p session.Policy) int {
 }
 
 // tellWhetherItServes tells operators that sessions are being moved, and that this is over.
-func (n *Service) tellWhetherItServes(refusal error) {
+func (s *Service) tellWhetherItServes(refusal error) {
 	if refusal == nil {
-		n.logger.Info("the cluster serves its sessions again")
+		s.logger.Info("the cluster serves its sessions again")
 		return
 	}
-	n.logger.Warn("the cluster serves nobody", slog.Any("cause", refusal))
+	s.logger.Warn("the cluster serves nobody", slog.Any("cause", refusal))
 }
 
-func (n *Service) seedAdmin(ctx context.Context) error {
-	if n.config.AdminPassword == "" || n.fsm.HasAdmin() {
+func (s *Service) seedAdmin(ctx context.Context) error {
+	if s.config.AdminPassword == "" || s.fsm.HasAdmin() {
 		return nil
 	}
-	hash, err := n.config.Hasher.Hash(ctx, n.config.AdminPassword)
+	hash, err := s.config.Hasher.Hash(ctx, s.config.AdminPassword)
 	if err != nil {
 		return err
 	}
-	return n.seedWith(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
+	return s.seedWith(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
 		Name: firstAdmin, Mode: fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN, PasswordHash: &hash,
 		Authority: &fsmpb.Authority{System: true},
 	}}})
@@ -104,27 +104,27 @@ func (n *Service) seedAdmin(ctx context.Context) error {
 
 // raiseFormat raises the format level to what all members have announced, so that an old node never meets an entry that
 // it cannot apply.
-func (n *Service) raiseFormat(ctx context.Context) error {
+func (s *Service) raiseFormat(ctx context.Context) error {
 	level := uint32(fsm.SupportedFormatLevel)
-	for _, m := range n.cluster.Members() {
+	for _, m := range s.cluster.Members() {
 		if m.FormatLevel == 0 {
 			return nil // not announced yet; seed asks again
 		}
 		level = min(level, m.FormatLevel)
 	}
-	if level <= n.fsm.FormatLevel() {
+	if level <= s.fsm.FormatLevel() {
 		return nil
 	}
-	return n.seedWith(
+	return s.seedWith(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_SetFormatLevel{SetFormatLevel: &fsmpb.SetFormatLevel{Level: level}}},
 	)
 }
 
-func (n *Service) seedWith(ctx context.Context, c *fsmpb.Command) error {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) seedWith(ctx context.Context, c *fsmpb.Command) error {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if _, _, err := n.core.Submit(ctx, c); session.CodeOf(err) != session.CodeExists {
+	if _, _, err := s.core.Submit(ctx, c); session.CodeOf(err) != session.CodeExists {
 		return err
 	}
 	return nil

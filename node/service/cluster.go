@@ -25,41 +25,41 @@ type Cluster interface {
 }
 
 // ClusterStatus implements session.Cluster. It waits for nobody for long, so that it also answers without a majority.
-func (n *Service) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
-	if err := n.mayInspect(ctx, c); err != nil {
+func (s *Service) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
+	if err := s.mayInspect(ctx, c); err != nil {
 		return session.ClusterStatus{}, err
 	}
-	if err := n.core.CheckLog(); err != nil {
+	if err := s.core.CheckLog(); err != nil {
 		return session.ClusterStatus{}, err
 	}
-	status := n.cluster.Status(ctx)
-	status.FormatLevel, status.Time, status.Sessions = n.fsm.FormatLevel(), instant(n.fsm.ClockMS()),
-		n.fsm.Stats().Sessions
-	status.MemoryBytes, status.MemoryBudgetBytes = n.fsm.MemoryBytes(), n.fsm.SmallestNode().Budget()
-	status.SessionsOf = n.config.Owner
-	status.Phase, status.PhaseSince = backup.PhaseOf(n.fsm.Moving())
+	status := s.cluster.Status(ctx)
+	status.FormatLevel, status.Time, status.Sessions = s.fsm.FormatLevel(), instant(s.fsm.ClockMS()),
+		s.fsm.Stats().Sessions
+	status.MemoryBytes, status.MemoryBudgetBytes = s.fsm.MemoryBytes(), s.fsm.SmallestNode().Budget()
+	status.SessionsOf = s.config.Owner
+	status.Phase, status.PhaseSince = backup.PhaseOf(s.fsm.Moving())
 	return status, nil
 }
 
 // mayInspect lets admins see the cluster's state by this node's own knowledge: an admin's key that this node knows is
 // enough, so that the page also works when no majority does.
-func (n *Service) mayInspect(ctx context.Context, c session.Call) error {
+func (s *Service) mayInspect(ctx context.Context, c session.Call) error {
 	if c.Operator {
 		return nil
 	}
 	if c.Key.IsZero() {
 		return session.ErrKeyMissing()
 	}
-	spent := n.spentOf(ctx, c).own
+	spent := s.spentOf(ctx, c).own
 	readable, cancel := context.WithTimeout(ctx, session.ElectionPause)
 	defer cancel()
-	_, _ = n.core.ReadLinearizable(readable) // the newest knowledge, if a majority is there to ask
+	_, _ = s.core.ReadLinearizable(readable) // the newest knowledge, if a majority is there to ask
 	c.Consistency = session.Local
-	record, ok, _ := n.open(
+	record, ok, _ := s.open(
 		ctx, c, session.Presented{Key: c.Key, Address: c.Address}, spent,
 	) // a local read waits for no write
-	if !ok && n.fsm.Phase() == fsm.PhaseFilling {
-		return n.core.CheckOpen() // the key may be one of those that are on their way
+	if !ok && s.fsm.Phase() == fsm.PhaseFilling {
+		return s.core.CheckOpen() // the key may be one of those that are on their way
 	}
 	if !ok {
 		return session.ErrUnauthenticated()
@@ -71,7 +71,7 @@ func (n *Service) mayInspect(ctx context.Context, c session.Call) error {
 }
 
 // AddMember implements session.Cluster.
-func (n *Service) AddMember(ctx context.Context, c session.Call, peerAddress string) (session.Meta, error) {
+func (s *Service) AddMember(ctx context.Context, c session.Call, peerAddress string) (session.Meta, error) {
 	host, port, err := net.SplitHostPort(peerAddress)
 	if number, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || host == "" || number == 0 {
 		return session.Meta{}, session.Invalid(
@@ -79,66 +79,66 @@ func (n *Service) AddMember(ctx context.Context, c session.Call, peerAddress str
 			"must be host:port, where the node that is to join listens for peers",
 		)
 	}
-	return n.changeCluster(ctx, c, func(ctx context.Context) error { return n.cluster.Join(ctx, peerAddress) })
+	return s.changeCluster(ctx, c, func(ctx context.Context) error { return s.cluster.Join(ctx, peerAddress) })
 }
 
 // RemoveMember implements session.Cluster.
-func (n *Service) RemoveMember(ctx context.Context, c session.Call, nodeID string) (session.Meta, error) {
-	return n.changeCluster(ctx, c, func(ctx context.Context) error { return n.cluster.Remove(ctx, nodeID) })
+func (s *Service) RemoveMember(ctx context.Context, c session.Call, nodeID string) (session.Meta, error) {
+	return s.changeCluster(ctx, c, func(ctx context.Context) error { return s.cluster.Remove(ctx, nodeID) })
 }
 
 // TransferLeadership implements session.Cluster.
-func (n *Service) TransferLeadership(ctx context.Context, c session.Call, nodeID string) (session.Meta, error) {
-	return n.changeCluster(ctx, c, func(ctx context.Context) error { return n.cluster.Transfer(ctx, nodeID) })
+func (s *Service) TransferLeadership(ctx context.Context, c session.Call, nodeID string) (session.Meta, error) {
+	return s.changeCluster(ctx, c, func(ctx context.Context) error { return s.cluster.Transfer(ctx, nodeID) })
 }
 
-func (n *Service) changeCluster(
+func (s *Service) changeCluster(
 	ctx context.Context,
 	c session.Call,
 	change func(context.Context) error,
 ) (session.Meta, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if err := n.mayChangeCluster(ctx, c); err != nil {
+	if err := s.mayChangeCluster(ctx, c); err != nil {
 		return session.Meta{}, err
 	}
 	if err := change(ctx); err != nil {
 		return session.Meta{}, err
 	}
-	return n.core.WriteMeta(n.log.Applied()), nil
+	return s.core.WriteMeta(s.log.Applied()), nil
 }
 
 // mayChangeCluster lets operators through while sessions are moved, too: nobody else could replace a member that is
 // lost then, and what is sealed is not served before each member can open it.
-func (n *Service) mayChangeCluster(ctx context.Context, c session.Call) error {
+func (s *Service) mayChangeCluster(ctx context.Context, c session.Call) error {
 	if c.Operator {
-		_, err := n.core.ReadDuringMigration(ctx, session.Call{})
+		_, err := s.core.ReadDuringMigration(ctx, session.Call{})
 		return session.AsError("read", err)
 	}
-	_, err := n.authenticateAs(ctx, c, session.RoleAdmin)
+	_, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	return err
 }
 
 // Ready returns nil if a linearizable request, or with local a local read, would be served. It never blocks.
-func (n *Service) Ready(local bool) error {
-	if err := n.core.CheckLog(); err != nil {
+func (s *Service) Ready(local bool) error {
+	if err := s.core.CheckLog(); err != nil {
 		return err
 	}
-	most := n.config.RequestTimeout // a shorter loss of the leader is waited out by requests
+	most := s.config.RequestTimeout // a shorter loss of the leader is waited out by requests
 	if local {
-		most = n.config.MaxStale
+		most = s.config.MaxStale
 	}
-	age, known := n.log.Age()
+	age, known := s.log.Age()
 	if !known {
 		return session.ErrStarting("it has not caught up with the cluster yet")
 	}
-	if err := n.core.CheckOpen(); err != nil { // before what is not written, or compared, while it does not
+	if err := s.core.CheckOpen(); err != nil { // before what is not written, or compared, while it does not
 		return err
 	}
-	if _, seeded := n.fsm.Policy(session.DefaultPolicyName); !seeded {
+	if _, seeded := s.fsm.Policy(session.DefaultPolicyName); !seeded {
 		return session.ErrStarting("the cluster's first values are not written yet")
 	}
-	if !n.sealing.Ready() {
+	if !s.sealing.Ready() {
 		return session.ErrStarting("its encryption.passphrase is compared with the cluster's")
 	}
 	if age > most {
@@ -152,11 +152,11 @@ func (n *Service) Ready(local bool) error {
 }
 
 // backupAuthority admits an operator even while the cluster is closed for a move.
-func (n *Service) backupAuthority(ctx context.Context, c session.Call) (*fsmpb.Authority, error) {
+func (s *Service) backupAuthority(ctx context.Context, c session.Call) (*fsmpb.Authority, error) {
 	if c.Operator {
-		return &fsmpb.Authority{System: true}, n.mayChangeCluster(ctx, c)
+		return &fsmpb.Authority{System: true}, s.mayChangeCluster(ctx, c)
 	}
-	p, err := n.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return nil, err
 	}

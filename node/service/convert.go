@@ -40,24 +40,24 @@ func reserved(list []fsm.Attribute) (out session.Attributes) {
 }
 
 // checked gives the public form of a record with its roles and attributes.
-func (n *Service) checked(r fsm.Record, m session.Meta) session.Checked {
-	now := n.core.NowMS()
+func (s *Service) checked(r fsm.Record, m session.Meta) session.Checked {
+	now := s.core.NowMS()
 	return session.Checked{
 		Session: view(
 			r,
 			now,
-		), At: instant(now), Roles: slices.Clone(r.Roles), Rotate: r.Rotate, Attributes: n.attributesOf(r), Meta: m,
+		), At: instant(now), Roles: slices.Clone(r.Roles), Rotate: r.Rotate, Attributes: s.attributesOf(r), Meta: m,
 	}
 }
 
 // shown is checked with the sealed attributes, which the session's own bearer and services may see.
-func (n *Service) shown(r fsm.Record, m session.Meta, openSealed bool) (session.Checked, error) {
-	c := n.checked(r, m)
+func (s *Service) shown(r fsm.Record, m session.Meta, openSealed bool) (session.Checked, error) {
+	c := s.checked(r, m)
 	if !openSealed || r.AttributesLocal || len(c.Attributes) == len(r.Attributes) {
 		return c, nil
 	}
 	var err error
-	c.Sealed, err = n.sealing.Open(r.ID, r.Attributes)
+	c.Sealed, err = s.sealing.Open(r.ID, r.Attributes)
 	return c, err
 }
 

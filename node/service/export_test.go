@@ -7,6 +7,6 @@ import (
 )
 
 // RevokeListed ends listed sessions, as a revocation by filter does when it has its list.
-func (n *Service) RevokeListed(ctx context.Context, ids []session.ID) (session.Revoked, error) {
-	return n.revokeIDs(ctx, &principal{call: session.Call{Operator: true}}, ids, false, session.Meta{})
+func (s *Service) RevokeListed(ctx context.Context, ids []session.ID) (session.Revoked, error) {
+	return s.revokeIDs(ctx, &principal{call: session.Call{Operator: true}}, ids, false, session.Meta{})
 }

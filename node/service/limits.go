@@ -8,29 +8,29 @@ import (
 )
 
 // GetLimits implements session.Policies.
-func (n *Service) GetLimits(ctx context.Context, c session.Call) (session.ClusterLimitsResult, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) GetLimits(ctx context.Context, c session.Call) (session.ClusterLimitsResult, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.reader(ctx, c, session.RoleAdmin)
+	p, err := s.reader(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
-	return session.ClusterLimitsResult{ClusterLimits: n.fsm.Limits(), Meta: n.core.ReadMeta(c, p.point)}, nil
+	return session.ClusterLimitsResult{ClusterLimits: s.fsm.Limits(), Meta: s.core.ReadMeta(c, p.point)}, nil
 }
 
 // PatchLimits implements session.Policies.
-func (n *Service) PatchLimits(
+func (s *Service) PatchLimits(
 	ctx context.Context,
 	c session.Call,
 	ch session.ClusterLimitsChange,
 ) (session.ClusterLimitsResult, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
-	if err := ch.Over(n.fsm.Limits()).Validate(); err != nil {
+	if err := ch.Over(s.fsm.Limits()).Validate(); err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
 	put := &fsmpb.PutLimits{
@@ -40,12 +40,12 @@ func (n *Service) PatchLimits(
 	if ch.OnLimit != nil {
 		put.OnLimit = onLimitTo(*ch.OnLimit)
 	}
-	_, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
+	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
-	if err := n.log.WaitApplied(ctx, index); err != nil {
+	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return session.ClusterLimitsResult{}, session.ErrOutcomeUnknown() // written, but what they are now is not known
 	}
-	return session.ClusterLimitsResult{ClusterLimits: n.fsm.Limits(), Meta: n.core.WriteMeta(index)}, nil
+	return session.ClusterLimitsResult{ClusterLimits: s.fsm.Limits(), Meta: s.core.WriteMeta(index)}, nil
 }

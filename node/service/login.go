@@ -10,24 +10,24 @@ import (
 )
 
 // Login implements session.Sessions.
-func (n *Service) Login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
-	issued, err := n.logIn(ctx, c, l)
-	n.metrics.loggedIn(err)
+func (s *Service) Login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
+	issued, err := s.logIn(ctx, c, l)
+	s.metrics.loggedIn(err)
 	return issued, err
 }
 
-func (n *Service) logIn(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) logIn(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	spent := n.spentOf(ctx, c)
-	l, err := l.Normal(n.config.Attributes)
+	spent := s.spentOf(ctx, c)
+	l, err := l.Normal(s.config.Attributes)
 	if err != nil {
 		return session.Issued{}, err
 	}
 	asked := l // before the connection's address fills in: a repetition may come over another one
 	create := &fsmpb.CreateSession{
 		User: l.User, Policy: l.Policy, UserAgent: l.UserAgent, Permanent: l.Permanent,
-		BindAddress: l.BindAddress, MaxAttributesBytes: n.attributeQuota(), NodeOnly: n.config.Owner != "",
+		BindAddress: l.BindAddress, MaxAttributesBytes: s.attributeQuota(), NodeOnly: s.config.Owner != "",
 		Label: l.Label,
 	}
 	if i := l.Identity; i != nil {
@@ -39,60 +39,60 @@ func (n *Service) logIn(ctx context.Context, c session.Call, l session.Login) (s
 	if l.IdleTimeout != nil {
 		create.IdleMs = ptr(l.IdleTimeout.Milliseconds())
 	}
-	proof, err := n.vouchOrVerify(ctx, c, &l, create)
+	proof, err := s.vouchOrVerify(ctx, c, &l, create)
 	if err != nil {
 		return session.Issued{}, err
 	}
 	first := firstAttributes{open: l.Attributes, reserved: l.Reserved, sealed: l.Sealed, sealing: len(l.Sealed) > 0}
 	brings := len(l.Attributes)+len(l.Sealed) > 0 || l.Identity != nil // what a service may, whatever the user may
-	if create.Replaces, err = n.replaced(ctx, c, l); err == nil && !l.Vouched && brings {
-		create.Authority, first.deadCaller, err = n.attributesWriter(ctx, c, l.User)
+	if create.Replaces, err = s.replaced(ctx, c, l); err == nil && !l.Vouched && brings {
+		create.Authority, first.deadCaller, err = s.attributesWriter(ctx, c, l.User)
 	}
 	if err != nil {
-		n.releaseAttempt(ctx, create.Attempt)
+		s.releaseAttempt(ctx, create.Attempt)
 		return session.Issued{}, err
 	}
 	create.ReplacesJudged = len(create.Replaces) > 0 && !spent.called(c)
 	create.Address = addressBytes(l.ClientAddress)
 	create.Idempotency = idempotency(proof.subject, asked)
-	issued, err := n.create(ctx, create, first)
+	issued, err := s.create(ctx, create, first)
 	if err == nil && !l.Vouched && l.Digest == nil {
-		n.rehashIfNeeded(ctx, l.Password, proof.checked)
+		s.rehashIfNeeded(ctx, l.Password, proof.checked)
 	}
 	return issued, err
 }
 
 // vouchOrVerify makes sure that the user may log in, fills in what the command needs of it, and returns what proves
 // that.
-func (n *Service) vouchOrVerify(
+func (s *Service) vouchOrVerify(
 	ctx context.Context,
 	c session.Call,
 	l *session.Login,
 	create *fsmpb.CreateSession,
 ) (proof, error) {
 	if l.Vouched {
-		proof, err := n.vouch(ctx, c, create)
+		proof, err := s.vouch(ctx, c, create)
 		if err == nil && l.Visitor {
-			create.User, err = n.newVisitor(proof.service, *l)
+			create.User, err = s.newVisitor(proof.service, *l)
 		}
 		return proof, err
 	}
 	if c.Subject != nil || l.ClientAddress.IsValid() || l.UserAgent != "" {
-		if err := n.mayNameClient(ctx, c); err != nil {
+		if err := s.mayNameClient(ctx, c); err != nil {
 			return proof{}, err
 		}
 	} else {
 		l.ClientAddress, create.UserAgent = c.Address, session.CutUserAgent(c.UserAgent)
 	}
-	return n.verify(ctx, c, *l, create)
+	return s.verify(ctx, c, *l, create)
 }
 
 // vouch lets a service answer for the user.
-func (n *Service) vouch(ctx context.Context, c session.Call, create *fsmpb.CreateSession) (proof, error) {
+func (s *Service) vouch(ctx context.Context, c session.Call, create *fsmpb.CreateSession) (proof, error) {
 	if c.Key.IsZero() && !c.Operator {
 		return proof{}, session.ErrPasswordMissing()
 	}
-	p, err := n.writer(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.writer(ctx, c, session.RoleAdmin, session.RoleService)
 	if err != nil {
 		return proof{}, err
 	}
@@ -101,8 +101,8 @@ func (n *Service) vouch(ctx context.Context, c session.Call, create *fsmpb.Creat
 }
 
 // newVisitor names the visitor of a service. A repeated request is about the same one.
-func (n *Service) newVisitor(service string, l session.Login) (string, error) {
-	id, err := session.NewID(n.config.Random)
+func (s *Service) newVisitor(service string, l session.Login) (string, error) {
+	id, err := session.NewID(s.config.Random)
 	if err != nil {
 		return "", session.ErrInternal("name a visitor", err)
 	}
@@ -113,7 +113,7 @@ func (n *Service) newVisitor(service string, l session.Login) (string, error) {
 }
 
 // mayNameClient tells whether the caller may say on whose behalf it logs in: services and admins.
-func (n *Service) mayNameClient(ctx context.Context, c session.Call) error {
+func (s *Service) mayNameClient(ctx context.Context, c session.Call) error {
 	forbidden := session.ErrMayNotNameClient()
 	if c.Subject != nil {
 		forbidden = session.ErrMayNotPresent()
@@ -121,7 +121,7 @@ func (n *Service) mayNameClient(ctx context.Context, c session.Call) error {
 	if c.Key.IsZero() && !c.Operator {
 		return forbidden
 	}
-	_, err := n.authenticateAs(ctx, c, session.RoleAdmin, session.RoleService)
+	_, err := s.authenticateAs(ctx, c, session.RoleAdmin, session.RoleService)
 	if session.CodeOf(err) == session.CodeForbidden {
 		return forbidden
 	}
@@ -130,7 +130,7 @@ func (n *Service) mayNameClient(ctx context.Context, c session.Call) error {
 
 // replaced is the hash of the key of the session in whose place a log-in comes, nil when there is none. Apply judges
 // what it opens. A service that sends its own key says who asks, and nothing about its user's session.
-func (n *Service) replaced(ctx context.Context, c session.Call, l session.Login) ([]byte, error) {
+func (s *Service) replaced(ctx context.Context, c session.Call, l session.Login) ([]byte, error) {
 	key := c.Key
 	switch {
 	case c.Subject != nil:
@@ -138,13 +138,13 @@ func (n *Service) replaced(ctx context.Context, c session.Call, l session.Login)
 	case l.Vouched || key.IsZero():
 		return nil, nil
 	default:
-		caller, ok := n.sessionOf(key)
+		caller, ok := s.sessionOf(key)
 		p := principal{call: c, record: caller}
 		if ok && caller.User != l.User && p.has(session.RoleService, session.RoleAdmin) {
 			return nil, nil
 		}
 	}
-	if known, err := n.namesItsSession(ctx, key); err != nil || !known {
+	if known, err := s.namesItsSession(ctx, key); err != nil || !known {
 		return nil, err
 	}
 	hash := key.Hash()
@@ -154,7 +154,7 @@ func (n *Service) replaced(ctx context.Context, c session.Call, l session.Login)
 // attributesWriter is the authority of a service that logs a user in with the user's password. On its word the log-in
 // brings attributes; nil = the user is alone, and apply judges what it may. dead tells that the caller's key opens
 // nothing: it may be the user's earlier one, or a service's.
-func (n *Service) attributesWriter(
+func (s *Service) attributesWriter(
 	ctx context.Context,
 	c session.Call,
 	user string,
@@ -162,7 +162,7 @@ func (n *Service) attributesWriter(
 	if c.Key.IsZero() && !c.Operator {
 		return nil, false, nil
 	}
-	p, err := n.writer(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.writer(ctx, c, session.RoleAdmin, session.RoleService)
 	switch session.CodeOf(err) {
 	case "":
 	case session.CodeUnauthenticated:
@@ -186,60 +186,60 @@ const (
 )
 
 // create draws the id, seals, and writes the session.
-func (n *Service) create(
+func (s *Service) create(
 	ctx context.Context,
 	create *fsmpb.CreateSession,
 	first firstAttributes,
 ) (session.Issued, error) {
-	id, err := session.NewID(n.config.Random)
+	id, err := session.NewID(s.config.Random)
 	if err != nil {
 		return session.Issued{}, session.ErrInternal("create session", err)
 	}
 	create.Id = id[:]
-	key, result, index, err := n.createOnTerms(ctx, id, create, first)
+	key, result, index, err := s.createOnTerms(ctx, id, create, first)
 	if err != nil {
-		n.local.drop(id)
+		s.local.drop(id)
 		return session.Issued{}, err
 	}
 	if result.Repeated {
-		n.local.drop(id) // it is not the one that was made
+		s.local.drop(id) // it is not the one that was made
 	}
 	r := recordFrom(result.GetSession(), fsm.Record{})
-	issued, err := n.issued(key, r, index)
+	issued, err := s.issued(key, r, index)
 	if err != nil {
 		return session.Issued{}, err
 	}
 	if !r.AttributesLocal {
-		issued.Sealed, err = n.sealing.Open(r.ID, r.Attributes)
+		issued.Sealed, err = s.sealing.Open(r.ID, r.Attributes)
 	}
 	return issued, err
 }
 
 // createOnTerms writes the session on the terms of its policy as this node knows them: with a key of its format, and
 // the attributes where it has them. Where the log knows better, the node reads that and writes anew.
-func (n *Service) createOnTerms(
+func (s *Service) createOnTerms(
 	ctx context.Context,
 	id session.ID,
 	create *fsmpb.CreateSession,
 	first firstAttributes,
 ) (key session.Key, result *fsmpb.Result, index uint64, err error) {
-	if err := n.hearOf(ctx, create); err != nil {
-		n.releaseAttempt(ctx, create.Attempt)
+	if err := s.hearOf(ctx, create); err != nil {
+		s.releaseAttempt(ctx, create.Attempt)
 		return key, nil, 0, err
 	}
 	var refused error
 	for terms, carries := 0, 0; terms < termDraws && carries < carryDraws; {
-		all, err := n.carryOver(ctx, create, first)
+		all, err := s.carryOver(ctx, create, first)
 		if err != nil {
-			n.releaseAttempt(ctx, create.Attempt)
+			s.releaseAttempt(ctx, create.Attempt)
 			return key, nil, 0, err
 		}
-		known := n.fsm.LoginTerms(create.User, create.Policy)
-		if err := n.place(id, create, known, all); err != nil {
-			n.releaseAttempt(ctx, create.Attempt)
+		known := s.fsm.LoginTerms(create.User, create.Policy)
+		if err := s.place(id, create, known, all); err != nil {
+			s.releaseAttempt(ctx, create.Attempt)
 			return key, nil, 0, err
 		}
-		if key, err = session.NewKeyFor(create.User, known.KeyFormat, n.config.Random); err != nil {
+		if key, err = session.NewKeyFor(create.User, known.KeyFormat, s.config.Random); err != nil {
 			return key, nil, 0, session.ErrInternal("create session", err)
 		}
 		hash := key.Hash()
@@ -247,7 +247,7 @@ func (n *Service) createOnTerms(
 		if known.KeyFormat != session.KeyNative {
 			create.KeyFormat = keyFormatTo(known.KeyFormat)
 		}
-		result, index, err = n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: create}})
+		result, index, err = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: create}})
 		switch {
 		case errors.Is(err, fsm.OutdatedPolicy):
 			terms++
@@ -255,7 +255,7 @@ func (n *Service) createOnTerms(
 			carries++
 		default:
 			if err != nil && result != nil { // refused
-				n.releaseAttempt(ctx, create.Attempt)
+				s.releaseAttempt(ctx, create.Attempt)
 			}
 			if first.deadCaller && errors.Is(err, session.ErrAttributesForbidden()) {
 				err = session.ErrCaller() // a service must learn that its session has ended, not that it lacks a role
@@ -263,11 +263,11 @@ func (n *Service) createOnTerms(
 			return key, result, index, err
 		}
 		refused = err
-		if err = n.log.WaitApplied(ctx, index); err != nil {
+		if err = s.log.WaitApplied(ctx, index); err != nil {
 			return key, nil, 0, session.AsError("read policy", err)
 		}
 	}
-	n.releaseAttempt(ctx, create.Attempt)
+	s.releaseAttempt(ctx, create.Attempt)
 	return key, nil, 0, refused
 }
 

@@ -13,7 +13,7 @@ import (
 // authenticateByPassword finds out who asks by credentials that are good for this call alone. They pass what log-ins
 // pass: throttle, queue, audit. Commands that follow carry the version of the user that was verified against, and apply
 // judges it again.
-func (n *Service) authenticateByPassword(ctx context.Context, c session.Call) (*principal, error) {
+func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*principal, error) {
 	if c.Operator || !c.Key.IsZero() || c.Subject != nil {
 		return nil, session.Invalid("Credentials", "stand in place of a key, and present no other")
 	}
@@ -21,52 +21,52 @@ func (n *Service) authenticateByPassword(ctx context.Context, c session.Call) (*
 	if err != nil {
 		return nil, err
 	}
-	checked, err := n.checkPassword(
+	checked, err := s.checkPassword(
 		ctx,
 		passwordCheck{user: given.User, password: given.Password, digest: given.Digest, address: c.Address},
 	)
 	if err != nil {
 		return nil, err
 	}
-	n.passwordWasRight(ctx, checked.attempt)
+	s.passwordWasRight(ctx, checked.attempt)
 	if given.Digest == nil {
-		n.rehashIfNeeded(ctx, given.Password, checked)
+		s.rehashIfNeeded(ctx, given.Password, checked)
 	}
 	roles := checked.account.Roles
 	if checked.account.Name == "" {
 		roles = []session.Role{session.RoleUser}
 	}
 	return &principal{
-		call: c, point: core.ReadPoint{Index: n.log.Applied(), TimeMS: n.core.NowMS()},
+		call: c, point: core.ReadPoint{Index: s.log.Applied(), TimeMS: s.core.NowMS()},
 		record:   fsm.Record{User: given.User, Roles: roles},
 		verified: &fsmpb.VerifiedUser{User: given.User, UserVersion: checked.account.Version, Outside: checked.Outside},
 	}, nil
 }
 
 // Identify implements session.Proofs.
-func (n *Service) Identify(ctx context.Context, c session.Call) (session.Identified, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Identify(ctx context.Context, c session.Call) (session.Identified, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.authenticate(ctx, c)
+	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return session.Identified{}, err
 	}
 	if c.Operator {
 		return session.Identified{}, session.Invalid("Credentials", "the operator is no user")
 	}
-	if err := n.useUnlessLocal(ctx, p); err != nil {
+	if err := s.useUnlessLocal(ctx, p); err != nil {
 		return session.Identified{}, err
 	}
-	meta := n.core.ReadMeta(c, p.point)
+	meta := s.core.ReadMeta(c, p.point)
 	return session.Identified{User: p.record.User, Roles: slices.Clone(p.record.Roles), Meta: meta}, nil
 }
 
 // unrecorded tells whether the caller has proved by a password to be a user of whom the cluster has no record, and so
 // no session.
-func (n *Service) unrecorded(p *principal, name string) bool {
+func (s *Service) unrecorded(p *principal, name string) bool {
 	if p.verified == nil || p.record.User != name {
 		return false
 	}
-	_, known := n.fsm.User(name)
+	_, known := s.fsm.User(name)
 	return !known
 }

@@ -31,14 +31,14 @@ type loginFailures struct {
 	sending    sync.WaitGroup // reports under way
 }
 
-func newLoginFailures(n *Service) *loginFailures {
-	f := &loginFailures{now: n.config.Monotonic, left: LoginFailuresAtOnce}
+func newLoginFailures(s *Service) *loginFailures {
+	f := &loginFailures{now: s.config.Monotonic, left: LoginFailuresAtOnce}
 	f.filled = f.now()
 	f.send = func(ctx context.Context, c *fsmpb.Command) {
-		ctx, cancel := context.WithTimeout(ctx, n.config.RequestTimeout)
+		ctx, cancel := context.WithTimeout(ctx, s.config.RequestTimeout)
 		defer cancel()
-		if _, _, err := n.core.Submit(ctx, c); err != nil {
-			n.logger.Warn(
+		if _, _, err := s.core.Submit(ctx, c); err != nil {
+			s.logger.Warn(
 				"failed log-ins are missing in the audit trail, because the log took no writes", "count",
 				max(1, c.GetLoginFailed().Count), "error", err,
 			)
@@ -129,9 +129,9 @@ func loginFailed(c *fsmpb.LoginFailed) *fsmpb.Command {
 }
 
 // whyRefused tells the audit trail what the caller is never told.
-func (n *Service) whyRefused(user fsm.UserRecord, wrong bool) fsmpb.LoginFailed_Reason {
+func (s *Service) whyRefused(user fsm.UserRecord, wrong bool) fsmpb.LoginFailed_Reason {
 	switch {
-	case wrong && user.PasswordHash == "" && len(n.config.Authenticators) > 0:
+	case wrong && user.PasswordHash == "" && len(s.config.Authenticators) > 0:
 		return fsmpb.LoginFailed_REASON_DIRECTORY
 	case !wrong:
 		return fsmpb.LoginFailed_REASON_DISABLED

@@ -22,12 +22,12 @@ func perAddress(t auth.Throttle) fsm.AttemptLimit {
 }
 
 // queueFor guesses, by what this node knows, who will judge the password.
-func (n *Service) queueFor(c passwordCheck) *auth.FairQueue {
-	account, _ := n.account(c.user)
-	if account.HasPassword || c.digest != nil || len(n.config.Authenticators) == 0 {
-		return n.checks
+func (s *Service) queueFor(c passwordCheck) *auth.FairQueue {
+	account, _ := s.account(c.user)
+	if account.HasPassword || c.digest != nil || len(s.config.Authenticators) == 0 {
+		return s.checks
 	}
-	return n.remote
+	return s.remote
 }
 
 // passwordCheck is one try of a password.
@@ -58,28 +58,28 @@ type checkedPassword struct {
 // compares, or has it judged outside. A right password's attempt is returned: it is given back with the command that
 // the password is good for, or by releaseAttempt. Unknown and disabled users cost what others cost. Errors:
 // CodeThrottled and CodeOverloaded, for which nothing was compared, CodeUnauthenticated.
-func (n *Service) checkPassword(ctx context.Context, c passwordCheck) (checkedPassword, error) {
-	checked, err := n.tryPassword(ctx, c)
-	n.metrics.passwordTried(err)
+func (s *Service) checkPassword(ctx context.Context, c passwordCheck) (checkedPassword, error) {
+	checked, err := s.tryPassword(ctx, c)
+	s.metrics.passwordTried(err)
 	if session.CodeOf(err) == session.CodeThrottled {
-		known, _ := n.account(c.user)
-		n.failures.report(known.Name, c.address, fsmpb.LoginFailed_REASON_THROTTLED)
+		known, _ := s.account(c.user)
+		s.failures.report(known.Name, c.address, fsmpb.LoginFailed_REASON_THROTTLED)
 	}
 	return checked, err
 }
 
-func (n *Service) tryPassword(ctx context.Context, c passwordCheck) (checkedPassword, error) {
-	queue := n.queueFor(c)
+func (s *Service) tryPassword(ctx context.Context, c passwordCheck) (checkedPassword, error) {
+	queue := s.queueFor(c)
 	if !queue.Busy(c.address, c.user) { // else the check that goes on is counted, and may be right
-		if err := n.checkThrottle(ctx, c); err != nil {
+		if err := s.checkThrottle(ctx, c); err != nil {
 			return checkedPassword{}, err
 		}
 	}
-	done, err := queue.Wait(ctx, auth.Caller{Address: c.address, User: c.user, Known: n.fsm.KnownNetwork(c.address)})
+	done, err := queue.Wait(ctx, auth.Caller{Address: c.address, User: c.user, Known: s.fsm.KnownNetwork(c.address)})
 	if err != nil {
 		return checkedPassword{}, session.AsError("wait for a turn", err)
 	}
-	checked, err := n.haveTurn(ctx, c)
+	checked, err := s.haveTurn(ctx, c)
 	if err != nil {
 		done()
 		return checkedPassword{}, err
@@ -91,29 +91,29 @@ func (n *Service) tryPassword(ctx context.Context, c passwordCheck) (checkedPass
 }
 
 // haveTurn is tryPassword for whom it is the turn of.
-func (n *Service) haveTurn(ctx context.Context, c passwordCheck) (checkedPassword, error) {
-	if err := n.checkThrottle(ctx, c); err != nil { // of what has come meanwhile
+func (s *Service) haveTurn(ctx context.Context, c passwordCheck) (checkedPassword, error) {
+	if err := s.checkThrottle(ctx, c); err != nil { // of what has come meanwhile
 		return checkedPassword{}, err
 	}
 	if c.digest != nil {
-		return n.checkDigest(ctx, c)
+		return s.checkDigest(ctx, c)
 	}
-	attempt, err := n.takeAttempt(ctx, c)
+	attempt, err := s.takeAttempt(ctx, c)
 	if err != nil {
 		return checkedPassword{}, err
 	}
-	user, _ := n.account(c.user)
-	verdict, err := n.chain.Authenticate(ctx, c.user, user.PasswordHash, c.password)
+	user, _ := s.account(c.user)
+	verdict, err := s.chain.Authenticate(ctx, c.user, user.PasswordHash, c.password)
 	wrong := session.CodeOf(err) == session.CodeUnauthenticated
 	switch {
 	case wrong, err == nil && user.Disabled:
-		n.failures.report(user.Name, c.address, n.whyRefused(user, wrong))
+		s.failures.report(user.Name, c.address, s.whyRefused(user, wrong))
 		return checkedPassword{}, session.ErrWrongCredentials()
 	case !verdict.Judged && (session.CodeOf(err) == session.CodeUnavailable ||
 		session.CodeOf(err) == session.CodeOverloaded):
 		// Nobody has looked at the password. Where one directory has refused it and another is down, the attempt counts: with
 		// the first alone, anybody could guess on and on.
-		n.releaseAttempt(ctx, attempt)
+		s.releaseAttempt(ctx, attempt)
 	}
 	if err != nil {
 		return checkedPassword{}, session.AsError("verify password", err)
@@ -124,51 +124,51 @@ func (n *Service) haveTurn(ctx context.Context, c passwordCheck) (checkedPasswor
 // checkThrottle refuses what the log would refuse, so that a flood writes nothing. What this node knows may be of a
 // moment ago, and a right password at another node may have given its attempt back since: so before it refuses, it
 // reads.
-func (n *Service) checkThrottle(ctx context.Context, c passwordCheck) error {
-	refused := n.throttledHere(c)
+func (s *Service) checkThrottle(ctx context.Context, c passwordCheck) error {
+	refused := s.throttledHere(c)
 	if refused == nil {
 		return nil
 	}
-	if _, err := n.core.Read(ctx, session.Call{}); err != nil {
+	if _, err := s.core.Read(ctx, session.Call{}); err != nil {
 		return refused
 	}
-	return n.throttledHere(c)
+	return s.throttledHere(c)
 }
 
 // throttledHere tells whether an attempt would be refused as far as this node knows.
-func (n *Service) throttledHere(c passwordCheck) error {
-	now := n.log.NowMS()
+func (s *Service) throttledHere(c passwordCheck) error {
+	now := s.log.NowMS()
 	if now == 0 {
 		return nil
 	}
-	t := n.config.Throttle
-	wait, field := n.fsm.AttemptWait(c.address, n.attemptHash(c.user), perUser(t), perAddress(t), now)
+	t := s.config.Throttle
+	wait, field := s.fsm.AttemptWait(c.address, s.attemptHash(c.user), perUser(t), perAddress(t), now)
 	if wait == 0 {
 		return nil
 	}
-	return n.errThrottled(field, wait)
+	return s.errThrottled(field, wait)
 }
 
 // takeAttempt counts the attempt. After it this node has applied at least what was acknowledged before the request
 // began. Without limits nothing is counted, and the node reads.
-func (n *Service) takeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Attempt, error) {
-	if err := n.core.CheckLog(); err != nil {
+func (s *Service) takeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Attempt, error) {
+	if err := s.core.CheckLog(); err != nil {
 		return nil, err
 	}
-	t := n.config.Throttle
+	t := s.config.Throttle
 	if t.PerUser == 0 && t.PerAddress == 0 {
-		_, err := n.core.Read(ctx, session.Call{})
+		_, err := s.core.Read(ctx, session.Call{})
 		return nil, session.AsError("read user", err)
 	}
 	take := &fsmpb.TakeAttempt{
-		Address: addressBytes(c.address), UserHash: uint32(n.attemptHash(c.user)),
+		Address: addressBytes(c.address), UserHash: uint32(s.attemptHash(c.user)),
 		PerUser: perUser(t).Proto(), PerAddress: perAddress(t).Proto(),
 	}
-	result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}})
+	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}})
 	if err != nil {
 		return nil, err
 	}
-	if err := n.log.WaitApplied(ctx, index); err != nil {
+	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return nil, session.AsError("read user", err)
 	}
 	return result.GetAttempt(), nil
@@ -176,30 +176,30 @@ func (n *Service) takeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Atte
 
 // releaseAttempt uncounts the attempt of a password that nobody has looked at, or of a right one with which nothing
 // could be done. It may fail: then the attempt comes back with time.
-func (n *Service) releaseAttempt(ctx context.Context, attempt *fsmpb.Attempt) {
-	n.uncount(ctx, &fsmpb.GiveBackAttempt{Attempt: attempt})
+func (s *Service) releaseAttempt(ctx context.Context, attempt *fsmpb.Attempt) {
+	s.uncount(ctx, &fsmpb.GiveBackAttempt{Attempt: attempt})
 }
 
 // passwordWasRight is releaseAttempt for a right password that has served its purpose: the network that it came from is
 // known from then on.
-func (n *Service) passwordWasRight(ctx context.Context, attempt *fsmpb.Attempt) {
-	n.uncount(ctx, &fsmpb.GiveBackAttempt{Attempt: attempt, Right: true})
+func (s *Service) passwordWasRight(ctx context.Context, attempt *fsmpb.Attempt) {
+	s.uncount(ctx, &fsmpb.GiveBackAttempt{Attempt: attempt, Right: true})
 }
 
-func (n *Service) uncount(ctx context.Context, c *fsmpb.GiveBackAttempt) {
+func (s *Service) uncount(ctx context.Context, c *fsmpb.GiveBackAttempt) {
 	if c.Attempt != nil {
-		_, _, _ = n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_GiveBackAttempt{GiveBackAttempt: c}})
+		_, _, _ = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_GiveBackAttempt{GiveBackAttempt: c}})
 	}
 }
 
 // attemptHash is what the log keeps of the name. People type their password where their name belongs, so it is only
 // enough to tell the users of one address apart, and not to find a password by its hash.
-func (n *Service) attemptHash(user string) uint16 {
+func (s *Service) attemptHash(user string) uint16 {
 	h := sha256.New()
-	session.WriteParts(h, "attempt", n.log.ID(), user)
+	session.WriteParts(h, "attempt", s.log.ID(), user)
 	return binary.BigEndian.Uint16(h.Sum(nil))
 }
 
-func (n *Service) errThrottled(by string, wait time.Duration) *session.Error {
-	return n.config.Throttle.Refusal(by == "user", wait)
+func (s *Service) errThrottled(by string, wait time.Duration) *session.Error {
+	return s.config.Throttle.Refusal(by == "user", wait)
 }

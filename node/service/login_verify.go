@@ -20,13 +20,13 @@ type proof struct {
 
 // verify finds out whether the user may log in with its password, and fills in what the command needs of that: what it
 // was verified against, which apply judges again.
-func (n *Service) verify(
+func (s *Service) verify(
 	ctx context.Context,
 	c session.Call,
 	l session.Login,
 	create *fsmpb.CreateSession,
 ) (proof, error) {
-	checked, err := n.checkPassword(
+	checked, err := s.checkPassword(
 		ctx,
 		passwordCheck{user: l.User, password: l.Password, digest: l.Digest, address: triedFrom(c, l.ClientAddress)},
 	)
@@ -62,10 +62,10 @@ func grantPolicy(granted []string, create *fsmpb.CreateSession) {
 }
 
 // authenticated counts what authenticators answer, and logs why one could not judge.
-func (n *Service) authenticated(authenticator string, o auth.Outcome, err error) {
-	n.metrics.authenticated.WithLabelValues(authenticator, string(o)).Inc()
+func (s *Service) authenticated(authenticator string, o auth.Outcome, err error) {
+	s.metrics.authenticated.WithLabelValues(authenticator, string(o)).Inc()
 	if o == auth.OutcomeUnavailable && session.CodeOf(err) != session.CodeOverloaded && !errors.Is(err, context.Canceled) {
-		n.logger.Warn(
+		s.logger.Warn(
 			"a log-in failed, because its password could not be checked: look at the load of this node and at the authenticator",
 			slog.String("authenticator", authenticator),
 			slog.Any("error", err),

@@ -22,19 +22,19 @@ const (
 
 // ReportMemory keeps the cluster's budget within the memory of this node until ctx ends. It writes to the log only if
 // the smallest node changes.
-func (n *Service) ReportMemory(ctx context.Context, self fsm.NodeMemory) {
+func (s *Service) ReportMemory(ctx context.Context, self fsm.NodeMemory) {
 	ticker := time.NewTicker(memoryPollInterval)
 	defer ticker.Stop()
-	lastSeen := n.config.Monotonic()
+	lastSeen := s.config.Monotonic()
 	for {
-		smallest, departed := n.fsm.SmallestNode(), ""
-		if slices.ContainsFunc(n.cluster.Members(), func(m session.Member) bool { return m.ID == smallest.Node }) {
-			lastSeen = n.config.Monotonic()
-		} else if n.config.Monotonic()-lastSeen >= departureDelay {
+		smallest, departed := s.fsm.SmallestNode(), ""
+		if slices.ContainsFunc(s.cluster.Members(), func(m session.Member) bool { return m.ID == smallest.Node }) {
+			lastSeen = s.config.Monotonic()
+		} else if s.config.Monotonic()-lastSeen >= departureDelay {
 			departed = smallest.Node
 		}
-		if n.log.ID() != "" && self.Replaces(smallest, departed) {
-			n.submitMemory(ctx, self, departed)
+		if s.log.ID() != "" && self.Replaces(smallest, departed) {
+			s.submitMemory(ctx, self, departed)
 		}
 		select {
 		case <-ticker.C:
@@ -45,17 +45,17 @@ func (n *Service) ReportMemory(ctx context.Context, self fsm.NodeMemory) {
 }
 
 // submitMemory ignores errors: the next poll retries.
-func (n *Service) submitMemory(ctx context.Context, self fsm.NodeMemory, departed string) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) submitMemory(ctx context.Context, self fsm.NodeMemory, departed string) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if _, _, err := n.log.Confirm(ctx); err != nil || !self.Replaces(n.fsm.SmallestNode(), departed) {
+	if _, _, err := s.log.Confirm(ctx); err != nil || !self.Replaces(s.fsm.SmallestNode(), departed) {
 		return
 	}
-	_, _, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
+	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
 		ReportMemory: &fsmpb.ReportMemory{Bytes: self.Bytes, Departed: departed},
 	}})
-	if err == nil && n.fsm.SmallestNode() == self {
-		n.logger.Info("the memory of this node determines the cluster's budget",
+	if err == nil && s.fsm.SmallestNode() == self {
+		s.logger.Info("the memory of this node determines the cluster's budget",
 			slog.Int64("memory_bytes", self.Bytes), slog.Int64("budget_bytes", self.Budget()))
 	}
 }

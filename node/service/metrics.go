@@ -109,11 +109,11 @@ func (m *metrics) passwordTried(err error) {
 }
 
 // Collectors are the service's metrics, and gauges that read its state and the machine's when they are asked for.
-func (n *Service) Collectors() []prometheus.Collector {
-	m := n.metrics
+func (s *Service) Collectors() []prometheus.Collector {
+	m := s.metrics
 	all := []prometheus.Collector{
 		m.logins, m.expired, m.passwords, m.addressMismatches, m.authenticated, m.refusedKeys, m.backupPause,
-		n.core.Collector(), newMemoryCollector(n.fsm),
+		s.core.Collector(), newMemoryCollector(s.fsm),
 	}
 	gauge := func(name, help string, value func() float64) {
 		all = append(
@@ -124,55 +124,55 @@ func (n *Service) Collectors() []prometheus.Collector {
 	gauge(
 		"sessions",
 		"Sessions; those due but not ended yet are among them. Those that another node alone serves are not.",
-		func() float64 { return float64(n.fsm.Stats().Sessions) },
+		func() float64 { return float64(s.fsm.Stats().Sessions) },
 	)
 	gauge(
 		"session_limit_used",
 		"Greatest share in use of a limit that refuses log-ins when it is full: the cluster's, or a policy's max_sessions.",
-		n.fsm.LimitUsed,
+		s.fsm.LimitUsed,
 	)
-	gauge("users", "User accounts.", func() float64 { return float64(n.fsm.Stats().Users) })
+	gauge("users", "User accounts.", func() float64 { return float64(s.fsm.Stats().Users) })
 	gauge(
 		"idempotency_records",
 		"Remembered Idempotency-Keys.",
-		func() float64 { return float64(n.fsm.Stats().IdempotencyRecords) },
+		func() float64 { return float64(s.fsm.Stats().IdempotencyRecords) },
 	)
 	gauge(
 		"used_challenges",
 		"Challenges of log-ins that are remembered as used; at most 100,000, beyond which log-ins by challenge fail.",
-		func() float64 { return float64(n.fsm.Stats().UsedChallenges) },
+		func() float64 { return float64(s.fsm.Stats().UsedChallenges) },
 	)
 	gauge(
 		"password_attempt_counters",
 		"Counters of the login throttle; at most 100,000.",
-		func() float64 { return float64(n.fsm.Stats().AttemptCounters) },
+		func() float64 { return float64(s.fsm.Stats().AttemptCounters) },
 	)
 	gauge(
 		"password_attempts_queued",
 		"Password checks that wait for their turn at this node.",
-		func() float64 { return float64(n.checks.Waiting() + n.remote.Waiting()) },
+		func() float64 { return float64(s.checks.Waiting() + s.remote.Waiting()) },
 	)
 	gauge(
 		"attribute_bytes",
 		"Memory of names, user agents, password hashes and attributes.",
-		func() float64 { return float64(n.fsm.Stats().BlobBytes) },
+		func() float64 { return float64(s.fsm.Stats().BlobBytes) },
 	)
 	gauge(
 		"local_attribute_bytes",
 		"Memory of attributes under policies that leave them to nodes.",
-		func() float64 { return float64(n.Held().LocalAttributeBytes) },
+		func() float64 { return float64(s.Held().LocalAttributeBytes) },
 	)
 	gauge("event_subscribers", "Open streams of events at this node.", func() float64 {
-		return float64(len(n.following.places))
+		return float64(len(s.following.places))
 	})
 	gauge("event_bytes", "Memory of the newest events, for those who follow them.", func() float64 {
-		held, _ := n.following.buffer.Held()
+		held, _ := s.following.buffer.Held()
 		return float64(held)
 	})
 	gauge(
 		"replicated_clock_seconds",
 		"The replicated clock, seconds since the Unix epoch.",
-		func() float64 { return float64(n.fsm.ClockMS()) / 1000 },
+		func() float64 { return float64(s.fsm.ClockMS()) / 1000 },
 	)
 	return all
 }

@@ -7,21 +7,21 @@ import (
 )
 
 // Activity implements session.Overview.
-func (n *Service) Activity(ctx context.Context, c session.Call) (session.Activity, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Activity(ctx context.Context, c session.Call) (session.Activity, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.reader(ctx, c, session.RoleAdmin)
+	p, err := s.reader(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.Activity{}, err
 	}
 	return session.Activity{
-		Step: session.ActivityStepLength, Steps: n.fsm.Activity(n.core.NowMS()), Meta: n.core.ReadMeta(c, p.point),
+		Step: session.ActivityStepLength, Steps: s.fsm.Activity(s.core.NowMS()), Meta: s.core.ReadMeta(c, p.point),
 	}, nil
 }
 
 // History implements session.Overview.
-func (n *Service) History(ctx context.Context, c session.Call, q session.HistoryQuery) (session.History, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) History(ctx context.Context, c session.Call, q session.HistoryQuery) (session.History, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	var err error
 	if q.Limit, err = (session.Page{Limit: q.Limit}).Size(); err != nil {
@@ -32,28 +32,28 @@ func (n *Service) History(ctx context.Context, c session.Call, q session.History
 			return session.History{}, err
 		}
 	}
-	if _, err := n.reader(ctx, c, session.RoleAdmin); err != nil {
+	if _, err := s.reader(ctx, c, session.RoleAdmin); err != nil {
 		return session.History{}, err
 	}
-	if n.config.History == nil {
+	if s.config.History == nil {
 		return session.History{Off: true}, nil
 	}
-	done, err := n.waitForHeavy(ctx)
+	done, err := s.waitForHeavy(ctx)
 	if err != nil {
 		return session.History{}, err
 	}
 	defer done()
-	history, err := n.config.History(ctx, q)
+	history, err := s.config.History(ctx, q)
 	return history, session.AsError("read the audit trail", err)
 }
 
 // PreviewPolicy implements session.Overview.
-func (n *Service) PreviewPolicy(
+func (s *Service) PreviewPolicy(
 	ctx context.Context, c session.Call, name string, ch session.PolicyChange,
 ) (session.PolicyPreview, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	preview, err := n.GetPolicy(ctx, c, name)
+	preview, err := s.GetPolicy(ctx, c, name)
 	if err != nil {
 		return session.PolicyPreview{}, err
 	}
@@ -64,12 +64,12 @@ func (n *Service) PreviewPolicy(
 	if err := preview.Validate(); err != nil {
 		return session.PolicyPreview{}, err
 	}
-	done, err := n.waitForHeavy(ctx)
+	done, err := s.waitForHeavy(ctx)
 	if err != nil {
 		return session.PolicyPreview{}, err
 	}
 	defer done()
-	effect, err := n.fsm.PreviewPolicy(preview.Policy, n.core.NowMS(), func() bool { return ctx.Err() == nil })
+	effect, err := s.fsm.PreviewPolicy(preview.Policy, s.core.NowMS(), func() bool { return ctx.Err() == nil })
 	if err == nil {
 		err = ctx.Err()
 	}

@@ -9,32 +9,32 @@ import (
 )
 
 // ListPolicies implements session.Policies.
-func (n *Service) ListPolicies(ctx context.Context, c session.Call) (session.PolicyList, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) ListPolicies(ctx context.Context, c session.Call) (session.PolicyList, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.reader(ctx, c, session.RoleAdmin)
+	p, err := s.reader(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.PolicyList{}, err
 	}
-	return session.PolicyList{Items: n.fsm.Policies(), Meta: n.core.ReadMeta(c, p.point)}, nil
+	return session.PolicyList{Items: s.fsm.Policies(), Meta: s.core.ReadMeta(c, p.point)}, nil
 }
 
 // GetPolicy implements session.Policies.
-func (n *Service) GetPolicy(ctx context.Context, c session.Call, name string) (session.PolicyResult, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) GetPolicy(ctx context.Context, c session.Call, name string) (session.PolicyResult, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if err := session.ValidatePolicyName(name); err != nil {
 		return session.PolicyResult{}, err
 	}
-	p, err := n.reader(ctx, c, session.RoleAdmin)
+	p, err := s.reader(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
-	return n.policyNow(name, n.core.ReadMeta(c, p.point))
+	return s.policyNow(name, s.core.ReadMeta(c, p.point))
 }
 
-func (n *Service) policyNow(name string, m session.Meta) (session.PolicyResult, error) {
-	policy, ok := n.fsm.Policy(name)
+func (s *Service) policyNow(name string, m session.Meta) (session.PolicyResult, error) {
+	policy, ok := s.fsm.Policy(name)
 	if !ok {
 		return session.PolicyResult{}, session.ErrNoSuchPolicy()
 	}
@@ -42,7 +42,7 @@ func (n *Service) policyNow(name string, m session.Meta) (session.PolicyResult, 
 }
 
 // PutPolicy implements session.Policies.
-func (n *Service) PutPolicy(
+func (s *Service) PutPolicy(
 	ctx context.Context,
 	c session.Call,
 	name string,
@@ -50,39 +50,39 @@ func (n *Service) PutPolicy(
 ) (session.PolicyResult, error) {
 	policy := session.DefaultPolicy()
 	policy.Name = name
-	return n.changePolicy(ctx, c, policy, ch, fsmpb.PutPolicy_MODE_PUT)
+	return s.changePolicy(ctx, c, policy, ch, fsmpb.PutPolicy_MODE_PUT)
 }
 
 // PatchPolicy implements session.Policies.
-func (n *Service) PatchPolicy(
+func (s *Service) PatchPolicy(
 	ctx context.Context,
 	c session.Call,
 	name string,
 	ch session.PolicyChange,
 ) (session.PolicyResult, error) {
-	return n.changePolicy(ctx, c, session.Policy{Name: name}, ch, fsmpb.PutPolicy_MODE_MERGE)
+	return s.changePolicy(ctx, c, session.Policy{Name: name}, ch, fsmpb.PutPolicy_MODE_MERGE)
 }
 
 // changePolicy writes the whole policy, or with MODE_MERGE only the given fields: apply merges them, so that two
 // changes at once lose nothing.
-func (n *Service) changePolicy(
+func (s *Service) changePolicy(
 	ctx context.Context,
 	c session.Call,
 	base session.Policy,
 	ch session.PolicyChange,
 	mode fsmpb.PutPolicy_Mode,
 ) (session.PolicyResult, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if err := session.ValidatePolicyName(base.Name); err != nil {
 		return session.PolicyResult{}, err
 	}
-	p, err := n.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
 	if mode == fsmpb.PutPolicy_MODE_MERGE {
-		current, err := n.policyNow(base.Name, session.Meta{})
+		current, err := s.policyNow(base.Name, session.Meta{})
 		if err != nil {
 			return session.PolicyResult{}, err
 		}
@@ -99,14 +99,14 @@ func (n *Service) changePolicy(
 		put = fsm.PutWholePolicy(whole)
 	}
 	put.ExpectedVersion, put.Authority = ch.IfMatch, p.authority(false, fsmpb.Role_ROLE_ADMIN)
-	_, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
+	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
-	if err := n.log.WaitApplied(ctx, index); err != nil {
+	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return session.PolicyResult{}, session.ErrOutcomeUnknown() // written, but what it looks like now is not known
 	}
-	return n.policyNow(base.Name, n.core.WriteMeta(index))
+	return s.policyNow(base.Name, s.core.WriteMeta(index))
 }
 
 // mergePolicy writes the fields that ch names.
@@ -162,17 +162,17 @@ func windowMS(ms int64, auto bool) int64 {
 func ptr[T any](v T) *T { return &v }
 
 // DeletePolicy implements session.Policies.
-func (n *Service) DeletePolicy(ctx context.Context, c session.Call, name string) (session.Meta, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) DeletePolicy(ctx context.Context, c session.Call, name string) (session.Meta, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if err := session.ValidatePolicyName(name); err != nil {
 		return session.Meta{}, err
 	}
-	p, err := n.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.Meta{}, err
 	}
-	return n.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeletePolicy{DeletePolicy: &fsmpb.DeletePolicy{
+	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeletePolicy{DeletePolicy: &fsmpb.DeletePolicy{
 		Name: name, Authority: p.authority(false, fsmpb.Role_ROLE_ADMIN),
 	}}})
 }

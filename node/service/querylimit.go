@@ -12,10 +12,10 @@ import (
 func newHeavy() chan struct{} { return make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)) }
 
 // waitForHeavy waits for a place, at most as long as the request may take. done must be called once after it.
-func (n *Service) waitForHeavy(ctx context.Context) (done func(), err error) {
+func (s *Service) waitForHeavy(ctx context.Context) (done func(), err error) {
 	select {
-	case n.heavy <- struct{}{}:
-		return func() { <-n.heavy }, nil
+	case s.heavy <- struct{}{}:
+		return func() { <-s.heavy }, nil
 	case <-ctx.Done():
 		return nil, session.AsError("wait for other searches", ctx.Err())
 	}

@@ -15,45 +15,45 @@ const resealsAtOnce = 64
 
 // Reseal implements session.Cluster: it looks at one page of sessions and seals anew what an older key has sealed.
 // Whoever changes such a value meanwhile wins.
-func (n *Service) Reseal(ctx context.Context, c session.Call, from string) (session.Resealed, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Reseal(ctx context.Context, c session.Call, from string) (session.Resealed, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	at, err := parseResealCursor(from)
 	if err != nil {
 		return session.Resealed{}, err
 	}
-	if _, err := n.authenticateAs(ctx, c, session.RoleAdmin); err != nil {
+	if _, err := s.authenticateAs(ctx, c, session.RoleAdmin); err != nil {
 		return session.Resealed{}, err
 	}
-	key, err := n.sealing.Active()
+	key, err := s.sealing.Active()
 	if err != nil {
 		return session.Resealed{}, err
 	}
-	commands, next, err := n.resealPage(ctx, key, at)
+	commands, next, err := s.resealPage(ctx, key, at)
 	if err != nil {
 		return session.Resealed{}, err
 	}
 	out := session.Resealed{}
-	if out.Count, err = n.resealAll(ctx, commands); err != nil {
+	if out.Count, err = s.resealAll(ctx, commands); err != nil {
 		return session.Resealed{}, session.ErrPartlyDone(err, out.Count, "some of the values were sealed anew")
 	}
-	if out = n.resealed(key, out); out.Left > 0 || next.stage == at.stage {
+	if out = s.resealed(key, out); out.Left > 0 || next.stage == at.stage {
 		out.NextCursor = next.String()
 	}
 	return out, nil
 }
 
 // resealPage makes the commands for one page and tells where the next one begins.
-func (n *Service) resealPage(
+func (s *Service) resealPage(
 	ctx context.Context,
 	key sealing.Key,
 	at resealCursor,
 ) ([]*fsmpb.Command, resealCursor, error) {
 	if at.stage == resealUsers {
-		return verifierCommands(key, n.fsm.ListUsers(at.name, session.MaxPageSize))
+		return verifierCommands(key, s.fsm.ListUsers(at.name, session.MaxPageSize))
 	}
 	filter := session.Filter{Permanent: at.stage == resealPermanent}
-	records, after, done := scan(ctx, n.fsm.ListOfAllNodes, filter, at.seq, n.fsm.LastSeq(), session.MaxPageSize)
+	records, after, done := scan(ctx, s.fsm.ListOfAllNodes, filter, at.seq, s.fsm.LastSeq(), session.MaxPageSize)
 	next := resealCursor{stage: at.stage, seq: after}
 	if done {
 		next = resealCursor{stage: at.stage + 1}
@@ -63,14 +63,14 @@ func (n *Service) resealPage(
 }
 
 // resealed completes an answer.
-func (n *Service) resealed(key sealing.Key, out session.Resealed) session.Resealed {
-	known, _ := n.fsm.SealKeys()
+func (s *Service) resealed(key sealing.Key, out session.Resealed) session.Resealed {
+	known, _ := s.fsm.SealKeys()
 	for _, k := range known {
 		if k.ID != key.ID {
 			out.Left += k.Uses
 		}
 	}
-	out.Meta = n.core.WriteMeta(n.log.Applied())
+	out.Meta = s.core.WriteMeta(s.log.Applied())
 	return out
 }
 
@@ -87,7 +87,7 @@ func resealCommands(key sealing.Key, records []fsm.Record) (commands []*fsmpb.Co
 }
 
 // resealAll has several commands under way at once and returns how many values they replaced, and the worst error.
-func (n *Service) resealAll(ctx context.Context, commands []*fsmpb.Command) (count int, err error) {
+func (s *Service) resealAll(ctx context.Context, commands []*fsmpb.Command) (count int, err error) {
 	var mu sync.Mutex
 	var work sync.WaitGroup
 	places := make(chan struct{}, resealsAtOnce)
@@ -95,11 +95,11 @@ func (n *Service) resealAll(ctx context.Context, commands []*fsmpb.Command) (cou
 		places <- struct{}{}
 		work.Go(func() {
 			defer func() { <-places }()
-			result, index, failed := n.core.Submit(ctx, command)
+			result, index, failed := s.core.Submit(ctx, command)
 			if session.CodeOf(failed) == session.CodeNotFound {
 				failed = nil // it has ended meanwhile
 			}
-			if failed == nil && n.log.WaitApplied(ctx, index) != nil {
+			if failed == nil && s.log.WaitApplied(ctx, index) != nil {
 				failed = session.ErrOutcomeUnknown()
 			}
 			mu.Lock()

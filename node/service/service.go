@@ -94,60 +94,60 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Ring) *
 		c.DeviceCookie = session.DefaultDeviceCookie
 	}
 	c.ApplicationValueBytes = cmp.Or(c.ApplicationValueBytes, session.DefaultApplicationValueBytes)
-	n := &Service{
+	s := &Service{
 		config: c, logger: c.Logger, metrics: newMetrics(c.Authenticators), fsm: m, log: l, cluster: servers, sealing: ring,
 		local: newLocalAttributes(c.LocalAttributeBytes, c.Attributes.AllBytes),
 		heavy: newHeavy(),
 	}
-	n.core = core.New(core.Config{
+	s.core = core.New(core.Config{
 		RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, CommandBytes: c.CommandBytes, AsyncTouches: c.AsyncTouches,
 	}, m, l)
-	n.kv = kv.New(kv.Config{
-		RequestTimeout: c.RequestTimeout, ApplicationValueBytes: c.ApplicationValueBytes, TouchKey: n.touchApplicationKey,
+	s.kv = kv.New(kv.Config{
+		RequestTimeout: c.RequestTimeout, ApplicationValueBytes: c.ApplicationValueBytes, TouchKey: s.touchApplicationKey,
 		Monotonic: c.Monotonic, Random: c.Random, Logger: c.Logger,
-	}, n.core, m, l)
-	n.Manager = backup.New(backup.Config{
-		Keys: c.BackupKeys, CommandBytes: c.CommandBytes, Owner: c.Owner, Authorize: n.backupAuthority,
-		Members: servers.Members, Sealing: ring, Pause: n.metrics.backupPause, Monotonic: c.Monotonic, Logger: c.Logger,
-	}, n.core, m, l)
-	n.following = newFollowing(c, m)
-	n.checks, n.remote = c.Throttle.NewQueues(c.Hasher)
-	n.chain = auth.NewChain(c.Hasher, c.Authenticators, n.authenticated)
-	n.reuseDetector = newReuseDetector(n, c.AsyncTouches)
-	n.addressMismatches.service = n
+	}, s.core, m, l)
+	s.Manager = backup.New(backup.Config{
+		Keys: c.BackupKeys, CommandBytes: c.CommandBytes, Owner: c.Owner, Authorize: s.backupAuthority,
+		Members: servers.Members, Sealing: ring, Pause: s.metrics.backupPause, Monotonic: c.Monotonic, Logger: c.Logger,
+	}, s.core, m, l)
+	s.following = newFollowing(c, m)
+	s.checks, s.remote = c.Throttle.NewQueues(c.Hasher)
+	s.chain = auth.NewChain(c.Hasher, c.Authenticators, s.authenticated)
+	s.reuseDetector = newReuseDetector(s, c.AsyncTouches)
+	s.addressMismatches.service = s
 	if c.ReportFailures {
-		n.failures = newLoginFailures(n)
+		s.failures = newLoginFailures(s)
 	}
-	return n
+	return s
 }
 
 // Applied is to be called for each entry that the state machine has applied. It does not block.
-func (n *Service) Applied(a *fsm.Applied) {
-	n.sealing.Applied(a)
-	n.following.applied(a, n.fsm.History())
+func (s *Service) Applied(a *fsm.Applied) {
+	s.sealing.Applied(a)
+	s.following.applied(a, s.fsm.History())
 	if a.Emptied {
-		n.local.keep(n.alive)
+		s.local.keep(s.alive)
 	}
 }
 
 // Restored is to be called when a snapshot has taken the place of the state.
-func (n *Service) Restored() {
-	n.following.restored(n.fsm.Index(), n.fsm.History())
-	n.local.keep(n.alive)
+func (s *Service) Restored() {
+	s.following.restored(s.fsm.Index(), s.fsm.History())
+	s.local.keep(s.alive)
 }
 
 // Removed is to be called by the state machine for each session that it removes.
-func (n *Service) Removed(id session.ID, why fsm.Cause) {
-	n.metrics.ended(why.String())
-	n.local.drop(id)
+func (s *Service) Removed(id session.ID, why fsm.Cause) {
+	s.metrics.ended(why.String())
+	s.local.drop(id)
 }
 
 // Flush reports the failed log-ins that were only counted so far. It waits until all reports have ended, at most until
 // ctx does. It comes before the log refuses writes.
-func (n *Service) Flush(ctx context.Context) { n.failures.close(ctx) }
+func (s *Service) Flush(ctx context.Context) { s.failures.close(ctx) }
 
 // Close lets go of the authenticators, when no request is under way any more.
-func (n *Service) Close() { n.chain.Close() }
+func (s *Service) Close() { s.chain.Close() }
 
 // Held is what a service holds for others in memory.
 type Held struct {
@@ -157,8 +157,8 @@ type Held struct {
 }
 
 // Held tells what this service holds.
-func (n *Service) Held() Held {
-	h := Held{Touches: n.core.TouchesInFlight()}
-	h.LocalAttributes, h.LocalAttributeBytes = n.local.held()
+func (s *Service) Held() Held {
+	h := Held{Touches: s.core.TouchesInFlight()}
+	h.LocalAttributes, h.LocalAttributeBytes = s.local.held()
 	return h
 }

@@ -10,76 +10,76 @@ import (
 )
 
 // Check implements session.Sessions.
-func (n *Service) Check(ctx context.Context, c session.Call) (session.Checked, error) {
-	return n.check(ctx, c, true)
+func (s *Service) Check(ctx context.Context, c session.Call) (session.Checked, error) {
+	return s.check(ctx, c, true)
 }
 
 // Look implements session.Sessions.
-func (n *Service) Look(ctx context.Context, c session.Call) (session.Checked, error) {
-	return n.check(ctx, c, false)
+func (s *Service) Look(ctx context.Context, c session.Call) (session.Checked, error) {
+	return s.check(ctx, c, false)
 }
 
-func (n *Service) check(ctx context.Context, c session.Call, use bool) (session.Checked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) check(ctx context.Context, c session.Call, use bool) (session.Checked, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	t, err := n.target(ctx, c)
+	t, err := s.target(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	if err := n.recentlyProved(c, t); err != nil {
+	if err := s.recentlyProved(c, t); err != nil {
 		return session.Checked{}, err
 	}
-	meta := n.core.ReadMeta(c, t.principal.point)
+	meta := s.core.ReadMeta(c, t.principal.point)
 	if !use || !t.principal.extends() {
-		return n.shown(*t.record, meta, t.maySeeSealed())
+		return s.shown(*t.record, meta, t.maySeeSealed())
 	}
-	return n.used(ctx, t, false)
+	return s.used(ctx, t, false)
 }
 
 // Touch implements session.Sessions.
-func (n *Service) Touch(ctx context.Context, c session.Call) (session.Checked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Touch(ctx context.Context, c session.Call) (session.Checked, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := n.target(ctx, c)
+	t, err := s.target(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return n.used(ctx, t, true)
+	return s.used(ctx, t, true)
 }
 
 // used counts a use, or a tickle, and answers with the state after it.
-func (n *Service) used(ctx context.Context, t *target, tickle bool) (session.Checked, error) {
-	r, index, err := n.useTarget(ctx, t, tickle)
+func (s *Service) used(ctx context.Context, t *target, tickle bool) (session.Checked, error) {
+	r, index, err := s.useTarget(ctx, t, tickle)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return n.shown(r, n.core.WriteMeta(index), t.maySeeSealed())
+	return s.shown(r, s.core.WriteMeta(index), t.maySeeSealed())
 }
 
 // PatchAttributes implements session.Sessions.
-func (n *Service) PatchAttributes(
+func (s *Service) PatchAttributes(
 	ctx context.Context,
 	c session.Call,
 	p session.AttributePatch,
 	ifMatch *uint64,
 ) (session.Checked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	patch, err := p.Canonical(n.config.Attributes)
+	patch, err := p.Canonical(s.config.Attributes)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	local, err := n.isLocal(ctx, c)
+	local, err := s.isLocal(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
 	for range termDraws { // what this node knows of the policy may be of a moment ago
 		var checked session.Checked
 		if local {
-			checked, err = n.patchLocal(ctx, c, patch, ifMatch)
+			checked, err = s.patchLocal(ctx, c, patch, ifMatch)
 		} else {
-			checked, err = n.patch(ctx, c, &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: changes(patch)})
+			checked, err = s.patch(ctx, c, &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: changes(patch)})
 		}
 		if !errors.Is(err, errOtherPlacement) {
 			return checked, err
@@ -90,42 +90,42 @@ func (n *Service) PatchAttributes(
 }
 
 // attributeQuota tells the log how many bytes a session's attributes may have, as this node is set; 0 = by default.
-func (n *Service) attributeQuota() uint32 {
-	if n.config.Attributes.AllBytes == session.DefaultAttributesBytes {
+func (s *Service) attributeQuota() uint32 {
+	if s.config.Attributes.AllBytes == session.DefaultAttributesBytes {
 		return 0
 	}
-	return uint32(n.config.Attributes.AllBytes)
+	return uint32(s.config.Attributes.AllBytes)
 }
 
 // patch addresses and writes a patch of the called session. errOtherPlacement: its attributes are not in the log.
-func (n *Service) patch(ctx context.Context, c session.Call, command *fsmpb.PatchAttributes) (session.Checked, error) {
-	openSealed, err := n.addressPatch(ctx, c, command)
+func (s *Service) patch(ctx context.Context, c session.Call, command *fsmpb.PatchAttributes) (session.Checked, error) {
+	openSealed, err := s.addressPatch(ctx, c, command)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	command.MaxAttributesBytes = n.attributeQuota()
-	if err := n.sealCredentials(ctx, c, command); err != nil {
+	command.MaxAttributesBytes = s.attributeQuota()
+	if err := s.sealCredentials(ctx, c, command); err != nil {
 		return session.Checked{}, err
 	}
 	kind := &fsmpb.Command_PatchAttributes{PatchAttributes: command}
-	result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: kind})
+	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: kind})
 	if errors.Is(err, fsm.OutdatedPlace) {
 		return session.Checked{}, errOtherPlacement
 	}
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return n.shown(recordFrom(result.GetSession(), fsm.Record{}), n.core.WriteMeta(index), openSealed)
+	return s.shown(recordFrom(result.GetSession(), fsm.Record{}), s.core.WriteMeta(index), openSealed)
 }
 
 // addressPatch says whose attributes a patch changes and on whose authority, and tells whether the caller may see
 // sealed ones.
-func (n *Service) addressPatch(
+func (s *Service) addressPatch(
 	ctx context.Context,
 	c session.Call,
 	command *fsmpb.PatchAttributes,
 ) (openSealed bool, err error) {
-	to, err := n.addressed(ctx, c)
+	to, err := s.addressed(ctx, c)
 	command.KeyHash, command.Address, command.Authority, command.Judged = to.keyHash, to.address, to.authority, to.judged
 	return to.openSealed, err
 }
@@ -139,7 +139,7 @@ type addressee struct {
 }
 
 // addressed finds out about which session a write is, and on whose authority. Apply judges both.
-func (n *Service) addressed(ctx context.Context, c session.Call) (to addressee, err error) {
+func (s *Service) addressed(ctx context.Context, c session.Call) (to addressee, err error) {
 	presented := c.Subject
 	if presented == nil {
 		if c.Key.IsZero() {
@@ -148,11 +148,11 @@ func (n *Service) addressed(ctx context.Context, c session.Call) (to addressee, 
 		presented = &session.Presented{Key: c.Key, Address: c.Address}
 	}
 	if c.Subject != nil {
-		_, _ = n.find(*presented) // apply judges the key; here it is noted that it is at a wrong address
+		_, _ = s.find(*presented) // apply judges the key; here it is noted that it is at a wrong address
 	}
 	hash := presented.Key.Hash()
 	to.keyHash, to.address = hash[:], addressBytes(presented.Address)
-	p, err := n.writer(ctx, c, session.Roles()...)
+	p, err := s.writer(ctx, c, session.Roles()...)
 	if err != nil {
 		return to, err
 	}
@@ -163,7 +163,7 @@ func (n *Service) addressed(ctx context.Context, c session.Call) (to addressee, 
 	case c.Subject != nil:
 		return to, session.ErrMayNotPresent()
 	}
-	known, err := n.namesItsSession(ctx, presented.Key)
+	known, err := s.namesItsSession(ctx, presented.Key)
 	if err == nil && !known {
 		err = session.ErrUnauthenticated() // as apply answers to an unknown one
 	}
@@ -184,13 +184,13 @@ func changes(patch session.AttributePatch) []*fsmpb.AttributeChange {
 }
 
 // Logout implements session.Sessions.
-func (n *Service) Logout(ctx context.Context, c session.Call) (session.Meta, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Logout(ctx context.Context, c session.Call) (session.Meta, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	revoke := &fsmpb.RevokeSession{}
 	key := c.Key
 	if c.Subject != nil {
-		p, err := n.writer(ctx, c, session.RoleAdmin, session.RoleService)
+		p, err := s.writer(ctx, c, session.RoleAdmin, session.RoleService)
 		if session.CodeOf(err) == session.CodeForbidden {
 			return session.Meta{}, session.ErrMayNotPresent()
 		}
@@ -202,49 +202,49 @@ func (n *Service) Logout(ctx context.Context, c session.Call) (session.Meta, err
 	if key.IsZero() {
 		return session.Meta{}, session.ErrKeyMissing()
 	}
-	if known, err := n.namesItsSession(ctx, key); err != nil || !known {
-		return n.core.WriteMeta(n.fsm.Index()), err
+	if known, err := s.namesItsSession(ctx, key); err != nil || !known {
+		return s.core.WriteMeta(s.fsm.Index()), err
 	}
 	hash := key.Hash()
 	revoke.KeyHash = hash[:]
 	if c.Subject == nil {
 		revoke.Address = addressBytes(c.Address)
 	}
-	return n.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: revoke}})
+	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: revoke}})
 }
 
 // write submits a command whose result is only its success.
-func (n *Service) write(ctx context.Context, c *fsmpb.Command) (session.Meta, error) {
-	_, index, err := n.core.Submit(ctx, c)
+func (s *Service) write(ctx context.Context, c *fsmpb.Command) (session.Meta, error) {
+	_, index, err := s.core.Submit(ctx, c)
 	if err != nil {
 		return session.Meta{}, err
 	}
-	return n.core.WriteMeta(index), nil
+	return s.core.WriteMeta(index), nil
 }
 
 // GetSession implements session.Sessions.
-func (n *Service) GetSession(ctx context.Context, c session.Call, id session.ID) (session.Checked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) GetSession(ctx context.Context, c session.Call, id session.ID) (session.Checked, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.authenticate(ctx, c)
+	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	if err := n.useUnlessLocal(ctx, p); err != nil {
+	if err := s.useUnlessLocal(ctx, p); err != nil {
 		return session.Checked{}, err
 	}
-	r, ok := n.fsm.SessionByID(id)
+	r, ok := s.fsm.SessionByID(id)
 	if !ok || (r.User != p.record.User && !p.has(session.RoleAdmin)) {
 		return session.Checked{}, session.ErrNoSuchSession()
 	}
-	return n.checked(r, n.core.ReadMeta(c, p.point)), nil
+	return s.checked(r, s.core.ReadMeta(c, p.point)), nil
 }
 
-func (n *Service) useUnlessLocal(ctx context.Context, p *principal) error {
+func (s *Service) useUnlessLocal(ctx context.Context, p *principal) error {
 	if !p.extends() {
 		return nil
 	}
-	return n.useCaller(ctx, p)
+	return s.useCaller(ctx, p)
 }
 
 // mayList tells whether p may see what f selects.

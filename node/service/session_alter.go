@@ -9,17 +9,17 @@ import (
 )
 
 // Alter implements faircom.Service.
-func (n *Service) Alter(ctx context.Context, c session.Call, a session.Alteration) (session.Checked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Alter(ctx context.Context, c session.Call, a session.Alteration) (session.Checked, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	command := &fsmpb.AlterSession{MaxAttributesBytes: n.attributeQuota()}
+	command := &fsmpb.AlterSession{MaxAttributesBytes: s.attributeQuota()}
 	if a.IdleTimeout != nil {
 		if err := session.ValidateOwnIdleTimeout(*a.IdleTimeout); err != nil {
 			return session.Checked{}, err
 		}
 		command.IdleMs = ptr(a.IdleTimeout.Milliseconds())
 	}
-	patch, err := a.Reserved.Canonical(n.config.Attributes)
+	patch, err := a.Reserved.Canonical(s.config.Attributes)
 	if err != nil {
 		return session.Checked{}, err
 	}
@@ -27,16 +27,16 @@ func (n *Service) Alter(ctx context.Context, c session.Call, a session.Alteratio
 	for _, change := range command.Changes {
 		change.Name = session.ReservedAttributePrefix + change.Name
 	}
-	to, err := n.addressed(ctx, c)
+	to, err := s.addressed(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
 	command.KeyHash, command.Address, command.Authority, command.Judged = to.keyHash, to.address, to.authority, to.judged
-	result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_AlterSession{AlterSession: command}})
+	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_AlterSession{AlterSession: command}})
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return n.shown(recordFrom(result.GetSession(), fsm.Record{}), n.core.WriteMeta(index), to.openSealed)
+	return s.shown(recordFrom(result.GetSession(), fsm.Record{}), s.core.WriteMeta(index), to.openSealed)
 }
 
 // newReserved gives reserved attributes the names that they have in the log.

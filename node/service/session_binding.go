@@ -26,20 +26,20 @@ type addressMismatches struct {
 
 // find looks up the living session of a presented key and holds it to its address. An address that is wrong for a
 // strict policy gets the answer of an unknown key.
-func (n *Service) find(p session.Presented) (fsm.Record, bool) {
-	record, ok := n.sessionOf(p.Key)
-	if !ok || !n.allowsAddress(record, p.Address) {
+func (s *Service) find(p session.Presented) (fsm.Record, bool) {
+	record, ok := s.sessionOf(p.Key)
+	if !ok || !s.allowsAddress(record, p.Address) {
 		return fsm.Record{}, false
 	}
 	return record, true
 }
 
 // allowsAddress reports whether the session may be used from the address, and counts a mismatch.
-func (n *Service) allowsAddress(r fsm.Record, address netip.Addr) bool {
+func (s *Service) allowsAddress(r fsm.Record, address netip.Addr) bool {
 	if !addressMismatch(r, address) {
 		return true
 	}
-	n.addressMismatches.count(r, address)
+	s.addressMismatches.count(r, address)
 	return r.BindAddress != session.BindStrict
 }
 

@@ -9,23 +9,23 @@ import (
 )
 
 // Delegate implements session.Sessions.
-func (n *Service) Delegate(ctx context.Context, c session.Call, d session.Delegation) (session.Issued, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Delegate(ctx context.Context, c session.Call, d session.Delegation) (session.Issued, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	d, err := d.Normal()
 	if err != nil {
 		return session.Issued{}, err
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := n.target(ctx, c)
+	t, err := s.target(ctx, c)
 	if err != nil {
 		return session.Issued{}, err
 	}
-	id, err := session.NewID(n.config.Random)
+	id, err := session.NewID(s.config.Random)
 	if err != nil {
 		return session.Issued{}, session.ErrInternal("delegate session", err)
 	}
-	key, err := session.NewKeyFor(t.record.User, session.KeyNative, n.config.Random)
+	key, err := session.NewKeyFor(t.record.User, session.KeyNative, s.config.Random)
 	if err != nil {
 		return session.Issued{}, session.ErrInternal("delegate session", err)
 	}
@@ -40,7 +40,7 @@ func (n *Service) Delegate(ctx context.Context, c session.Call, d session.Delega
 	if d.IdleTimeout != nil && *d.IdleTimeout != 0 {
 		delegate.IdleMs = ptr(d.IdleTimeout.Milliseconds())
 	}
-	result, index, err := n.core.Submit(
+	result, index, err := s.core.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_DelegateSession{DelegateSession: delegate}},
 	)
@@ -50,20 +50,20 @@ func (n *Service) Delegate(ctx context.Context, c session.Call, d session.Delega
 	r := recordFrom(result.GetSession(), fsm.Record{})
 	return session.Issued{
 		Key:        key.WithNumber(r.Number),
-		Session:    view(r, n.core.NowMS()),
-		Attributes: n.attributesOf(r),
-		Meta:       n.core.WriteMeta(index),
+		Session:    view(r, s.core.NowMS()),
+		Attributes: s.attributesOf(r),
+		Meta:       s.core.WriteMeta(index),
 	}, nil
 }
 
 // EndIdentity implements session.Sessions.
-func (n *Service) EndIdentity(ctx context.Context, c session.Call, e session.IdentityEnd) (session.Revoked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) EndIdentity(ctx context.Context, c session.Call, e session.IdentityEnd) (session.Revoked, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if err := e.ValidateEnd(); err != nil {
 		return session.Revoked{}, err
 	}
-	p, err := n.writer(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.writer(ctx, c, session.RoleAdmin, session.RoleService)
 	if err != nil {
 		return session.Revoked{}, err
 	}
@@ -83,12 +83,12 @@ func (n *Service) EndIdentity(ctx context.Context, c session.Call, e session.Ide
 	}
 	var done session.Revoked
 	for {
-		result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_EndIdentity{EndIdentity: end}})
+		result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_EndIdentity{EndIdentity: end}})
 		if err != nil {
 			return session.Revoked{}, session.ErrPartlyRevoked(err, done.Count)
 		}
 		done.Count += int(result.GetCount())
-		if done.Meta = n.core.WriteMeta(index); !result.More {
+		if done.Meta = s.core.WriteMeta(index); !result.More {
 			return done, nil
 		}
 	}

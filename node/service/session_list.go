@@ -16,52 +16,52 @@ import (
 const scanBudget = 2_000
 
 // ListSessions implements session.Sessions.
-func (n *Service) ListSessions(
+func (s *Service) ListSessions(
 	ctx context.Context,
 	c session.Call,
 	f session.Filter,
 	p session.Page,
 ) (session.SessionList, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	limit, err := p.Size()
 	if err != nil {
 		return session.SessionList{}, err
 	}
-	after, err := n.parseListCursor(p)
+	after, err := s.parseListCursor(p)
 	if err != nil {
 		return session.SessionList{}, err
 	}
-	caller, err := n.listing(ctx, c, &f)
+	caller, err := s.listing(ctx, c, &f)
 	if err != nil {
 		return session.SessionList{}, err
 	}
-	if err := n.useUnlessLocal(ctx, caller); err != nil {
+	if err := s.useUnlessLocal(ctx, caller); err != nil {
 		return session.SessionList{}, err
 	}
 	if f.UserPrefix != "" {
-		free, err := n.waitForHeavy(ctx)
+		free, err := s.waitForHeavy(ctx)
 		if err != nil {
 			return session.SessionList{}, err
 		}
 		defer free()
 	}
-	last := n.fsm.LastSeq()
-	records, next, done := scan(ctx, n.listerFor(f, p.Newest), f, after, last, limit)
-	list := session.SessionList{Items: make([]session.Session, len(records)), Meta: n.core.ReadMeta(c, caller.point)}
-	list.Node = n.config.Owner
-	now := n.core.NowMS()
+	last := s.fsm.LastSeq()
+	records, next, done := scan(ctx, s.listerFor(f, p.Newest), f, after, last, limit)
+	list := session.SessionList{Items: make([]session.Session, len(records)), Meta: s.core.ReadMeta(c, caller.point)}
+	list.Node = s.config.Owner
+	now := s.core.NowMS()
 	for i, r := range records {
 		list.Items[i] = view(r, now)
 	}
 	if !done {
-		list.NextCursor = n.listCursor(next, p.Newest)
+		list.NextCursor = s.listCursor(next, p.Newest)
 	}
 	return list, nil
 }
 
 // listing authenticates a caller that lists and brings the filter to its canonical form.
-func (n *Service) listing(ctx context.Context, c session.Call, f *session.Filter) (*principal, error) {
+func (s *Service) listing(ctx context.Context, c session.Call, f *session.Filter) (*principal, error) {
 	var err error
 	if f.User != "" {
 		if f.User, err = session.FoldOwner(f.User); err != nil {
@@ -82,7 +82,7 @@ func (n *Service) listing(ctx context.Context, c session.Call, f *session.Filter
 	if f.IdleLongerThan < 0 {
 		return nil, session.Invalid("idle_longer_than", "must not be negative")
 	}
-	p, err := n.authenticate(ctx, c)
+	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -93,14 +93,14 @@ func (n *Service) listing(ctx context.Context, c session.Call, f *session.Filter
 type lister func(f session.Filter, from, last uint64, limit, budget int) (part []fsm.Record, next uint64, done bool)
 
 // listerFor is the list that suits a filter best.
-func (n *Service) listerFor(f session.Filter, newest bool) lister {
+func (s *Service) listerFor(f session.Filter, newest bool) lister {
 	if f.UserPrefix != "" && f.User == "" && !f.ClientAddress.IsValid() {
-		return n.fsm.Search(f.UserPrefix, newest)
+		return s.fsm.Search(f.UserPrefix, newest)
 	}
 	if newest {
-		return n.fsm.NewestSessions
+		return s.fsm.NewestSessions
 	}
-	return n.fsm.ListSessions
+	return s.fsm.ListSessions
 }
 
 // scan collects up to limit sessions that follow after in the lister's order, with seq ≤ last, in bounded looks.
@@ -125,16 +125,16 @@ const listMark = "."
 
 // listCursor names the session after which a list goes on. Lists that begin with the newest have the complement of its
 // number, so that no cursor is taken for one of the other order.
-func (n *Service) listCursor(seq uint64, newest bool) string {
+func (s *Service) listCursor(seq uint64, newest bool) string {
 	if newest {
 		seq = ^seq
 	}
-	return strings.TrimSuffix(cursor(seq)+listMark+n.config.Owner, listMark)
+	return strings.TrimSuffix(cursor(seq)+listMark+s.config.Owner, listMark)
 }
 
 // parseListCursor refuses the cursor of another list, which another node or the other order has: what goes on here
 // would be neither list.
-func (n *Service) parseListCursor(p session.Page) (uint64, error) {
+func (s *Service) parseListCursor(p session.Page) (uint64, error) {
 	place, owner, _ := strings.Cut(p.Cursor, listMark)
 	after, err := parseCursor(place)
 	newest := after > math.MaxInt64
@@ -146,7 +146,7 @@ func (n *Service) parseListCursor(p session.Page) (uint64, error) {
 		return 0, err
 	case newest != p.Newest:
 		return 0, session.Invalid("cursor", "this list began in the other order. Ask for all its pages with the same newest")
-	case owner != n.config.Owner:
+	case owner != s.config.Owner:
 		return 0, session.Invalid(
 			"cursor",
 			"another node began this list, and lists other sessions. Ask that node, or begin the list again here",
@@ -172,7 +172,7 @@ func parseCursor(text string) (uint64, error) {
 }
 
 // ofOwner says of an answer that lists or counts sessions whose they are.
-func (n *Service) ofOwner(m session.Meta) session.Meta {
-	m.Node = n.config.Owner
+func (s *Service) ofOwner(m session.Meta) session.Meta {
+	m.Node = s.config.Owner
 	return m
 }

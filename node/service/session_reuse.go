@@ -24,38 +24,38 @@ func (s spentKeys) called(c session.Call) bool {
 }
 
 // spentOf is asked before anything waits. Asked again for the same request, it answers the same.
-func (n *Service) spentOf(ctx context.Context, c session.Call) (spent spentKeys) {
-	spent.own = session.SpentAtArrival(ctx, c.Key.Hash(), n.knowsSpent)
-	spent.subject = c.Subject != nil && session.SpentAtArrival(ctx, c.Subject.Key.Hash(), n.knowsSpent)
+func (s *Service) spentOf(ctx context.Context, c session.Call) (spent spentKeys) {
+	spent.own = session.SpentAtArrival(ctx, c.Key.Hash(), s.knowsSpent)
+	spent.subject = c.Subject != nil && session.SpentAtArrival(ctx, c.Subject.Key.Hash(), s.knowsSpent)
 	return spent
 }
 
 // knowsSpent reports whether a key was rotated and its grace is over, by what this node has heard, however long ago
 // (docs/adr/0054).
-func (n *Service) knowsSpent(k session.KeyHash) bool {
-	graceMS, rotated := n.fsm.GraceEnd(k)
-	return rotated && graceMS <= n.core.NowMS()
+func (s *Service) knowsSpent(k session.KeyHash) bool {
+	graceMS, rotated := s.fsm.GraceEnd(k)
+	return rotated && graceMS <= s.core.NowMS()
 }
 
 // open is find for a key that is presented by a request. A key that was rotated and whose grace is over opens none. If
 // it was spent when the request came, its use goes into the log, where it ends its session, before the caller gets the
 // answer for any unknown key. Only a local read does not wait for that, for there may be no majority. An error says
 // that the use may not be in the log.
-func (n *Service) open(ctx context.Context, c session.Call, p session.Presented, spent bool) (fsm.Record, bool, error) {
-	if record, ok := n.find(p); ok || !spent {
+func (s *Service) open(ctx context.Context, c session.Call, p session.Presented, spent bool) (fsm.Record, bool, error) {
+	if record, ok := s.find(p); ok || !spent {
 		return record, ok, nil
 	}
-	of, ok := n.spentSessionOf(p.Key)
+	of, ok := s.spentSessionOf(p.Key)
 	if !ok {
 		return fsm.Record{}, false, nil
 	}
 	if of.KeyEndMS != 0 { // it is bound to a device
-		n.metrics.refusedKeys.Inc()
-		if n.fsm.SpentKeyReported(of.ID) {
+		s.metrics.refusedKeys.Inc()
+		if s.fsm.SpentKeyReported(of.ID) {
 			return fsm.Record{}, false, nil
 		}
 	}
-	ending := n.reuseDetector.end(of, p)
+	ending := s.reuseDetector.end(of, p)
 	if c.Consistency == session.Local {
 		return fsm.Record{}, false, nil
 	}
@@ -83,8 +83,8 @@ type reuse struct {
 	err  error // of the write; read it when done is closed
 }
 
-func newReuseDetector(n *Service, most int) *reuseDetector {
-	return &reuseDetector{service: n, most: most, inFlight: map[session.ID]*reuse{}}
+func newReuseDetector(s *Service, most int) *reuseDetector {
+	return &reuseDetector{service: s, most: most, inFlight: map[session.ID]*reuse{}}
 }
 
 // end presents the key in a command. When too many are under way it does nothing, and says so: the next use of the key

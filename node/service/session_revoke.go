@@ -22,33 +22,33 @@ const (
 
 // RevokeSessions implements session.Sessions: it fixes the ids at one read index, ends them in batches, and answers
 // when all are ended.
-func (n *Service) RevokeSessions(ctx context.Context, c session.Call, f session.Filter) (session.Revoked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) RevokeSessions(ctx context.Context, c session.Call, f session.Filter) (session.Revoked, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	p, err := n.listing(ctx, c, &f)
+	p, err := s.listing(ctx, c, &f)
 	if err != nil {
 		return session.Revoked{}, err
 	}
-	if err := n.useCaller(ctx, p); err != nil {
+	if err := s.useCaller(ctx, p); err != nil {
 		return session.Revoked{}, err
 	}
-	ids, own, err := n.selectIDs(ctx, f, p.record.ID, func(fsm.Record) bool { return true })
+	ids, own, err := s.selectIDs(ctx, f, p.record.ID, func(fsm.Record) bool { return true })
 	if err != nil {
 		return session.Revoked{}, err
 	}
-	return n.revokeIDs(ctx, p, ids, own, n.core.ReadMeta(c, p.point))
+	return s.revokeIDs(ctx, p, ids, own, s.core.ReadMeta(c, p.point))
 }
 
 // revokeIDs ends sessions in batches, and the caller's own when all others have ended.
-func (n *Service) revokeIDs(
+func (s *Service) revokeIDs(
 	ctx context.Context,
 	p *principal,
 	ids []session.ID,
 	own bool,
 	meta session.Meta,
 ) (session.Revoked, error) {
-	r := &revocation{service: n, authority: p.authority(true, fsmpb.Role_ROLE_ADMIN), done: session.Revoked{Meta: meta}}
+	r := &revocation{service: s, authority: p.authority(true, fsmpb.Role_ROLE_ADMIN), done: session.Revoked{Meta: meta}}
 	for part := range slices.Chunk(ids, revokeBatch) {
 		r.start(ctx, part)
 	}
@@ -61,12 +61,12 @@ func (n *Service) revokeIDs(
 			return session.Revoked{}, session.ErrPartlyRevoked(err, r.done.Count)
 		}
 	}
-	r.done.Node = n.config.Owner
+	r.done.Node = s.config.Owner
 	return r.done, nil
 }
 
 // revokeNumbers ends those of a user's sessions that are named by their numbers, permanent or not.
-func (n *Service) revokeNumbers(
+func (s *Service) revokeNumbers(
 	ctx context.Context,
 	p *principal,
 	user string,
@@ -82,7 +82,7 @@ func (n *Service) revokeNumbers(
 	var ids []session.ID
 	own := false
 	for _, permanent := range []bool{false, true} {
-		part, ownPart, err := n.selectIDs(
+		part, ownPart, err := s.selectIDs(
 			ctx, session.Filter{User: user, Permanent: permanent}, p.record.ID,
 			func(r fsm.Record) bool { return named[r.Number] },
 		)
@@ -91,18 +91,18 @@ func (n *Service) revokeNumbers(
 		}
 		ids, own = append(ids, part...), own || ownPart
 	}
-	return n.revokeIDs(ctx, p, ids, own, n.core.WriteMeta(p.point.Index))
+	return s.revokeIDs(ctx, p, ids, own, s.core.WriteMeta(p.point.Index))
 }
 
 // selectIDs collects what f selects, and also agrees to, among the sessions that exist now, the caller's own apart.
-func (n *Service) selectIDs(
+func (s *Service) selectIDs(
 	ctx context.Context,
 	f session.Filter,
 	caller session.ID,
 	also func(fsm.Record) bool,
 ) (ids []session.ID, own bool, err error) {
-	last, after, done := n.fsm.LastSeq(), uint64(0), false
-	list := n.listerFor(f, false)
+	last, after, done := s.fsm.LastSeq(), uint64(0), false
+	list := s.listerFor(f, false)
 	for !done {
 		if ctx.Err() != nil {
 			return nil, false, &session.Error{
@@ -187,40 +187,40 @@ func (r *revocation) wait() error {
 }
 
 // RevokeSession implements session.Sessions.
-func (n *Service) RevokeSession(ctx context.Context, c session.Call, id session.ID) (session.Meta, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) RevokeSession(ctx context.Context, c session.Call, id session.ID) (session.Meta, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.authenticateAs(ctx, c, session.Roles()...)
+	p, err := s.authenticateAs(ctx, c, session.Roles()...)
 	if err != nil {
 		return session.Meta{}, err
 	}
-	return n.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
+	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
 		Id: id[:], Authority: p.authority(true, fsmpb.Role_ROLE_ADMIN),
 	}}})
 }
 
 // RevokeUserSessions implements session.Sessions.
-func (n *Service) RevokeUserSessions(
+func (s *Service) RevokeUserSessions(
 	ctx context.Context,
 	c session.Call,
 	user string,
 	which session.UserSessions,
 ) (session.Revoked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	name, err := session.FoldOwner(user)
 	if err != nil {
 		return session.Revoked{}, err
 	}
-	p, err := n.authenticateAs(ctx, c, session.Roles()...)
+	p, err := s.authenticateAs(ctx, c, session.Roles()...)
 	if err != nil {
 		return session.Revoked{}, err
 	}
 	if len(which.Numbers) > 0 {
-		return n.revokeNumbers(ctx, p, name, which)
+		return s.revokeNumbers(ctx, p, name, which)
 	}
-	if n.unrecorded(p, name) {
-		return session.Revoked{Meta: n.core.WriteMeta(p.point.Index)}, nil
+	if s.unrecorded(p, name) {
+		return session.Revoked{Meta: s.core.WriteMeta(p.point.Index)}, nil
 	}
 	revoke := &fsmpb.RevokeUserSessions{
 		User:      name,
@@ -228,28 +228,28 @@ func (n *Service) RevokeUserSessions(
 		Permanent: which.Permanent,
 	}
 	if which.ExceptCurrent {
-		if revoke.ExceptId, err = n.currentID(ctx, p, name); err != nil {
+		if revoke.ExceptId, err = s.currentID(ctx, p, name); err != nil {
 			return session.Revoked{}, err
 		}
 	}
-	result, index, err := n.core.Submit(
+	result, index, err := s.core.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{RevokeUserSessions: revoke}},
 	)
 	if err != nil {
 		return session.Revoked{}, err
 	}
-	return session.Revoked{Count: int(result.GetCount()), Meta: n.core.WriteMeta(index)}, nil
+	return session.Revoked{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
 }
 
 // currentID finds the session that "except=current" means: the caller's own, or the one that it presents.
-func (n *Service) currentID(ctx context.Context, p *principal, user string) ([]byte, error) {
+func (s *Service) currentID(ctx context.Context, p *principal, user string) ([]byte, error) {
 	current := p.record
 	if subject := p.call.Subject; subject != nil {
 		if !p.has(session.RoleService, session.RoleAdmin) {
 			return nil, session.ErrMayNotPresent()
 		}
-		record, ok, err := n.open(ctx, p.call, *subject, p.spent.subject)
+		record, ok, err := s.open(ctx, p.call, *subject, p.spent.subject)
 		if err != nil {
 			return nil, err
 		}

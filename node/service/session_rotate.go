@@ -11,26 +11,26 @@ import (
 )
 
 // Rotate implements session.Sessions.
-func (n *Service) Rotate(ctx context.Context, c session.Call) (session.Issued, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Rotate(ctx context.Context, c session.Call) (session.Issued, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := n.target(ctx, c)
+	t, err := s.target(ctx, c)
 	if err != nil {
 		return session.Issued{}, err
 	}
-	return n.rotate(ctx, t, nil)
+	return s.rotate(ctx, t, nil)
 }
 
 // Reauthenticate implements session.Sessions.
-func (n *Service) Reauthenticate(ctx context.Context, c session.Call, p session.Proof) (session.Issued, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Reauthenticate(ctx context.Context, c session.Call, p session.Proof) (session.Issued, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if len(p.Password) > session.MaxPasswordBytes {
 		return session.Issued{}, session.TooLarge("password", "a password has at most %d bytes", session.MaxPasswordBytes)
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := n.target(ctx, c)
+	t, err := s.target(ctx, c)
 	if err != nil {
 		return session.Issued{}, err
 	}
@@ -38,26 +38,26 @@ func (n *Service) Reauthenticate(ctx context.Context, c session.Call, p session.
 		if !t.byService {
 			return session.Issued{}, session.ErrVouchNotByBearer()
 		}
-		return n.rotate(ctx, t, &fsmpb.Reauthentication{Vouched: true})
+		return s.rotate(ctx, t, &fsmpb.Reauthentication{Vouched: true})
 	}
-	checked, err := n.checkPassword(
+	checked, err := s.checkPassword(
 		ctx,
 		passwordCheck{user: t.record.User, password: p.Password, address: triedFrom(c, t.presented.Address)},
 	)
 	if err != nil {
 		return session.Issued{}, err
 	}
-	defer n.passwordWasRight(ctx, checked.attempt)
-	return n.rotate(ctx, t, &fsmpb.Reauthentication{
+	defer s.passwordWasRight(ctx, checked.attempt)
+	return s.rotate(ctx, t, &fsmpb.Reauthentication{
 		UserVersion: checked.account.Version, Outside: checked.Outside, Roles: grantedRoles(checked.Verdict),
 	})
 }
 
 // rotate draws a successor and proposes it. Of several that are proposed at once the first in the log counts: the
 // others get that one, sealed under the key that they present.
-func (n *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthentication) (session.Issued, error) {
+func (s *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthentication) (session.Issued, error) {
 	old := t.presented.Key
-	successor, err := old.NewSuccessor(n.config.Random)
+	successor, err := old.NewSuccessor(s.config.Random)
 	if err != nil {
 		return session.Issued{}, session.ErrInternal("rotate key", err)
 	}
@@ -66,7 +66,7 @@ func (n *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthenti
 		return session.Issued{}, session.ErrInternal("rotate key", err)
 	}
 	hash, next := old.Hash(), successor.Hash()
-	result, index, err := n.core.Submit(
+	result, index, err := s.core.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_RotateSession{RotateSession: &fsmpb.RotateSession{
 			KeyHash: hash[:], Address: addressBytes(t.presented.Address), Authority: t.authority(),
@@ -82,14 +82,14 @@ func (n *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthenti
 		}
 	}
 	r := recordFrom(result.GetSession(), fsm.Record{})
-	issued, err := n.issued(successor, r, index)
+	issued, err := s.issued(successor, r, index)
 	if err != nil {
 		return session.Issued{}, err
 	}
 	if t.maySeeSealed() {
-		if issued.Sealed, err = n.sealing.Open(r.ID, r.Attributes); err != nil {
+		if issued.Sealed, err = s.sealing.Open(r.ID, r.Attributes); err != nil {
 			// The key was issued and is shown nowhere else: better without the sealed attributes than without it.
-			n.logger.Warn("a service got a session without its sealed attributes, because this node cannot open them",
+			s.logger.Warn("a service got a session without its sealed attributes, because this node cannot open them",
 				slog.String("session", r.ID.String()), slog.Any("error", err))
 		}
 	}
@@ -97,15 +97,15 @@ func (n *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthenti
 }
 
 // issued is the answer that reveals a key.
-func (n *Service) issued(key session.Key, r fsm.Record, index uint64) (session.Issued, error) {
-	now := n.core.NowMS()
+func (s *Service) issued(key session.Key, r fsm.Record, index uint64) (session.Issued, error) {
+	now := s.core.NowMS()
 	key = key.WithNumber(r.Number)
-	issued := session.Issued{Key: key, Session: view(r, now), Attributes: n.attributesOf(r), Meta: n.core.WriteMeta(index)}
+	issued := session.Issued{Key: key, Session: view(r, now), Attributes: s.attributesOf(r), Meta: s.core.WriteMeta(index)}
 	if r.DeviceBound {
-		issued.CookieLife = n.config.DeviceCookie
+		issued.CookieLife = s.config.DeviceCookie
 		return issued, nil
 	}
-	if p, known := n.fsm.Policy(r.Policy); !known || p.DeviceBound == session.DeviceOff || r.Permanent {
+	if p, known := s.fsm.Policy(r.Policy); !known || p.DeviceBound == session.DeviceOff || r.Permanent {
 		return issued, nil
 	}
 	var err error
@@ -132,8 +132,8 @@ func follow(k session.Key, successors []*fsmpb.Successor) (session.Key, error) {
 }
 
 // recentlyProved judges MaxAuthAge at the time that the read knows.
-func (n *Service) recentlyProved(c session.Call, t *target) error {
-	now := max(t.principal.point.TimeMS, n.fsm.ClockMS())
+func (s *Service) recentlyProved(c session.Call, t *target) error {
+	now := max(t.principal.point.TimeMS, s.fsm.ClockMS())
 	proved := !session.IsVisitor(t.record.User) && milliseconds(now-t.record.AuthMS) <= c.MaxAuthAge
 	if c.MaxAuthAge <= 0 || proved {
 		return nil

@@ -22,30 +22,30 @@ func (t *target) touchCommand(tickle bool) *fsmpb.Command {
 }
 
 // useCaller counts the use of the caller's own key when the request is about something else than its own session.
-func (n *Service) useCaller(ctx context.Context, p *principal) error {
+func (s *Service) useCaller(ctx context.Context, p *principal) error {
 	if p.call.Operator || p.verified != nil {
 		return nil
 	}
 	own := session.Presented{Key: p.call.Key, Address: p.call.Address, UserAgent: p.call.UserAgent}
-	_, _, err := n.useTarget(ctx, &target{principal: p, record: &p.record, presented: own}, false)
+	_, _, err := s.useTarget(ctx, &target{principal: p, record: &p.record, presented: own}, false)
 	return err
 }
 
 // useTarget counts a use of the called session, or a tickle, and returns its state after it.
-func (n *Service) useTarget(ctx context.Context, t *target, tickle bool) (fsm.Record, uint64, error) {
+func (s *Service) useTarget(ctx context.Context, t *target, tickle bool) (fsm.Record, uint64, error) {
 	switch core.TouchModeOf(*t.record, t.principal.point.TimeMS, tickle) {
 	case core.TouchSync:
-		n.core.CountTouch(core.TouchSync)
-		result, index, err := n.core.Submit(ctx, t.touchCommand(tickle))
+		s.core.CountTouch(core.TouchSync)
+		result, index, err := s.core.Submit(ctx, t.touchCommand(tickle))
 		if err != nil {
 			return fsm.Record{}, 0, err
 		}
 		return recordFrom(result.GetSession(), *t.record), index, nil
 	case core.TouchAsync:
-		n.core.CountTouch(core.TouchAsync)
-		n.core.SubmitTouch(t.record.ID, t.touchCommand(tickle))
+		s.core.CountTouch(core.TouchAsync)
+		s.core.SubmitTouch(t.record.ID, t.touchCommand(tickle))
 	default:
-		n.core.CountTouch(core.TouchNone)
+		s.core.CountTouch(core.TouchNone)
 	}
 	return covered(*t.record, t.principal.point.TimeMS, tickle), t.principal.point.Index, nil
 }

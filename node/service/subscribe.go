@@ -74,10 +74,10 @@ type follower struct {
 }
 
 // Follow implements session.Events.
-func (n *Service) Follow(ctx context.Context, c session.Call, o session.Follow) (session.EventStream, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Follow(ctx context.Context, c session.Call, o session.Follow) (session.EventStream, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.authenticateAs(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.authenticateAs(ctx, c, session.RoleAdmin, session.RoleService)
 	if err != nil {
 		return nil, err
 	}
@@ -85,13 +85,13 @@ func (n *Service) Follow(ctx context.Context, c session.Call, o session.Follow) 
 		return nil, session.Invalid("Credentials", "cannot be judged while a stream is open; use a key")
 	}
 	select {
-	case n.following.places <- struct{}{}:
+	case s.following.places <- struct{}{}:
 	default:
 		return nil, errManyFollowers()
 	}
-	f := &follower{service: n, caller: p, history: n.core.History(), used: time.Now()}
+	f := &follower{service: s, caller: p, history: s.core.History(), used: time.Now()}
 	if err := f.start(ctx, o); err != nil {
-		<-n.following.places
+		<-s.following.places
 		return nil, err
 	}
 	return f, nil
@@ -131,21 +131,21 @@ func (f *follower) start(ctx context.Context, o session.Follow) error {
 
 // startWithState fixes the state between two entries. The reader begins behind the same entry.
 func (f *follower) startWithState(ctx context.Context, reason string) error {
-	n := f.service
+	s := f.service
 	select {
-	case n.following.states <- struct{}{}:
+	case s.following.states <- struct{}{}:
 	case <-ctx.Done():
 		return &session.Error{Code: session.CodeOverloaded, RetryAfter: session.ElectionPause,
 			Message: "this node is telling the present state to other followers"}
 	}
-	err := n.log.Between(ctx, func() {
+	err := s.log.Between(ctx, func() {
 		var last uint64
-		f.state = n.fsm.Snapshot()
-		f.reader, last = n.following.buffer.End()
-		f.begin, f.history = events.Place{Index: last, Position: events.Whole}, n.core.History()
+		f.state = s.fsm.Snapshot()
+		f.reader, last = s.following.buffer.End()
+		f.begin, f.history = events.Place{Index: last, Position: events.Whole}, s.core.History()
 	})
 	if err != nil {
-		<-n.following.states
+		<-s.following.states
 		return session.AsError("fix the present state", err)
 	}
 	f.reason, f.late = reason, time.Now().Add(statePatience)
@@ -247,14 +247,14 @@ func (f *follower) freshAt() (time.Time, error) {
 // judge holds the stream to the rules of requests: its key must be good, and the cluster must serve. Once in a while it
 // counts as a use.
 func (f *follower) judge(ctx context.Context) error {
-	n, p := f.service, f.caller
-	if err := n.core.CheckOpen(); err != nil {
+	s, p := f.service, f.caller
+	if err := s.core.CheckOpen(); err != nil {
 		return err
 	}
 	if p.call.Operator {
 		return nil
 	}
-	record, ok := n.sessionOf(p.call.Key)
+	record, ok := s.sessionOf(p.call.Key)
 	if !ok {
 		return session.ErrUnauthenticated()
 	}
@@ -265,10 +265,10 @@ func (f *follower) judge(ctx context.Context) error {
 		return nil
 	}
 	f.used = time.Now()
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p.point.TimeMS = n.core.NowMS()
-	if err := n.useCaller(ctx, p); session.CodeOf(err) == session.CodeUnauthenticated {
+	p.point.TimeMS = s.core.NowMS()
+	if err := s.useCaller(ctx, p); session.CodeOf(err) == session.CodeUnauthenticated {
 		return err
 	}
 	return nil // the next use is written, or the key ends

@@ -11,25 +11,25 @@ import (
 )
 
 // CreateUser implements session.Users.
-func (n *Service) CreateUser(ctx context.Context, c session.Call, u session.NewUser) (session.UserResult, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) CreateUser(ctx context.Context, c session.Call, u session.NewUser) (session.UserResult, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	put := &fsmpb.PutUser{Mode: fsmpb.PutUser_MODE_CREATE, Disabled: &u.Disabled}
 	change := session.UserChange{Roles: &u.Roles, Policies: &u.Policies, MD5Login: &u.MD5Login}
 	if u.Password != "" {
 		change.Password = &u.Password
 	}
-	return n.putUser(ctx, c, u.Name, change, put)
+	return s.putUser(ctx, c, u.Name, change, put)
 }
 
 // UpdateUser implements session.Users.
-func (n *Service) UpdateUser(
+func (s *Service) UpdateUser(
 	ctx context.Context,
 	c session.Call,
 	name string,
 	ch session.UserChange,
 ) (session.UserResult, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	put := &fsmpb.PutUser{
 		Mode:            fsmpb.PutUser_MODE_UPDATE,
@@ -37,11 +37,11 @@ func (n *Service) UpdateUser(
 		ExpectedVersion: ch.IfMatch,
 		EndPermanent:    ch.EndPermanent,
 	}
-	return n.putUser(ctx, c, name, ch, put)
+	return s.putUser(ctx, c, name, ch, put)
 }
 
 // putUser validates a change, hashes the password, and writes.
-func (n *Service) putUser(
+func (s *Service) putUser(
 	ctx context.Context,
 	c session.Call,
 	name string,
@@ -56,26 +56,26 @@ func (n *Service) putUser(
 	if err := fillUser(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
-	p, err := n.mayChangeUser(ctx, c, ch, put)
+	p, err := s.mayChangeUser(ctx, c, ch, put)
 	if err != nil {
 		return session.UserResult{}, err
 	}
 	put.Authority = p.authority(true, fsmpb.Role_ROLE_ADMIN)
-	if err := n.fillVerifier(ch, put); err != nil {
+	if err := s.fillVerifier(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
 	if ch.Password != nil {
-		hash, err := n.config.Hasher.Hash(ctx, *ch.Password)
+		hash, err := s.config.Hasher.Hash(ctx, *ch.Password)
 		if err != nil {
 			return session.UserResult{}, session.AsError("hash password", err)
 		}
 		put.PasswordHash = &hash
-		put.ForgetAttempts = ptr(uint32(n.attemptHash(folded)))
+		put.ForgetAttempts = ptr(uint32(s.attemptHash(folded)))
 		if p.record.User == folded {
 			put.ExceptId = slices.Clone(p.record.ID[:])
 		}
 	}
-	_, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: put}})
+	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: put}})
 	switch code := session.CodeOf(err); {
 	case ch.IfMatch == nil && code == session.CodeVersionMismatch:
 		err = session.ErrUserChanged()
@@ -85,7 +85,7 @@ func (n *Service) putUser(
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	return n.userAfter(ctx, nameAfter(put), index)
+	return s.userAfter(ctx, nameAfter(put), index)
 }
 
 // nameToPut folds the name of the user that a change is about. An application's user can be disabled, and enabled
@@ -144,20 +144,20 @@ func fillUser(ch session.UserChange, put *fsmpb.PutUser) error {
 }
 
 // userAfter shows the user as it stands after an own write at index.
-func (n *Service) userAfter(ctx context.Context, name string, index uint64) (session.UserResult, error) {
-	if err := n.log.WaitApplied(ctx, index); err != nil {
+func (s *Service) userAfter(ctx context.Context, name string, index uint64) (session.UserResult, error) {
+	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return session.UserResult{}, session.ErrOutcomeUnknown() // written, but what it looks like now is not known
 	}
-	record, ok := n.account(name)
+	record, ok := s.account(name)
 	if !ok {
 		return session.UserResult{}, session.ErrNoSuchUser()
 	}
-	return session.UserResult{User: record.User, Meta: n.ofOwner(n.core.WriteMeta(index))}, nil
+	return session.UserResult{User: record.User, Meta: s.ofOwner(s.core.WriteMeta(index))}, nil
 }
 
 // account finds a stored user; the zero record when there is none.
-func (n *Service) account(name string) (fsm.UserRecord, bool) {
-	record, ok := n.fsm.User(name)
+func (s *Service) account(name string) (fsm.UserRecord, bool) {
+	record, ok := s.fsm.User(name)
 	if !ok || record.Shell {
 		return fsm.UserRecord{}, false
 	}
@@ -165,27 +165,27 @@ func (n *Service) account(name string) (fsm.UserRecord, bool) {
 }
 
 // GetUser implements session.Users.
-func (n *Service) GetUser(ctx context.Context, c session.Call, name string) (session.UserResult, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (session.UserResult, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	folded, err := session.FoldOwner(name)
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	p, err := n.reader(ctx, c, session.RoleAdmin)
+	p, err := s.reader(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	record, ok := n.account(folded)
+	record, ok := s.account(folded)
 	if !ok {
 		return session.UserResult{}, session.ErrNoSuchUser()
 	}
-	return session.UserResult{User: record.User, Meta: n.ofOwner(n.core.ReadMeta(c, p.point))}, nil
+	return session.UserResult{User: record.User, Meta: s.ofOwner(s.core.ReadMeta(c, p.point))}, nil
 }
 
 // ListUsers implements session.Users.
-func (n *Service) ListUsers(ctx context.Context, c session.Call, p session.Page) (session.UserList, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.Page) (session.UserList, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	limit, err := p.Size()
 	if err != nil {
@@ -195,12 +195,12 @@ func (n *Service) ListUsers(ctx context.Context, c session.Call, p session.Page)
 	if err != nil || len(after) > session.MaxUserNameBytes {
 		return session.UserList{}, session.ErrCursor()
 	}
-	caller, err := n.reader(ctx, c, session.RoleAdmin)
+	caller, err := s.reader(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.UserList{}, err
 	}
-	records := n.fsm.ListUsers(string(after), limit+1)
-	list := session.UserList{Meta: n.ofOwner(n.core.ReadMeta(c, caller.point))}
+	records := s.fsm.ListUsers(string(after), limit+1)
+	list := session.UserList{Meta: s.ofOwner(s.core.ReadMeta(c, caller.point))}
 	if len(records) > limit {
 		records = records[:limit]
 		list.NextCursor = base64.RawURLEncoding.EncodeToString([]byte(records[limit-1].Name))
@@ -212,47 +212,47 @@ func (n *Service) ListUsers(ctx context.Context, c session.Call, p session.Page)
 }
 
 // DeleteUser implements session.Users.
-func (n *Service) DeleteUser(ctx context.Context, c session.Call, name string) (session.Meta, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (session.Meta, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	folded, err := session.FoldOwner(name)
 	if err != nil {
 		return session.Meta{}, err
 	}
-	p, err := n.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.Meta{}, err
 	}
-	_, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{
+	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{
 		Name: folded, Authority: p.authority(false, fsmpb.Role_ROLE_ADMIN),
 	}}})
 	if err != nil {
 		return session.Meta{}, err
 	}
-	return n.core.WriteMeta(index), nil
+	return s.core.WriteMeta(index), nil
 }
 
 // Unlock implements session.Users.
-func (n *Service) Unlock(ctx context.Context, c session.Call, w session.WrongPasswords) (session.Unlocked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Unlock(ctx context.Context, c session.Call, w session.WrongPasswords) (session.Unlocked, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	forget, err := n.forgetAttempts(w)
+	forget, err := s.forgetAttempts(w)
 	if err != nil {
 		return session.Unlocked{}, err
 	}
-	p, err := n.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.Unlocked{}, err
 	}
 	forget.Authority = p.authority(false, fsmpb.Role_ROLE_ADMIN)
-	result, index, err := n.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ForgetAttempts{ForgetAttempts: forget}})
+	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ForgetAttempts{ForgetAttempts: forget}})
 	if err != nil {
 		return session.Unlocked{}, err
 	}
-	return session.Unlocked{Count: int(result.GetCount()), Meta: n.core.WriteMeta(index)}, nil
+	return session.Unlocked{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
 }
 
-func (n *Service) forgetAttempts(w session.WrongPasswords) (*fsmpb.ForgetAttempts, error) {
+func (s *Service) forgetAttempts(w session.WrongPasswords) (*fsmpb.ForgetAttempts, error) {
 	if (w.User == "") != w.ClientAddress.IsValid() {
 		return nil, session.Invalid("user", "name either a user or a client_ip")
 	}
@@ -263,5 +263,5 @@ func (n *Service) forgetAttempts(w session.WrongPasswords) (*fsmpb.ForgetAttempt
 	if err != nil {
 		return nil, err
 	}
-	return &fsmpb.ForgetAttempts{User: name, UserHash: uint32(n.attemptHash(name))}, nil
+	return &fsmpb.ForgetAttempts{User: name, UserHash: uint32(s.attemptHash(name))}, nil
 }

@@ -10,14 +10,14 @@ import (
 // mayChangeUser authenticates the one who makes a change of a user: an admin, or the user itself for its own password.
 // For the own password the present one must be given, whoever asks: whoever found an open session must not make it
 // theirs for good.
-func (n *Service) mayChangeUser(
+func (s *Service) mayChangeUser(
 	ctx context.Context,
 	c session.Call,
 	ch session.UserChange,
 	put *fsmpb.PutUser,
 ) (*principal, error) {
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	p, err := n.authenticate(ctx, c)
+	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -34,25 +34,25 @@ func (n *Service) mayChangeUser(
 			"is taken together with a new password of the session's own user only",
 		)
 	}
-	if err := n.useCaller(ctx, p); err != nil {
+	if err := s.useCaller(ctx, p); err != nil {
 		return nil, err
 	}
 	if !own || ch.Password == nil {
 		return p, nil
 	}
-	return p, n.provePassword(ctx, c, ch, put)
+	return p, s.provePassword(ctx, c, ch, put)
 }
 
 // provePassword checks the present password, as a log-in would: guesses are counted. It binds the change to the record
 // that it was checked against.
-func (n *Service) provePassword(ctx context.Context, c session.Call, ch session.UserChange, put *fsmpb.PutUser) error {
+func (s *Service) provePassword(ctx context.Context, c session.Call, ch session.UserChange, put *fsmpb.PutUser) error {
 	if ch.CurrentPassword == nil {
 		return session.Invalid("current_password", "the present password is needed to change one's own")
 	}
 	if len(*ch.CurrentPassword) > session.MaxPasswordBytes {
 		return session.TooLarge("current_password", "a password has at most %d bytes", session.MaxPasswordBytes)
 	}
-	user, _ := n.account(put.Name)
+	user, _ := s.account(put.Name)
 	if !user.HasPassword {
 		return &session.Error{
 			Code:    session.CodeForbidden,
@@ -60,7 +60,7 @@ func (n *Service) provePassword(ctx context.Context, c session.Call, ch session.
 			Message: "this user has no password here: change it where it is kept, or ask an admin for one",
 		}
 	}
-	checked, err := n.checkPassword(ctx, passwordCheck{user: put.Name, password: *ch.CurrentPassword, address: c.Address})
+	checked, err := s.checkPassword(ctx, passwordCheck{user: put.Name, password: *ch.CurrentPassword, address: c.Address})
 	if session.CodeOf(err) == session.CodeUnauthenticated {
 		return &session.Error{
 			Code:    session.CodeForbidden,
@@ -71,7 +71,7 @@ func (n *Service) provePassword(ctx context.Context, c session.Call, ch session.
 	if err != nil {
 		return err
 	}
-	n.passwordWasRight(ctx, checked.attempt)
+	s.passwordWasRight(ctx, checked.attempt)
 	if put.ExpectedVersion == nil {
 		put.ExpectedVersion = &checked.account.Version
 	}

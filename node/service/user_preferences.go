@@ -9,55 +9,55 @@ import (
 )
 
 // Preferences implements netx.Service.
-func (n *Service) Preferences(ctx context.Context, c session.Call) (session.Preferences, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+func (s *Service) Preferences(ctx context.Context, c session.Call) (session.Preferences, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	t, err := n.target(ctx, c)
+	t, err := s.target(ctx, c)
 	if err != nil {
 		return session.Preferences{}, err
 	}
-	meta := n.core.ReadMeta(c, t.principal.point)
-	values := attributes(n.fsm.Preferences(t.record.User))
+	meta := s.core.ReadMeta(c, t.principal.point)
+	values := attributes(s.fsm.Preferences(t.record.User))
 	if t.principal.extends() {
-		_, index, err := n.useTarget(ctx, t, false)
+		_, index, err := s.useTarget(ctx, t, false)
 		if err != nil {
 			return session.Preferences{}, err
 		}
-		meta = n.core.WriteMeta(index)
+		meta = s.core.WriteMeta(index)
 	}
 	return session.Preferences{Values: values, Meta: meta}, nil
 }
 
 // PatchPreferences implements netx.Service. It is the bearer's own: no service answers for what a user likes.
-func (n *Service) PatchPreferences(
+func (s *Service) PatchPreferences(
 	ctx context.Context,
 	c session.Call,
 	p session.AttributePatch,
 ) (session.Checked, error) {
-	ctx, cancel := n.core.WithTimeout(ctx)
+	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	patch, err := p.Canonical(n.config.Attributes)
+	patch, err := p.Canonical(s.config.Attributes)
 	if err != nil {
 		return session.Checked{}, err
 	}
 	if c.Subject != nil {
 		return session.Checked{}, session.ErrMayNotPresent()
 	}
-	t, err := n.target(ctx, c) // a write for every guessed key would be a gift
+	t, err := s.target(ctx, c) // a write for every guessed key would be a gift
 	if err != nil {
 		return session.Checked{}, err
 	}
 	hash := c.Key.Hash()
-	result, index, err := n.core.Submit(
+	result, index, err := s.core.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_PatchPreferences{PatchPreferences: &fsmpb.PatchPreferences{
 			KeyHash: hash[:], Address: addressBytes(c.Address), Changes: changes(patch), Judged: true,
-			MaxAttributesBytes: n.attributeQuota(),
+			MaxAttributesBytes: s.attributeQuota(),
 		}}},
 	)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return n.shown(recordFrom(result.GetSession(), fsm.Record{}), n.core.WriteMeta(index), t.maySeeSealed())
+	return s.shown(recordFrom(result.GetSession(), fsm.Record{}), s.core.WriteMeta(index), t.maySeeSealed())
 }

@@ -20,21 +20,21 @@ const (
 
 // submitLarge is Submit for a command that exceeds a log entry. A node sends one at a time: an entry holds only one
 // chunk, and leaves space for small commands.
-func (n *Core) submitLarge(ctx context.Context, command *fsmpb.Command, size int) (*fsmpb.Result, uint64, error) {
+func (c *Core) submitLarge(ctx context.Context, command *fsmpb.Command, size int) (*fsmpb.Result, uint64, error) {
 	if size > fsm.MaxCommandBytes {
 		return nil, 0, session.TooLarge("", "the write has %d bytes, at most %d are allowed", size, fsm.MaxCommandBytes)
 	}
 	owner := commandOwner(command)
-	if !n.largeCommands.lock(ctx, string(owner)) {
+	if !c.largeCommands.lock(ctx, string(owner)) {
 		return nil, 0, fsm.ErrStagingBusy()
 	}
-	defer n.largeCommands.unlock()
+	defer c.largeCommands.unlock()
 	encoded, err := command.MarshalVT()
 	if err != nil {
 		return nil, 0, session.ErrInternal("encode command", err)
 	}
 	for {
-		result, index, err := n.submitChunks(ctx, owner, encoded)
+		result, index, err := c.submitChunks(ctx, owner, encoded)
 		if !errors.Is(err, fsm.OutdatedStaging) {
 			return result, index, err
 		}
@@ -46,11 +46,11 @@ func (n *Core) submitLarge(ctx context.Context, command *fsmpb.Command, size int
 	}
 }
 
-func (n *Core) submitChunks(ctx context.Context, owner, encoded []byte) (*fsmpb.Result, uint64, error) {
-	id, step := rand.Uint64(), min(n.config.CommandBytes-chunkOverheadBytes, fsm.MaxChunkBytes)
+func (c *Core) submitChunks(ctx context.Context, owner, encoded []byte) (*fsmpb.Result, uint64, error) {
+	id, step := rand.Uint64(), min(c.config.CommandBytes-chunkOverheadBytes, fsm.MaxChunkBytes)
 	for offset := 0; ctx.Err() == nil; offset += step {
 		end := min(offset+step, len(encoded))
-		result, index, err := n.submitDirect(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Chunk{Chunk: &fsmpb.Chunk{
+		result, index, err := c.submitDirect(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Chunk{Chunk: &fsmpb.Chunk{
 			Id: id, Offset: uint32(offset), Total: uint32(len(encoded)), Owner: owner, Data: encoded[offset:end],
 		}}})
 		if end < len(encoded) && session.CodeOf(err) == session.CodeOutcomeUnknown {

@@ -39,25 +39,25 @@ func New(c Config, m *fsm.Machine, l Log) *Core {
 }
 
 // Collector returns the metric hydrastore_touches_total.
-func (n *Core) Collector() prometheus.Collector { return n.touches.total }
+func (c *Core) Collector() prometheus.Collector { return c.touches.total }
 
 // WithTimeout bounds a request by the request timeout, and lets it be judged by when it came.
-func (n *Core) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return LazyTimeout(session.WithArrival(ctx), n.config.RequestTimeout)
+func (c *Core) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return LazyTimeout(session.WithArrival(ctx), c.config.RequestTimeout)
 }
 
 // CheckOpen refuses while the cluster is not open.
-func (n *Core) CheckOpen() error {
-	if n.fsm.Phase() == fsm.PhaseOpen {
+func (c *Core) CheckOpen() error {
+	if c.fsm.Phase() == fsm.PhaseOpen {
 		return nil
 	}
-	if m := n.fsm.Moving(); m.Phase != fsm.PhaseOpen {
+	if m := c.fsm.Moving(); m.Phase != fsm.PhaseOpen {
 		return m.Refusal()
 	}
 	return nil
 }
 
 // NowMS is the replicated time as this node knows it: it goes on where no entry carries the clock.
-func (n *Core) NowMS() int64 {
-	return max(n.fsm.ClockMS(), n.log.NowMS())
+func (c *Core) NowMS() int64 {
+	return max(c.fsm.ClockMS(), c.log.NowMS())
 }

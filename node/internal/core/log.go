@@ -40,12 +40,12 @@ type Log interface {
 }
 
 // CheckLog returns an error that says what this server waits for while it has no log.
-func (n *Core) CheckLog() error {
-	if n.log.ID() != "" {
+func (c *Core) CheckLog() error {
+	if c.log.ID() != "" {
 		return nil
 	}
 	why := "it does not belong to a cluster yet"
-	if reason := n.log.WaitsFor(); reason != "" {
+	if reason := c.log.WaitsFor(); reason != "" {
 		why += ": " + reason
 	}
 	return session.ErrStarting(why)
@@ -53,15 +53,15 @@ func (n *Core) CheckLog() error {
 
 // Submit sends a command through the log. A refusal is an error, too: that of the state machine, with the index of its
 // entry. The command may have up to fsm.MaxCommandBytes.
-func (n *Core) Submit(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
-	if size := command.SizeVT(); size > n.config.CommandBytes {
-		return n.submitLarge(ctx, command, size)
+func (c *Core) Submit(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	if size := command.SizeVT(); size > c.config.CommandBytes {
+		return c.submitLarge(ctx, command, size)
 	}
-	return n.submitDirect(ctx, command)
+	return c.submitDirect(ctx, command)
 }
 
-func (n *Core) submitDirect(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
-	result, index, err := n.log.Submit(ctx, command)
+func (c *Core) submitDirect(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	result, index, err := c.log.Submit(ctx, command)
 	if err == nil {
 		err = fsm.Refused(result)
 	}

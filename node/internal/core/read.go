@@ -19,27 +19,27 @@ const MinIndexFreshness = 800 * time.Millisecond
 // FreshnessPoll is how often such a read looks whether they are.
 const FreshnessPoll = 25 * time.Millisecond
 
-// Read waits until this node may serve the call at the consistency that it requests. A cluster whose sessions are being moved answers nobody.
-func (n *Core) Read(ctx context.Context, call session.Call) (ReadPoint, error) {
-	point, err := n.ReadDuringMigration(ctx, call)
+// Read waits until this node may serve the call at the consistency that it requests. It fails during a migration.
+func (c *Core) Read(ctx context.Context, call session.Call) (ReadPoint, error) {
+	point, err := c.ReadDuringMigration(ctx, call)
 	if err == nil {
-		err = n.CheckOpen()
+		err = c.CheckOpen()
 	}
 	return point, err
 }
 
 // ReadDuringMigration is Read for what goes on while sessions are being moved.
-func (n *Core) ReadDuringMigration(ctx context.Context, call session.Call) (ReadPoint, error) {
-	if err := n.CheckLog(); err != nil {
+func (c *Core) ReadDuringMigration(ctx context.Context, call session.Call) (ReadPoint, error) {
+	if err := c.CheckLog(); err != nil {
 		return ReadPoint{}, err
 	}
 	switch {
 	case call.MinIndex != "":
-		return n.readFrom(ctx, call.MinIndex)
+		return c.readFrom(ctx, call.MinIndex)
 	case call.Consistency == session.Local:
-		return n.ReadLocal()
+		return c.ReadLocal()
 	case call.Consistency == session.Linearizable:
-		return n.ReadLinearizable(ctx)
+		return c.ReadLinearizable(ctx)
 	default:
 		return ReadPoint{}, session.Invalid("consistency", "must be \"local\" or absent")
 	}
@@ -53,38 +53,38 @@ type ReadPoint struct {
 }
 
 // ReadLinearizable waits until this node has applied every write that was acknowledged before the call.
-func (n *Core) ReadLinearizable(ctx context.Context) (ReadPoint, error) {
-	index, timeMS, err := n.log.Confirm(ctx)
+func (c *Core) ReadLinearizable(ctx context.Context) (ReadPoint, error) {
+	index, timeMS, err := c.log.Confirm(ctx)
 	return ReadPoint{Index: index, TimeMS: timeMS}, err
 }
 
 // ReadLocal does not wait. It fails with CodeTooStale if this node's data may be older than Config.MaxStale.
-func (n *Core) ReadLocal() (ReadPoint, error) {
-	age, known := n.log.Age()
-	if !known || age > n.config.MaxStale {
+func (c *Core) ReadLocal() (ReadPoint, error) {
+	age, known := c.log.Age()
+	if !known || age > c.config.MaxStale {
 		return ReadPoint{}, &session.Error{
 			Code: session.CodeTooStale, RetryAfter: session.ElectionPause,
 			Message: fmt.Sprintf(
 				"this node has not heard of a leader with a majority for longer than max_stale (%v)",
-				n.config.MaxStale,
+				c.config.MaxStale,
 			),
 		}
 	}
-	return ReadPoint{Index: n.log.Applied(), Age: age}, nil
+	return ReadPoint{Index: c.log.Applied(), Age: age}, nil
 }
 
 // readFrom waits for an index of this history, and then until the node's data is fresh.
-func (n *Core) readFrom(ctx context.Context, token session.IndexToken) (ReadPoint, error) {
-	index, err := n.parseToken(token)
+func (c *Core) readFrom(ctx context.Context, token session.IndexToken) (ReadPoint, error) {
+	index, err := c.parseToken(token)
 	if err != nil {
 		return ReadPoint{}, err
 	}
-	if err := n.log.WaitApplied(ctx, index); err != nil {
+	if err := c.log.WaitApplied(ctx, index); err != nil {
 		return ReadPoint{}, errIndexTimeout()
 	}
 	for {
-		if age, known := n.log.Age(); known && age <= MinIndexFreshness && !n.clockIsLate() {
-			return ReadPoint{Index: n.log.Applied(), Age: age}, nil
+		if age, known := c.log.Age(); known && age <= MinIndexFreshness && !c.clockIsLate() {
+			return ReadPoint{Index: c.log.Applied(), Age: age}, nil
 		}
 		select {
 		case <-time.After(FreshnessPoll):
@@ -96,12 +96,12 @@ func (n *Core) readFrom(ctx context.Context, token session.IndexToken) (ReadPoin
 
 // clockIsLate reports whether this node may show sessions that should have ended a while ago. Its data can be fresh all
 // the same: a leader whose majority answers, but writes no entry for a slow disk, brings no time into the log either.
-func (n *Core) clockIsLate() bool {
-	limit := n.log.NowMS() - MinIndexFreshness.Milliseconds()
-	if n.fsm.ClockMS() >= limit {
+func (c *Core) clockIsLate() bool {
+	limit := c.log.NowMS() - MinIndexFreshness.Milliseconds()
+	if c.fsm.ClockMS() >= limit {
 		return false
 	}
-	deadline, some := n.fsm.NextDeadlineMS()
+	deadline, some := c.fsm.NextDeadlineMS()
 	return some && deadline <= limit
 }
 
@@ -113,15 +113,15 @@ func errIndexTimeout() *session.Error {
 }
 
 // History names the present history: the cluster and how often it was restored. It changes when indexes begin anew.
-func (n *Core) History() string {
-	number, log := n.fsm.History(), n.log.ID()
-	if known := n.historyName.Load(); known != nil && known.number == number && known.log == log {
+func (c *Core) History() string {
+	number, log := c.fsm.History(), c.log.ID()
+	if known := c.historyName.Load(); known != nil && known.number == number && known.log == log {
 		return known.name
 	}
 	sum := sha256.Sum256([]byte(log))
 	name := hex.EncodeToString(sum[:4]) + "-" + strconv.FormatUint(number, 10)
 	if log != "" {
-		n.historyName.Store(&historyName{number: number, log: log, name: name})
+		c.historyName.Store(&historyName{number: number, log: log, name: name})
 	}
 	return name
 }
@@ -134,13 +134,13 @@ type historyName struct {
 }
 
 // token names an index of the present history. The last one is kept: between two writes, all answers have the same.
-func (n *Core) token(index uint64) session.IndexToken {
-	history := n.History()
-	if last := n.lastToken.Load(); last != nil && last.index == index && last.history == history {
+func (c *Core) token(index uint64) session.IndexToken {
+	history := c.History()
+	if last := c.lastToken.Load(); last != nil && last.index == index && last.history == history {
 		return last.token
 	}
 	token := session.IndexToken(history + ":" + strconv.FormatUint(index, 10))
-	n.lastToken.Store(&indexToken{history: history, index: index, token: token})
+	c.lastToken.Store(&indexToken{history: history, index: index, token: token})
 	return token
 }
 
@@ -150,13 +150,13 @@ type indexToken struct {
 	token   session.IndexToken
 }
 
-func (n *Core) parseToken(token session.IndexToken) (uint64, error) {
+func (c *Core) parseToken(token session.IndexToken) (uint64, error) {
 	history, text, found := strings.Cut(string(token), ":")
 	index, err := strconv.ParseUint(text, 10, 64)
 	if !found || err != nil {
 		return 0, session.Invalid("min_index", "must be the value of a Hydrastore-Index header")
 	}
-	if history != n.History() {
+	if history != c.History() {
 		return 0, &session.Error{
 			Code: session.CodeHistoryMismatch, Field: "min_index",
 			Message: "that index belongs to another cluster, or to the time before a restore",
@@ -166,8 +166,8 @@ func (n *Core) parseToken(token session.IndexToken) (uint64, error) {
 }
 
 // ReadMeta describes an answer to a read.
-func (n *Core) ReadMeta(call session.Call, p ReadPoint) session.Meta {
-	m := session.Meta{Index: n.token(p.Index), Age: -1}
+func (c *Core) ReadMeta(call session.Call, p ReadPoint) session.Meta {
+	m := session.Meta{Index: c.token(p.Index), Age: -1}
 	if call.Consistency == session.Local || call.MinIndex != "" {
 		m.Age = p.Age
 	}
@@ -175,6 +175,6 @@ func (n *Core) ReadMeta(call session.Call, p ReadPoint) session.Meta {
 }
 
 // WriteMeta describes an answer to a write.
-func (n *Core) WriteMeta(index uint64) session.Meta {
-	return session.Meta{Index: n.token(index), Age: -1}
+func (c *Core) WriteMeta(index uint64) session.Meta {
+	return session.Meta{Index: c.token(index), Age: -1}
 }

@@ -74,22 +74,22 @@ func newTouches() *touches {
 }
 
 // CountTouch counts one use of a session in the metrics.
-func (n *Core) CountTouch(mode TouchMode) { n.touches.byMode[mode].Inc() }
+func (c *Core) CountTouch(mode TouchMode) { c.touches.byMode[mode].Inc() }
 
 // TouchesInFlight returns the number of unfinished asynchronous touches.
-func (n *Core) TouchesInFlight() int {
-	n.touches.mu.Lock()
-	defer n.touches.mu.Unlock()
-	return len(n.touches.inFlight)
+func (c *Core) TouchesInFlight() int {
+	c.touches.mu.Lock()
+	defer c.touches.mu.Unlock()
+	return len(c.touches.inFlight)
 }
 
 // SubmitTouch submits a touch without waiting. It drops the touch if the session has one in flight, or the node has
 // Config.AsyncTouches: the next use after the touch window is then written synchronously.
-func (n *Core) SubmitTouch(id session.ID, command *fsmpb.Command) {
-	t := n.touches
+func (c *Core) SubmitTouch(id session.ID, command *fsmpb.Command) {
+	t := c.touches
 	t.mu.Lock()
 	_, busy := t.inFlight[id]
-	full := len(t.inFlight) >= n.config.AsyncTouches
+	full := len(t.inFlight) >= c.config.AsyncTouches
 	if !busy && !full {
 		t.inFlight[id] = struct{}{}
 	}
@@ -98,10 +98,10 @@ func (n *Core) SubmitTouch(id session.ID, command *fsmpb.Command) {
 		return
 	}
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), n.config.RequestTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), c.config.RequestTimeout)
 		defer cancel()
 		// A failure needs no care: nothing was promised, and the deadline covers the uses so far.
-		_, _, _ = n.Submit(ctx, command)
+		_, _, _ = c.Submit(ctx, command)
 		t.mu.Lock()
 		delete(t.inFlight, id)
 		t.mu.Unlock()
