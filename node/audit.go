@@ -7,9 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/hydrastore/hydrastore/node/audit"
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -63,35 +62,12 @@ func (n *Node) closeAudit(ctx context.Context) error {
 	return n.audit.Close(ctx)
 }
 
-// auditCollector shows the trail's metrics.
-type auditCollector struct {
-	trail                           *audit.Trail
-	written, lost, failed, inMemory *prometheus.Desc
-}
-
-func newAuditCollector(t *audit.Trail) auditCollector {
-	desc := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc("hydrastore_audit_"+name, help, nil, nil)
-	}
-	return auditCollector{
-		trail:    t,
-		written:  desc("lines_total", "Audit lines written."),
-		lost:     desc("lost_lines_total", "Audit lines lost because too many waited; each loss has a gap line."),
-		failed:   desc("write_failures_total", "Writes of the audit trail that failed and were tried again."),
-		inMemory: desc("waiting_lines", "Audit lines that wait to be written."),
-	}
-}
-
-func (c auditCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.written, c.lost, c.failed, c.inMemory} {
-		out <- d
-	}
-}
-
-func (c auditCollector) Collect(out chan<- prometheus.Metric) {
-	f := c.trail.Metrics()
-	out <- prometheus.MustNewConstMetric(c.written, prometheus.CounterValue, float64(f.Written))
-	out <- prometheus.MustNewConstMetric(c.lost, prometheus.CounterValue, float64(f.Lost))
-	out <- prometheus.MustNewConstMetric(c.failed, prometheus.CounterValue, float64(f.Failed))
-	out <- prometheus.MustNewConstMetric(c.inMemory, prometheus.GaugeValue, float64(f.Waiting))
+func (n *Node) collectAudit(out metric.Scrape) {
+	m := n.audit.Metrics()
+	out.Counter("audit_lines_total", "Audit lines written.", float64(m.Written))
+	out.Counter("audit_lost_lines_total", "Audit lines lost because too many waited; each loss has a gap line.",
+		float64(m.Lost))
+	out.Counter("audit_write_failures_total", "Writes of the audit trail that failed and were tried again.",
+		float64(m.Failed))
+	out.Gauge("audit_queued_lines", "Audit lines that wait to be written.", float64(m.Waiting))
 }

@@ -5,39 +5,18 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 )
 
-// folderCollector shows what the data folder takes, and what is left on its disk. What cannot be found out has no
-// series.
-type folderCollector struct {
-	dir        string
-	size, free *prometheus.Desc
-}
-
-func newFolderCollector(dir string) folderCollector {
-	return folderCollector{
-		dir:  dir,
-		size: prometheus.NewDesc("hydrastore_data_dir_bytes", "Size of the files in the data folder.", nil, nil),
-		free: prometheus.NewDesc(
-			"hydrastore_data_disk_free_bytes", "Space that this node may still use on the data folder's disk.", nil,
-			nil,
-		),
+// collectDataDir reports the size of the data directory and the free space on its disk, where they are known.
+func (n *Node) collectDataDir(out metric.Scrape) {
+	dir := n.config.Cluster.Dir
+	if size, err := folderBytes(dir); err == nil {
+		out.Gauge("data_dir_bytes", "Size of the files in the data folder.", float64(size))
 	}
-}
-
-// Describe implements prometheus.Collector.
-func (c folderCollector) Describe(out chan<- *prometheus.Desc) { out <- c.size; out <- c.free }
-
-// Collect implements prometheus.Collector.
-func (c folderCollector) Collect(out chan<- prometheus.Metric) {
-	if size, err := folderBytes(c.dir); err == nil {
-		out <- prometheus.MustNewConstMetric(c.size, prometheus.GaugeValue, float64(size))
-	}
-	if free, known := cluster.FreeBytes(c.dir); known {
-		out <- prometheus.MustNewConstMetric(c.free, prometheus.GaugeValue, float64(free))
+	if free, known := cluster.FreeBytes(dir); known {
+		out.Gauge("data_disk_free_bytes", "Space that this node may still use on the data folder's disk.", float64(free))
 	}
 }
 

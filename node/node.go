@@ -15,6 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/node/audit"
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/node/raftlog"
 	"github.com/hydrastore/hydrastore/node/sealing"
 	"github.com/hydrastore/hydrastore/node/service"
@@ -75,7 +76,7 @@ func New(c Config) (*Node, error) {
 		Sealing: c.Sealing, Random: c.Random, Timeout: c.RequestTimeout, Logger: n.logger, Fatal: c.Fatal,
 	}, n.fsm, n.log, n.log)
 	forService := c.service(n.NodeID(), hasher, n.logger)
-	if c.Audit.File != "" && c.Audit.File != audit.Stdout {
+	if c.Audit.ToFile() {
 		forService.History = n.history
 	}
 	n.service = service.New(forService, n.fsm, n.log, n.log, n.sealing)
@@ -95,12 +96,12 @@ func (n *Node) registerMetrics() error {
 		return nil
 	}
 	all := append(n.log.Collectors(), n.service.Collectors()...)
-	all = append(all, newFolderCollector(n.config.Cluster.Dir))
+	all = append(all, metric.Func(n.collectDataDir))
 	if n.audit != nil {
-		all = append(all, newAuditCollector(n.audit))
+		all = append(all, metric.Func(n.collectAudit))
 	}
 	if n.webhook != nil {
-		all = append(all, newWebhookCollector(n.webhook))
+		all = append(all, metric.Func(n.collectWebhook))
 	}
 	var errs []error
 	for _, c := range all {

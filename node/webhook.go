@@ -4,8 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/node/webhook"
 )
 
@@ -24,27 +23,11 @@ func (n *Node) openWebhook() {
 	}
 }
 
-// webhookCollector shows the sender's metrics.
-type webhookCollector struct {
-	sender         *webhook.Sender
-	requests, late *prometheus.Desc
-}
-
-func newWebhookCollector(s *webhook.Sender) webhookCollector {
-	return webhookCollector{
-		sender: s,
-		requests: prometheus.NewDesc("hydrastore_webhook_requests_total",
-			"Events sent to the webhook's receiver by this node: delivered, failed (and sent again).", []string{"outcome"}, nil),
-		late: prometheus.NewDesc("hydrastore_webhook_failing_seconds",
-			"For how long the webhook's receiver has not taken the next event; 0 when it does.", nil, nil),
-	}
-}
-
-func (c webhookCollector) Describe(out chan<- *prometheus.Desc) { out <- c.requests; out <- c.late }
-
-func (c webhookCollector) Collect(out chan<- prometheus.Metric) {
-	m := c.sender.Metrics()
-	out <- prometheus.MustNewConstMetric(c.requests, prometheus.CounterValue, float64(m.Delivered), "delivered")
-	out <- prometheus.MustNewConstMetric(c.requests, prometheus.CounterValue, float64(m.Failed), "failed")
-	out <- prometheus.MustNewConstMetric(c.late, prometheus.GaugeValue, m.Failing.Seconds())
+func (n *Node) collectWebhook(out metric.Scrape) {
+	m := n.webhook.Metrics()
+	const requests = "Events sent to the webhook's receiver by this node: delivered, failed (and sent again)."
+	out.Counter("webhook_requests_total", requests, float64(m.Delivered), "outcome", "delivered")
+	out.Counter("webhook_requests_total", requests, float64(m.Failed), "outcome", "failed")
+	out.Gauge("webhook_failing_seconds",
+		"For how long the webhook's receiver has not taken the next event; 0 when it does.", m.Failing.Seconds())
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -62,6 +63,7 @@ type Outbox struct {
 	timer   *time.Timer // a batch waits for company; nil = none does
 	idle    *sync.Cond  // signalled when active falls
 	limits  Limits
+	metrics metric.Set
 	sizes   prometheus.Histogram
 	refused prometheus.Counter
 }
@@ -72,14 +74,9 @@ const patientBelow = 40
 // New makes an outbox. deliver sees one batch through, on a goroutine of its own: it returns when each command is
 // answered, or withdrawn by its caller.
 func New(l Limits, deliver func(*Batch)) *Outbox {
-	o := &Outbox{
-		deliver: deliver, limits: l,
-		sizes: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: "hydrastore", Name: "batch_commands",
-			// 1 to 1,024
-			Help: "Commands in a batch that this node sent to the leader.", Buckets: prometheus.ExponentialBuckets(1, 2, 11)}),
-		refused: prometheus.NewCounter(prometheus.CounterOpts{Namespace: "hydrastore", Name: "writes_rejected_total",
-			Help: "Writes refused because the queue was full."}),
-	}
+	o := &Outbox{deliver: deliver, limits: l}
+	o.sizes = o.metrics.Counts("batch_commands", "Commands in a batch that this node sent to the leader.")
+	o.refused = o.metrics.Counter("writes_rejected_total", "Writes refused because the queue was full.")
 	if l.Patient {
 		o.linger.PatientBelow = patientBelow
 	}
@@ -88,9 +85,7 @@ func New(l Limits, deliver func(*Batch)) *Outbox {
 }
 
 // Collectors are the outbox's metrics.
-func (o *Outbox) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{o.sizes, o.refused}
-}
+func (o *Outbox) Collectors() []prometheus.Collector { return o.metrics }
 
 // Submit sends one command through the log and waits for its result. It returns the index of its entry, too. Errors:
 // CodeOverloaded, CodeNoQuorum, CodeUnavailable and CodeTooLarge (certainly not done), CodeOutcomeUnknown. It notices

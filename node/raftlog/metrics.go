@@ -1,9 +1,16 @@
 package raftlog
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"slices"
+
+	"github.com/hydrastore/hydrastore/node/internal/metric"
+)
 
 // metrics are the log's figures for operators. docs/metrics.md explains each.
 type metrics struct {
+	metric.Set
+
 	entryCommands prometheus.Histogram
 	applySeconds  prometheus.Histogram
 	commitSeconds prometheus.Histogram
@@ -15,64 +22,70 @@ type metrics struct {
 }
 
 func newMetrics() *metrics {
-	histogram := func(name, help string, buckets []float64) prometheus.Histogram {
-		return prometheus.NewHistogram(
-			prometheus.HistogramOpts{Namespace: "hydrastore", Name: name, Help: help, Buckets: buckets},
-		)
-	}
-	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "hydrastore", Name: name, Help: help})
-	}
-	seconds := prometheus.ExponentialBuckets(0.00005, 2, 18) // 50 µs to 6.5 s
-	counts := prometheus.ExponentialBuckets(1, 2, 11)        // 1 to 1,024
-	return &metrics{
-		entryCommands: histogram("entry_commands", "Commands in a log entry that this node proposed as leader.", counts),
-		applySeconds:  histogram("apply_seconds", "Time to apply one log entry.", seconds),
-		commitSeconds: histogram(
-			"commit_seconds",
-			"Time from proposing a log entry to having applied it, at the leader.",
-			seconds,
-		),
-		readsPerRound: histogram("read_index_reads", "Reads that shared one question to the leader or the store.", counts),
-		readRounds:    counter("read_index_rounds_total", "Questions to the leader for a read index."),
-		ticks:         counter("ticks_total", "Log entries that this node wrote to carry time, without a command."),
-		removals:      counter("removals_total", "Log entries written only to remove ended sessions, at the leader."),
-		clockSpread: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "hydrastore", Name: "clock_skew_seconds",
-			Help: "Difference between the voters' wall clocks as the leader last saw it."}),
-	}
+	m := &metrics{}
+	m.entryCommands = m.Counts("entry_commands", "Commands in a log entry that this node proposed as leader.")
+	m.applySeconds = m.Seconds("apply_seconds", "Time to apply one log entry.")
+	m.commitSeconds = m.Seconds("commit_seconds", "Time from proposing a log entry to having applied it, at the leader.")
+	m.readsPerRound = m.Counts("read_index_reads", "Reads that shared one question to the leader or the store.")
+	m.readRounds = m.Counter("read_index_rounds_total", "Questions to the leader for a read index.")
+	m.ticks = m.Counter("ticks_total", "Log entries that this node wrote to carry time, without a command.")
+	m.removals = m.Counter("removals_total", "Log entries written only to remove ended sessions, at the leader.")
+	m.clockSpread = m.Gauge("clock_skew_seconds", "Difference between the voters' wall clocks as the leader last saw it.")
+	return m
 }
 
-// Collectors are the log's metrics, and gauges that read its state when they are asked for.
+// Collectors returns the metrics of the log and of the cluster.
 func (l *Log) Collectors() []prometheus.Collector {
-	m := l.metrics
-	all := append(
-		l.outbox.Collectors(), m.entryCommands, m.applySeconds, m.commitSeconds, m.readsPerRound, m.readRounds,
-		m.ticks, m.removals, m.clockSpread, newClusterCollector(l.cluster),
+	sampled := metric.Set{metric.Func(l.collectRaft), metric.Func(l.collectDisk), metric.Func(l.collectPeers)}
+	return slices.Concat(l.outbox.Collectors(), l.metrics.Set, sampled)
+}
+
+func (l *Log) collectRaft(out metric.Scrape) {
+	out.Gauge("data_age_seconds", "Greatest possible age of this node's data; -1 when unknown.", l.ageSeconds())
+	out.Gauge("raft_term", "Raft's current term.", float64(l.cluster.Term()))
+	out.Gauge("raft_commit_index", "Last index known to be committed.", float64(l.cluster.CommitIndex()))
+	out.Gauge("raft_applied_index", "Last index applied.", float64(l.cluster.AppliedIndex()))
+	out.Gauge("raft_leader", "1 when this node leads.", boolFloat(l.leader.epoch.Load() != 0))
+	out.Gauge("members", "Members of the cluster.", float64(len(l.cluster.Members())))
+	out.Gauge("members_alive", "Members that answer the leader; 1 at a node that hears no leader.",
+		float64(l.alive.count()))
+	out.Gauge("failures_tolerated",
+		"Servers that may still fail while the cluster works; 0 at a node that hears no leader.", float64(l.alive.failures()))
+}
+
+func (l *Log) collectDisk(out metric.Scrape) {
+	disk := l.cluster.Storage() // once per scrape: reading resets the maximum
+	out.Counter("log_writes_total", "Durable writes of the log.", float64(disk.Append.Count))
+	out.Counter("log_write_seconds_total", "Time of durable writes of the log, the flush included.",
+		disk.Append.Sum.Seconds())
+	out.Gauge("log_write_seconds_max", "Longest durable write of the log since the last scrape.",
+		disk.Append.Max.Seconds())
+	out.Counter("log_entries_total", "Entries written to the log.", float64(disk.AppendedEntries))
+	out.Counter("log_bytes_total", "Bytes of the entries written to the log.", float64(disk.AppendedBytes))
+	out.Gauge("snapshot_index", "Index of the newest snapshot; 0 when there is none.", float64(disk.LastSnapshot.Index))
+	out.Gauge("snapshot_bytes", "Size of the newest snapshot.", float64(disk.LastSnapshot.Bytes))
+}
+
+func (l *Log) collectPeers(out metric.Scrape) {
+	const (
+		bytes    = "Bytes on the peer port, Raft's included."
+		calls    = "Calls between nodes: sent by this node, served by it."
+		failures = "Calls of this node that failed: unreachable (certainly not executed) or unknown."
 	)
-	gauge := func(name, help string, value func() float64) {
-		all = append(
-			all,
-			prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "hydrastore", Name: name, Help: help}, value),
-		)
+	peer, gossip := l.cluster.Link(), l.cluster.Gossip()
+	out.Counter("peer_bytes_total", bytes, float64(peer.BytesRead), "direction", "in")
+	out.Counter("peer_bytes_total", bytes, float64(peer.BytesWritten), "direction", "out")
+	out.Counter("peer_calls_total", calls, float64(peer.CallsSent), "side", "sent")
+	out.Counter("peer_calls_total", calls, float64(peer.CallsServed), "side", "served")
+	out.Counter("peer_call_failures_total", failures, float64(peer.CallsUnreachable), "kind", "unreachable")
+	out.Counter("peer_call_failures_total", failures, float64(peer.CallsUnknown), "kind", "unknown")
+	out.Gauge("peer_connections", "Open connections to and from other nodes.", float64(peer.Connections))
+	for state, members := range map[string]int{
+		"alive": gossip.Alive, "suspect": gossip.Suspect, "left": gossip.Left, "dead": gossip.Dead,
+	} {
+		out.Gauge("gossip_members", "Members as this node's gossip sees them.", float64(members), "state", state)
 	}
-	gauge("data_age_seconds", "Greatest possible age of this node's data; -1 when unknown.", l.ageSeconds)
-	gauge("raft_term", "Raft's current term.", func() float64 { return float64(l.cluster.Term()) })
-	gauge(
-		"raft_commit_index",
-		"Last index known to be committed.",
-		func() float64 { return float64(l.cluster.CommitIndex()) },
-	)
-	gauge("raft_applied_index", "Last index applied.", func() float64 { return float64(l.cluster.AppliedIndex()) })
-	gauge("raft_leader", "1 when this node leads.", func() float64 { return boolFloat(l.leader.epoch.Load() != 0) })
-	gauge("members", "Members of the cluster.", func() float64 { return float64(len(l.cluster.Members())) })
-	gauge(
-		"members_alive",
-		"Members that answer the leader; 1 at a node that hears no leader.",
-		func() float64 { return float64(l.alive.count()) },
-	)
-	gauge("failures_tolerated", "Servers that may still fail while the cluster works; 0 at a node that hears no leader.",
-		func() float64 { return float64(l.alive.failures()) })
-	return all
+	out.Gauge("gossip_health", "This node's own slowness in gossip: 0 none, 8 severe.", float64(gossip.Health))
 }
 
 func (l *Log) ageSeconds() float64 {

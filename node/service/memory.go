@@ -6,10 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -60,60 +59,36 @@ func (s *Service) submitMemory(ctx context.Context, self fsm.NodeMemory, departe
 	}
 }
 
-// memoryCollector exports the budget and the usage of applications. All nodes export the same values.
-type memoryCollector struct {
-	fsm                                          *fsm.Machine
-	budget, used, memory, quota, keys, incidents *prometheus.Desc
-}
-
-func newMemoryCollector(m *fsm.Machine) *memoryCollector {
-	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("hydrastore_"+name, help, labels, nil)
-	}
-	return &memoryCollector{
-		fsm:    m,
-		budget: desc("memory_budget_bytes", "The cluster's memory budget, derived from its smallest node; 0 = none yet."),
-		used:   desc("memory_used_bytes", "Accounted bytes of the replicated data, which count against the budget."),
-		memory: desc("application_memory_bytes", "Accounted bytes of an application.", "application"),
-		quota:  desc("application_quota_bytes", "The memory quota in force for an application.", "application"),
-		keys: desc("application_keys", "Keys of an application by class: session, unreadable_session, plain.",
-			"application", "class"),
-		incidents: desc("application_incidents_total",
-			"Incidents of an application in the whole cluster, by kind. `hydrastore app show` lists the details.",
-			"application", "kind"),
-	}
-}
-
-// Describe implements prometheus.Collector.
-func (c *memoryCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.budget, c.used, c.memory, c.quota, c.keys, c.incidents} {
-		out <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (c *memoryCollector) Collect(out chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, value int64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), labels...)
-	}
-	gauge(c.budget, c.fsm.SmallestNode().Budget())
-	gauge(c.used, c.fsm.MemoryBytes())
-	for _, a := range c.fsm.Applications() {
-		gauge(c.memory, a.Usage.MemoryBytes, a.Name)
-		gauge(c.quota, a.Usage.QuotaBytes, a.Name)
-		gauge(c.keys, int64(a.Sessions-a.Usage.UnreadableSessions), a.Name, "session")
-		gauge(c.keys, int64(a.Usage.UnreadableSessions), a.Name, "unreadable_session")
-		gauge(c.keys, int64(a.Usage.PlainKeys), a.Name, "plain")
+// collectMemory reports the budget and the usage of applications. All nodes report the same values.
+func (s *Service) collectMemory(out metric.Scrape) {
+	out.Gauge("memory_budget_bytes", "The cluster's memory budget, derived from its smallest node; 0 = none yet.",
+		float64(s.fsm.SmallestNode().Budget()))
+	out.Gauge("memory_used_bytes", "Accounted bytes of the replicated data, which count against the budget.",
+		float64(s.fsm.MemoryBytes()))
+	for _, a := range s.fsm.Applications() {
+		u := a.Usage
+		out.Gauge("application_memory_bytes", "Accounted bytes of an application.", float64(u.MemoryBytes),
+			"application", a.Name)
+		out.Gauge("application_quota_bytes", "The memory quota in force for an application.", float64(u.QuotaBytes),
+			"application", a.Name)
+		for class, keys := range map[string]int{
+			"session": a.Sessions - u.UnreadableSessions, "unreadable_session": u.UnreadableSessions, "plain": u.PlainKeys,
+		} {
+			out.Gauge("application_keys", "Keys of an application by class: session, unreadable_session, plain.",
+				float64(keys), "application", a.Name, "class", class)
+		}
 		// Every series starts at zero, so that an alert on its increase sees the first incident.
 		counts := map[session.IncidentKind]int64{}
 		for _, kind := range session.IncidentKinds() {
 			counts[kind] = 0
 		}
-		for _, in := range a.Usage.Incidents {
+		for _, in := range u.Incidents {
 			counts[in.Kind] += in.Count
 		}
 		for kind, count := range counts {
-			out <- prometheus.MustNewConstMetric(c.incidents, prometheus.CounterValue, float64(count), a.Name, string(kind))
+			out.Counter("application_incidents_total",
+				"Incidents of an application in the whole cluster, by kind. `hydrastore app show` lists the details.",
+				float64(count), "application", a.Name, "kind", string(kind))
 		}
 	}
 }

@@ -2,14 +2,18 @@ package service
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // metrics are the node's figures for operators. docs/metrics.md explains each.
 type metrics struct {
+	metric.Set
+
 	logins            *prometheus.CounterVec
 	expired           *prometheus.CounterVec
 	passwords         *prometheus.CounterVec
@@ -22,31 +26,21 @@ type metrics struct {
 // newMetrics makes all series of the counters at once. A counter that appears with its first event already stands at 1:
 // an alarm on its growth would miss that event.
 func newMetrics(outside []auth.Authenticator) *metrics {
-	m := &metrics{
-		logins: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "logins_total",
-			Help: "Log-ins at this node by outcome: success, rejected (the caller's fault), failed (the cluster's)."},
-			[]string{"outcome"}),
-		expired: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "sessions_ended_total",
-			Help: "Ended sessions by cause, as in the audit trail. Every node counts those of the whole cluster."},
-			[]string{"cause"}),
-		passwords: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "password_attempts_total",
-			Help: "Passwords tried at this node by outcome: success, invalid, throttled (not looked at), failed (overload or " +
-				"no majority)."}, []string{"outcome"}),
-		addressMismatches: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "hydrastore", Name: "address_mismatches_total",
-			Help: "Session keys presented at another address than that of their log-in, by what their policy says of that: " +
-				"log, strict (refused)."}, []string{"bind_address"}),
-		authenticated: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "hydrastore", Name: "authentications_total",
-			Help: "Passwords judged by each authenticator, by outcome: accepted, rejected, unavailable."},
-			[]string{"authenticator", "outcome"}),
-		refusedKeys: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: "hydrastore", Name: "device_bound_keys_rejected_total",
-			Help: "Keys of device-bound sessions that were presented at this node after their time: somebody may have copied " +
-				"a cookie."}),
-		backupPause: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: "hydrastore", Name: "backup_pause_seconds",
-			Help:    "How long writes waited at this node while the moment of a backup was fixed.",
-			Buckets: prometheus.ExponentialBuckets(0.00005, 2, 18)}),
-	}
+	m := &metrics{}
+	m.logins = m.CounterVec("logins_total",
+		"Log-ins at this node by outcome: success, rejected (the caller's fault), failed (the cluster's).", "outcome")
+	m.expired = m.CounterVec("sessions_ended_total",
+		"Ended sessions by cause, as in the audit trail. Every node counts those of the whole cluster.", "cause")
+	m.passwords = m.CounterVec("password_attempts_total", "Passwords tried at this node by outcome: success, invalid, "+
+		"throttled (not looked at), failed (overload or no majority).", "outcome")
+	m.addressMismatches = m.CounterVec("address_mismatches_total", "Session keys presented at another address than that "+
+		"of their log-in, by what their policy says of that: log, strict (refused).", "bind_address")
+	m.authenticated = m.CounterVec("authentications_total",
+		"Passwords judged by each authenticator, by outcome: accepted, rejected, unavailable.", "authenticator", "outcome")
+	m.refusedKeys = m.Counter("device_bound_keys_rejected_total", "Keys of device-bound sessions that were presented at "+
+		"this node after their time: somebody may have copied a cookie.")
+	m.backupPause = m.Seconds("backup_pause_seconds",
+		"How long writes waited at this node while the moment of a backup was fixed.")
 	begin(m.logins, outcomeMade, outcomeRefused, outcomeFailed)
 	begin(m.passwords, "success", "invalid", "throttled", "failed")
 	begin(m.addressMismatches, string(session.BindLog), string(session.BindStrict))
@@ -108,71 +102,35 @@ func (m *metrics) passwordTried(err error) {
 	m.passwords.WithLabelValues(outcome).Inc()
 }
 
-// Collectors are the service's metrics, and gauges that read its state and the machine's when they are asked for.
+// Collectors returns the metrics of the service and of the state machine.
 func (s *Service) Collectors() []prometheus.Collector {
-	m := s.metrics
-	all := []prometheus.Collector{
-		m.logins, m.expired, m.passwords, m.addressMismatches, m.authenticated, m.refusedKeys, m.backupPause,
-		s.core.Collector(), newMemoryCollector(s.fsm),
-	}
-	gauge := func(name, help string, value func() float64) {
-		all = append(
-			all,
-			prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "hydrastore", Name: name, Help: help}, value),
-		)
-	}
-	gauge(
-		"sessions",
+	sampled := metric.Set{metric.Func(s.collect), metric.Func(s.collectMemory)}
+	return slices.Concat(s.core.Collectors(), s.metrics.Set, sampled)
+}
+
+func (s *Service) collect(out metric.Scrape) {
+	stats := s.fsm.Stats()
+	eventBytes, _ := s.following.buffer.Held()
+	out.Gauge("sessions",
 		"Sessions; those due but not ended yet are among them. Those that another node alone serves are not.",
-		func() float64 { return float64(s.fsm.Stats().Sessions) },
-	)
-	gauge(
-		"session_limit_used",
+		float64(stats.Sessions))
+	out.Gauge("session_limit_used",
 		"Greatest share in use of a limit that refuses log-ins when it is full: the cluster's, or a policy's max_sessions.",
-		s.fsm.LimitUsed,
-	)
-	gauge("users", "User accounts.", func() float64 { return float64(s.fsm.Stats().Users) })
-	gauge(
-		"idempotency_records",
-		"Remembered Idempotency-Keys.",
-		func() float64 { return float64(s.fsm.Stats().IdempotencyRecords) },
-	)
-	gauge(
-		"used_challenges",
+		s.fsm.LimitUsed())
+	out.Gauge("users", "User accounts.", float64(stats.Users))
+	out.Gauge("idempotency_records", "Remembered Idempotency-Keys.", float64(stats.IdempotencyRecords))
+	out.Gauge("used_challenges",
 		"Challenges of log-ins that are remembered as used; at most 100,000, beyond which log-ins by challenge fail.",
-		func() float64 { return float64(s.fsm.Stats().UsedChallenges) },
-	)
-	gauge(
-		"password_attempt_counters",
-		"Counters of the login throttle; at most 100,000.",
-		func() float64 { return float64(s.fsm.Stats().AttemptCounters) },
-	)
-	gauge(
-		"password_attempts_queued",
-		"Password checks that wait for their turn at this node.",
-		func() float64 { return float64(s.checks.Waiting() + s.remote.Waiting()) },
-	)
-	gauge(
-		"attribute_bytes",
-		"Memory of names, user agents, password hashes and attributes.",
-		func() float64 { return float64(s.fsm.Stats().BlobBytes) },
-	)
-	gauge(
-		"local_attribute_bytes",
-		"Memory of attributes under policies that leave them to nodes.",
-		func() float64 { return float64(s.Held().LocalAttributeBytes) },
-	)
-	gauge("event_subscribers", "Open streams of events at this node.", func() float64 {
-		return float64(len(s.following.places))
-	})
-	gauge("event_bytes", "Memory of the newest events, for those who follow them.", func() float64 {
-		held, _ := s.following.buffer.Held()
-		return float64(held)
-	})
-	gauge(
-		"replicated_clock_seconds",
-		"The replicated clock, seconds since the Unix epoch.",
-		func() float64 { return float64(s.fsm.ClockMS()) / 1000 },
-	)
-	return all
+		float64(stats.UsedChallenges))
+	out.Gauge("password_attempt_counters", "Counters of the login throttle; at most 100,000.",
+		float64(stats.AttemptCounters))
+	out.Gauge("password_attempts_queued", "Password checks that wait for their turn at this node.",
+		float64(s.checks.Waiting()+s.remote.Waiting()))
+	out.Gauge("attribute_bytes", "Memory of names, user agents, password hashes and attributes.", float64(stats.BlobBytes))
+	out.Gauge("local_attribute_bytes", "Memory of attributes under policies that leave them to nodes.",
+		float64(s.Held().LocalAttributeBytes))
+	out.Gauge("event_subscribers", "Open streams of events at this node.", float64(len(s.following.places)))
+	out.Gauge("event_bytes", "Memory of the newest events, for those who follow them.", float64(eventBytes))
+	out.Gauge("replicated_clock_seconds", "The replicated clock, seconds since the Unix epoch.",
+		float64(s.fsm.ClockMS())/1000)
 }

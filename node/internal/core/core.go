@@ -38,8 +38,8 @@ func New(c Config, m *fsm.Machine, l Log) *Core {
 	return &Core{config: c, fsm: m, log: l, touches: newTouches()}
 }
 
-// Collector returns the metric hydrastore_touches_total.
-func (c *Core) Collector() prometheus.Collector { return c.touches.total }
+// Collectors returns the metrics of touches.
+func (c *Core) Collectors() []prometheus.Collector { return c.touches.metrics }
 
 // WithTimeout bounds a request by the request timeout, and lets it be judged by when it came.
 func (c *Core) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {

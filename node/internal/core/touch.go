@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -55,20 +56,19 @@ func TouchModeOf(r fsm.Record, nowMS int64, tickle bool) TouchMode {
 
 // touches tracks the asynchronous touches in flight, and counts all touches.
 type touches struct {
-	total  *prometheus.CounterVec
-	byMode [TouchSync + 1]prometheus.Counter // the series of total, cached because nearly every request counts
+	metrics metric.Set
+	byMode  [TouchSync + 1]prometheus.Counter // cached because nearly every request counts
 
 	mu       sync.Mutex
 	inFlight map[session.ID]struct{}
 }
 
 func newTouches() *touches {
-	t := &touches{inFlight: map[session.ID]struct{}{}, total: prometheus.NewCounterVec(prometheus.CounterOpts{
-		Namespace: "hydrastore", Name: "touches_total",
-		Help: "Uses of sessions by what became of them: none (within the window), async, sync.",
-	}, []string{"touch"})}
+	t := &touches{inFlight: map[session.ID]struct{}{}}
+	total := t.metrics.CounterVec("touches_total",
+		"Uses of sessions by what became of them: none (within the window), async, sync.", "touch")
 	for mode, label := range [...]string{TouchNone: "none", TouchAsync: "async", TouchSync: "sync"} {
-		t.byMode[mode] = t.total.WithLabelValues(label)
+		t.byMode[mode] = total.WithLabelValues(label)
 	}
 	return t
 }

@@ -1,0 +1,74 @@
+// Package metric declares the Prometheus metrics of a node. It adds the prefix hydrastore_ to every name.
+// docs/metrics.md lists the metrics.
+package metric
+
+import "github.com/prometheus/client_golang/prometheus"
+
+const prefix = "hydrastore_"
+
+// Set collects the metrics that are declared through it, for registration. The zero value is an empty set.
+type Set []prometheus.Collector
+
+func add[C prometheus.Collector](s *Set, c C) C {
+	*s = append(*s, c)
+	return c
+}
+
+// Counter declares a counter without labels.
+func (s *Set) Counter(name, help string) prometheus.Counter {
+	return add(s, prometheus.NewCounter(prometheus.CounterOpts{Name: prefix + name, Help: help}))
+}
+
+// CounterVec declares a counter with the given label names.
+func (s *Set) CounterVec(name, help string, labels ...string) *prometheus.CounterVec {
+	return add(s, prometheus.NewCounterVec(prometheus.CounterOpts{Name: prefix + name, Help: help}, labels))
+}
+
+// Gauge declares a gauge without labels.
+func (s *Set) Gauge(name, help string) prometheus.Gauge {
+	return add(s, prometheus.NewGauge(prometheus.GaugeOpts{Name: prefix + name, Help: help}))
+}
+
+// Seconds declares a histogram of durations, with buckets from 50 µs to 6.5 s.
+func (s *Set) Seconds(name, help string) prometheus.Histogram {
+	return s.histogram(name, help, prometheus.ExponentialBuckets(0.00005, 2, 18))
+}
+
+// Counts declares a histogram of batch sizes, with buckets from 1 to 1,024.
+func (s *Set) Counts(name, help string) prometheus.Histogram {
+	return s.histogram(name, help, prometheus.ExponentialBuckets(1, 2, 11))
+}
+
+func (s *Set) histogram(name, help string, buckets []float64) prometheus.Histogram {
+	return add(s, prometheus.NewHistogram(prometheus.HistogramOpts{Name: prefix + name, Help: help, Buckets: buckets}))
+}
+
+// Func is a collector that reports current values. It is called once per scrape, possibly concurrently.
+type Func func(Scrape)
+
+// Describe implements prometheus.Collector. It sends nothing, so the set of series may change between scrapes.
+func (Func) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (f Func) Collect(out chan<- prometheus.Metric) { f(out) }
+
+// Scrape receives the samples of a Func. Its methods take labels as alternating names and values.
+type Scrape chan<- prometheus.Metric
+
+// Gauge reports one sample of a gauge.
+func (s Scrape) Gauge(name, help string, value float64, labels ...string) {
+	s.sample(prometheus.GaugeValue, name, help, value, labels)
+}
+
+// Counter reports one sample of a counter.
+func (s Scrape) Counter(name, help string, value float64, labels ...string) {
+	s.sample(prometheus.CounterValue, name, help, value, labels)
+}
+
+func (s Scrape) sample(kind prometheus.ValueType, name, help string, value float64, pairs []string) {
+	labels := prometheus.Labels{}
+	for i := 0; i+1 < len(pairs); i += 2 {
+		labels[pairs[i]] = pairs[i+1]
+	}
+	s <- prometheus.MustNewConstMetric(prometheus.NewDesc(prefix+name, help, nil, labels), kind, value)
+}
