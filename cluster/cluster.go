@@ -294,8 +294,7 @@ func (c *Cluster) Leadership() (Leadership, <-chan struct{}) {
 }
 
 // Leading reports whether this node leads in an established epoch right now, by
-// its own knowledge: another leader may exist already. ConfirmLeadership excludes
-// that.
+// its own knowledge: another leader may exist already. ReadIndex excludes that.
 func (c *Cluster) Leading() (epoch uint64, ok bool) {
 	l, _ := c.leadership.get()
 	if !l.Self || !c.leads(l.Epoch) {
@@ -308,13 +307,6 @@ func (c *Cluster) Leading() (epoch uint64, ok bool) {
 func (c *Cluster) leads(epoch uint64) bool {
 	r := c.raft.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == epoch
-}
-
-// ConfirmLeadership returns nil if at some moment after the call began no leader
-// of a later epoch had been elected. See ReadIndex.
-func (c *Cluster) ConfirmLeadership(ctx context.Context, votes ...Vote) error {
-	_, _, err := c.confirmLeadership(ctx, votes)
-	return err
 }
 
 // ReadIndex returns an index such that a state machine that has applied it shows
@@ -330,10 +322,6 @@ func (c *Cluster) ConfirmLeadership(ctx context.Context, votes ...Vote) error {
 // The error is ErrNotLeader if this node does not lead or has learned of a later
 // term, or the context's.
 func (c *Cluster) ReadIndex(ctx context.Context, votes ...Vote) (index, epoch uint64, err error) {
-	return c.confirmLeadership(ctx, votes)
-}
-
-func (c *Cluster) confirmLeadership(ctx context.Context, votes []Vote) (index, epoch uint64, err error) {
 	if index, epoch, err = c.confirmer.Confirm(ctx, votes); errors.Is(err, readindex.ErrNotLeader) {
 		err = ErrNotLeader
 	}

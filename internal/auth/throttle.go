@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"net/netip"
 	"time"
 
 	"github.com/hydrastore/hydrastore/session"
@@ -78,6 +77,3 @@ const directoryChecks = 64
 func (t Throttle) NewQueues(h *Hasher) (local, remote *FairQueue) {
 	return NewFairQueue(checksPerHash*h.Concurrent(), t.PerNode), NewFairQueue(directoryChecks, t.PerNode)
 }
-
-// NetworkOf is session.Network, under which throttles count.
-func NetworkOf(a netip.Addr) netip.Addr { return session.Network(a) }

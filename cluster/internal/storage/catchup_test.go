@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
@@ -21,7 +22,7 @@ func TestAMemberThatWasAwayCatchesUpThroughOneSnapshot(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		synctest.Test(t, func(t *testing.T) {
-			network := transport.NewNetwork(time.Second)
+			network := transporttest.NewNetwork(time.Second)
 			members := startTrio(t, network, func(t *testing.T) stores { return guarded(t, kind) })
 			defer stopAll(t, network, members)
 			leader := leaderOf(t, members...)
@@ -75,7 +76,7 @@ type member struct {
 	stores stores
 }
 
-func startTrio(t *testing.T, network *transport.Network, open func(*testing.T) stores) []*member {
+func startTrio(t *testing.T, network *transporttest.Network, open func(*testing.T) stores) []*member {
 	t.Helper()
 	var members []*member
 	var servers raft.Configuration
@@ -98,7 +99,7 @@ func startTrio(t *testing.T, network *transport.Network, open func(*testing.T) s
 	return members
 }
 
-func stopAll(t *testing.T, network *transport.Network, members []*member) {
+func stopAll(t *testing.T, network *transporttest.Network, members []*member) {
 	t.Helper()
 	network.Partition([]raft.ServerAddress{"a"}, []raft.ServerAddress{"b"}, []raft.ServerAddress{"c"})
 	for _, m := range members {

@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
-	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 )
 
 // hashicorp/raft#503, #614: nobody takes the place of a leader whose disk hangs. The node has to end itself.
 func TestHungDiskOfTheLeaderCostsOnlyTheLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		var disks []*badDisk
 		fatal := make(chan error, 3)
 		members := startTrio(t, network, func(t *testing.T) stores {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -20,7 +20,7 @@ const awayFor = 40 * time.Second
 func TestAFollowerThatWasAwayGetsTheLogAtOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		var members []*member
 		for _, addr := range []raft.ServerAddress{"a", "b", "c"} {
 			members = append(members, start(t, network.Join(addr), func(c *raft.Config) {
@@ -56,17 +56,17 @@ func TestAFollowerThatWasAwayGetsTheLogAtOnce(t *testing.T) {
 // Raft must be able to end the goroutine that sends to a follower at any time, also while the follower is away.
 func TestNobodyWaitsForAFollowerInVain(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(t *testing.T, n *transport.Network, lead, away, other *member) error{
-		"the leader stops": func(_ *testing.T, _ *transport.Network, lead, _, _ *member) error {
+	for name, end := range map[string]func(t *testing.T, n *transporttest.Network, lead, away, other *member) error{
+		"the leader stops": func(_ *testing.T, _ *transporttest.Network, lead, _, _ *member) error {
 			return lead.Shutdown().Error() // it waits for the goroutine
 		},
-		"the follower is removed": func(_ *testing.T, _ *transport.Network, lead, away, _ *member) error {
+		"the follower is removed": func(_ *testing.T, _ *transporttest.Network, lead, away, _ *member) error {
 			return lead.RemoveServer(raft.ServerID(away.addr), 0, 0).Error()
 		},
-		"leadership is handed over": func(_ *testing.T, _ *transport.Network, lead, _, other *member) error {
+		"leadership is handed over": func(_ *testing.T, _ *transporttest.Network, lead, _, other *member) error {
 			return lead.LeadershipTransferToServer(raft.ServerID(other.addr), other.addr).Error()
 		},
-		"leadership is lost": func(t *testing.T, n *transport.Network, lead, _, _ *member) error {
+		"leadership is lost": func(t *testing.T, n *transporttest.Network, lead, _, _ *member) error {
 			n.Isolate(lead.addr)
 			testutil.Eventually(t, "the leader steps down", func() bool { return lead.State() != raft.Leader })
 			return nil
@@ -75,7 +75,7 @@ func TestNobodyWaitsForAFollowerInVain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				network := transport.NewNetwork(time.Second)
+				network := transporttest.NewNetwork(time.Second)
 				members := trio(t, guarded(network))
 				defer stop(t, members...)
 				lead := leader(t, members...)
@@ -110,7 +110,7 @@ func TestNobodyWaitsForAFollowerInVain(t *testing.T) {
 func TestNoOldSnapshotIsSentToAFollowerThatIsBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		leader, follower := network.Join("leader"), network.Join("follower")
 		leader.WaitForFollowers(func(raft.ServerID, uint64) bool { return true })
 		var received []uint64

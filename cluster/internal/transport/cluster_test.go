@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -124,7 +125,7 @@ func trio(t *testing.T, join func(raft.ServerAddress) raft.Transport) []*member 
 	return members
 }
 
-func guarded(n *transport.Network) func(raft.ServerAddress) raft.Transport {
+func guarded(n *transporttest.Network) func(raft.ServerAddress) raft.Transport {
 	return func(addr raft.ServerAddress) raft.Transport { return n.Join(addr) }
 }
 

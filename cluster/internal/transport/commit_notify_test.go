@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -20,7 +21,7 @@ func TestTellCommitDoesNotWaitForCommitTimeout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				network := transport.NewNetwork(time.Second)
+				network := transporttest.NewNetwork(time.Second)
 				transports := map[raft.ServerAddress]*transport.Transport{}
 				var members []*member
 				for _, addr := range []raft.ServerAddress{"a", "b", "c"} {
@@ -61,7 +62,7 @@ func TestTellCommitDoesNotWaitForCommitTimeout(t *testing.T) {
 func TestTellCommitReachesALateFollower(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		sender := network.Join("leader")
 		follower := followerWithTail(t, network.Join("follower"))
 		defer stop(t, follower)
@@ -85,7 +86,7 @@ func TestTellCommitReachesALateFollower(t *testing.T) {
 func TestTellCommitStaysWithinWhatIsAcknowledged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		sender := network.Join("leader")
 		follower := followerWithTail(t, network.Join("follower"))
 		defer stop(t, follower)

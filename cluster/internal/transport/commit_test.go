@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 )
 
 // A follower of raft v1.7.3 commits its own divergent tail when a message without entries carries a commit index that
@@ -16,16 +16,16 @@ import (
 func TestCommitIndexStaysWithinTheMessage(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		join func(*transport.Network) raft.Transport
+		join func(*transporttest.Network) raft.Transport
 		want string
 	}{
-		"guarded":   {func(n *transport.Network) raft.Transport { return n.Join("leader") }, "common"},
-		"unguarded": {func(n *transport.Network) raft.Transport { return n.JoinUnguarded("leader") }, "divergent"},
+		"guarded":   {func(n *transporttest.Network) raft.Transport { return n.Join("leader") }, "common"},
+		"unguarded": {func(n *transporttest.Network) raft.Transport { return n.JoinUnguarded("leader") }, "divergent"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				network := transport.NewNetwork(time.Second)
+				network := transporttest.NewNetwork(time.Second)
 				sender := c.join(network)
 				follower := followerWithTail(t, network.Join("follower"))
 				defer stop(t, follower)

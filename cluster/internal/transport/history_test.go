@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -39,7 +39,7 @@ func TestRandomHistories(t *testing.T) {
 type history struct {
 	*testing.T
 	*rand.Rand
-	network    *transport.Network
+	network    *transporttest.Network
 	servers    []*server
 	handedOver uint64 // the newest term whose leader was to hand over
 
@@ -52,7 +52,7 @@ type history struct {
 func newHistory(t *testing.T, seed uint64) *history {
 	h := &history{
 		T: t, Rand: rand.New(rand.NewPCG(seed, 0)),
-		network: transport.NewNetwork(500 * time.Millisecond), entries: map[uint64]string{},
+		network: transporttest.NewNetwork(500 * time.Millisecond), entries: map[uint64]string{},
 	}
 	var all raft.Configuration
 	for _, addr := range []raft.ServerAddress{"a", "b", "c", "d", "e"}[:3+2*h.IntN(2)] {

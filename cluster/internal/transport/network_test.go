@@ -10,13 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestPartitionAndHeal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		members := trio(t, guarded(network))
 		defer stop(t, members...)
 		old := leader(t, members...)
@@ -39,7 +40,7 @@ func TestPartitionAndHeal(t *testing.T) {
 func TestNodeComesBackUnderItsAddress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		members := trio(t, guarded(network))
 		first := leader(t, members...)
 		gone := without(members, first)[0]
@@ -77,7 +78,7 @@ func vote(t *testing.T, from, to *transport.Transport) (seen bool, err error) {
 func TestCutsAreOneWay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		a, b := network.Join("a"), network.Join("b")
 		for name, c := range map[string]struct {
 			fault      func()
@@ -97,7 +98,7 @@ func TestCutsAreOneWay(t *testing.T) {
 		} {
 			c.fault()
 			seen, err := vote(t, a, b)
-			if seen != c.seen || errors.Is(err, transport.ErrCut) != c.lost {
+			if seen != c.seen || errors.Is(err, transporttest.ErrCut) != c.lost {
 				t.Errorf("%s: seen %v, error %v", name, seen, err)
 			}
 			network.Heal()
@@ -109,7 +110,7 @@ func TestCutsAreOneWay(t *testing.T) {
 func TestDelay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(10 * time.Second)
+		network := transporttest.NewNetwork(10 * time.Second)
 		a, b := network.Join("a"), network.Join("b")
 		network.Delay("a", "b", 3*time.Second)
 		network.Delay("b", "a", time.Second)

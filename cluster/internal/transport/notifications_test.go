@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -37,7 +38,7 @@ func TestNoReportIsLostWhileTheConsumerStalls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const changes = 40
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		notifications := transport.NewNotifications()
 		defer notifications.Close()
 		observed := start(t, network.Join("a"), func(cfg *raft.Config) { cfg.NotifyCh = notifications.Channel() })

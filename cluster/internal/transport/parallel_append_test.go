@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -24,7 +25,7 @@ func (l slowLog) StoreLogs(logs []*raft.Log) error {
 }
 
 // slowTrio is a cluster of three whose disks take a time that tests set.
-func slowTrio(t *testing.T, network *transport.Network) (members []*member, disk map[*member]*atomic.Int64) {
+func slowTrio(t *testing.T, network *transporttest.Network) (members []*member, disk map[*member]*atomic.Int64) {
 	t.Helper()
 	disk = map[*member]*atomic.Int64{}
 	for _, addr := range []raft.ServerAddress{"a", "b", "c"} {
@@ -50,7 +51,7 @@ func TestFollowersWriteWhileTheLeaderWrites(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				members, disk := slowTrio(t, transport.NewNetwork(5*time.Second))
+				members, disk := slowTrio(t, transporttest.NewNetwork(5*time.Second))
 				defer stop(t, members...)
 				lead := leader(t, members...)
 				if err := lead.Apply([]byte("first"), time.Second).Error(); err != nil {
@@ -83,7 +84,7 @@ func TestChangesOfMembersDoNotGoEarly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const write = 40 * time.Millisecond
-		members, disk := slowTrio(t, transport.NewNetwork(time.Second))
+		members, disk := slowTrio(t, transporttest.NewNetwork(time.Second))
 		defer stop(t, members...)
 		lead := leader(t, members...)
 		time.Sleep(time.Second) // all have what is there
@@ -105,7 +106,7 @@ func TestAnEntryWaitsForNoLaterOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const write = 40 * time.Millisecond
-		members, disk := slowTrio(t, transport.NewNetwork(time.Second))
+		members, disk := slowTrio(t, transporttest.NewNetwork(time.Second))
 		defer stop(t, members...)
 		lead := leader(t, members...)
 		time.Sleep(time.Second) // all have what is there
@@ -130,7 +131,7 @@ func TestAnEntryWaitsForNoLaterOne(t *testing.T) {
 func TestAFollowerGetsWhatItMissedEarly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		members, disk := slowTrio(t, network)
 		defer stop(t, members...)
 		lead := leader(t, members...)
@@ -155,7 +156,7 @@ func TestAFollowerGetsWhatItMissedEarly(t *testing.T) {
 func TestAFollowerThatLostItsLogGetsItAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		join := func(addr raft.ServerAddress) *member {
 			return start(t, network.Join(addr), func(c *raft.Config) { c.MaxAppendEntries = 2 })
 		}
@@ -184,7 +185,7 @@ func TestAFollowerThatLostItsLogGetsItAgain(t *testing.T) {
 func TestARemovedFollowerIsSentNothingEarly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		members, _ := slowTrio(t, transport.NewNetwork(time.Second))
+		members, _ := slowTrio(t, transporttest.NewNetwork(time.Second))
 		defer stop(t, members...)
 		lead := leader(t, members...)
 		removed := without(members, lead)[0]
@@ -210,7 +211,7 @@ func TestARemovedFollowerIsSentNothingEarly(t *testing.T) {
 func TestALeaderThatDiesWhileItWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := transport.NewNetwork(time.Second)
+		network := transporttest.NewNetwork(time.Second)
 		members, disk := slowTrio(t, network)
 		defer stop(t, members...)
 		lead := leader(t, members...)

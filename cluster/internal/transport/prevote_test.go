@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
+	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
@@ -25,7 +26,7 @@ func TestPreVoteStaysOn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				network := transport.NewNetwork(time.Second)
+				network := transporttest.NewNetwork(time.Second)
 				members := trio(t, func(addr raft.ServerAddress) raft.Transport { return c.wrap(network.Join(addr)) })
 				defer stop(t, members...)
 				first := leader(t, members...)

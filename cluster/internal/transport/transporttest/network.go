@@ -1,4 +1,5 @@
-package transport
+// Package transporttest provides an in-memory Raft network in which tests cut, delay and drop messages.
+package transporttest
 
 import (
 	"errors"
@@ -7,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 )
 
 // ErrCut is what a sender gets whose message was lost between two nodes of a Network.
@@ -21,7 +24,7 @@ type Network struct {
 	nodes map[raft.ServerAddress]*raft.InmemTransport
 	cut   map[way]bool
 	delay map[way]time.Duration
-	drop  func(Message) bool
+	drop  func(transport.Message) bool
 }
 
 // way is one direction between two nodes.
@@ -39,8 +42,8 @@ func NewNetwork(timeout time.Duration) *Network {
 
 // Join adds a node, connected to all others. A node that joins again under its address, as after a restart, takes the
 // place of the old one.
-func (n *Network) Join(addr raft.ServerAddress) *Transport {
-	return New(n.JoinUnguarded(addr), n)
+func (n *Network) Join(addr raft.ServerAddress) *transport.Transport {
+	return transport.New(n.JoinUnguarded(addr), n)
 }
 
 // JoinUnguarded adds a node without guards or faults, for tests of what happens without them.
@@ -99,7 +102,7 @@ func (n *Network) Delay(from, to raft.ServerAddress, by time.Duration) {
 }
 
 // Drop loses the requests for which lose is true; nil loses none. lose is called by many goroutines at once.
-func (n *Network) Drop(lose func(Message) bool) {
+func (n *Network) Drop(lose func(transport.Message) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.drop = lose
@@ -114,7 +117,7 @@ func (n *Network) Heal() {
 }
 
 // Request implements Faults.
-func (n *Network) Request(m Message) error {
+func (n *Network) Request(m transport.Message) error {
 	n.mu.RLock()
 	drop := n.drop
 	n.mu.RUnlock()
@@ -125,9 +128,9 @@ func (n *Network) Request(m Message) error {
 }
 
 // Response implements Faults.
-func (n *Network) Response(m Message) error { return n.pass(m, way{m.To, m.From}) }
+func (n *Network) Response(m transport.Message) error { return n.pass(m, way{m.To, m.From}) }
 
-func (n *Network) pass(m Message, w way) error {
+func (n *Network) pass(m transport.Message, w way) error {
 	n.mu.RLock()
 	delay := n.delay[w]
 	n.mu.RUnlock()
