@@ -76,8 +76,8 @@ func logIn(machine *fsm.Machine, users int) error {
 		_, _ = rand.Read(random) // never fails
 		create := &fsmpb.CreateSession{
 			KeyHash: random[:len(session.KeyHash{})], Id: random[len(session.KeyHash{}):],
-			User: fmt.Sprintf("bulk-%x", random[:5]), Vouched: true, Policy: bulk,
-			Authority: &fsmpb.Authority{System: true},
+			User: fmt.Sprintf("bulk-%x", random[:5]), Trusted: true, Policy: bulk,
+			Caller: &fsmpb.Caller{System: true},
 		}
 		commands[i] = &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: create}}
 	}
@@ -94,8 +94,8 @@ func logIn(machine *fsm.Machine, users int) error {
 		return err
 	}
 	for _, r := range applied.Batches[0].Results {
-		if r.GetRefusal() != nil {
-			return fmt.Errorf("a log-in was refused: %v", r.GetRefusal())
+		if r.GetRejection() != nil {
+			return fmt.Errorf("a log-in was refused: %v", r.GetRejection())
 		}
 	}
 	return nil

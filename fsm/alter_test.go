@@ -155,7 +155,7 @@ func TestPreferences(t *testing.T) {
 	}
 	l.must(patchPreferences(many))
 	l.wantCode(prefer(4, "one more", "1"), session.CodeTooLarge)
-	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Authority: system()}))
+	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}))
 	l.must(putUser(account("ann", "$hash", plain)))
 	want("ann", "") // another user of the same name inherits nothing
 }

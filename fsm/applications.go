@@ -122,7 +122,7 @@ func (s *state) updateSpace(r *sessionRec, sign int, update func(*btree.BTreeG[u
 	sp.of.unreadable += sign * int(bit(s.isUnreadable(r)))
 	sp.expiring += sign * int(bit(x.idleMS != 0))
 	sp.of.sessions += sign
-	sp.of.sessionBytes += int64(sign) * sessionSize(s.arena.get(x.value))
+	sp.of.sessionBytes += int64(sign) * sessionSize(s.arena.Get(x.value))
 }
 
 // applicationOf returns the application that a session belongs to, nil when a key opens it.
@@ -157,8 +157,8 @@ func (s *state) storeApplication(a *application) {
 		a.anonymous = btree.NewOrderedG[uint64](accountsDegree)
 	}
 	u := s.mutUser(a.user)
-	s.arena.drop(u.application, s.shared)
-	u.application = s.arena.put(a.encode())
+	s.arena.Drop(u.application, s.shared)
+	u.application = s.arena.Put(a.encode())
 	s.users.applications[a.user] = a
 }
 
@@ -174,7 +174,7 @@ func (a *application) encode() []byte {
 // SettingsToProto returns what an admin chooses of an application.
 func SettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
 	return &fsmpb.ApplicationSettings{
-		Policy: a.Policy, UserField: a.UserField, People: a.People, SessionPatterns: slices.Clone(a.SessionPatterns),
+		Policy: a.Policy, UserField: a.UserField, Realm: a.People, SessionPatterns: slices.Clone(a.SessionPatterns),
 		MaxMemoryBytes: a.MaxMemoryBytes, Eviction: string(a.Eviction), ScriptsDisabled: a.ScriptsDisabled,
 		Framework: a.Framework, Profile: a.Profile,
 	}
@@ -182,7 +182,7 @@ func SettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
 
 func newApplication(name string, m *fsmpb.ApplicationSettings, createdMS int64) *application {
 	return &application{generation: 1, Application: session.Application{
-		Name: name, Policy: m.GetPolicy(), UserField: m.GetUserField(), People: m.GetPeople(),
+		Name: name, Policy: m.GetPolicy(), UserField: m.GetUserField(), People: m.GetRealm(),
 		SessionPatterns: slices.Clone(m.GetSessionPatterns()), MaxMemoryBytes: m.GetMaxMemoryBytes(),
 		Eviction: session.Eviction(m.GetEviction()), ScriptsDisabled: m.GetScriptsDisabled(),
 		Framework: m.GetFramework(), Profile: m.GetProfile(), CreatedAt: time.UnixMilli(createdMS).UTC(),
@@ -235,12 +235,12 @@ const maxApplicationBytes = 1024 + session.MaxProfileBytes + session.MaxPatterns
 
 // restoreApplication makes an account that of an application again; false when no log can have made it.
 func (s *state) restoreApplication(slot uint32, blob []byte) bool {
-	var m fsmpb.MovedApplication
+	var m fsmpb.StoredApplication
 	if m.UnmarshalVT(blob) != nil || !settingsAreValid(m.Settings) {
 		return false
 	}
 	a, ok := s.parseMovedApplication(string(s.userName(slot)), &m)
-	if a.user = slot; !ok || !s.users.recs.at(slot).stored() {
+	if a.user = slot; !ok || !s.users.recs.At(slot).stored() {
 		return false
 	}
 	s.storeApplication(a)

@@ -32,7 +32,7 @@ func newShop(t testing.TB, o fsm.Options) *shop {
 // application is one that is created, and whose key is that of keyOf(key).
 func application(name string, key int) *fsmpb.PutApplication {
 	return &fsmpb.PutApplication{
-		Name: name, Create: true, Salt: make([]byte, 32), Authority: system(),
+		Name: name, Create: true, Salt: make([]byte, 32), Caller: system(),
 		Settings: &fsmpb.ApplicationSettings{Policy: session.DefaultPolicyName},
 		Key:      &fsmpb.CreateSession{KeyHash: bytesOf(keyOf(key)), Id: bytesOf(idOf(key))},
 	}
@@ -87,7 +87,7 @@ func setText(n int, text, user string) *fsmpb.Operation {
 func (a *shop) exec(ops ...*fsmpb.Operation) fsm.Outcome {
 	a.t.Helper()
 	a.ids++
-	c := &fsmpb.Transact{Authority: authority(a.key), Transactions: []*fsmpb.Transaction{transaction(a.ids, ops...)}}
+	c := &fsmpb.Transact{Caller: authority(a.key), Transactions: []*fsmpb.Transaction{transaction(a.ids, ops...)}}
 	return fsm.OutcomeOf(a.must(transact(c)).GetTransact().Outcomes[0])
 }
 
@@ -172,7 +172,7 @@ func TestSessionKey_OfAnotherApplicationIsRejected(t *testing.T) {
 func TestApplication_DisabledGetsNoKey(t *testing.T) {
 	t.Parallel()
 	a, put := newShop(t, fsm.Options{}), application("shop", 1)
-	disable := &fsmpb.PutUser{Name: "shop", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(true), Authority: system()}
+	disable := &fsmpb.PutUser{Name: "shop", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(true), Caller: system()}
 	a.must(putUser(disable))
 	put.Create, put.Salt = false, nil
 	a.wantCode(putApplication(put), session.CodeForbidden)

@@ -34,7 +34,7 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*Applied, error) {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
 	m.begin(index, entry.ClockMs)
-	out := &Applied{Index: index, ClockMS: s.clock, Ended: m.end(int(entry.Ends))}
+	out := &Applied{Index: index, ClockMS: s.clock, Ended: m.end(int(entry.MaxRemovals))}
 	out.Batches = m.applyBatches(term, entry.Batches, commands)
 	out.Events = s.events.take()
 	out.Ended = append(out.Ended, s.endedByCommands...)
@@ -51,14 +51,14 @@ func (m *Machine) locked(f func()) {
 // begin moves index and clock. From here on the entry cannot fail.
 func (m *Machine) begin(index uint64, clock int64) {
 	s := m.state
-	oldest, newest := s.sharing.bounds()
+	oldest, newest := s.sharing.Bounds()
 	m.locked(func() {
 		s.shared = newest
 		s.index = index
 		s.clock = max(s.clock, clock)
 		s.activity.advance(s.clock, s.sessions.n)
-		s.arena.setSnapshots(oldest, newest)
-		s.arena.reclaim(oldest)
+		s.arena.SetSnapshots(oldest, newest)
+		s.arena.Reclaim(oldest)
 		s.staging.expire(s.clock)
 		s.forgetOutdated()
 		s.forgetDryAttempts(&s.attempts)
@@ -179,7 +179,7 @@ func (s *state) apply(c *fsmpb.Command, r *fsmpb.Result) {
 		return
 	}
 	s.dispatch(c, r)
-	if r.Refusal == nil {
+	if r.Rejection == nil {
 		s.useOfAuthority()
 	}
 }
@@ -217,18 +217,18 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 		s.deletePolicy(k.DeletePolicy, r)
 	case *fsmpb.Command_TakeAttempt:
 		s.takeAttempt(k.TakeAttempt, r)
-	case *fsmpb.Command_GiveBackAttempt:
-		s.giveBackAttempt(k.GiveBackAttempt, r)
-	case *fsmpb.Command_ForgetAttempts:
-		s.forgetAttemptsOf(k.ForgetAttempts, r)
+	case *fsmpb.Command_RefundAttempt:
+		s.giveBackAttempt(k.RefundAttempt, r)
+	case *fsmpb.Command_ResetAttempts:
+		s.forgetAttemptsOf(k.ResetAttempts, r)
 	case *fsmpb.Command_PutSealKey:
 		s.putSealKey(k.PutSealKey, r)
 	case *fsmpb.Command_HoldSealKeys:
 		s.holdSealKeys(k.HoldSealKeys, r)
-	case *fsmpb.Command_AskSealKeys:
-		s.askSealKeys(k.AskSealKeys, r)
-	case *fsmpb.Command_AnswerSealKeys:
-		s.answerSealKeys(k.AnswerSealKeys)
+	case *fsmpb.Command_QuerySealKeys:
+		s.askSealKeys(k.QuerySealKeys, r)
+	case *fsmpb.Command_ReplySealKeys:
+		s.answerSealKeys(k.ReplySealKeys)
 	case *fsmpb.Command_ReplaceSealed:
 		s.replaceSealed(k.ReplaceSealed, r)
 	case *fsmpb.Command_PutLimits:
@@ -271,8 +271,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 		s.importKeys(k.ImportKeys, r)
 	case *fsmpb.Command_DelegateSession:
 		s.delegateSession(k.DelegateSession, r)
-	case *fsmpb.Command_EndIdentity:
-		s.endIdentity(k.EndIdentity, r)
+	case *fsmpb.Command_RevokeIdentity:
+		s.endIdentity(k.RevokeIdentity, r)
 	case *fsmpb.Command_BindDevice:
 		s.bindDevice(k.BindDevice, r)
 	case *fsmpb.Command_RotateByDevice:

@@ -23,11 +23,11 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) {
 			return
 		}
 	}
-	shown, ok := s.presented(c, c.Authority, r)
+	shown, ok := s.presented(c, c.Caller, r)
 	if !ok {
 		return
 	}
-	rec := s.sessions.recs.at(shown.slot)
+	rec := s.sessions.recs.At(shown.slot)
 	switch {
 	case c.IdleMs == nil:
 	case rec.permanent():
@@ -37,7 +37,7 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) {
 		refuse(r, session.ErrIdleForbidden())
 		return
 	}
-	old := s.arena.get(rec.attributes)
+	old := s.arena.Get(rec.attributes)
 	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
 		refuse(r, about("attributes", err))

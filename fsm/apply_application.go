@@ -14,7 +14,7 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 		refuse(r, err)
 		return
 	}
-	by, err := s.judge(c.Authority, 0)
+	by, err := s.judge(c.Caller, 0)
 	if err == nil && !by.isAdmin() {
 		err = errRole()
 	}
@@ -31,7 +31,7 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 		refuse(r, errLimit("applications"))
 	case !c.Create && old == nil:
 		refuse(r, session.ErrNoSuchApplication())
-	case c.Key != nil && old != nil && s.users.recs.at(slot).disabled():
+	case c.Key != nil && old != nil && s.users.recs.At(slot).disabled():
 		refuse(r, session.ErrUserDisabled())
 	case c.Key != nil && s.isTaken(c.Key):
 		refuse(r, errChanged("key_hash"))
@@ -88,7 +88,7 @@ func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fs
 	a.user = s.addUser(c.Name)
 	roles := uint8(roleService)
 	s.changeUser(a.user, userChange{roles: &roles}, nil)
-	version := s.users.recs.at(a.user).version
+	version := s.users.recs.At(a.user).version
 	s.storeApplication(a)
 	setVersion(r, version)
 	s.reportUser(nil, s.account(a.user), version)
@@ -133,7 +133,7 @@ func (s *state) makeApplicationKey(a *application, key *fsmpb.CreateSession) {
 }
 
 func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) {
-	by, err := s.judge(c.Authority, 0)
+	by, err := s.judge(c.Caller, 0)
 	if err == nil && !by.isAdmin() {
 		err = errRole()
 	}

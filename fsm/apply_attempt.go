@@ -129,10 +129,10 @@ func (s *state) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
 		taken.AddressRun = s.countAttempt(keys.address, perAddress)
 	}
 	if perUser.shareMS != 0 && keys.bySite {
-		taken.SiteUserRun = s.countAttempt(keys.siteUser, perUser.siteLimit())
+		taken.SubnetUserRun = s.countAttempt(keys.siteUser, perUser.siteLimit())
 	}
 	if perAddress.shareMS != 0 && keys.bySite {
-		taken.SiteRun = s.countAttempt(keys.site, perAddress.siteLimit())
+		taken.SubnetRun = s.countAttempt(keys.site, perAddress.siteLimit())
 	}
 	s.activity.tried()
 	r.Payload = &fsmpb.Result_Attempt{Attempt: taken}
@@ -155,27 +155,27 @@ func (s *state) attemptsWait(k attemptKeys, perUser, perAddress attemptLimit, cl
 	return ms, "user"
 }
 
-func (s *state) giveBackAttempt(c *fsmpb.GiveBackAttempt, r *fsmpb.Result) {
+func (s *state) giveBackAttempt(c *fsmpb.RefundAttempt, r *fsmpb.Result) {
 	if c.Attempt == nil || !s.validAttempt(c.Attempt) {
 		refuse(r, errMalformed())
 		return
 	}
 	s.uncount(c.Attempt)
-	if c.Right {
+	if c.Correct {
 		s.rememberNetwork(c.Attempt.Address)
 		s.rememberUserOf(c.Attempt)
 	}
 }
 
 // forgetAttemptsOf applies a ForgetAttempts.
-func (s *state) forgetAttemptsOf(c *fsmpb.ForgetAttempts, r *fsmpb.Result) {
+func (s *state) forgetAttemptsOf(c *fsmpb.ResetAttempts, r *fsmpb.Result) {
 	byUser := c.User != ""
 	if byUser == (len(c.Address) != 0) || byUser && !validUserName(c.User) || !validAddress(c.Address) ||
 		c.UserHash >= attemptByUser || !byUser && c.UserHash != 0 {
 		refuse(r, errMalformed())
 		return
 	}
-	if _, err := s.judge(c.Authority, 0); err != nil {
+	if _, err := s.judge(c.Caller, 0); err != nil {
 		refuse(r, err)
 		return
 	}
@@ -216,7 +216,7 @@ func (s *state) validAttempt(a *fsmpb.Attempt) bool {
 			(run != 0) == (ms != 0) &&
 			(siteRun == 0 || run != 0 && known)
 	}
-	return ok && share(a.UserRun, a.SiteUserRun, a.UserShareMs) && share(a.AddressRun, a.SiteRun, a.AddressShareMs)
+	return ok && share(a.UserRun, a.SubnetUserRun, a.UserShareMs) && share(a.AddressRun, a.SubnetRun, a.AddressShareMs)
 }
 
 // uncount takes a valid attempt out of its counters.
@@ -228,8 +228,8 @@ func (s *state) uncount(a *fsmpb.Attempt) {
 	keys, _ := newAttemptKeys(a.Address, a.UserHash)
 	s.uncountAttempt(keys.user, a.UserRun, a.UserShareMs)
 	s.uncountAttempt(keys.address, a.AddressRun, a.AddressShareMs)
-	s.uncountAttempt(keys.siteUser, a.SiteUserRun, siteShare(a.UserShareMs))
-	s.uncountAttempt(keys.site, a.SiteRun, siteShare(a.AddressShareMs))
+	s.uncountAttempt(keys.siteUser, a.SubnetUserRun, siteShare(a.UserShareMs))
+	s.uncountAttempt(keys.site, a.SubnetRun, siteShare(a.AddressShareMs))
 }
 
 // AttemptWait tells how long an attempt would have to wait at the given replicated time, as far as this node knows: 0 =

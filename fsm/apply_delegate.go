@@ -23,7 +23,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 		refuse(r, errLimit("user_agent"))
 		return
 	}
-	shown, ok := s.presented(c, c.Authority, r)
+	shown, ok := s.presented(c, c.Caller, r)
 	if !ok {
 		return
 	}
@@ -35,7 +35,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 		refuse(r, errChanged("key_hash"))
 		return
 	}
-	if c.Authority == nil {
+	if c.Caller == nil {
 		s.actsBySession(shown.slot, c.Address)
 	}
 	slot := s.beginProgram(c, shown.slot, key, id)
@@ -45,7 +45,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 
 // mayDelegate judges whether a session may have one more program.
 func (s *state) mayDelegate(c *fsmpb.DelegateSession, parent uint32) *session.Error {
-	rec := s.sessions.recs.at(parent)
+	rec := s.sessions.recs.At(parent)
 	switch {
 	case rec.ofProgram():
 		return session.ErrProgramDelegates()
@@ -70,14 +70,14 @@ func (s *state) mayDelegate(c *fsmpb.DelegateSession, parent uint32) *session.Er
 
 // beginProgram records a program's session. Everything has been judged.
 func (s *state) beginProgram(c *fsmpb.DelegateSession, parent uint32, key session.KeyHash, id session.ID) uint32 {
-	of := *s.sessions.recs.at(parent)
+	of := *s.sessions.recs.At(parent)
 	u := s.mutUser(of.user)
 	u.lastNumber++
 	p := s.policies.byIndex[of.policy]
 	rec := sessionRec{
 		key: key, id: id, seq: s.sessions.lastSeq + 1, number: u.lastNumber, lastUseMS: s.clock,
 		createdMS: p.creationTime(s.clock), attributesVersion: s.index, user: of.user, policy: of.policy,
-		roles: s.rolesOf(&of), methods: methodDelegation, agent: s.arena.put([]byte(c.UserAgent)),
+		roles: s.rolesOf(&of), methods: methodDelegation, agent: s.arena.Put([]byte(c.UserAgent)),
 		flags: sessionRelated | of.flags&(sessionPermanent|sessionBound|sessionOwned),
 	}
 	copy(rec.address[:], c.Address)
@@ -89,7 +89,7 @@ func (s *state) beginProgram(c *fsmpb.DelegateSession, parent uint32, key sessio
 		}
 	}
 	related := relations{parent: of.id, label: c.Label}
-	x.related = s.arena.put(related.encode())
+	x.related = s.arena.Put(related.encode())
 	s.setExtras(&rec, x)
 	slot := s.placeSession(rec)
 	s.activity.now().logins++

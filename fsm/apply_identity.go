@@ -10,21 +10,21 @@ const MaxIdentityEnds = 512
 
 // endIdentity ends sessions of somebody whom an identity provider has logged out. The token that says so is used up by
 // the command that ends the last of them: where the node is lost before, the provider may send it again.
-func (s *state) endIdentity(c *fsmpb.EndIdentity, r *fsmpb.Result) {
+func (s *state) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 	subject, isSubject := identityHash(c.SubjectHash)
 	sid, isSID := identityHash(c.SidHash)
 	token, isToken := identityHash(c.TokenHash)
-	if !isSubject || !isSID || !isToken || len(c.Persons) > session.MaxIdentityPeople ||
-		(token == session.IdentityHash{}) != (c.TokenEndMs == 0) || subject == sid && len(c.Persons) == 0 {
+	if !isSubject || !isSID || !isToken || len(c.RealmUsers) > session.MaxIdentityPeople ||
+		(token == session.IdentityHash{}) != (c.TokenExpiryMs == 0) || subject == sid && len(c.RealmUsers) == 0 {
 		refuse(r, errMalformed())
 		return
 	}
-	by, err := s.judge(c.Authority, 0)
+	by, err := s.judge(c.Caller, 0)
 	if err == nil && !by.mayActForOthers() {
 		err = errRole()
 	}
-	if err == nil && c.TokenEndMs != 0 {
-		err = s.mayLogOut(token, c.TokenEndMs)
+	if err == nil && c.TokenExpiryMs != 0 {
+		err = s.mayLogOut(token, c.TokenExpiryMs)
 	}
 	if err != nil {
 		refuse(r, err)
@@ -35,11 +35,11 @@ func (s *state) endIdentity(c *fsmpb.EndIdentity, r *fsmpb.Result) {
 		hash = sid
 	}
 	count, more := s.endIdentified(hash)
-	for _, name := range c.Persons {
+	for _, name := range c.RealmUsers {
 		count += s.endPerson(name)
 	}
-	if c.TokenEndMs != 0 && !more {
-		s.sessions.logouts.put(s, timedName{name: tokenName(token), endMS: c.TokenEndMs})
+	if c.TokenExpiryMs != 0 && !more {
+		s.sessions.logouts.put(s, timedName{name: tokenName(token), endMS: c.TokenExpiryMs})
 	}
 	setCount(r, count)
 	r.More = more
@@ -70,7 +70,7 @@ func (s *state) mayLogOut(token session.IdentityHash, endMS int64) *session.Erro
 		return errInvalid("token")
 	case logouts.find(s, tokenName(token)) != 0:
 		return session.ErrLogoutRepeated()
-	case logouts.byName.n >= session.MaxLogoutTokens:
+	case logouts.byName.Len >= session.MaxLogoutTokens:
 		return errLimit("tokens")
 	}
 	return nil

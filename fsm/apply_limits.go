@@ -6,7 +6,7 @@ import (
 )
 
 func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) {
-	if _, err := s.judge(c.Authority, 0); err != nil {
+	if _, err := s.judge(c.Caller, 0); err != nil {
 		refuse(r, err)
 		return
 	}

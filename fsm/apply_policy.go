@@ -9,7 +9,7 @@ import (
 )
 
 func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) {
-	if _, err := s.judge(c.Authority, 0); err != nil {
+	if _, err := s.judge(c.Caller, 0); err != nil {
 		refuse(r, err)
 		return
 	}
@@ -170,7 +170,7 @@ func invalidField(err error) string {
 }
 
 func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) {
-	if _, err := s.judge(c.Authority, 0); err != nil {
+	if _, err := s.judge(c.Caller, 0); err != nil {
 		refuse(r, err)
 		return
 	}

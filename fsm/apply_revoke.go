@@ -22,11 +22,11 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 	}
 	slot, owner := s.serves(s.origin, id), uint32(0)
 	if slot != 0 {
-		owner = s.sessions.recs.at(slot).user
+		owner = s.sessions.recs.At(slot).user
 	}
-	_, err := s.judge(c.Authority, owner)
+	_, err := s.judge(c.Caller, owner)
 	switch {
-	case isForbidden(err) && c.Authority.OrOwner, err == nil && owner == 0:
+	case isForbidden(err) && c.Caller.OrOwner, err == nil && owner == 0:
 		// For others than its user the session does not exist.
 		refuse(r, session.ErrNoSuchSession())
 	case err != nil:
@@ -44,8 +44,8 @@ func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 		refuse(r, errMalformed())
 		return
 	}
-	if c.Authority != nil {
-		if _, err := s.judge(c.Authority, 0); err != nil {
+	if c.Caller != nil {
+		if _, err := s.judge(c.Caller, 0); err != nil {
 			refuse(r, err)
 			return
 		}
@@ -55,7 +55,7 @@ func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 		setCount(r, 0)
 		return
 	}
-	if c.Authority == nil {
+	if c.Caller == nil {
 		s.actsBySession(slot, c.Address)
 	}
 	s.removeSession(slot, CauseLogout)
@@ -73,10 +73,10 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
 			return
 		}
 	}
-	by, err := s.judge(c.Authority, 0)
-	ownOnly := isForbidden(err) && c.Authority.OrOwner
+	by, err := s.judge(c.Caller, 0)
+	ownOnly := isForbidden(err) && c.Caller.OrOwner
 	if ownOnly {
-		by, err = s.judgeOwner(c.Authority)
+		by, err = s.judgeOwner(c.Caller)
 	}
 	if err != nil {
 		refuse(r, err)
@@ -86,7 +86,7 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
 	for _, b := range c.Ids {
 		id, _ := sessionID(b)
 		slot := s.serves(s.origin, id)
-		if slot == 0 || ownOnly && s.sessions.recs.at(slot).user != by.user {
+		if slot == 0 || ownOnly && s.sessions.recs.At(slot).user != by.user {
 			continue
 		}
 		before := s.sessions.n
@@ -97,8 +97,8 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
 }
 
 // judgeOwner judges an authority that acts on what belongs to its own user only.
-func (s *state) judgeOwner(a *fsmpb.Authority) (caller, *session.Error) {
-	return s.judge(&fsmpb.Authority{KeyHash: a.KeyHash, Verified: a.Verified, Address: a.Address}, 0)
+func (s *state) judgeOwner(a *fsmpb.Caller) (caller, *session.Error) {
+	return s.judge(&fsmpb.Caller{KeyHash: a.KeyHash, Verified: a.Verified, Address: a.Address}, 0)
 }
 
 func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) {
@@ -107,7 +107,7 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 		return
 	}
 	user := s.findUser(c.User)
-	if _, err := s.judge(c.Authority, user); err != nil {
+	if _, err := s.judge(c.Caller, user); err != nil {
 		refuse(r, err)
 		return
 	}
@@ -139,8 +139,8 @@ func (s *state) exempt(user uint32, b []byte) uint64 {
 		return 0
 	}
 	slot := s.serves(s.origin, id)
-	if slot == 0 || s.sessions.recs.at(slot).user != user {
+	if slot == 0 || s.sessions.recs.At(slot).user != user {
 		return 0
 	}
-	return s.sessions.recs.at(slot).seq
+	return s.sessions.recs.At(slot).seq
 }

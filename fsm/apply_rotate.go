@@ -20,7 +20,7 @@ func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) {
 		refuse(r, errMalformed())
 		return
 	}
-	shown, ok := s.presented(c, c.Authority, r)
+	shown, ok := s.presented(c, c.Caller, r)
 	if !ok {
 		return
 	}
@@ -29,7 +29,7 @@ func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) {
 		refuse(r, err)
 		return
 	}
-	if c.Authority == nil {
+	if c.Caller == nil {
 		s.actsBySession(slot, c.Address)
 	}
 	if shown.state == keyCurrent {
@@ -53,15 +53,15 @@ func (rot *rotation) parse(c *fsmpb.RotateSession) bool {
 	}
 	switch a := c.Reauthentication; {
 	case a == nil:
-	case !a.Outside && a.Roles != nil:
+	case !a.External && a.Roles != nil:
 		return false
-	case !a.Vouched:
-		rot.methods = methodVerified(a.Outside)
-		if a.Outside {
+	case !a.Trusted:
+		rot.methods = methodVerified(a.External)
+		if a.External {
 			rot.outside, ok = outsideRoles(a.Roles)
 			return ok
 		}
-	case c.Authority == nil || a.UserVersion != 0 || a.Outside:
+	case c.Caller == nil || a.UserVersion != 0 || a.External:
 		return false
 	default:
 		rot.methods = methodService
@@ -71,7 +71,7 @@ func (rot *rotation) parse(c *fsmpb.RotateSession) bool {
 
 // mayRotate judges what else can stand against a rotation of a living session.
 func (s *state) mayRotate(c *fsmpb.RotateSession, rot *rotation, shown presentation) *session.Error {
-	if rot.methods == 0 && s.sessions.recs.at(shown.slot).ofDevice() {
+	if rot.methods == 0 && s.sessions.recs.At(shown.slot).ofDevice() {
 		return session.ErrDeviceProof()
 	}
 	if shown.state == keyInGrace {
@@ -99,16 +99,16 @@ func (s *state) mayReauthenticate(a *fsmpb.Reauthentication, shown presentation)
 	if a == nil {
 		return nil
 	}
-	user := s.sessions.recs.at(shown.slot).user
+	user := s.sessions.recs.At(shown.slot).user
 	switch {
-	case s.sessions.recs.at(shown.slot).ofProgram():
+	case s.sessions.recs.At(shown.slot).ofProgram():
 		return session.ErrProgramProves()
-	case !a.Vouched:
-		_, err := s.admitVerified(user, a.UserVersion, a.Outside)
+	case !a.Trusted:
+		_, err := s.admitVerified(user, a.UserVersion, a.External)
 		return err
 	case !shown.by.mayActForOthers():
 		return errRole()
-	case s.users.recs.at(user).roles&(roleService|roleAdmin) != 0:
+	case s.users.recs.At(user).roles&(roleService|roleAdmin) != 0:
 		return session.ErrVouchForPowerful()
 	}
 	return nil
@@ -117,7 +117,7 @@ func (s *state) mayReauthenticate(a *fsmpb.Reauthentication, shown presentation)
 // graceAfter is how many milliseconds the present key works on after a rotation. None when the session is worth more
 // afterwards: whoever got hold of the key before must not share in that.
 func (s *state) graceAfter(slot uint32, rot *rotation) int64 {
-	rec := s.sessions.recs.at(slot)
+	rec := s.sessions.recs.At(slot)
 	if rot.methods != 0 || s.gains(rec) {
 		return 0
 	}
@@ -132,12 +132,12 @@ func (s *state) rotate(slot uint32, rot *rotation) {
 	grace := s.graceAfter(slot, rot)
 	p := s.keyHistoryOf(slot)
 	p.capGraces(s.clock+grace, s.clock) // a key leads to its successor, so it must not outlast that one
-	old := retiredKey{hash: s.sessions.recs.at(slot).key}
+	old := retiredKey{hash: s.sessions.recs.At(slot).key}
 	if grace > 0 {
 		old.graceMS, old.sealed = s.clock+grace, rot.sealed
 	}
 	if len(p.retired) == session.MaxRetiredKeys {
-		s.sessions.byRetired.remove(s.hasher.random(p.retired[0].hash[:]), slot)
+		s.sessions.byRetired.Remove(s.hasher.Random(p.retired[0].hash[:]), slot)
 		p.retired = p.retired[1:]
 	}
 	p.retired = append(p.retired, old)
@@ -146,7 +146,7 @@ func (s *state) rotate(slot uint32, rot *rotation) {
 	}
 	s.rekey(slot, rot.successor)
 	s.setKeyHistory(slot, &p)
-	s.sessions.byRetired.insert(s.hasher.random(old.hash[:]), slot)
+	s.sessions.byRetired.Insert(s.hasher.Random(old.hash[:]), slot)
 	rec := s.mutSession(slot)
 	rec.methods |= rot.methods
 	if rec.roles = s.rolesDue(rec); rot.outside != 0 && !s.hasAccount(rec.user) {
@@ -159,7 +159,7 @@ func (s *state) rotate(slot uint32, rot *rotation) {
 func (s *state) successors(slot uint32, key session.KeyHash) (out []*fsmpb.Successor) {
 	p := s.keyHistoryOf(slot)
 	for i := p.find(key); i < len(p.retired); i++ {
-		next := s.sessions.recs.at(slot).key
+		next := s.sessions.recs.At(slot).key
 		if i+1 < len(p.retired) {
 			next = p.retired[i+1].hash
 		}

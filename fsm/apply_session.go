@@ -76,7 +76,7 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		return
 	}
 	if l.idem != nil && s.repeat(&l, c.Address, r) {
-		if r.Refusal == nil {
+		if r.Rejection == nil {
 			s.passwordWasRight(c)
 		}
 		return
@@ -118,14 +118,14 @@ func (l *login) parse(c *fsmpb.CreateSession) bool {
 		keyFormat(c.KeyFormat) == "" {
 		return false
 	}
-	if c.Vouched && (c.Authority == nil || c.UserVersion != 0 || c.Outside != nil) || c.WritesLocal && !c.AttributesLocal {
+	if c.Trusted && (c.Caller == nil || c.UserVersion != 0 || c.External != nil) || c.WritesLocal && !c.AttributesLocal {
 		return false
 	}
-	if c.Outside.GetGrantsPolicy() && c.Policy == "" {
+	if c.External.GetGrantsPolicy() && c.Policy == "" {
 		return false
 	}
 	var known bool
-	if l.outside, known = outsideRoles(c.Outside.GetRoles()); !known {
+	if l.outside, known = outsideRoles(c.External.GetRoles()); !known {
 		return false
 	}
 	if len(c.Replaces) > 0 {
@@ -134,7 +134,7 @@ func (l *login) parse(c *fsmpb.CreateSession) bool {
 			return false
 		}
 	}
-	if n := len(c.CarriesDigest); n != 0 && n != sha256.Size || !validExcept(c.Ends) {
+	if n := len(c.CarriedDigest); n != 0 && n != sha256.Size || !validExcept(c.RevokeId) {
 		return false
 	}
 	if !l.parseRelations(c) {
@@ -172,9 +172,9 @@ func (l *login) parseRelations(c *fsmpb.CreateSession) (ok bool) {
 // admit judges whether the user may be logged in: by the one who vouches, or by the password that was verified.
 func (s *state) admit(c *fsmpb.CreateSession, l *login) (caller, *session.Error) {
 	var by caller
-	if c.Authority != nil {
+	if c.Caller != nil {
 		var err *session.Error
-		if by, err = s.judge(c.Authority, 0); err == nil && !by.mayActForOthers() {
+		if by, err = s.judge(c.Caller, 0); err == nil && !by.mayActForOthers() {
 			err = errRole()
 		}
 		if err != nil {
@@ -183,19 +183,19 @@ func (s *state) admit(c *fsmpb.CreateSession, l *login) (caller, *session.Error)
 		l.writer = true
 	}
 	l.user = s.findUser(c.User)
-	if !c.Vouched {
-		by, err := s.admitVerified(l.user, c.UserVersion, c.Outside != nil)
+	if !c.Trusted {
+		by, err := s.admitVerified(l.user, c.UserVersion, c.External != nil)
 		if err == nil && !s.hasAccount(l.user) {
 			by.roles = l.outside
 		}
-		l.roles, l.method, l.writer = by.roles, methodVerified(c.Outside != nil), l.writer || by.mayActForOthers()
+		l.roles, l.method, l.writer = by.roles, methodVerified(c.External != nil), l.writer || by.mayActForOthers()
 		return by, err
 	}
 	l.roles, l.method = roleUser, methodService
 	if l.user == 0 {
 		return by, nil
 	}
-	switch u := s.users.recs.at(l.user); {
+	switch u := s.users.recs.At(l.user); {
 	case u.disabled():
 		return by, session.ErrUserDisabled()
 	case u.roles&(roleService|roleAdmin) != 0:
@@ -210,7 +210,7 @@ func (s *state) admitVerified(slot uint32, verified uint64, outside bool) (calle
 	by := caller{user: slot, roles: roleUser}
 	version := uint64(0)
 	if s.hasAccount(slot) {
-		u := s.users.recs.at(slot)
+		u := s.users.recs.At(slot)
 		if u.disabled() || outside && u.password != 0 {
 			return caller{}, session.ErrUserChanged()
 		}
@@ -226,7 +226,7 @@ func (s *state) admitVerified(slot uint32, verified uint64, outside bool) (calle
 func (s *state) choosePolicy(c *fsmpb.CreateSession, by caller, l *login) *session.Error {
 	var own []byte
 	if l.user != 0 {
-		own = s.arena.get(s.users.recs.at(l.user).policies)
+		own = s.arena.Get(s.users.recs.At(l.user).policies)
 	}
 	name := c.Policy
 	if name == "" {
@@ -241,7 +241,7 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, by caller, l *login) *sessi
 		return session.ErrLoginPolicyUnknown()
 	}
 	l.policy = index
-	allowed := by.mayActForOthers() || c.Outside.GetGrantsPolicy() || len(own) == 0 && session.IsOpenPolicy(name)
+	allowed := by.mayActForOthers() || c.External.GetGrantsPolicy() || len(own) == 0 && session.IsOpenPolicy(name)
 	for _, i := range own {
 		allowed = allowed || i == index
 	}
@@ -292,12 +292,12 @@ func (c caller) mayHaveIdle(own time.Duration, p *session.Policy) bool {
 // to be made: the request is new, or its session has ended.
 func (s *state) repeat(l *login, address []byte, r *fsmpb.Result) bool {
 	at := s.findScope(l.idem.scope)
-	if at == 0 || s.idem.recs.at(at).outdated(s.clock) {
+	if at == 0 || s.idem.recs.At(at).outdated(s.clock) {
 		return false
 	}
-	rec := s.idem.recs.at(at)
-	slot := s.sessions.order.find(rec.seq)
-	if rec.body != l.idem.body || slot != 0 && s.sessions.recs.at(slot).user != l.user {
+	rec := s.idem.recs.At(at)
+	slot := s.sessions.order.Find(rec.seq)
+	if rec.body != l.idem.body || slot != 0 && s.sessions.recs.At(slot).user != l.user {
 		refuse(r, session.ErrRequestMismatch())
 		return true
 	}
@@ -334,12 +334,12 @@ func (s *state) logIn(c *fsmpb.CreateSession, l *login) uint32 {
 		key: l.key, id: l.id, address: l.address, seq: s.sessions.lastSeq + 1, number: u.lastNumber, lastUseMS: s.clock,
 		createdMS:         s.policies.byIndex[l.policy].creationTime(s.clock),
 		attributesVersion: s.index, user: l.user, policy: l.policy, roles: l.roles, methods: l.method,
-		attributes: s.arena.put(l.blob), agent: s.arena.put([]byte(c.UserAgent)), flags: l.flags,
+		attributes: s.arena.Put(l.blob), agent: s.arena.Put([]byte(c.UserAgent)), flags: l.flags,
 	}
 	if l.flags&sessionOwned != 0 {
 		l.own.node = s.nodeNumber(s.origin)
 	}
-	l.own.related = s.arena.put(l.related.encode())
+	l.own.related = s.arena.Put(l.related.encode())
 	if s.policies.byIndex[l.policy].DeviceBound == session.DeviceRequire && !rec.permanent() {
 		rec.flags |= sessionOfDevice
 		l.own.device.keyEndMS = s.clock + session.DeviceRegistrationTime.Milliseconds()
@@ -356,8 +356,8 @@ func (s *state) logIn(c *fsmpb.CreateSession, l *login) uint32 {
 
 // rememberLogin lets repetitions find the session. A record whose session has ended keeps its age.
 func (s *state) rememberLogin(key *idempotencyKey, seq uint64) {
-	if at := s.findScope(key.scope); at != 0 && !s.idem.recs.at(at).outdated(s.clock) {
-		s.idem.recs.mut(at, s.shared).seq = seq
+	if at := s.findScope(key.scope); at != 0 && !s.idem.recs.At(at).outdated(s.clock) {
+		s.idem.recs.Mut(at, s.shared).seq = seq
 		return
 	}
 	s.remember(key.scope, key.body, seq)
@@ -369,23 +369,23 @@ func (s *state) findReplaced(c *fsmpb.CreateSession, l *login) {
 	if l.replaces == nil {
 		return
 	}
-	l.old, _ = s.present(*l.replaces, c.Address, c.ReplacesJudged)
-	if c.Permanent || l.old != 0 && s.sessions.recs.at(l.old).permanent() {
+	l.old, _ = s.present(*l.replaces, c.Address, c.ReplacesValidated)
+	if c.Permanent || l.old != 0 && s.sessions.recs.At(l.old).permanent() {
 		l.old = 0
 	}
 }
 
 // findEnded finds the session that ends with the log-in by its user's choice.
 func (s *state) findEnded(c *fsmpb.CreateSession, l *login) {
-	id, ok := sessionID(c.Ends)
+	id, ok := sessionID(c.RevokeId)
 	if !ok {
 		return
 	}
 	slot := s.serves(s.origin, id)
-	if slot == 0 || slot == l.old || s.sessions.recs.at(slot).user != l.user {
+	if slot == 0 || slot == l.old || s.sessions.recs.At(slot).user != l.user {
 		return
 	}
-	if rec := s.sessions.recs.at(slot); l.old != 0 && rec.ofProgram() && s.parentOf(rec) == l.old {
+	if rec := s.sessions.recs.At(slot); l.old != 0 && rec.ofProgram() && s.parentOf(rec) == l.old {
 		return // it ends with its parent
 	}
 	l.ends = slot
@@ -398,15 +398,15 @@ func (l *login) leaving(slot uint32) bool { return slot != 0 && (slot == l.old |
 // them the log-in's own. What is sealed opens in its own session only: the node seals it anew for this one and sends it
 // with the log-in.
 func (s *state) carryOver(c *fsmpb.CreateSession, l *login, old uint32) ([]byte, *session.Error) {
-	rec := s.sessions.recs.at(old)
+	rec := s.sessions.recs.At(old)
 	if !session.TakesAlong(c.User, string(s.userName(rec.user))) {
 		return l.blob, nil
 	}
-	all, first := s.arena.get(rec.attributes), c.Attributes
+	all, first := s.arena.Get(rec.attributes), c.Attributes
 	before := s.inTheClear(all)
 	from, to := s.policies.byIndex[rec.policy], s.policies.byIndex[l.policy]
 	switch carries := CarriesAttributes(from.AttributesWrite, to.AttributesWrite); {
-	case carries && len(c.CarriesDigest) > 0 && [sha256.Size]byte(c.CarriesDigest) != digestOfCarried(all):
+	case carries && len(c.CarriedDigest) > 0 && [sha256.Size]byte(c.CarriedDigest) != digestOfCarried(all):
 		return nil, errOutdated(OutdatedCarried) // or a patch that has been acknowledged would be lost
 	case !carries || from.Attributes == session.AttributesLocal || to.Attributes == session.AttributesLocal:
 		before = onlyReserved(before)

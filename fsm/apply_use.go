@@ -6,7 +6,7 @@ import (
 )
 
 func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) {
-	shown, ok := s.presented(c, c.Authority, r)
+	shown, ok := s.presented(c, c.Caller, r)
 	if !ok {
 		return
 	}
@@ -30,12 +30,12 @@ type presentation struct {
 type presenting interface {
 	GetKeyHash() []byte
 	GetAddress() []byte
-	GetJudged() bool
+	GetValidated() bool
 }
 
 // presented finds the living session whose key a command presents, itself or through a service. On false r has the
 // answer.
-func (s *state) presented(c presenting, a *fsmpb.Authority, r *fsmpb.Result) (p presentation, ok bool) {
+func (s *state) presented(c presenting, a *fsmpb.Caller, r *fsmpb.Result) (p presentation, ok bool) {
 	if p.key, ok = keyHash(c.GetKeyHash()); !ok || !validAddress(c.GetAddress()) {
 		refuse(r, errMalformed())
 		return p, false
@@ -47,12 +47,12 @@ func (s *state) presented(c presenting, a *fsmpb.Authority, r *fsmpb.Result) (p 
 			return p, false
 		}
 	}
-	if p.slot, p.state = s.present(p.key, c.GetAddress(), c.GetJudged()); p.slot == 0 {
+	if p.slot, p.state = s.present(p.key, c.GetAddress(), c.GetValidated()); p.slot == 0 {
 		refuse(r, session.ErrUnauthenticated())
 		return p, false
 	}
 	if a == nil {
-		rec := s.sessions.recs.at(p.slot)
+		rec := s.sessions.recs.At(p.slot)
 		p.by = caller{user: rec.user, roles: s.rolesOf(rec)}
 	}
 	return p, true
@@ -61,7 +61,7 @@ func (s *state) presented(c presenting, a *fsmpb.Authority, r *fsmpb.Result) (p 
 // answer answers with the session. Who has presented a key in its grace learns that there is another one.
 func (s *state) answer(shown presentation, r *fsmpb.Result) {
 	s.sessionResult(shown.slot, "", r)
-	if told := r.GetSession(); told != nil && shown.state == keyInGrace && !s.sessions.recs.at(shown.slot).ofDevice() {
+	if told := r.GetSession(); told != nil && shown.state == keyInGrace && !s.sessions.recs.At(shown.slot).ofDevice() {
 		told.Rotate = true
 	}
 }
@@ -72,12 +72,12 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) {
 		refuse(r, about("attributes", err))
 		return
 	}
-	shown, ok := s.presented(c, c.Authority, r)
+	shown, ok := s.presented(c, c.Caller, r)
 	if !ok {
 		return
 	}
 	slot := shown.slot
-	rec := s.sessions.recs.at(slot)
+	rec := s.sessions.recs.At(slot)
 	if !mayWriteAttributes(shown.by.mayActForOthers(), s.policies.byIndex[rec.policy].AttributesWrite) {
 		refuse(r, session.ErrAttributesForbidden())
 		return
@@ -90,7 +90,7 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) {
 		refuse(r, session.ErrVersion("attributes"))
 		return
 	}
-	old := s.arena.get(rec.attributes)
+	old := s.arena.Get(rec.attributes)
 	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
 		refuse(r, about("attributes", err))
@@ -113,8 +113,8 @@ func (s *state) setAttributes(slot uint32, blob []byte) {
 // storeAttributes puts another blob in the place of a session's attributes.
 func (s *state) storeAttributes(slot uint32, blob []byte) {
 	rec := s.mutSession(slot)
-	s.countSealed(s.arena.get(rec.attributes), -1)
+	s.countSealed(s.arena.Get(rec.attributes), -1)
 	s.countSealed(blob, 1)
-	s.arena.drop(rec.attributes, s.shared)
-	rec.attributes = s.arena.put(blob)
+	s.arena.Drop(rec.attributes, s.shared)
+	rec.attributes = s.arena.Put(blob)
 }

@@ -32,7 +32,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 		return
 	}
 	slot := s.findUser(c.Name)
-	by, err := s.judge(c.Authority, slot)
+	by, err := s.judge(c.Caller, slot)
 	if err == nil && !by.mayChange(slot, c) {
 		err = errRole()
 	}
@@ -40,7 +40,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 		refuse(r, err)
 		return
 	}
-	stored := slot != 0 && s.users.recs.at(slot).stored()
+	stored := slot != 0 && s.users.recs.At(slot).stored()
 	switch {
 	case c.Mode == fsmpb.PutUser_MODE_UPDATE && !stored &&
 		!(by.isAdmin() && (s.hasLivingSession(slot) || s.knowsPeople(c.Name))):
@@ -50,7 +50,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 		c.Mode == fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN && (stored || s.users.admins > 0):
 		refuse(r, errExists("user"))
 		return
-	case c.ExpectedVersion != nil && (!stored || *c.ExpectedVersion != s.users.recs.at(slot).version):
+	case c.ExpectedVersion != nil && (!stored || *c.ExpectedVersion != s.users.recs.At(slot).version):
 		refuse(r, session.ErrVersion("user"))
 		return
 	case session.IsPerson(c.Name) && !onlySwitches(c) || session.IsPerson(change.name):
@@ -74,10 +74,10 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 	}
 	before := s.account(slot)
 	s.changeUser(slot, change, c.ExceptId)
-	if c.ForgetAttempts != nil {
-		s.forgetAttempts(byUserHash(*c.ForgetAttempts))
+	if c.ResetAttempts != nil {
+		s.forgetAttempts(byUserHash(*c.ResetAttempts))
 	}
-	version := s.users.recs.at(slot).version
+	version := s.users.recs.At(slot).version
 	setVersion(r, version)
 	s.reportUser(before, s.account(slot), version)
 }
@@ -85,7 +85,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 // refuseName says why a user cannot have a name that is taken: by an account, by somebody who has a session, or by the
 // sessions of a deleted user, which are being removed.
 func (s *state) refuseName(name string, r *fsmpb.Result) {
-	if slot := s.findUser(name); s.users.recs.at(slot).stored() || s.hasLivingSession(slot) {
+	if slot := s.findUser(name); s.users.recs.At(slot).stored() || s.hasLivingSession(slot) {
 		refuse(r, session.ErrNameTaken())
 		return
 	}
@@ -97,7 +97,7 @@ func (s *state) hasLivingSession(slot uint32) bool {
 	if slot == 0 {
 		return false
 	}
-	for _, head := range s.users.links.at(slot).heads {
+	for _, head := range s.users.links.At(slot).heads {
 		for at := head; at != 0; {
 			if s.alive(at) {
 				return true
@@ -137,8 +137,8 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) {
 		return
 	}
 	slot := s.findUser(c.User)
-	if slot == 0 || !s.users.recs.at(slot).stored() || s.users.recs.at(slot).version != c.ExpectedVersion ||
-		s.users.recs.at(slot).password == 0 {
+	if slot == 0 || !s.users.recs.At(slot).stored() || s.users.recs.At(slot).version != c.ExpectedVersion ||
+		s.users.recs.At(slot).password == 0 {
 		refuse(r, session.ErrUserChanged())
 		return
 	}
@@ -148,8 +148,8 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) {
 	}
 	u := s.mutUser(slot)
 	if c.PasswordHash != "" {
-		s.arena.drop(u.password, s.shared)
-		u.password = s.arena.put([]byte(c.PasswordHash))
+		s.arena.Drop(u.password, s.shared)
+		u.password = s.arena.Put([]byte(c.PasswordHash))
 	}
 	if len(c.Md5Verifier) > 0 && u.md5() {
 		s.setVerifier(u, c.Md5Verifier)
@@ -161,7 +161,7 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) {
 func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
 	roles, known := roleBits(c.Roles.GetRoles())
 	switch {
-	case !validUserName(c.Name) || !validExcept(c.ExceptId) || !known || c.GetForgetAttempts() >= attemptByUser,
+	case !validUserName(c.Name) || !validExcept(c.ExceptId) || !known || c.GetResetAttempts() >= attemptByUser,
 		!possibleVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" && c.NewName == "",
 		c.NewName != "" && (!validUserName(c.NewName) || c.NewName == c.Name || c.Mode != fsmpb.PutUser_MODE_UPDATE):
 		return u, errMalformed()
@@ -172,7 +172,7 @@ func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
 	case len(c.Policies.GetNames()) > session.MaxPoliciesPerUser:
 		return u, errLimit("policies")
 	}
-	u.password, u.disabled, u.endPermanent = c.PasswordHash, c.Disabled, c.EndPermanent
+	u.password, u.disabled, u.endPermanent = c.PasswordHash, c.Disabled, c.RevokePermanent
 	u.md5, u.verifier, u.name = c.Md5Login, c.Md5Verifier, c.NewName
 	if roles == 0 && c.Roles != nil {
 		roles = roleUser
@@ -219,10 +219,10 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	if c.roles != nil {
 		u.roles = *c.roles // its sessions lose at once what it loses, and gain by rotation only: see rolesOf
 	}
-	if c.password != nil && *c.password != string(s.arena.get(u.password)) {
+	if c.password != nil && *c.password != string(s.arena.Get(u.password)) {
 		killOthers = true
-		s.arena.drop(u.password, s.shared)
-		u.password = s.arena.put([]byte(*c.password))
+		s.arena.Drop(u.password, s.shared)
+		u.password = s.arena.Put([]byte(*c.password))
 		s.setVerifier(u, nil)
 	}
 	if c.name != "" {
@@ -231,8 +231,8 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	}
 	s.changeMD5(u, c)
 	if c.policies != nil {
-		s.arena.drop(u.policies, s.shared)
-		u.policies = s.arena.put(*c.policies)
+		s.arena.Drop(u.policies, s.shared)
+		u.policies = s.arena.Put(*c.policies)
 	}
 	u.flags |= userStored
 	if c.disabled != nil && *c.disabled {
@@ -257,10 +257,10 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 
 // rename gives a user a name that nobody has, while the user is not counted.
 func (s *state) rename(slot uint32, u *userRec, name string) {
-	s.users.byName.remove(s.hasher.bytes(s.arena.get(u.name)), slot)
-	s.arena.drop(u.name, s.shared)
-	u.name = s.arena.put([]byte(name))
-	s.users.byName.insert(s.hasher.bytes([]byte(name)), slot)
+	s.users.byName.Remove(s.hasher.Bytes(s.arena.Get(u.name)), slot)
+	s.arena.Drop(u.name, s.shared)
+	u.name = s.arena.Put([]byte(name))
+	s.users.byName.Insert(s.hasher.Bytes([]byte(name)), slot)
 }
 
 func (s *state) exemptUnless(all bool, slot uint32, exceptID []byte) uint64 {
@@ -275,16 +275,16 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) {
 		refuse(r, errMalformed())
 		return
 	}
-	if _, err := s.judge(c.Authority, 0); err != nil {
+	if _, err := s.judge(c.Caller, 0); err != nil {
 		refuse(r, err)
 		return
 	}
 	slot := s.findUser(c.Name)
-	if slot == 0 || !s.users.recs.at(slot).stored() {
+	if slot == 0 || !s.users.recs.At(slot).stored() {
 		refuse(r, session.ErrNoSuchUser())
 		return
 	}
-	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.users.recs.at(slot).version {
+	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.users.recs.At(slot).version {
 		refuse(r, session.ErrVersion("user"))
 		return
 	}
@@ -307,11 +307,11 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) {
 func (s *state) unstore(slot uint32) {
 	s.countUser(slot, -1)
 	u := s.mutUser(slot)
-	s.arena.drop(u.password, s.shared)
-	s.arena.drop(u.policies, s.shared)
+	s.arena.Drop(u.password, s.shared)
+	s.arena.Drop(u.policies, s.shared)
 	s.setVerifier(u, nil)
-	s.arena.drop(u.preferences, s.shared)
-	s.arena.drop(u.application, s.shared)
+	s.arena.Drop(u.preferences, s.shared)
+	s.arena.Drop(u.application, s.shared)
 	u.password, u.policies, u.preferences, u.application, u.roles, u.flags, u.version = 0, 0, 0, 0, roleUser, 0, 0
 	s.countUser(slot, 1)
 	s.markAllRevoked(slot)

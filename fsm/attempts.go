@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -36,11 +37,11 @@ type attemptLinks struct{ older, newer uint32 } // newer is also the list of fre
 
 // attempts holds counters in the order of their last attempts.
 type attempts struct {
-	recs           chunked[attemptRec]
-	links          chunked[attemptLinks]
+	recs           mem.Array[attemptRec]
+	links          mem.Array[attemptLinks]
 	free           uint32
 	oldest, newest uint32
-	byKey          table
+	byKey          mem.Table
 	serial         uint64
 	n              int
 }
@@ -49,11 +50,11 @@ func (s *state) hashAttempt(k attemptKey) uint64 {
 	var b [20]byte
 	copy(b[:], k.network[:])
 	binary.LittleEndian.PutUint32(b[16:], k.user)
-	return s.hasher.bytes(b[:])
+	return s.hasher.Bytes(b[:])
 }
 
 func (s *state) findAttempts(a *attempts, k attemptKey) uint32 {
-	return a.byKey.find(s.hashAttempt(k), func(slot uint32) bool { return a.recs.at(slot).attemptKey == k })
+	return a.byKey.Find(s.hashAttempt(k), func(slot uint32) bool { return a.recs.At(slot).attemptKey == k })
 }
 
 // attemptWait tells how long it is until the counter has room for one more share.
@@ -65,7 +66,7 @@ func (s *state) attemptWait(k attemptKey, l attemptLimit, clock int64) int64 {
 	if slot == 0 {
 		return 0
 	}
-	return max(0, s.attempts.recs.at(slot).dryMS-clock+l.shareMS-l.windowMS)
+	return max(0, s.attempts.recs.At(slot).dryMS-clock+l.shareMS-l.windowMS)
 }
 
 // countAttempt pours one share in and returns the counter's run. The counter whose last attempt is the oldest makes
@@ -75,7 +76,7 @@ func (s *state) countAttempt(k attemptKey, l attemptLimit) uint64 {
 	a.serial++
 	rec := attemptRec{attemptKey: k, serial: a.serial, run: a.serial, dryMS: s.clock + l.shareMS}
 	if slot := s.findAttempts(a, k); slot != 0 {
-		if old := a.recs.at(slot); old.dryMS > s.clock {
+		if old := a.recs.At(slot); old.dryMS > s.clock {
 			rec.run, rec.dryMS = old.run, old.dryMS+l.shareMS
 		}
 		a.unlink(slot)
@@ -91,8 +92,8 @@ func (s *state) countAttempt(k attemptKey, l attemptLimit) uint64 {
 
 // uncountAttempt takes a share out again, unless it has leaked out with all else since.
 func (s *state) uncountAttempt(k attemptKey, run uint64, shareMS int64) {
-	if slot := s.findAttempts(&s.attempts, k); slot != 0 && s.attempts.recs.at(slot).run == run {
-		rec := s.attempts.recs.mut(slot, s.shared)
+	if slot := s.findAttempts(&s.attempts, k); slot != 0 && s.attempts.recs.At(slot).run == run {
+		rec := s.attempts.recs.Mut(slot, s.shared)
 		rec.dryMS = max(0, rec.dryMS-shareMS)
 	}
 }
@@ -101,39 +102,39 @@ func (s *state) uncountAttempt(k attemptKey, run uint64, shareMS int64) {
 func (s *state) placeAttempts(a *attempts, rec attemptRec) {
 	slot := a.free
 	if slot != 0 {
-		a.free = a.links.at(slot).newer
+		a.free = a.links.At(slot).newer
 	} else {
-		slot = a.recs.grow(s.shared)
-		a.links.grow(0)
+		slot = a.recs.Grow(s.shared)
+		a.links.Grow(0)
 	}
-	a.byKey.insert(s.hashAttempt(rec.attemptKey), slot)
+	a.byKey.Insert(s.hashAttempt(rec.attemptKey), slot)
 	a.n++
 	a.link(slot, rec, s.shared)
 }
 
 // link writes a counter and makes it the newest.
 func (a *attempts) link(slot uint32, rec attemptRec, shared uint64) {
-	*a.recs.mut(slot, shared) = rec
-	*a.links.at(slot) = attemptLinks{older: a.newest}
+	*a.recs.Mut(slot, shared) = rec
+	*a.links.At(slot) = attemptLinks{older: a.newest}
 	if a.newest == 0 {
 		a.oldest = slot
 	} else {
-		a.links.at(a.newest).newer = slot
+		a.links.At(a.newest).newer = slot
 	}
 	a.newest = slot
 }
 
 func (a *attempts) unlink(slot uint32) {
-	l := *a.links.at(slot)
+	l := *a.links.At(slot)
 	if l.older == 0 {
 		a.oldest = l.newer
 	} else {
-		a.links.at(l.older).newer = l.newer
+		a.links.At(l.older).newer = l.newer
 	}
 	if l.newer == 0 {
 		a.newest = l.older
 	} else {
-		a.links.at(l.newer).older = l.older
+		a.links.At(l.newer).older = l.older
 	}
 }
 
@@ -141,9 +142,9 @@ func (s *state) dropOldestAttempts(a *attempts) { s.dropAttempts(a, a.oldest) }
 
 func (s *state) dropAttempts(a *attempts, slot uint32) {
 	a.unlink(slot)
-	a.byKey.remove(s.hashAttempt(a.recs.at(slot).attemptKey), slot)
-	*a.recs.mut(slot, s.shared) = attemptRec{}
-	*a.links.at(slot) = attemptLinks{newer: a.free}
+	a.byKey.Remove(s.hashAttempt(a.recs.At(slot).attemptKey), slot)
+	*a.recs.Mut(slot, s.shared) = attemptRec{}
+	*a.links.At(slot) = attemptLinks{newer: a.free}
 	a.free = slot
 	a.n--
 }
@@ -152,8 +153,8 @@ func (s *state) dropAttempts(a *attempts, slot uint32) {
 // in the order of their slots: at most session.MaxAttemptCounters, which takes a millisecond.
 func (s *state) forgetAttempts(match func(attemptKey) bool) (forgotten uint64) {
 	a := &s.attempts
-	for slot := uint32(1); slot < a.recs.n; slot++ {
-		rec := a.recs.at(slot)
+	for slot := uint32(1); slot < a.recs.Len; slot++ {
+		rec := a.recs.At(slot)
 		if rec.serial == 0 || !match(rec.attemptKey) {
 			continue
 		}
@@ -169,7 +170,7 @@ func (s *state) forgetAttempts(match func(attemptKey) bool) (forgotten uint64) {
 // only gives back memory.
 func (s *state) forgetDryAttempts(a *attempts) {
 	for range attemptDrops {
-		if a.oldest == 0 || a.recs.at(a.oldest).dryMS > s.clock {
+		if a.oldest == 0 || a.recs.At(a.oldest).dryMS > s.clock {
 			return
 		}
 		s.dropOldestAttempts(a)

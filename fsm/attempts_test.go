@@ -29,7 +29,7 @@ func try(address string, user uint32) *fsmpb.Command {
 func (l *log) wantThrottled(c *fsmpb.Command, field string, wait int64) {
 	l.t.Helper()
 	r := l.do(c)
-	if codeOf(r) != codeThrottled || fieldOf(r) != field || r.GetRefusal().GetRetryAfterMs() != wait {
+	if codeOf(r) != codeThrottled || fieldOf(r) != field || r.GetRejection().GetRetryAfterMs() != wait {
 		l.t.Fatalf("got %v, want %s throttled for %d ms", r, field, wait)
 	}
 }
@@ -66,11 +66,11 @@ func TestARightPasswordGivesItsAttemptBack(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putUser(account("ann", "hash")))
-	version := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Authority: system()})).
+	version := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Caller: system()})).
 		GetVersion()
 	for n := range 50 {
 		c := vouched(n, "ann")
-		c.Vouched, c.Authority, c.UserVersion = false, nil, version
+		c.Trusted, c.Caller, c.UserVersion = false, nil, version
 		c.Attempt = l.must(try("192.0.2.1", 7)).GetAttempt()
 		l.must(create(c))
 	}
@@ -114,8 +114,8 @@ func TestASiteHasThreeTimesTheAttempts(t *testing.T) {
 			}
 			refused := func(c *fsmpb.Command, field string, most int64) {
 				t.Helper()
-				if r := l.do(c); codeOf(r) != codeThrottled || fieldOf(r) != field || r.GetRefusal().GetRetryAfterMs() < 1 ||
-					r.GetRefusal().GetRetryAfterMs() > most {
+				if r := l.do(c); codeOf(r) != codeThrottled || fieldOf(r) != field || r.GetRejection().GetRetryAfterMs() < 1 ||
+					r.GetRejection().GetRetryAfterMs() > most {
 					t.Fatalf("got %v, want %s throttled for at most %d ms", r, field, most)
 				}
 			}
@@ -146,7 +146,7 @@ func TestNeighboursDoNotLockKnownUsersOut(t *testing.T) {
 	logIn := func(address string, user uint32) {
 		t.Helper()
 		right := giveBack(l.must(try(address, user)).GetAttempt())
-		right.GetGiveBackAttempt().Right = true
+		right.GetRefundAttempt().Correct = true
 		l.must(right)
 	}
 	logIn("192.0.2.200", 7)
@@ -292,9 +292,9 @@ func TestAttemptsThatArePossible(t *testing.T) {
 
 func TestWrongPasswordsCanBeForgotten(t *testing.T) {
 	t.Parallel()
-	unlock := func(c *fsmpb.ForgetAttempts) *fsmpb.Command {
-		c.Authority = system()
-		return &fsmpb.Command{Kind: &fsmpb.Command_ForgetAttempts{ForgetAttempts: c}}
+	unlock := func(c *fsmpb.ResetAttempts) *fsmpb.Command {
+		c.Caller = system()
+		return &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: c}}
 	}
 	at := func(address string) []byte {
 		a := netip.MustParseAddr(address).As16()
@@ -316,22 +316,22 @@ func TestWrongPasswordsCanBeForgotten(t *testing.T) {
 		locked  []*fsmpb.Command
 	}{
 		"by a new password": {
-			update(&fsmpb.PutUser{Name: "ann", PasswordHash: ptr("new"), ForgetAttempts: ptr(uint32(7))}), 0,
+			update(&fsmpb.PutUser{Name: "ann", PasswordHash: ptr("new"), ResetAttempts: ptr(uint32(7))}), 0,
 			[]*fsmpb.Command{try("192.0.2.1", 7), try("192.0.3.1", 7)}, []*fsmpb.Command{try("192.0.2.1", 8), try("192.0.3.1",
 				8)},
 		},
 		"of a user": {
-			unlock(&fsmpb.ForgetAttempts{User: "ann", UserHash: 7}), 4, // two networks, in two sites
+			unlock(&fsmpb.ResetAttempts{User: "ann", UserHash: 7}), 4, // two networks, in two sites
 			[]*fsmpb.Command{try("192.0.2.1", 7), try("192.0.3.1", 7)}, []*fsmpb.Command{try("192.0.2.1", 8), try("192.0.3.1",
 				8)},
 		},
 		"of an address": {
 			// two users and all together, of the network and its site
-			unlock(&fsmpb.ForgetAttempts{Address: at("192.0.2.1")}), 6,
+			unlock(&fsmpb.ResetAttempts{Address: at("192.0.2.1")}), 6,
 			[]*fsmpb.Command{try("192.0.2.1", 7), try("192.0.2.1", 8)}, []*fsmpb.Command{try("192.0.3.1", 7), try("192.0.3.1",
 				8)},
 		},
-		"of nobody": {unlock(&fsmpb.ForgetAttempts{User: "bob", UserHash: 9}), 0, nil, []*fsmpb.Command{try("192.0.2.1", 7)}},
+		"of nobody": {unlock(&fsmpb.ResetAttempts{User: "bob", UserHash: 9}), 0, nil, []*fsmpb.Command{try("192.0.2.1", 7)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -348,11 +348,11 @@ func TestWrongPasswordsCanBeForgotten(t *testing.T) {
 		})
 	}
 	l := lockedOut(t)
-	for _, wrong := range []*fsmpb.ForgetAttempts{{}, {User: "ann", Address: at("::1")}, {User: "ann", UserHash: 1 << 16},
+	for _, wrong := range []*fsmpb.ResetAttempts{{}, {User: "ann", Address: at("::1")}, {User: "ann", UserHash: 1 << 16},
 		{UserHash: 7, Address: at("::1")}} {
 		l.wantCode(unlock(wrong), codeInvalid)
 	}
-	none := unlock(&fsmpb.ForgetAttempts{User: "ann", UserHash: 7})
-	none.GetForgetAttempts().Authority = authority(77, fsmpb.Role_ROLE_ADMIN)
+	none := unlock(&fsmpb.ResetAttempts{User: "ann", UserHash: 7})
+	none.GetResetAttempts().Caller = authority(77, fsmpb.Role_ROLE_ADMIN)
 	l.wantCode(none, codeUnauthenticated)
 }

@@ -75,19 +75,19 @@ func TestWhoMayBringAttributes(t *testing.T) {
 		"where the bearer may": {"ann", "own", func(c *fsmpb.CreateSession) { c.Attributes = role }, codeOK},
 		"by a service with the password": {"ann", "default", func(c *fsmpb.CreateSession) {
 			c.Attributes,
-				c.Authority = role, authority(100, service)
+				c.Caller = role, authority(100, service)
 		}, codeOK},
 		"the same at the node": {"ann", "local", func(c *fsmpb.CreateSession) {
-			c.WritesLocal, c.Authority = true,
+			c.WritesLocal, c.Caller = true,
 				authority(100, service)
 		}, codeOK},
 		"by a user with another's": {"ann", "default", func(c *fsmpb.CreateSession) {
 			c.Attributes,
-				c.Authority = role, authority(1)
+				c.Caller = role, authority(1)
 		}, codeForbidden},
 		"by a service whose key is ended": {"ann", "default", func(c *fsmpb.CreateSession) {
 			c.Attributes,
-				c.Authority = role, authority(77, service)
+				c.Caller = role, authority(77, service)
 		}, codeUnauthenticated},
 		"by a service for itself": {"app", "default", func(c *fsmpb.CreateSession) { c.Attributes = role }, codeOK},
 	} {
@@ -128,7 +128,7 @@ func TestWhatUsersWroteIsNotCarriedToServices(t *testing.T) {
 		first.Policy, first.Attributes = c.from, append(attribute("a", "1"), attribute("hydrastore.x.a", "1")...)
 		w.must(create(first))
 		next := w.login(2, "ann", c.to)
-		next.Replaces, next.CarriesDigest, next.Carried = bytesOf(keyOf(1)),
+		next.Replaces, next.CarriedDigest, next.Carried = bytesOf(keyOf(1)),
 			carriedDigest(), attribute(
 				"sealed",
 				string(sealedValue(1, 's')),

@@ -21,7 +21,7 @@ type authorized struct {
 // useOfAuthority records that a command which succeeded was a use of the key behind it, if it has left that session
 // alive.
 func (s *state) useOfAuthority() {
-	if s.by.seq != 0 && s.sessions.recs.at(s.by.slot).seq == s.by.seq && s.alive(s.by.slot) {
+	if s.by.seq != 0 && s.sessions.recs.At(s.by.slot).seq == s.by.seq && s.alive(s.by.slot) {
 		s.useSparingly(s.by.slot)
 	}
 }
@@ -57,7 +57,7 @@ func roleBits(roles []fsmpb.Role) (uint8, bool) {
 
 // judge judges a command's authority at the entry's clock. owner is the slot of the user that the command acts on, 0
 // when there is none: with or_owner that user needs no role.
-func (s *state) judge(a *fsmpb.Authority, owner uint32) (caller, *session.Error) {
+func (s *state) judge(a *fsmpb.Caller, owner uint32) (caller, *session.Error) {
 	if a == nil {
 		return caller{}, session.ErrUnauthenticated()
 	}
@@ -76,11 +76,11 @@ func (s *state) judge(a *fsmpb.Authority, owner uint32) (caller, *session.Error)
 	if !ok {
 		return caller{}, errMalformed()
 	}
-	slot, _ := s.present(key, a.Address, a.Judged)
+	slot, _ := s.present(key, a.Address, a.Validated)
 	if slot == 0 {
 		return caller{}, session.ErrUnauthenticated()
 	}
-	rec := s.sessions.recs.at(slot)
+	rec := s.sessions.recs.At(slot)
 	c := caller{user: rec.user, roles: s.rolesOf(rec)}
 	if c.mayAct(a, anyOf, owner) {
 		s.by = authorized{slot: slot, seq: rec.seq}
@@ -91,12 +91,12 @@ func (s *state) judge(a *fsmpb.Authority, owner uint32) (caller, *session.Error)
 }
 
 // mayAct tells whether the caller has one of the roles that an authority asks for, or needs none.
-func (c caller) mayAct(a *fsmpb.Authority, anyOf uint8, owner uint32) bool {
+func (c caller) mayAct(a *fsmpb.Caller, anyOf uint8, owner uint32) bool {
 	return c.roles&anyOf != 0 || a.OrOwner && owner == c.user && owner != 0 || anyOf == 0 && !a.OrOwner
 }
 
 // kinds counts the ways in which an authority says whose it is: there is one.
-func kinds(a *fsmpb.Authority) (n int) {
+func kinds(a *fsmpb.Caller) (n int) {
 	for _, given := range []bool{a.System, len(a.KeyHash) > 0, a.Verified != nil} {
 		if given {
 			n++
@@ -107,13 +107,13 @@ func kinds(a *fsmpb.Authority) (n int) {
 
 // judgeVerified judges somebody whose password was verified. Who has no record has no session either, and nothing to
 // act on.
-func (s *state) judgeVerified(a *fsmpb.Authority, anyOf uint8, owner uint32) (caller, *session.Error) {
+func (s *state) judgeVerified(a *fsmpb.Caller, anyOf uint8, owner uint32) (caller, *session.Error) {
 	v := a.Verified
 	if !validUserName(v.User) {
 		return caller{}, errMalformed()
 	}
 	slot := s.findUser(v.User)
-	c, err := s.admitVerified(slot, v.UserVersion, v.Outside)
+	c, err := s.admitVerified(slot, v.UserVersion, v.External)
 	switch {
 	case err != nil || slot == 0:
 		return caller{}, session.ErrUnauthenticated()

@@ -133,8 +133,8 @@ func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Content, o bac
 		for _, a := range as.Attributes {
 			a.Value = withKey(a.Value, into.SealOffset)
 		}
-		if !proto.Equal(have.sessions[i].MovedSession, as.MovedSession) {
-			t.Fatalf("%+v: restored\n%v, want\n%v", o, have.sessions[i].MovedSession, as.MovedSession)
+		if !proto.Equal(have.sessions[i].StoredSession, as.StoredSession) {
+			t.Fatalf("%+v: restored\n%v, want\n%v", o, have.sessions[i].StoredSession, as.StoredSession)
 		}
 		if got := have.sessions[i]; got.DeadlineMS != as.DeadlineMS || got.AbsoluteEndMS != as.AbsoluteEndMS {
 			t.Fatalf(
@@ -152,7 +152,7 @@ func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Content, o bac
 			u.Account.Md5Verifier = withKey(u.Account.Md5Verifier, into.SealOffset)
 		}
 	}
-	if !slices.EqualFunc(have.users, want.users, func(a, b *fsmpb.MovedUser) bool { return proto.Equal(a, b) }) {
+	if !slices.EqualFunc(have.users, want.users, func(a, b *fsmpb.StoredUser) bool { return proto.Equal(a, b) }) {
 		t.Fatalf("%+v: restored\n%v, want\n%v", o, have.users, want.users)
 	}
 	if !slices.Equal(have.cluster.Policies, want.cluster.Policies) || have.cluster.Limits != want.cluster.Limits {
@@ -175,7 +175,7 @@ func laterBy(s fsm.ExportedSession, ms int64) fsm.ExportedSession {
 			}
 		}
 	}
-	s.MovedSession = proto.Clone(s.MovedSession).(*fsmpb.MovedSession)
+	s.StoredSession = proto.Clone(s.StoredSession).(*fsmpb.StoredSession)
 	add(&s.CreatedMs, &s.LastUseMs, &s.LastActivityMs, &s.AuthMs, &s.DeadlineMS, &s.AbsoluteEndMS)
 	for _, k := range s.Retired {
 		add(&k.GraceMs)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -39,11 +40,11 @@ type usedChallenge struct {
 type challenges struct {
 	secrets []challengeSecret // in the order of their hours; copied whole when it changes
 
-	used       chunked[usedChallenge]
-	next       chunked[uint32] // the queue, and the list of free slots
+	used       mem.Array[usedChallenge]
+	next       mem.Array[uint32] // the queue, and the list of free slots
 	free       uint32
 	head, tail uint32
-	byHash     table
+	byHash     mem.Table
 	serial     uint64
 	n          int
 }
@@ -103,15 +104,15 @@ func (s *state) challengeSecret(hourMS int64) ([]byte, bool) {
 
 func (s *state) useChallenge(c *fsmpb.UseChallenge, r *fsmpb.Result) {
 	var hash [16]byte
-	if len(c.Hash) != len(hash) || !validHour(c.HourMs) || c.EndMs <= c.HourMs ||
-		c.EndMs > c.HourMs+challengeHourMS+challengeLifeMS {
+	if len(c.Hash) != len(hash) || !validHour(c.HourMs) || c.ExpiryMs <= c.HourMs ||
+		c.ExpiryMs > c.HourMs+challengeHourMS+challengeLifeMS {
 		refuse(r, errMalformed())
 		return
 	}
 	copy(hash[:], c.Hash)
 	_, known := s.challengeSecret(c.HourMs)
 	switch {
-	case s.clock >= c.EndMs:
+	case s.clock >= c.ExpiryMs:
 		refuse(r, session.ErrChallengeExpired())
 	case !known || s.findUsed(hash) != 0:
 		refuse(r, session.ErrWrongCredentials())
@@ -119,14 +120,14 @@ func (s *state) useChallenge(c *fsmpb.UseChallenge, r *fsmpb.Result) {
 		refuse(r, errLimit("challenges"))
 	default:
 		s.challenges.serial++
-		s.placeUsed(usedChallenge{hash: hash, serial: s.challenges.serial, endMS: c.EndMs})
+		s.placeUsed(usedChallenge{hash: hash, serial: s.challenges.serial, endMS: c.ExpiryMs})
 	}
 }
 
 func (s *state) findUsed(hash [16]byte) uint32 {
-	return s.challenges.byHash.find(
-		s.hasher.random(hash[:]),
-		func(slot uint32) bool { return s.challenges.used.at(slot).hash == hash },
+	return s.challenges.byHash.Find(
+		s.hasher.Random(hash[:]),
+		func(slot uint32) bool { return s.challenges.used.At(slot).hash == hash },
 	)
 }
 
@@ -134,34 +135,34 @@ func (s *state) placeUsed(u usedChallenge) {
 	c := &s.challenges
 	slot := c.free
 	if slot != 0 {
-		c.free = *c.next.at(slot)
+		c.free = *c.next.At(slot)
 	} else {
-		slot = c.used.grow(s.shared)
-		c.next.grow(0)
+		slot = c.used.Grow(s.shared)
+		c.next.Grow(0)
 	}
-	*c.used.mut(slot, s.shared) = u
-	*c.next.at(slot) = 0
+	*c.used.Mut(slot, s.shared) = u
+	*c.next.At(slot) = 0
 	if c.tail == 0 {
 		c.head = slot
 	} else {
-		*c.next.at(c.tail) = slot
+		*c.next.At(c.tail) = slot
 	}
 	c.tail = slot
 	c.n++
-	c.byHash.insert(s.hasher.random(u.hash[:]), slot)
+	c.byHash.Insert(s.hasher.Random(u.hash[:]), slot)
 }
 
 func (s *state) dropOldestUsed() {
 	c := &s.challenges
 	slot := c.head
-	hash := c.used.at(slot).hash
-	c.byHash.remove(s.hasher.random(hash[:]), slot)
-	c.head = *c.next.at(slot)
+	hash := c.used.At(slot).hash
+	c.byHash.Remove(s.hasher.Random(hash[:]), slot)
+	c.head = *c.next.At(slot)
 	if c.head == 0 {
 		c.tail = 0
 	}
-	*c.used.mut(slot, s.shared) = usedChallenge{}
-	*c.next.at(slot) = c.free
+	*c.used.Mut(slot, s.shared) = usedChallenge{}
+	*c.next.At(slot) = c.free
 	c.free = slot
 	c.n--
 }
@@ -174,7 +175,7 @@ func (s *state) forgetChallenges() {
 		c.secrets = slices.Clone(c.secrets[1:])
 	}
 	for range challengeDrops {
-		if c.head == 0 || c.used.at(c.head).endMS > s.clock {
+		if c.head == 0 || c.used.At(c.head).endMS > s.clock {
 			return
 		}
 		s.dropOldestUsed()

@@ -18,7 +18,7 @@ func hash16(n int) []byte { return bytesOf(idOf(n)) }
 
 // challengeFrom is a challenge that was issued at an instant.
 func challengeFrom(n int, issued int64) *fsmpb.Command {
-	return useChallenge(&fsmpb.UseChallenge{Hash: hash16(n), HourMs: issued - issued%3_600_000, EndMs: issued + 60_000})
+	return useChallenge(&fsmpb.UseChallenge{Hash: hash16(n), HourMs: issued - issued%3_600_000, ExpiryMs: issued + 60_000})
 }
 
 func (l *log) wantField(c *fsmpb.Command, code session.Code, field string) {
@@ -58,7 +58,7 @@ func TestTheExamplesTimeLine(t *testing.T) {
 	const hour, issued = int64(1073113200), int64(1073116031)
 	l := newLog(t, fsm.Options{})
 	use := func(n int) *fsmpb.Command {
-		return useChallenge(&fsmpb.UseChallenge{Hash: hash16(n), HourMs: hour * 1000, EndMs: (issued + 60) * 1000})
+		return useChallenge(&fsmpb.UseChallenge{Hash: hash16(n), HourMs: hour * 1000, ExpiryMs: (issued + 60) * 1000})
 	}
 	l.clock = issued * 1000
 	l.must(putSecret(&fsmpb.PutChallengeSecret{HourMs: hour * 1000, Secret: []byte("sealed")}))
@@ -160,10 +160,10 @@ func TestMalformedUsesOfChallenges(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	l.must(putSecret(&fsmpb.PutChallengeSecret{HourMs: hourStart, Secret: []byte("sealed")}))
 	for name, c := range map[string]*fsmpb.UseChallenge{
-		"short hash": {Hash: hash16(1)[1:], HourMs: hourStart, EndMs: start + 1},
-		"no hour":    {Hash: hash16(1), HourMs: hourStart + 1, EndMs: start + 1},
+		"short hash": {Hash: hash16(1)[1:], HourMs: hourStart, ExpiryMs: start + 1},
+		"no hour":    {Hash: hash16(1), HourMs: hourStart + 1, ExpiryMs: start + 1},
 		"no end":     {Hash: hash16(1), HourMs: hourStart},
-		"for ever":   {Hash: hash16(1), HourMs: hourStart, EndMs: hourStart + 3_660_001},
+		"for ever":   {Hash: hash16(1), HourMs: hourStart, ExpiryMs: hourStart + 3_660_001},
 	} {
 		if r := l.do(useChallenge(c)); codeOf(r) != codeInvalid {
 			t.Errorf("%s: got %v", name, r)
@@ -179,9 +179,9 @@ func TestUsedChallengesAreBounded(t *testing.T) {
 	numbered := func(n int) *fsmpb.Command {
 		return useChallenge(
 			&fsmpb.UseChallenge{
-				Hash:   append(binary.BigEndian.AppendUint64(nil, uint64(n)), make([]byte, 8)...),
-				HourMs: hourStart,
-				EndMs:  start + 60_000,
+				Hash:     append(binary.BigEndian.AppendUint64(nil, uint64(n)), make([]byte, 8)...),
+				HourMs:   hourStart,
+				ExpiryMs: start + 60_000,
 			},
 		)
 	}
@@ -202,7 +202,7 @@ func TestUsedChallengesAreBounded(t *testing.T) {
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
 	l.wantCode(numbered(session.MaxUsedChallenges), codeTooLarge)
 	l.clock += 60_000
-	later := useChallenge(&fsmpb.UseChallenge{Hash: hash16(7), HourMs: hourStart, EndMs: start + 120_000})
+	later := useChallenge(&fsmpb.UseChallenge{Hash: hash16(7), HourMs: hourStart, ExpiryMs: start + 120_000})
 	l.must(later)
 	for range session.MaxUsedChallenges/2048 + 2 {
 		l.apply()

@@ -18,7 +18,7 @@ type ownerSessions struct {
 
 func (o ownerSessions) tree(permanent bool) (ownerTree, uint32) {
 	if o.kind == ofUser {
-		return o.s.sessions.tree(ofUser), *o.s.users.links.at(o.user).root(permanent)
+		return o.s.sessions.tree(ofUser), *o.s.users.links.At(o.user).root(permanent)
 	}
 	return o.s.sessions.tree(ofAddress), o.s.addressRoot(o.address)
 }
@@ -157,4 +157,4 @@ func (s *state) headOf(some []*policy, o session.OnLimit) (head uint32) {
 	return head
 }
 
-func (s *state) idOf(slot uint32) []byte { return s.sessions.recs.at(slot).id[:] }
+func (s *state) idOf(slot uint32) []byte { return s.sessions.recs.At(slot).id[:] }

@@ -44,10 +44,10 @@ func decodeEntry(data []byte, level uint32) (*fsmpb.Entry, int, error) {
 		return nil, 0, fmt.Errorf("entry has format level %d, the cluster is at %d", l, level)
 	case entry.ClockMs < 0 || entry.ClockMs > MaxClockMS:
 		return nil, 0, fmt.Errorf("entry has the clock %d, outside of 0 to %d", entry.ClockMs, int64(MaxClockMS))
-	case entry.Ends > MaxEndsOfEntry:
+	case entry.MaxRemovals > MaxEndsOfEntry:
 		return nil, 0, fmt.Errorf(
 			"entry is to end %d sessions by itself, at most %d are possible",
-			entry.Ends,
+			entry.MaxRemovals,
 			MaxEndsOfEntry,
 		)
 	case hasUnknown(entry):
@@ -111,59 +111,59 @@ func kindHasUnknown(c *fsmpb.Command) bool {
 	switch k := c.Kind.(type) {
 	case *fsmpb.Command_CreateSession:
 		m := k.CreateSession
-		if hasUnknown(m) || authorityHasUnknown(m.Authority) || m.Idempotency != nil && hasUnknown(m.Idempotency) ||
-			m.Attempt != nil && hasUnknown(m.Attempt) || m.Outside != nil && (hasUnknown(m.Outside) ||
-			rolesHaveUnknown(m.Outside.Roles)) {
+		if hasUnknown(m) || authorityHasUnknown(m.Caller) || m.Idempotency != nil && hasUnknown(m.Idempotency) ||
+			m.Attempt != nil && hasUnknown(m.Attempt) || m.External != nil && (hasUnknown(m.External) ||
+			rolesHaveUnknown(m.External.Roles)) {
 			return true
 		}
 		return anyHasUnknown(m.Attributes) || anyHasUnknown(m.Carried)
 	case *fsmpb.Command_TouchSession:
-		return hasUnknown(k.TouchSession) || authorityHasUnknown(k.TouchSession.Authority)
+		return hasUnknown(k.TouchSession) || authorityHasUnknown(k.TouchSession.Caller)
 	case *fsmpb.Command_PatchAttributes:
-		return hasUnknown(k.PatchAttributes) || authorityHasUnknown(k.PatchAttributes.Authority) ||
+		return hasUnknown(k.PatchAttributes) || authorityHasUnknown(k.PatchAttributes.Caller) ||
 			changesHaveUnknown(k.PatchAttributes.Changes)
 	case *fsmpb.Command_AlterSession:
-		return hasUnknown(k.AlterSession) || authorityHasUnknown(k.AlterSession.Authority) ||
+		return hasUnknown(k.AlterSession) || authorityHasUnknown(k.AlterSession.Caller) ||
 			changesHaveUnknown(k.AlterSession.Changes)
 	case *fsmpb.Command_PatchPreferences:
 		return hasUnknown(k.PatchPreferences) || changesHaveUnknown(k.PatchPreferences.Changes)
 	case *fsmpb.Command_RotateSession:
 		m := k.RotateSession
-		return hasUnknown(m) || authorityHasUnknown(m.Authority) || m.Reauthentication != nil &&
+		return hasUnknown(m) || authorityHasUnknown(m.Caller) || m.Reauthentication != nil &&
 			(hasUnknown(m.Reauthentication) || rolesHaveUnknown(m.Reauthentication.Roles))
 	case *fsmpb.Command_RevokeSession:
-		return hasUnknown(k.RevokeSession) || authorityHasUnknown(k.RevokeSession.Authority)
+		return hasUnknown(k.RevokeSession) || authorityHasUnknown(k.RevokeSession.Caller)
 	case *fsmpb.Command_RevokeSessions:
-		return hasUnknown(k.RevokeSessions) || authorityHasUnknown(k.RevokeSessions.Authority)
+		return hasUnknown(k.RevokeSessions) || authorityHasUnknown(k.RevokeSessions.Caller)
 	case *fsmpb.Command_RevokeUserSessions:
-		return hasUnknown(k.RevokeUserSessions) || authorityHasUnknown(k.RevokeUserSessions.Authority)
+		return hasUnknown(k.RevokeUserSessions) || authorityHasUnknown(k.RevokeUserSessions.Caller)
 	case *fsmpb.Command_PutUser:
 		m := k.PutUser
-		return hasUnknown(m) || authorityHasUnknown(m.Authority) ||
+		return hasUnknown(m) || authorityHasUnknown(m.Caller) ||
 			m.Roles != nil && hasUnknown(m.Roles) || m.Policies != nil && hasUnknown(m.Policies)
 	case *fsmpb.Command_UpgradePassword:
 		return hasUnknown(k.UpgradePassword)
 	case *fsmpb.Command_DeleteUser:
-		return hasUnknown(k.DeleteUser) || authorityHasUnknown(k.DeleteUser.Authority)
+		return hasUnknown(k.DeleteUser) || authorityHasUnknown(k.DeleteUser.Caller)
 	case *fsmpb.Command_PutPolicy:
-		return hasUnknown(k.PutPolicy) || authorityHasUnknown(k.PutPolicy.Authority)
+		return hasUnknown(k.PutPolicy) || authorityHasUnknown(k.PutPolicy.Caller)
 	case *fsmpb.Command_DeletePolicy:
-		return hasUnknown(k.DeletePolicy) || authorityHasUnknown(k.DeletePolicy.Authority)
+		return hasUnknown(k.DeletePolicy) || authorityHasUnknown(k.DeletePolicy.Caller)
 	case *fsmpb.Command_TakeAttempt:
 		m := k.TakeAttempt
 		return hasUnknown(m) || m.PerUser != nil && hasUnknown(m.PerUser) || m.PerAddress != nil && hasUnknown(m.PerAddress)
-	case *fsmpb.Command_GiveBackAttempt:
-		return hasUnknown(k.GiveBackAttempt) || k.GiveBackAttempt.Attempt != nil && hasUnknown(k.GiveBackAttempt.Attempt)
-	case *fsmpb.Command_ForgetAttempts:
-		return hasUnknown(k.ForgetAttempts) || authorityHasUnknown(k.ForgetAttempts.Authority)
+	case *fsmpb.Command_RefundAttempt:
+		return hasUnknown(k.RefundAttempt) || k.RefundAttempt.Attempt != nil && hasUnknown(k.RefundAttempt.Attempt)
+	case *fsmpb.Command_ResetAttempts:
+		return hasUnknown(k.ResetAttempts) || authorityHasUnknown(k.ResetAttempts.Caller)
 	case *fsmpb.Command_PutSealKey:
 		return hasUnknown(k.PutSealKey)
 	case *fsmpb.Command_HoldSealKeys:
 		return hasUnknown(k.HoldSealKeys)
-	case *fsmpb.Command_AskSealKeys:
-		return hasUnknown(k.AskSealKeys) || anyHasUnknown(k.AskSealKeys.Keys)
-	case *fsmpb.Command_AnswerSealKeys:
-		return hasUnknown(k.AnswerSealKeys)
+	case *fsmpb.Command_QuerySealKeys:
+		return hasUnknown(k.QuerySealKeys) || anyHasUnknown(k.QuerySealKeys.Keys)
+	case *fsmpb.Command_ReplySealKeys:
+		return hasUnknown(k.ReplySealKeys)
 	case *fsmpb.Command_ReplaceSealed:
 		for _, change := range k.ReplaceSealed.Changes {
 			if hasUnknown(change) {
@@ -172,13 +172,13 @@ func kindHasUnknown(c *fsmpb.Command) bool {
 		}
 		return hasUnknown(k.ReplaceSealed)
 	case *fsmpb.Command_PutLimits:
-		return hasUnknown(k.PutLimits) || authorityHasUnknown(k.PutLimits.Authority)
+		return hasUnknown(k.PutLimits) || authorityHasUnknown(k.PutLimits.Caller)
 	case *fsmpb.Command_SetFormatLevel:
 		return hasUnknown(k.SetFormatLevel)
 	case *fsmpb.Command_NoOp:
 		return hasUnknown(k.NoOp)
 	case *fsmpb.Command_ReportBackup:
-		return hasUnknown(k.ReportBackup) || authorityHasUnknown(k.ReportBackup.Authority)
+		return hasUnknown(k.ReportBackup) || authorityHasUnknown(k.ReportBackup.Caller)
 	case *fsmpb.Command_LoginFailed:
 		return hasUnknown(k.LoginFailed)
 	case *fsmpb.Command_PutChallengeSecret:
@@ -203,21 +203,21 @@ func kindHasUnknown(c *fsmpb.Command) bool {
 		return hasUnknown(k.OpenCluster)
 	case *fsmpb.Command_PutApplication:
 		m := k.PutApplication
-		return hasUnknown(m) || hasUnknown(m.Settings) || authorityHasUnknown(m.Authority) || m.Key != nil &&
+		return hasUnknown(m) || hasUnknown(m.Settings) || authorityHasUnknown(m.Caller) || m.Key != nil &&
 			kindHasUnknown(&fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: m.Key}})
 	case *fsmpb.Command_DeleteApplication:
-		return hasUnknown(k.DeleteApplication) || authorityHasUnknown(k.DeleteApplication.Authority)
+		return hasUnknown(k.DeleteApplication) || authorityHasUnknown(k.DeleteApplication.Caller)
 	case *fsmpb.Command_Transact:
-		return hasUnknown(k.Transact) || authorityHasUnknown(k.Transact.Authority) || anyHasUnknown(k.Transact.Incidents) ||
+		return hasUnknown(k.Transact) || authorityHasUnknown(k.Transact.Caller) || anyHasUnknown(k.Transact.Incidents) ||
 			slices.ContainsFunc(k.Transact.Transactions, transactionHasUnknown)
 	case *fsmpb.Command_ImportKeys:
 		return hasUnknown(k.ImportKeys) || anyHasUnknown(k.ImportKeys.Keys) || anyHasUnknown(k.ImportKeys.Tombstones)
 	case *fsmpb.Command_Classify:
 		return hasUnknown(k.Classify)
 	case *fsmpb.Command_DelegateSession:
-		return hasUnknown(k.DelegateSession) || authorityHasUnknown(k.DelegateSession.Authority)
-	case *fsmpb.Command_EndIdentity:
-		return hasUnknown(k.EndIdentity) || authorityHasUnknown(k.EndIdentity.Authority)
+		return hasUnknown(k.DelegateSession) || authorityHasUnknown(k.DelegateSession.Caller)
+	case *fsmpb.Command_RevokeIdentity:
+		return hasUnknown(k.RevokeIdentity) || authorityHasUnknown(k.RevokeIdentity.Caller)
 	case *fsmpb.Command_BindDevice:
 		return hasUnknown(k.BindDevice)
 	case *fsmpb.Command_RotateByDevice:
@@ -241,25 +241,25 @@ func transactionHasUnknown(m *fsmpb.Transaction) bool {
 	})
 }
 
-func movedRevisionsHasUnknown(m *fsmpb.MovedRevisions) bool {
+func movedRevisionsHasUnknown(m *fsmpb.StoredRevisions) bool {
 	return hasUnknown(m) || anyHasUnknown(m.Lifetimes)
 }
 
 func importHasUnknown(m *fsmpb.BeginImport) bool {
 	for _, p := range m.Policies {
-		if hasUnknown(p) || p.Policy != nil && (hasUnknown(p.Policy) || authorityHasUnknown(p.Policy.Authority)) {
+		if hasUnknown(p) || p.Policy != nil && (hasUnknown(p.Policy) || authorityHasUnknown(p.Policy.Caller)) {
 			return true
 		}
 	}
 	return hasUnknown(m) || anyHasUnknown(m.SealKeys) || m.Limits != nil && hasUnknown(m.Limits)
 }
 
-func movedUserHasUnknown(m *fsmpb.MovedUser) bool {
+func movedUserHasUnknown(m *fsmpb.StoredUser) bool {
 	return hasUnknown(m) || anyHasUnknown(m.Preferences) || m.Account != nil && (hasUnknown(m.Account) ||
 		hasUnknown(m.Account.Application) || hasUnknown(m.Account.Application.GetSettings()))
 }
 
-func movedSessionHasUnknown(m *fsmpb.MovedSession) bool {
+func movedSessionHasUnknown(m *fsmpb.StoredSession) bool {
 	return hasUnknown(m) || anyHasUnknown(m.Attributes) || anyHasUnknown(m.Retired) ||
 		m.Value != nil && hasUnknown(m.Value) ||
 		m.Device != nil && hasUnknown(m.Device)
@@ -280,6 +280,6 @@ func changesHaveUnknown(changes []*fsmpb.AttributeChange) bool {
 
 func rolesHaveUnknown(l *fsmpb.RoleList) bool { return l != nil && hasUnknown(l) }
 
-func authorityHasUnknown(a *fsmpb.Authority) bool {
+func authorityHasUnknown(a *fsmpb.Caller) bool {
 	return a != nil && (hasUnknown(a) || a.Verified != nil && hasUnknown(a.Verified))
 }

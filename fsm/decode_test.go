@@ -80,7 +80,7 @@ func TestUnknownFieldAnywhereStopsTheNode(t *testing.T) {
 	messages := fsmpb.File_fsm_proto.Messages()
 	for i := range messages.Len() {
 		name := messages.Get(i).FullName()
-		results := "Result Refusal SessionState Successor TransactResult Outcome LoadedSession Reply"
+		results := "Result Rejection SessionState Successor TransactResult Outcome LoadedSession Reply"
 		if !visited[name] && !slices.Contains(strings.Fields(results), string(name.Name())) {
 			t.Errorf("no golden step holds a %s", name)
 		}
@@ -120,7 +120,7 @@ func TestBrokenTextAnywhereStopsTheNode(t *testing.T) {
 		m := messages.Get(i)
 		for j := range m.Fields().Len() {
 			f := m.Fields().Get(j)
-			if f.Kind() == protoreflect.StringKind && !broken[f.FullName()] && m.Name() != "Result" && m.Name() != "Refusal" &&
+			if f.Kind() == protoreflect.StringKind && !broken[f.FullName()] && m.Name() != "Result" && m.Name() != "Rejection" &&
 				m.Name() != "SessionState" && m.Name() != "Outcome" {
 				t.Errorf("no golden step has a %s", f.FullName())
 			}
@@ -202,7 +202,7 @@ func TestEntriesThatStopTheNode(t *testing.T) {
 			"install a newer release"},
 		"negative clock": {entry(func(e *fsmpb.Entry) { e.ClockMs = -1 }), "clock"},
 		"endless clock":  {entry(func(e *fsmpb.Entry) { e.ClockMs = fsm.MaxClockMS + 1 }), "clock"},
-		"too many ends":  {entry(func(e *fsmpb.Entry) { e.Ends = fsm.MaxEndsOfEntry + 1 }), "at most 4096"},
+		"too many ends":  {entry(func(e *fsmpb.Entry) { e.MaxRemovals = fsm.MaxEndsOfEntry + 1 }), "at most 4096"},
 		"unknown command": {entry(func(e *fsmpb.Entry) { e.Batches[0].Commands = append(e.Batches[0].Commands, unknown) }),
 			"does not know"},
 		"raise too far": {entry(func(e *fsmpb.Entry) {
@@ -232,7 +232,7 @@ func TestAnIgnorableCommandOfALaterReleaseDoesNothing(t *testing.T) {
 	c := &fsmpb.Command{Ignorable: true}
 	c.ProtoReflect().SetUnknown(unknownField)
 	results := l.apply(c, create(vouched(1, "ann"))).Batches[0].Results
-	if results[0].Refusal != nil || results[0].Payload != nil || results[1].GetSession() == nil {
+	if results[0].Rejection != nil || results[0].Payload != nil || results[1].GetSession() == nil {
 		t.Fatalf("got %v", results)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -14,7 +15,7 @@ var deviceBindings = [...]session.DeviceBinding{session.DeviceOff, session.Devic
 type deviceExtras struct {
 	keyEndMS int64   // from then on the present key opens nothing
 	keyMS    int64   // how long each next key works; 0 = no device is bound yet
-	keys     blobRef // see deviceKeys; 0 = no device is bound yet
+	keys     mem.Ref // see deviceKeys; 0 = no device is bound yet
 	reported bool    // a key was presented after its time, since the device last proved itself
 }
 
@@ -30,7 +31,7 @@ func parseDeviceExtras(b []byte) (x deviceExtras) {
 		return x
 	}
 	at := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
-	return deviceExtras{keyEndMS: int64(at(0)), keyMS: int64(at(1)), keys: blobRef(at(2)), reported: at(2)>>32 != 0}
+	return deviceExtras{keyEndMS: int64(at(0)), keyMS: int64(at(1)), keys: mem.Ref(at(2)), reported: at(2)>>32 != 0}
 }
 
 func (x deviceExtras) append(out []byte) []byte {
@@ -76,7 +77,7 @@ func possibleKeyMS(ms int64) bool { return ms >= minKeyMS && ms <= maxKeyMS }
 
 // keyEnd is when the present key of a session ends by itself, 0 when it does not.
 func (s *state) keyEnd(slot uint32) int64 {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	if !r.ofDevice() {
 		return 0
 	}
@@ -84,13 +85,13 @@ func (s *state) keyEnd(slot uint32) int64 {
 }
 
 func (s *state) deviceBound(slot uint32) bool {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	return r.ofDevice() && s.extrasOf(r).device.keys != 0
 }
 
 // awaitsDevice reports whether a session ends with its present key unless a device is bound to it before.
 func (s *state) awaitsDevice(slot uint32) bool {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	return r.ofDevice() && s.extrasOf(r).device.keys == 0
 }
 
@@ -98,7 +99,7 @@ func (s *state) awaitsDevice(slot uint32) bool {
 func (s *state) queueRegistration(slot uint32) {
 	if s.awaitsDevice(slot) {
 		s.sessions.graces.ReplaceOrInsert(
-			graceEnd{ms: s.keyEnd(slot), seq: s.sessions.recs.at(slot).seq, slot: slot},
+			graceEnd{ms: s.keyEnd(slot), seq: s.sessions.recs.At(slot).seq, slot: slot},
 		)
 	}
 }
@@ -106,19 +107,19 @@ func (s *state) queueRegistration(slot uint32) {
 func (s *state) unqueueRegistration(slot uint32) {
 	if s.awaitsDevice(slot) {
 		s.sessions.graces.Delete(
-			graceEnd{ms: s.keyEnd(slot), seq: s.sessions.recs.at(slot).seq},
+			graceEnd{ms: s.keyEnd(slot), seq: s.sessions.recs.At(slot).seq},
 		)
 	}
 }
 
 // dropDevice forgets the device of a session that ends.
 func (s *state) dropDevice(slot uint32) {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	if !r.ofDevice() {
 		return
 	}
 	s.unqueueRegistration(slot)
-	s.arena.drop(s.extrasOf(r).device.keys, s.shared)
+	s.arena.Drop(s.extrasOf(r).device.keys, s.shared)
 }
 
 // bindDevice binds a session to a device.
@@ -151,7 +152,7 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) {
 	rec := s.mutSession(slot)
 	x := s.extrasOf(rec)
 	x.device = deviceExtras{
-		keyEndMS: s.clock + c.KeyMs, keyMS: c.KeyMs, keys: s.arena.put(append(append([]byte{}, c.Secret...), c.PublicKey...)),
+		keyEndMS: s.clock + c.KeyMs, keyMS: c.KeyMs, keys: s.arena.Put(append(append([]byte{}, c.Secret...), c.PublicKey...)),
 	}
 	rec.flags |= sessionOfDevice
 	s.setExtras(rec, x)
@@ -165,7 +166,7 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) {
 
 // mayBind reports whether a session that lives can be bound.
 func (s *state) mayBind(slot uint32) bool {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	return !r.permanent() && !s.deviceBound(slot) && s.policies.byIndex[r.policy].DeviceBound != session.DeviceOff
 }
 
@@ -183,7 +184,7 @@ func (s *state) rotateByDevice(c *fsmpb.RotateByDevice, r *fsmpb.Result) {
 	case slot == 0 || !s.deviceBound(slot) || !s.bound(slot, c.Address):
 		refuse(r, session.ErrUnauthenticated())
 		return
-	case !s.sessions.recs.at(slot).key.Equal(key):
+	case !s.sessions.recs.At(slot).key.Equal(key):
 		refuse(r, errChanged("key_hash"))
 		return
 	case s.keyTaken(successor):
@@ -214,7 +215,7 @@ func (s *state) renewKeyEnd(slot uint32) {
 
 // reportSpentKey tells, once until the device proves itself again, that somebody has a key of a bound session.
 func (s *state) reportSpentKey(slot uint32) {
-	rec := s.sessions.recs.at(slot)
+	rec := s.sessions.recs.At(slot)
 	x := s.extrasOf(rec)
 	if x.device.reported || x.device.keys == 0 {
 		return
@@ -243,9 +244,9 @@ func (m *Machine) Device(id session.ID) (Device, bool) {
 	if slot == 0 {
 		return Device{}, false
 	}
-	d := Device{Record: s.record(slot), Key: s.sessions.recs.at(slot).key}
+	d := Device{Record: s.record(slot), Key: s.sessions.recs.At(slot).key}
 	if s.deviceBound(slot) {
-		keys := append([]byte{}, s.arena.get(s.extrasOf(s.sessions.recs.at(slot)).device.keys)...)
+		keys := append([]byte{}, s.arena.Get(s.extrasOf(s.sessions.recs.At(slot)).device.keys)...)
 		d.Secret, d.PublicKey = keys[:session.DeviceSecretBytes:session.DeviceSecretBytes], keys[session.DeviceSecretBytes:]
 	}
 	return d, true
@@ -258,27 +259,27 @@ func (m *Machine) SpentKeyReported(id session.ID) bool {
 		if slot == 0 || !s.deviceBound(slot) {
 			return false
 		}
-		return s.extrasOf(s.sessions.recs.at(slot)).device.reported
+		return s.extrasOf(s.sessions.recs.At(slot)).device.reported
 	})
 }
 
-func (s *state) movedDevice(x deviceExtras) *fsmpb.MovedDevice {
-	out := &fsmpb.MovedDevice{KeyEndMs: x.keyEndMS, KeyMs: x.keyMS, Reported: x.reported}
+func (s *state) movedDevice(x deviceExtras) *fsmpb.StoredDevice {
+	out := &fsmpb.StoredDevice{KeyExpiryMs: x.keyEndMS, KeyMs: x.keyMS, Reported: x.reported}
 	if x.keys != 0 {
-		keys := append([]byte{}, s.arena.get(x.keys)...)
+		keys := append([]byte{}, s.arena.Get(x.keys)...)
 		out.Secret, out.PublicKey = keys[:session.DeviceSecretBytes], keys[session.DeviceSecretBytes:]
 	}
 	return out
 }
 
 // parseMovedDevice judges the device of a session that comes from another home.
-func (s *state) parseMovedDevice(m *fsmpb.MovedSession, n *importedSession) bool {
+func (s *state) parseMovedDevice(m *fsmpb.StoredSession, n *importedSession) bool {
 	d := m.Device
 	if len(d.PublicKey) > 0 && len(d.Secret) != session.DeviceSecretBytes || len(d.PublicKey) == 0 && len(d.Secret) > 0 {
 		return false
 	}
 	n.device = append(append([]byte{}, d.Secret...), d.PublicKey...)
-	n.own.device = deviceExtras{keyEndMS: d.KeyEndMs, keyMS: d.KeyMs, reported: d.Reported}
+	n.own.device = deviceExtras{keyEndMS: d.KeyExpiryMs, keyMS: d.KeyMs, reported: d.Reported}
 	n.rec.flags |= sessionOfDevice
 	return n.own.device.possible(&n.rec, n.device, s.clock)
 }

@@ -75,8 +75,8 @@ func boundSession(t *testing.T) *log {
 	l := newLog(t, fsm.Options{Events: true})
 	l.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_OFFER))
 	l.must(create(inPolicy(1, "ada")))
-	if got := l.must(bind(bindDevice(1, 2))).GetSession(); !got.DeviceBound || got.KeyEndMs != l.clock+keyMS {
-		t.Errorf("the answer says bound %v until %d, want until %d", got.DeviceBound, got.KeyEndMs, l.clock+keyMS)
+	if got := l.must(bind(bindDevice(1, 2))).GetSession(); !got.DeviceBound || got.KeyExpiryMs != l.clock+keyMS {
+		t.Errorf("the answer says bound %v until %d, want until %d", got.DeviceBound, got.KeyExpiryMs, l.clock+keyMS)
 	}
 	return l
 }
@@ -115,7 +115,7 @@ func TestOnlyTheDeviceRotatesABoundSession(t *testing.T) {
 	l.wantOpen("after all that", true, 2)
 
 	again := rotation(2, 3)
-	again.Authority, again.Reauthentication = system(), &fsmpb.Reauthentication{Vouched: true}
+	again.Caller, again.Reauthentication = system(), &fsmpb.Reauthentication{Trusted: true}
 	l.must(rotate(again))
 	l.wantOpen("after a reauthentication", false, 1, 2)
 	l.wantOpen("after a reauthentication", true, 3)
@@ -128,9 +128,9 @@ func TestOnlyTheDeviceRotatesABoundSession(t *testing.T) {
 func TestABoundSessionMakesNoneForPrograms(t *testing.T) {
 	t.Parallel()
 	l := boundSession(t)
-	for _, by := range []*fsmpb.Authority{nil, system()} {
+	for _, by := range []*fsmpb.Caller{nil, system()} {
 		c := program(2, 3)
-		c.Authority = by
+		c.Caller = by
 		if r := l.do(delegate(c)); codeOf(r) != session.CodeForbidden || fieldOf(r) != "device" {
 			t.Errorf("by %v: got %v %q", by, codeOf(r), fieldOf(r))
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -36,11 +37,11 @@ type extras struct {
 	idleMS, windowMS int64   // with sessionOwnIdle; idleMS 0 = no idle timeout
 	activityMS       int64   // with sessionTickled: the last recorded use that was no tickle
 	node             uint32  // with sessionOwned: the place of its owner among nodes
-	related          blobRef // with sessionRelated: its relations
+	related          mem.Ref // with sessionRelated: its relations
 
 	// With sessionOfApplication: what the application keeps in it, and its place among spaces. The value is the session's:
 	// it goes with it.
-	value blobRef
+	value mem.Ref
 	space uint32
 
 	device deviceExtras // with sessionOfDevice
@@ -51,7 +52,7 @@ const (
 	timerBytes  = 3 * 8 // of them: the timers
 )
 
-func (s *state) extrasOf(r *sessionRec) extras { return parseExtras(s.arena.get(r.extras)) }
+func (s *state) extrasOf(r *sessionRec) extras { return parseExtras(s.arena.Get(r.extras)) }
 
 func parseExtras(b []byte) (x extras) {
 	if len(b) < extrasBytes {
@@ -60,8 +61,8 @@ func parseExtras(b []byte) (x extras) {
 	x.idleMS = int64(binary.LittleEndian.Uint64(b))
 	x.windowMS = int64(binary.LittleEndian.Uint64(b[8:]))
 	x.activityMS = int64(binary.LittleEndian.Uint64(b[16:]))
-	x.node, x.related = binary.LittleEndian.Uint32(b[24:]), blobRef(binary.LittleEndian.Uint32(b[28:]))
-	x.value, x.space = blobRef(binary.LittleEndian.Uint32(b[32:])), binary.LittleEndian.Uint32(b[36:])
+	x.node, x.related = binary.LittleEndian.Uint32(b[24:]), mem.Ref(binary.LittleEndian.Uint32(b[28:]))
+	x.value, x.space = mem.Ref(binary.LittleEndian.Uint32(b[32:])), binary.LittleEndian.Uint32(b[36:])
 	if b = b[extrasBytes:]; len(b) > 0 {
 		x.device = parseDeviceExtras(b)
 	}
@@ -70,7 +71,7 @@ func parseExtras(b []byte) (x extras) {
 
 // setExtras stores what the record's flags say that it has.
 func (s *state) setExtras(r *sessionRec, x extras) {
-	s.arena.drop(r.extras, s.shared)
+	s.arena.Drop(r.extras, s.shared)
 	r.extras = 0
 	if r.flags&flagsWithExtras != 0 {
 		var room [extrasBytes + deviceExtrasBytes]byte
@@ -81,7 +82,7 @@ func (s *state) setExtras(r *sessionRec, x extras) {
 		if r.ofDevice() {
 			b = x.device.append(b)
 		}
-		r.extras = s.arena.put(b)
+		r.extras = s.arena.Put(b)
 	}
 }
 
@@ -178,7 +179,7 @@ func (s *state) windowMS(r *sessionRec) int64 {
 // arm puts a session into the heaps that its timers need. A permanent one stands in none, and a program's in none that
 // limits look into.
 func (s *state) arm(slot uint32) {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	p := s.policies.byIndex[r.policy]
 	if r.ofProgram() {
 		if x := s.extrasOf(r); x.idleMS != 0 {
@@ -207,7 +208,7 @@ func (s *state) arm(slot uint32) {
 }
 
 func (s *state) disarm(slot uint32) {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	p := s.policies.byIndex[r.policy]
 	if r.ofProgram() {
 		if s.extrasOf(r).idleMS != 0 {
@@ -277,7 +278,7 @@ func (s *state) useAt(slot uint32, tickle bool, at int64) {
 // useProgramAt is useAt for a program's session, which has one timer at most.
 func (s *state) useProgramAt(slot uint32, at int64) {
 	s.usedAt(slot, at)
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	if x := s.extrasOf(r); x.idleMS != 0 {
 		s.policies.byIndex[r.policy].own.later(slot, x.ownEnd(at))
 	}
@@ -327,7 +328,7 @@ func (s *state) noteTickle(slot uint32, r *sessionRec, p *policy) {
 // useSparingly records an activity if half of the touch window has passed since the last recorded one. Until the whole
 // of it has, the deadlines cover uses that are not recorded.
 func (s *state) useSparingly(slot uint32) {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	if s.clock-r.lastActivity(s.extrasOf(r)) > s.windowMS(r)/2 {
 		s.use(slot, false)
 	}
@@ -344,7 +345,7 @@ func (s *state) binding(r *sessionRec) session.AddressBinding {
 // bound reports whether a key may be presented at an address: 16 bytes, or none when it is not known. Another address
 // of the same client will do.
 func (s *state) bound(slot uint32, address []byte) bool {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	return s.binding(r) != session.BindStrict || r.address == ([16]byte{}) ||
 		len(address) == len(r.address) && sameClient(r.address, [16]byte(address))
 }

@@ -144,7 +144,7 @@ func (s *state) actsBySession(slot uint32, address []byte) {
 	if s.events == nil {
 		return
 	}
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	s.events.actor = Actor{User: string(s.userName(r.user)), Session: r.id, Address: addressOf(address)}
 }
 
@@ -157,7 +157,7 @@ func (s *state) actsByPassword(user string, address []byte) {
 
 // actsByLogin makes the session that a log-in with a password is about to make the actor of what follows.
 func (s *state) actsByLogin(c *fsmpb.CreateSession, id session.ID) {
-	if s.events != nil && !c.Vouched {
+	if s.events != nil && !c.Trusted {
 		s.events.actor = Actor{User: c.User, Session: id, Address: addressOf(c.Address)}
 	}
 }
@@ -183,7 +183,7 @@ func addressOf(b []byte) netip.Addr {
 
 // reportSession reports something about a recorded session; finish adds what is particular.
 func (s *state) reportSession(kind EventKind, slot uint32, finish func(*Event)) {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	e := Event{
 		Kind: kind, User: string(s.userName(r.user)), Session: r.id, Number: r.number,
 		Policy:  s.policies.byIndex[r.policy].Name,
@@ -225,17 +225,17 @@ func (s *state) reportLogin(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		e.User, e.Policy = c.User, c.Policy
 	}
 	switch {
-	case c.Vouched:
+	case c.Trusted:
 		e.Method = "trusted"
-	case c.Outside != nil:
+	case c.External != nil:
 		e.Method = "directory"
 	}
-	if r.GetRefusal().GetOutdated() != fsmpb.Outdated_OUTDATED_UNSPECIFIED {
+	if r.GetRejection().GetOutdated() != fsmpb.Outdated_OUTDATED_UNSPECIFIED {
 		return
 	}
-	if r.Refusal != nil {
-		e.Kind, e.Reason, e.Field = EventLoginFailed, r.GetRefusal().GetCode(), r.GetRefusal().GetField()
-		if slot := s.findUser(c.User); c.Vouched && e.Field == "user" && slot != 0 && s.users.recs.at(slot).disabled() {
+	if r.Rejection != nil {
+		e.Kind, e.Reason, e.Field = EventLoginFailed, r.GetRejection().GetCode(), r.GetRejection().GetField()
+		if slot := s.findUser(c.User); c.Trusted && e.Field == "user" && slot != 0 && s.users.recs.At(slot).disabled() {
 			e.Reason, e.Field = loginFailures[fsmpb.LoginFailed_REASON_DISABLED], ""
 		}
 		s.events.add(e)
@@ -245,17 +245,17 @@ func (s *state) reportLogin(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	if r.Repeated {
 		e.Kind = EventLoginRepeated
 	}
-	made := s.sessions.recs.at(s.shown)
+	made := s.sessions.recs.At(s.shown)
 	e.Session, e.Number, e.Permanent = made.id, made.number, made.permanent()
-	e.Policy, e.UserAgent = s.policies.byIndex[made.policy].Name, string(s.arena.get(made.agent))
-	if !c.Vouched {
+	e.Policy, e.UserAgent = s.policies.byIndex[made.policy].Name, string(s.arena.Get(made.agent))
+	if !c.Trusted {
 		s.events.actor = Actor{User: e.User, Session: e.Session, Address: e.Address}
 	}
 	s.events.add(e)
 }
 
 func (s *state) reportBackup(c *fsmpb.ReportBackup, r *fsmpb.Result) {
-	by, err := s.judge(c.Authority, 0)
+	by, err := s.judge(c.Caller, 0)
 	if err == nil && !by.isAdmin() {
 		err = errRole()
 	}
@@ -302,7 +302,7 @@ var loginFailures = map[fsmpb.LoginFailed_Reason]string{
 
 // account copies an account for an event, nil when there is none or nobody asks.
 func (s *state) account(slot uint32) *UserRecord {
-	if s.events == nil || slot == 0 || !s.users.recs.at(slot).stored() {
+	if s.events == nil || slot == 0 || !s.users.recs.At(slot).stored() {
 		return nil
 	}
 	u := s.userRecord(slot)

@@ -291,9 +291,9 @@ func TestWhatEventsTell(t *testing.T) {
 		)
 	}
 	byService := vouched(3, "bob")
-	byService.Authority, byService.Address = authority(2, service), goldenAddress(7)
-	byService.Authority.Address = goldenAddress(2)
-	byAnn := &fsmpb.Authority{
+	byService.Caller, byService.Address = authority(2, service), goldenAddress(7)
+	byService.Caller.Address = goldenAddress(2)
+	byAnn := &fsmpb.Caller{
 		KeyHash: bytesOf(keyOf(1)),
 		AnyOf:   []fsmpb.Role{admin},
 		OrOwner: true,
@@ -305,12 +305,12 @@ func TestWhatEventsTell(t *testing.T) {
 		return create(c)
 	}
 	update := func(name string, change func(*fsmpb.PutUser)) *fsmpb.Command {
-		c := &fsmpb.PutUser{Name: name, Mode: fsmpb.PutUser_MODE_UPDATE, Authority: byAnn}
+		c := &fsmpb.PutUser{Name: name, Mode: fsmpb.PutUser_MODE_UPDATE, Caller: byAnn}
 		change(c)
 		return putUser(c)
 	}
 	proved := rotation(20, 22)
-	proved.Reauthentication, proved.Authority = &fsmpb.Reauthentication{Vouched: true}, system()
+	proved.Reauthentication, proved.Caller = &fsmpb.Reauthentication{Trusted: true}, system()
 	over := vouched(30, "eve")
 	over.Replaces = bytesOf(keyOf(9))
 	byPasswordOfRoot := verified("root", 30, admin)
@@ -337,21 +337,21 @@ func TestWhatEventsTell(t *testing.T) {
 			"session_ended session=4 by=4 user=bob number=2 policy=default cause=logout actor=bob actor-from=192.0.2.8"},
 		{logOut, ""},
 		{touch(1), ""},
-		{revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(3)), Authority: byAnn}),
+		{revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(3)), Caller: byAnn}),
 			"session_ended session=3 by=1 user=bob number=1 policy=default cause=revoked actor=ann from=192.0.2.7 " +
 				"actor-from=192.0.2.9"},
 		{putPolicy(timers("web", 60_000, 0, 0)), "policy_created policy=web system=true"},
 		{putPolicy(timers("web", 90_000, 0, 0)), "policy_changed policy=web system=true"},
-		{deletePolicy(&fsmpb.DeletePolicy{Name: "web", Authority: byAnn}),
+		{deletePolicy(&fsmpb.DeletePolicy{Name: "web", Caller: byAnn}),
 			"policy_deleted by=1 policy=web actor=ann actor-from=192.0.2.9"},
 		{update("svc", func(c *fsmpb.PutUser) { c.PasswordHash = ptr("$other") }),
 			"user_changed by=1 user=svc password=true actor=ann actor-from=192.0.2.9"},
 		{&fsmpb.Command{Kind: &fsmpb.Command_NoOp{NoOp: &fsmpb.NoOp{}}},
 			"session_ended session=2 user=svc number=1 policy=default cause=user"},
-		{revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Authority: byAnn}),
+		{revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Caller: byAnn}),
 			"user_sessions_revoked session=1 by=1 user=ann actor=ann actor-from=192.0.2.9"},
 		{create(&fsmpb.CreateSession{KeyHash: bytesOf(keyOf(8)), Id: bytesOf(idOf(8)), User: "cid",
-			Outside: &fsmpb.OutsideLogin{}}),
+			External: &fsmpb.ExternalLogin{}}),
 			"login session=8 by=8 user=cid number=3 policy=default method=directory actor=cid"},
 		{putUser(account("root", "$hash", admin)), "user_created user=root password=true system=true"},
 		{update("ann", func(c *fsmpb.PutUser) { c.Disabled = ptr(true) }),
@@ -360,7 +360,7 @@ func TestWhatEventsTell(t *testing.T) {
 			"session_ended session=1 user=ann number=1 policy=default cause=user from=192.0.2.1"},
 		{create(&fsmpb.CreateSession{User: "ann", Policy: strings.Repeat("x", 500)}),
 			"login_failed method=password reason=invalid_request"},
-		{deleteUser(&fsmpb.DeleteUser{Name: "svc", Authority: system()}), "user_deleted user=svc system=true"},
+		{deleteUser(&fsmpb.DeleteUser{Name: "svc", Caller: system()}), "user_deleted user=svc system=true"},
 		{loginFailed(&fsmpb.LoginFailed{User: "ann", Address: goldenAddress(3), Reason: fsmpb.LoginFailed_REASON_PASSWORD}),
 			"login_failed user=ann method=password reason=wrong_password from=192.0.2.3"},
 		{loginFailed(&fsmpb.LoginFailed{Reason: fsmpb.LoginFailed_REASON_UNREPORTED, Count: 7}),
@@ -376,13 +376,13 @@ func TestWhatEventsTell(t *testing.T) {
 		{create(vouched(9, "eve")), "login session=9 user=eve number=4 policy=default method=trusted system=true"},
 		{create(over), "session_ended session=9 user=eve number=4 policy=default cause=replaced system=true\n" +
 			"login user=eve number=5 policy=default method=trusted system=true"},
-		{putUser(&fsmpb.PutUser{Name: "eve", Mode: fsmpb.PutUser_MODE_CREATE, Authority: byPasswordOfRoot}),
+		{putUser(&fsmpb.PutUser{Name: "eve", Mode: fsmpb.PutUser_MODE_CREATE, Caller: byPasswordOfRoot}),
 			"user_created user=eve actor=root actor-from=192.0.2.4"},
 		{create(&fsmpb.CreateSession{User: "ann"}), "login_failed user=ann method=password reason=invalid_request"},
 		{create(known), "login session=2 user=gus number=4 policy=default method=trusted system=true"},
 		{delegate(program(2, 3)), "login session=3 by=2 user=gus number=5 policy=default method=delegation actor=gus " +
 			"label=backup script"},
-		{endIdentity(&fsmpb.EndIdentity{SubjectHash: identityOf(1), Authority: system()}),
+		{endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: system()}),
 			"session_ended session=2 user=gus number=4 policy=default cause=identity_provider system=true\n" +
 				"session_ended session=3 user=gus number=5 policy=default cause=parent system=true label=backup script"},
 	} {

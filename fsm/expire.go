@@ -6,14 +6,14 @@ func (s *state) endDue(ended []Ended) ([]Ended, bool) {
 	if !ok || d.deadline > s.clock {
 		return ended, false
 	}
-	cause := s.endsOf(s.sessions.recs.at(d.slot)).cause()
+	cause := s.endsOf(s.sessions.recs.At(d.slot)).cause()
 	ended = append(ended, s.endedEvent(d.slot, d.deadline, cause))
 	s.removeSession(d.slot, cause)
 	return ended, true
 }
 
 func (s *state) endedEvent(slot uint32, deadline int64, cause Cause) Ended {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	return Ended{ID: r.id, Number: r.number, User: string(s.userName(r.user)), Cause: cause, DeadlineMS: orZero(deadline)}
 }
 

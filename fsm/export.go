@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -33,7 +34,7 @@ type PolicyRevision struct {
 // ExportedSession is a session in the form in which ImportSessions takes it, and what else is known of it. It is the
 // caller's.
 type ExportedSession struct {
-	*fsmpb.MovedSession
+	*fsmpb.StoredSession
 	Seq           uint64
 	DeadlineMS    int64 // if nobody uses it; 0 = never
 	IdleMS        int64 // its own or its policy's; 0 = none
@@ -67,7 +68,7 @@ var ErrExportOver = errors.New("the places of users have changed since the list 
 // ExportUsers returns up to n users (at most MaxScan) in the form in which ImportUsers takes them: accounts, and users
 // without account. cursor is "" or the next of the call before, which is "" after the last; it means nothing after the
 // cluster was open. On another node, and after a restore, which gives users other places, it is ErrExportOver.
-func (m *Machine) ExportUsers(cursor string, n int) (page []*fsmpb.MovedUser, next string, err error) {
+func (m *Machine) ExportUsers(cursor string, n int) (page []*fsmpb.StoredUser, next string, err error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	places := m.places()
@@ -78,9 +79,9 @@ func (m *Machine) ExportUsers(cursor string, n int) (page []*fsmpb.MovedUser, ne
 		}
 	}
 	s := m.state
-	end := uint64(s.users.recs.n)
+	end := uint64(s.users.recs.Len)
 	for looks := 0; at < end && looks < MaxScan && len(page) < n; looks++ {
-		if s.users.recs.at(uint32(at)).serial != 0 {
+		if s.users.recs.At(uint32(at)).serial != 0 {
 			page = append(page, s.movedUser(uint32(at)))
 		}
 		at++
@@ -96,7 +97,7 @@ const placeMark = "-"
 
 // places changes whenever users may have been given other places in memory.
 func (m *Machine) places() string {
-	return strconv.FormatUint(hasher(m.seed).bytes(strconv.AppendUint([]byte("places "), m.restores, 10)), 16)
+	return strconv.FormatUint(mem.Hasher(m.seed).Bytes(strconv.AppendUint([]byte("places "), m.restores, 10)), 16)
 }
 
 // cutPlace takes the place out of a cursor.
@@ -119,16 +120,16 @@ func (m *Machine) ExportSessions(afterSeq uint64, n int) (page []ExportedSession
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	s := m.state
-	c := s.sessions.order.seek(afterSeq + 1)
+	c := s.sessions.order.Seek(afterSeq + 1)
 	for looks := 0; looks < MaxScan && len(page) < n; looks++ {
-		seq, slot, ok := s.sessions.order.get(c)
+		seq, slot, ok := s.sessions.order.Get(c)
 		if !ok {
 			return page, afterSeq, true
 		}
 		if afterSeq = seq; s.moves(slot) {
 			page = append(page, s.exportedSession(slot))
 		}
-		c = s.sessions.order.next(c)
+		c = s.sessions.order.Next(c)
 	}
 	return page, afterSeq, false
 }
@@ -142,26 +143,26 @@ func (s *state) moves(slot uint32) bool {
 	case PhaseClosed, PhaseMoved:
 		at = s.moving.atMS
 	}
-	r := s.sessions.recs.at(slot)
-	u := s.users.recs.at(r.user)
+	r := s.sessions.recs.At(slot)
+	u := s.users.recs.At(r.user)
 	return !u.disabled() && !s.revoked(u, r) && at < s.deadline(r) && (!r.ofProgram() || s.moves(s.parentOf(r)))
 }
 
-func (s *state) movedUser(slot uint32) *fsmpb.MovedUser {
-	u := s.users.recs.at(slot)
-	out := &fsmpb.MovedUser{
+func (s *state) movedUser(slot uint32) *fsmpb.StoredUser {
+	u := s.users.recs.At(slot)
+	out := &fsmpb.StoredUser{
 		Name:        string(s.userName(slot)),
 		LastNumber:  u.lastNumber,
-		Preferences: protoAttributes(s.arena.get(u.preferences)),
+		Preferences: protoAttributes(s.arena.Get(u.preferences)),
 	}
 	if !u.stored() {
 		return out
 	}
-	out.Account = &fsmpb.MovedAccount{
-		PasswordHash: string(s.arena.get(u.password)), Md5Verifier: bytes.Clone(s.arena.get(u.verifier)), Md5Login: u.md5(),
+	out.Account = &fsmpb.StoredAccount{
+		PasswordHash: string(s.arena.Get(u.password)), Md5Verifier: bytes.Clone(s.arena.Get(u.verifier)), Md5Login: u.md5(),
 		Roles: s.roles.proto[u.roles], Disabled: u.disabled(), CreatedMs: u.createdMS, Version: u.version,
 	}
-	for _, index := range s.arena.get(u.policies) {
+	for _, index := range s.arena.Get(u.policies) {
 		out.Account.Policies = append(out.Account.Policies, s.policies.byIndex[index].Name)
 	}
 	if a := s.users.applications[slot]; a != nil {
@@ -171,28 +172,28 @@ func (s *state) movedUser(slot uint32) *fsmpb.MovedUser {
 }
 
 func (s *state) exportedSession(slot uint32) ExportedSession {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	e := s.shownEnds(r)
 	return ExportedSession{
-		MovedSession: s.movedSession(slot),
-		Seq:          r.seq, DeadlineMS: orZero(e.first()), IdleMS: s.idleMS(r), InactivityMS: s.inactivityMS(r),
+		StoredSession: s.movedSession(slot),
+		Seq:           r.seq, DeadlineMS: orZero(e.first()), IdleMS: s.idleMS(r), InactivityMS: s.inactivityMS(r),
 		WindowMS:      s.windowMS(r),
 		AbsoluteEndMS: orZero(e.absolute), PolicyVersion: s.policies.byIndex[r.policy].Version,
 	}
 }
 
-func (s *state) movedSession(slot uint32) *fsmpb.MovedSession {
-	r := s.sessions.recs.at(slot)
+func (s *state) movedSession(slot uint32) *fsmpb.StoredSession {
+	r := s.sessions.recs.At(slot)
 	x := s.extrasOf(r)
-	out := &fsmpb.MovedSession{
+	out := &fsmpb.StoredSession{
 		KeyHash: bytes.Clone(r.key[:]),
 		Id:      bytes.Clone(r.id[:]), User: string(s.userName(r.user)), Policy: s.policies.byIndex[r.policy].Name,
 		Number:    r.number,
 		CreatedMs: r.createdMS, LastUseMs: r.lastUseMS, LastActivityMs: r.lastActivity(x), AuthMs: s.ownAuthMS(slot),
 		Permanent: r.permanent(), BindAddress: r.flags&sessionBound != 0, Roles: s.roles.proto[r.roles],
 		Methods:    s.methods.proto[r.methods],
-		UserAgent:  string(s.arena.get(r.agent)),
-		Attributes: protoAttributes(s.arena.get(r.attributes)), AttributesVersion: r.attributesVersion,
+		UserAgent:  string(s.arena.Get(r.agent)),
+		Attributes: protoAttributes(s.arena.Get(r.attributes)), AttributesVersion: r.attributesVersion,
 	}
 	out.Node = s.ownerOf(r)
 	related := s.relationsOf(r)
@@ -213,7 +214,7 @@ func (s *state) movedSession(slot uint32) *fsmpb.MovedSession {
 	p := s.keyHistoryOf(slot)
 	for i := range p.retired {
 		k := &p.retired[i]
-		moved := &fsmpb.MovedKey{Hash: bytes.Clone(k.hash[:]), GraceMs: k.graceMS}
+		moved := &fsmpb.RetiredKey{Hash: bytes.Clone(k.hash[:]), GraceMs: k.graceMS}
 		if k.graceMS != 0 {
 			moved.Sealed = bytes.Clone(k.sealed[:])
 		}

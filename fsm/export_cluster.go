@@ -11,25 +11,25 @@ import (
 func (c ExportedCluster) BeginImport(origin string) *fsmpb.BeginImport {
 	out := &fsmpb.BeginImport{
 		Origin: origin, SealKeys: movedSealKeys(c.Seals), LastSealKey: c.LastSeal, Floor: c.Floor, Version: c.Version,
-		Limits: &fsmpb.MovedLimits{
+		Limits: &fsmpb.StoredLimits{
 			MaxSessions: uint32(c.Limits.MaxSessions), OnLimit: onLimitNumber(c.Limits.OnLimit), Version: c.Limits.Version,
 		},
 	}
 	for _, p := range c.Policies {
-		out.Policies = append(out.Policies, &fsmpb.MovedPolicy{Policy: PutWholePolicy(p), Version: p.Version})
+		out.Policies = append(out.Policies, &fsmpb.StoredPolicy{Policy: PutWholePolicy(p), Version: p.Version})
 	}
 	return out
 }
 
 // PolicyHistory is what earlier forms of the policies still mean, in the form in which ImportRevisions takes it.
 // laterMS is added to all instants.
-func (c ExportedCluster) PolicyHistory(laterMS int64) (out []*fsmpb.MovedRevisions) {
+func (c ExportedCluster) PolicyHistory(laterMS int64) (out []*fsmpb.StoredRevisions) {
 	for _, p := range c.Revisions {
 		if n := len(out); n == 0 || out[n-1].Policy != p.Name {
-			out = append(out, &fsmpb.MovedRevisions{Policy: p.Name})
+			out = append(out, &fsmpb.StoredRevisions{Policy: p.Name})
 		}
 		of := out[len(out)-1]
-		of.Lifetimes = append(of.Lifetimes, &fsmpb.MovedLifetime{
+		of.Lifetimes = append(of.Lifetimes, &fsmpb.StoredLifetime{
 			UntilMs: p.UntilMS + laterMS, LifetimeMs: p.AbsoluteLifetime.Milliseconds(),
 		})
 	}

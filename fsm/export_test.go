@@ -20,7 +20,7 @@ import (
 // exported is all that a machine gives to a move.
 type exported struct {
 	cluster  fsm.ExportedCluster
-	users    []*fsmpb.MovedUser // in the order of their names
+	users    []*fsmpb.StoredUser // in the order of their names
 	sessions []fsm.ExportedSession
 }
 
@@ -35,7 +35,7 @@ func exportOf(t testing.TB, m *fsm.Machine, n int) (e exported) {
 		}
 		e.users, cursor = append(e.users, page...), next
 	}
-	slices.SortFunc(e.users, func(a, b *fsmpb.MovedUser) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(e.users, func(a, b *fsmpb.StoredUser) int { return cmp.Compare(a.Name, b.Name) })
 	for after, done := uint64(0), false; !done; {
 		var page []fsm.ExportedSession
 		before := after
@@ -75,15 +75,15 @@ func compareExports(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	for i, s := range moved {
 		x := e.sessions[i]
 		w := fsm.ExportedSession{
-			MovedSession: x.MovedSession, Seq: s.seq, DeadlineMS: zeroIfNever(s.shownDeadline()), IdleMS: s.idle(),
+			StoredSession: x.StoredSession, Seq: s.seq, DeadlineMS: zeroIfNever(s.shownDeadline()), IdleMS: s.idle(),
 			InactivityMS: s.inactivity(), WindowMS: s.window(),
 			AbsoluteEndMS: zeroIfNever(s.shownAbsoluteEnd()), PolicyVersion: s.policy.version,
 		}
 		if x != w {
 			t.Fatalf("exported %+v, want %+v", x, w)
 		}
-		if m := s.asMoved(x.Retired); !proto.Equal(x.MovedSession, m) {
-			t.Fatalf("exported\n%v, want\n%v", x.MovedSession, m)
+		if m := s.asMoved(x.Retired); !proto.Equal(x.StoredSession, m) {
+			t.Fatalf("exported\n%v, want\n%v", x.StoredSession, m)
 		}
 	}
 	for _, u := range e.users {
@@ -101,8 +101,8 @@ func compareExports(t *testing.T, h *history, got *fsm.Machine, want *model) {
 
 // asMoved is the session in the form in which it is moved. Whether the successor of a key whose grace is over has been
 // forgotten shows in the key alone.
-func (s *modelSession) asMoved(retired []*fsmpb.MovedKey) *fsmpb.MovedSession {
-	out := &fsmpb.MovedSession{
+func (s *modelSession) asMoved(retired []*fsmpb.RetiredKey) *fsmpb.StoredSession {
+	out := &fsmpb.StoredSession{
 		KeyHash: s.key[:], Id: s.id[:], User: s.user.name, Policy: s.policy.name, Number: s.number, CreatedMs: s.created,
 		LastUseMs: s.lastUse, LastActivityMs: s.activity,
 		AuthMs: s.auth, Permanent: s.permanent, IdleMs: s.own, WindowMs: s.ownWindow, BindAddress: s.bound,
@@ -117,13 +117,13 @@ func (s *modelSession) asMoved(retired []*fsmpb.MovedKey) *fsmpb.MovedSession {
 		out.Attributes = append(out.Attributes, &fsmpb.Attribute{Name: name, Value: []byte(s.attributes[name])})
 	}
 	if v := s.value; v != nil {
-		out.Value = &fsmpb.MovedValue{
+		out.Value = &fsmpb.StoredValue{
 			Application: v.of.name, Database: v.database, Prefix: v.prefix,
 			Value: append([]byte{byte(keyspace.TypeString)}, v.text...),
 		}
 	}
 	for i, k := range s.retired {
-		moved := &fsmpb.MovedKey{Hash: k.key[:], GraceMs: k.until, Sealed: []byte(k.sealed)}
+		moved := &fsmpb.RetiredKey{Hash: k.key[:], GraceMs: k.until, Sealed: []byte(k.sealed)}
 		if i < len(retired) && retired[i].GraceMs == 0 {
 			moved.GraceMs, moved.Sealed = 0, nil
 		}
@@ -132,19 +132,19 @@ func (s *modelSession) asMoved(retired []*fsmpb.MovedKey) *fsmpb.MovedSession {
 	return out
 }
 
-func (u *modelUser) asMoved(created int64) *fsmpb.MovedUser {
-	out := &fsmpb.MovedUser{Name: u.name, LastNumber: u.lastNumber}
+func (u *modelUser) asMoved(created int64) *fsmpb.StoredUser {
+	out := &fsmpb.StoredUser{Name: u.name, LastNumber: u.lastNumber}
 	for _, name := range slices.Sorted(maps.Keys(u.preferences)) {
 		out.Preferences = append(out.Preferences, &fsmpb.Attribute{Name: name, Value: []byte(u.preferences[name])})
 	}
 	if u.stored {
-		out.Account = &fsmpb.MovedAccount{
+		out.Account = &fsmpb.StoredAccount{
 			PasswordHash: u.password, Md5Verifier: []byte(u.verifier), Md5Login: u.md5, Roles: sortedRoles(u.roles),
 			Policies: u.policies, Disabled: u.disabled,
 			CreatedMs: created, Version: u.version,
 		}
 		if a := u.app; a != nil {
-			out.Account.Application = &fsmpb.MovedApplication{
+			out.Account.Application = &fsmpb.StoredApplication{
 				Settings: a.put.Settings, Salt: a.salt,
 				CreatedMs: a.created, Generation: 1,
 			}
@@ -179,7 +179,7 @@ func wantSameExport(t *testing.T, got, want exported) {
 	if !reflect.DeepEqual(got.cluster, want.cluster) {
 		t.Fatalf("the cluster is exported as\n%+v, want\n%+v", got.cluster, want.cluster)
 	}
-	if !slices.EqualFunc(got.users, want.users, func(a, b *fsmpb.MovedUser) bool { return proto.Equal(a, b) }) {
+	if !slices.EqualFunc(got.users, want.users, func(a, b *fsmpb.StoredUser) bool { return proto.Equal(a, b) }) {
 		t.Fatalf("users are exported as\n%v, want\n%v", got.users, want.users)
 	}
 	if len(got.sessions) != len(want.sessions) {
@@ -187,10 +187,10 @@ func wantSameExport(t *testing.T, got, want exported) {
 	}
 	for i, w := range want.sessions {
 		g := got.sessions[i]
-		if !proto.Equal(g.MovedSession, w.MovedSession) {
-			t.Fatalf("a session is exported as\n%v, want\n%v", g.MovedSession, w.MovedSession)
+		if !proto.Equal(g.StoredSession, w.StoredSession) {
+			t.Fatalf("a session is exported as\n%v, want\n%v", g.StoredSession, w.StoredSession)
 		}
-		if g.MovedSession, g.Seq = w.MovedSession, w.Seq; g != w {
+		if g.StoredSession, g.Seq = w.StoredSession, w.Seq; g != w {
 			t.Fatalf("a session is exported as %+v, want %+v", g, w)
 		}
 	}

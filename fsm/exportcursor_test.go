@@ -25,7 +25,7 @@ func TestAnExportOfUsersDoesNotGoOnAfterARestore(t *testing.T) {
 			l.must(putUser(account("user-"+strconv.Itoa(i), "$hash")))
 		}
 		for i := range 4 {
-			l.must(revokeUser(&fsmpb.RevokeUserSessions{User: fmt.Sprint("guest-", i), Authority: system()}))
+			l.must(revokeUser(&fsmpb.RevokeUserSessions{User: fmt.Sprint("guest-", i), Caller: system()}))
 		}
 		l.apply()
 		l.must(closeCluster())

@@ -57,7 +57,7 @@ func goldenSteps() []goldenStep {
 		Name:          "web",
 		Mode:          fsmpb.PutPolicy_MODE_MERGE,
 		SingleSession: ptr(true),
-		Authority:     system(),
+		Caller:        system(),
 	}
 	password := &fsmpb.CreateSession{
 		KeyHash: bytesOf(keyOf(1)),
@@ -65,18 +65,18 @@ func goldenSteps() []goldenStep {
 	}
 	shop := application("shop", 70)
 	shop.Settings = &fsmpb.ApplicationSettings{
-		Policy: "default", UserField: "passport.user", People: "people", SessionPatterns: []string{"s:{id}"},
+		Policy: "default", UserField: "passport.user", Realm: "people", SessionPatterns: []string{"s:{id}"},
 		MaxMemoryBytes: 1 << 20, Eviction: "volatile-ttl", ScriptsDisabled: true, Framework: "express",
 	}
 	shop.Salt = bytesOf(keyOf(73))
 	byService := &fsmpb.CreateSession{
 		KeyHash: bytesOf(keyOf(2)),
-		Id:      bytesOf(idOf(2)), User: "zoë", Vouched: true, Authority: authority(1, fsmpb.Role_ROLE_ADMIN),
+		Id:      bytesOf(idOf(2)), User: "zoë", Trusted: true, Caller: authority(1, fsmpb.Role_ROLE_ADMIN),
 		Policy: "web", Address: goldenAddress(2), UserAgent: "Mozilla/5.0",
 		Attributes:  []*fsmpb.Attribute{{Name: "cart", Value: []byte(`[1,2]`)}, {Name: "lang", Value: []byte(`"fr"`)}},
 		Idempotency: &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(100)), BodyHash: bytesOf(keyOf(101))},
 	}
-	byService.Authority.Address, byService.Authority.Judged = goldenAddress(1), true
+	byService.Caller.Address, byService.Caller.Validated = goldenAddress(1), true
 	third := vouched(3, "zoë")
 	limit := &fsmpb.AttemptLimit{Attempts: 10, WindowMs: 300_000}
 	attempt := &fsmpb.TakeAttempt{
@@ -89,7 +89,7 @@ func goldenSteps() []goldenStep {
 		return &fsmpb.Attempt{
 			Address:  goldenAddress(3),
 			UserHash: 0xbeef, UserRun: run, UserShareMs: 30_000, AddressRun: run + 1, AddressShareMs: 3_000,
-			SiteUserRun: run + 2, SiteRun: run + 3}
+			SubnetUserRun: run + 2, SubnetRun: run + 3}
 	}
 	byPassword := &fsmpb.CreateSession{
 		KeyHash:     bytesOf(keyOf(5)),
@@ -104,25 +104,25 @@ func goldenSteps() []goldenStep {
 	sixth := vouched(21, "yan")
 	sixth.IdleMs = ptr(int64(600_000))
 	reauthenticated := rotationAt(40, 41)
-	reauthenticated.Authority, reauthenticated.Reauthentication = authority(
+	reauthenticated.Caller, reauthenticated.Reauthentication = authority(
 		1,
 		fsmpb.Role_ROLE_ADMIN,
 	), &fsmpb.Reauthentication{
-		Vouched: true,
+		Trusted: true,
 	}
 	withPassword := rotation(1, 42)
-	withPassword.Judged = true
+	withPassword.Validated = true
 	outside := rotationAt(50, 51)
 	outside.Address, outside.Reauthentication = goldenAddress(5), &fsmpb.Reauthentication{
-		Outside: true, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER, fsmpb.Role_ROLE_ADMIN}},
+		External: true, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER, fsmpb.Role_ROLE_ADMIN}},
 	}
 	withPassword.Address, withPassword.Reauthentication = goldenAddress(1), &fsmpb.Reauthentication{UserVersion: 11}
 	over := vouched(30, "zoë")
 	over.Replaces, over.Address = bytesOf(keyOf(43)), goldenAddress(2)
 	tookAlong := vouched(62, "zoë")
-	tookAlong.Replaces, tookAlong.CarriesDigest = bytesOf(keyOf(60)), carriedDigest()
+	tookAlong.Replaces, tookAlong.CarriedDigest = bytesOf(keyOf(60)), carriedDigest()
 	withMD5 := account("old", "$argon2id$old")
-	withMD5.Md5Login, withMD5.Md5Verifier, withMD5.Authority = ptr(true),
+	withMD5.Md5Login, withMD5.Md5Verifier, withMD5.Caller = ptr(true),
 		sealedMD5(
 			2,
 			'm',
@@ -131,7 +131,7 @@ func goldenSteps() []goldenStep {
 			11,
 			fsmpb.Role_ROLE_ADMIN,
 		)
-	withMD5.Authority.Address, withMD5.Authority.Verified.Outside = goldenAddress(1), false
+	withMD5.Caller.Address, withMD5.Caller.Verified.External = goldenAddress(1), false
 	bound := vouched(61, "yan")
 	bound.BindAddress, bound.Address = true, goldenAddress(20)
 	replacing := vouched(6, "zoë")
@@ -157,8 +157,8 @@ func goldenSteps() []goldenStep {
 		UserVersion: 11,
 		Address:     goldenAddress(1),
 	}
-	carrying.Authority, carrying.Replaces, carrying.CarriesDigest = system(), bytesOf(keyOf(5)), carriedDigest()
-	carrying.ReplacesJudged = true
+	carrying.Caller, carrying.Replaces, carrying.CarriedDigest = system(), bytesOf(keyOf(5)), carriedDigest()
+	carrying.ReplacesValidated = true
 	carrying.Attributes = []*fsmpb.Attribute{{Name: "cart", Value: []byte("[3]")}}
 	carrying.Carried = []*fsmpb.Attribute{{Name: "token", Value: sealedValue(2, 'c')}}
 	known := vouched(90, "yan")
@@ -166,10 +166,10 @@ func goldenSteps() []goldenStep {
 	other := vouched(92, "yan")
 	other.SubjectHash, other.SidHash = identityOf(1), identityOf(3)
 	script := program(90, 91)
-	script.Address, script.Authority, script.Judged = goldenAddress(5), system(), true
+	script.Address, script.Caller, script.Validated = goldenAddress(5), system(), true
 	script.IdleMs, script.UserAgent = ptr(int64(60_000)), "backup/1"
 	ending := vouched(66, "yan")
-	ending.Ends = bytesOf(idOf(65))
+	ending.RevokeId = bytesOf(idOf(65))
 	return []goldenStep{
 		{"put_user", putUser(admin)},
 		{"put_policy", putPolicy(policy)},
@@ -179,36 +179,36 @@ func goldenSteps() []goldenStep {
 		{"create_session_fourth", create(fourth)},
 		{"touch_session", &fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{
 			KeyHash: bytesOf(keyOf(2)),
-			Address: goldenAddress(2), Authority: authority(1, fsmpb.Role_ROLE_ADMIN), Tickle: true, Judged: true}}}},
+			Address: goldenAddress(2), Caller: authority(1, fsmpb.Role_ROLE_ADMIN), Tickle: true, Validated: true}}}},
 		{"patch_attributes", patch(&fsmpb.PatchAttributes{
-			Judged:  true,
-			KeyHash: bytesOf(keyOf(2)), Address: goldenAddress(2), IfVersion: ptr(uint64(14)), Authority: authority(1),
+			Validated: true,
+			KeyHash:   bytesOf(keyOf(2)), Address: goldenAddress(2), IfVersion: ptr(uint64(14)), Caller: authority(1),
 			Changes: []*fsmpb.AttributeChange{{Name: "cart", Delete: true}, {Name: "theme", Value: []byte(`{"dark":true}`)}}})},
-		{"revoke_session", revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(4)), Authority: &fsmpb.Authority{
+		{"revoke_session", revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(4)), Caller: &fsmpb.Caller{
 			KeyHash: bytesOf(keyOf(1)), AnyOf: []fsmpb.Role{fsmpb.Role_ROLE_ADMIN}, OrOwner: true}})},
 		{
 			"revoke_sessions",
-			revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{bytesOf(idOf(3)), bytesOf(idOf(4))}, Authority: system()}),
+			revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{bytesOf(idOf(3)), bytesOf(idOf(4))}, Caller: system()}),
 		},
 		{
 			"revoke_user_sessions",
-			revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Authority: authority(1)}),
+			revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Caller: authority(1)}),
 		},
 		{"put_user_service", putUser(account("svc", "$argon2id$svc", fsmpb.Role_ROLE_SERVICE))},
 		{"put_user_update", putUser(&fsmpb.PutUser{
 			Name: "svc", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("$argon2id$new"), ExpectedVersion: ptr(uint64(22)),
 			Policies: &fsmpb.NameList{
 				Names: []string{"web", "default"},
-			}, Disabled: ptr(true), ExceptId: bytesOf(idOf(9)), Authority: system()})},
+			}, Disabled: ptr(true), ExceptId: bytesOf(idOf(9)), Caller: system()})},
 		{"put_user_gone", putUser(account("gone", "$argon2id$gone"))},
 		{
 			"delete_user",
-			deleteUser(&fsmpb.DeleteUser{Name: "gone", ExpectedVersion: ptr(uint64(24)), Authority: authority(1)}),
+			deleteUser(&fsmpb.DeleteUser{Name: "gone", ExpectedVersion: ptr(uint64(24)), Caller: authority(1)}),
 		},
 		{"put_policy_gone", putPolicy(timers("gone", 1000, 0, 0))},
 		{
 			"delete_policy",
-			deletePolicy(&fsmpb.DeletePolicy{Name: "gone", ExpectedVersion: ptr(uint64(26)), Authority: authority(1)}),
+			deletePolicy(&fsmpb.DeletePolicy{Name: "gone", ExpectedVersion: ptr(uint64(26)), Caller: authority(1)}),
 		},
 		{
 			"set_format_level",
@@ -222,7 +222,7 @@ func goldenSteps() []goldenStep {
 		{"login_failed_unreported", loginFailed(&fsmpb.LoginFailed{Reason: fsmpb.LoginFailed_REASON_UNREPORTED, Count: 12})},
 		{"create_session_outside", create(&fsmpb.CreateSession{
 			KeyHash: bytesOf(keyOf(50)), Id: bytesOf(idOf(50)), User: "xan", Policy: "web", Address: goldenAddress(5),
-			Outside: &fsmpb.OutsideLogin{
+			External: &fsmpb.ExternalLogin{
 				GrantsPolicy: true,
 				Roles:        &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}},
 			}})},
@@ -239,7 +239,7 @@ func goldenSteps() []goldenStep {
 		{
 			"give_back_attempt",
 			&fsmpb.Command{
-				Kind: &fsmpb.Command_GiveBackAttempt{GiveBackAttempt: &fsmpb.GiveBackAttempt{Attempt: taken(1), Right: true}},
+				Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: &fsmpb.RefundAttempt{Attempt: taken(1), Correct: true}},
 			},
 		},
 		{"create_session_permanent", create(fifth)},
@@ -257,9 +257,9 @@ func goldenSteps() []goldenStep {
 			"patch_attributes_sealed",
 			patch(
 				&fsmpb.PatchAttributes{
-					KeyHash:   bytesOf(keyOf(40)),
-					Authority: system(),
-					Changes:   []*fsmpb.AttributeChange{{Name: "token", Value: sealedValue(1, 'a')}},
+					KeyHash: bytesOf(keyOf(40)),
+					Caller:  system(),
+					Changes: []*fsmpb.AttributeChange{{Name: "token", Value: sealedValue(1, 'a')}},
 				},
 			),
 		},
@@ -275,7 +275,7 @@ func goldenSteps() []goldenStep {
 		},
 		{"put_limits", putLimits(&fsmpb.PutLimits{
 			MaxSessions: ptr(uint32(1_000_000)),
-			OnLimit:     fsmpb.OnLimit_ON_LIMIT_EVICT_OLDEST, ExpectedVersion: ptr(uint64(0)), Authority: authority(42)})},
+			OnLimit:     fsmpb.OnLimit_ON_LIMIT_EVICT_OLDEST, ExpectedVersion: ptr(uint64(0)), Caller: authority(42)})},
 		{"put_policy_single", putPolicy(single)},
 		{"create_session_replacing", create(replacing)},
 		{"put_user_md5", putUser(withMD5)},
@@ -295,17 +295,17 @@ func goldenSteps() []goldenStep {
 		},
 		{
 			"use_challenge",
-			useChallenge(&fsmpb.UseChallenge{Hash: bytesOf(idOf(60)), HourMs: historyHour(2), EndMs: start + 60_000}),
+			useChallenge(&fsmpb.UseChallenge{Hash: bytesOf(idOf(60)), HourMs: historyHour(2), ExpiryMs: start + 60_000}),
 		},
 		{"create_session_bound", create(bound)},
 		{"alter_session", alter(&fsmpb.AlterSession{
-			Judged:  true,
-			KeyHash: bytesOf(keyOf(6)),
-			Address: goldenAddress(2), Authority: authority(42, fsmpb.Role_ROLE_ADMIN), IdleMs: ptr(int64(90_000)),
+			Validated: true,
+			KeyHash:   bytesOf(keyOf(6)),
+			Address:   goldenAddress(2), Caller: authority(42, fsmpb.Role_ROLE_ADMIN), IdleMs: ptr(int64(90_000)),
 			Changes: []*fsmpb.AttributeChange{{Name: "hydrastore.x.note", Value: []byte(`"mine"`)}}})},
 		{"patch_preferences", patchPreferences(&fsmpb.PatchPreferences{
-			Judged:  true,
-			KeyHash: bytesOf(keyOf(6)), Address: goldenAddress(2),
+			Validated: true,
+			KeyHash:   bytesOf(keyOf(6)), Address: goldenAddress(2),
 			Changes: []*fsmpb.AttributeChange{{Name: "colour", Value: []byte(`"green"`)}, {Name: "size", Delete: true}}})},
 		{"put_policy_hex", putPolicy(hex)},
 		{"create_session_hex", create(withHex)},
@@ -315,34 +315,34 @@ func goldenSteps() []goldenStep {
 		{"create_session_writes_local", create(local)},
 		{"create_session_carries", create(carrying)},
 		{"put_user_renamed", putUser(&fsmpb.PutUser{
-			Name: "old", Mode: fsmpb.PutUser_MODE_UPDATE, NewName: "elder", ForgetAttempts: ptr(uint32(7)),
-			Authority: system()})},
-		{"forget_attempts_user", &fsmpb.Command{Kind: &fsmpb.Command_ForgetAttempts{ForgetAttempts: &fsmpb.ForgetAttempts{
-			User: "ann", UserHash: 7, Authority: system()}}}},
-		{"forget_attempts_address", &fsmpb.Command{Kind: &fsmpb.Command_ForgetAttempts{ForgetAttempts: &fsmpb.ForgetAttempts{
-			Address: goldenAddress(3), Authority: system()}}}},
+			Name: "old", Mode: fsmpb.PutUser_MODE_UPDATE, NewName: "elder", ResetAttempts: ptr(uint32(7)),
+			Caller: system()})},
+		{"forget_attempts_user", &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: &fsmpb.ResetAttempts{
+			User: "ann", UserHash: 7, Caller: system()}}}},
+		{"forget_attempts_address", &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: &fsmpb.ResetAttempts{
+			Address: goldenAddress(3), Caller: system()}}}},
 		{"patch_attributes_long", patch(&fsmpb.PatchAttributes{
-			KeyHash: bytesOf(keyOf(40)), Authority: system(), MaxAttributesBytes: session.MaxAttributesBytes,
+			KeyHash: bytesOf(keyOf(40)), Caller: system(), MaxAttributesBytes: session.MaxAttributesBytes,
 			Changes: []*fsmpb.AttributeChange{{Name: "long", Value: []byte("1")}}})},
 		{"put_application", putApplication(shop)},
 		{"transact", transact(&fsmpb.Transact{
-			Authority: authority(70), MaxValueBytes: 100_000, Transactions: goldenTransactions(), Ticket: 3, Application: "shop",
+			Caller: authority(70), MaxValueBytes: 100_000, Transactions: goldenTransactions(), Ticket: 3, Application: "shop",
 			Incidents: []*fsmpb.Incident{{Kind: "unsupported_command", Detail: "xadd", Count: 2}}})},
 		{"put_application_again", putApplication(&fsmpb.PutApplication{
-			Name: "shop", Settings: &fsmpb.ApplicationSettings{Policy: "default"}, Authority: system(),
+			Name: "shop", Settings: &fsmpb.ApplicationSettings{Policy: "default"}, Caller: system(),
 			Key: &fsmpb.CreateSession{KeyHash: bytesOf(keyOf(71)), Id: bytesOf(idOf(71)), Policy: "web"}})},
 		{"classify", &fsmpb.Command{Kind: &fsmpb.Command_Classify{Classify: &fsmpb.Classify{
 			Application: "shop", Generation: 2, DetectedFramework: "laravel"}}}},
 		{"put_application_other", putApplication(application("forum", 72))},
-		{"delete_application", deleteApplication(&fsmpb.DeleteApplication{Name: "forum", Authority: system()})},
+		{"delete_application", deleteApplication(&fsmpb.DeleteApplication{Name: "forum", Caller: system()})},
 		{"ask_seal_keys", askSealKeys().Command()},
 		{"answer_seal_keys", fsm.SealAnswer{Question: askSealKeys().ID, Node: "node-a", Opens: true}.Command()},
 		{"create_session_identity", create(known)},
 		{"delegate_session", delegate(script)},
 		{"create_session_identity_other", create(other)},
-		{"end_identity", endIdentity(&fsmpb.EndIdentity{
-			SubjectHash: identityOf(1), SidHash: identityOf(3), Persons: []string{"people/42"}, TokenHash: identityOf(4),
-			TokenEndMs: start + 600_000, Authority: system()})},
+		{"end_identity", endIdentity(&fsmpb.RevokeIdentity{
+			SubjectHash: identityOf(1), SidHash: identityOf(3), RealmUsers: []string{"people/42"}, TokenHash: identityOf(4),
+			TokenExpiryMs: start + 600_000, Caller: system()})},
 		{"put_policy_device", putPolicy(device)},
 		{"create_session_device", create(onDevice)},
 		{"bind_device", bind(binding)},
@@ -353,7 +353,7 @@ func goldenSteps() []goldenStep {
 		{"report_memory", reportMemory(1<<30, "node-b")},
 		{"chunk", chunk(&fsmpb.Chunk{Id: 7, Total: 9, Owner: bytesOf(keyOf(1)), Data: []byte("first")})},
 		{"report_backup", &fsmpb.Command{Kind: &fsmpb.Command_ReportBackup{
-			ReportBackup: &fsmpb.ReportBackup{Authority: &fsmpb.Authority{System: true}},
+			ReportBackup: &fsmpb.ReportBackup{Caller: &fsmpb.Caller{System: true}},
 		}}},
 	}
 }

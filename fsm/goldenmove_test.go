@@ -14,16 +14,16 @@ const firstFilling = 2
 func goldenMove() []goldenStep {
 	const origin = "golden-home"
 	standard := timers("default", 1_800_000, 43_200_000, -1)
-	standard.Authority = nil
+	standard.Caller = nil
 	web := timers("web", 600_000, 7_200_000, 60_000)
-	web.Authority, web.InactivityMs, web.PermanentAllowed = nil, ptr(int64(3_600_000)), ptr(true)
+	web.Caller, web.InactivityMs, web.PermanentAllowed = nil, ptr(int64(3_600_000)), ptr(true)
 	key := putSealKey(0)
-	ann := &fsmpb.MovedAccount{
+	ann := &fsmpb.StoredAccount{
 		PasswordHash: "$argon2id$ann", Md5Verifier: sealedMD5(1+3, 'm'), Md5Login: true,
 		Roles:    []fsmpb.Role{fsmpb.Role_ROLE_USER, fsmpb.Role_ROLE_SERVICE},
 		Policies: []string{"web", "default"}, CreatedMs: start - 9_000_000, Version: 400,
 	}
-	first := &fsmpb.MovedSession{
+	first := &fsmpb.StoredSession{
 		KeyHash: bytesOf(keyOf(1)),
 		Id:      bytesOf(idOf(1)), User: "ann", Policy: "web", Number: 3, CreatedMs: start - 5_000_000,
 		LastUseMs: start - 2000, LastActivityMs: start - 3000,
@@ -37,37 +37,38 @@ func goldenMove() []goldenStep {
 			{Name: "cart", Value: []byte(`[1,2]`)},
 			{Name: "token", Value: sealedValue(1+3, 't')},
 		}, AttributesVersion: 420,
-		Retired: []*fsmpb.MovedKey{
+		Retired: []*fsmpb.RetiredKey{
 			{Hash: bytesOf(keyOf(2))},
 			{Hash: bytesOf(keyOf(3)), GraceMs: start + 20_000, Sealed: sealed(3, 1)},
 		},
 	}
-	onDevice := &fsmpb.MovedSession{
+	onDevice := &fsmpb.StoredSession{
 		KeyHash: bytesOf(keyOf(90)), Id: bytesOf(idOf(90)), User: "ann", Policy: "web", Number: 6,
 		CreatedMs: start - 800, LastUseMs: start - 800, LastActivityMs: start - 800, AuthMs: start - 800,
 		Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER}, Methods: []fsmpb.Method{fsmpb.Method_METHOD_PASSWORD},
-		Device: &fsmpb.MovedDevice{
-			PublicKey: []byte("a public key"), Secret: bytesOf(keyOf(91)), KeyEndMs: start + keyMS, KeyMs: keyMS, Reported: true,
+		Device: &fsmpb.StoredDevice{
+			PublicKey: []byte("a public key"), Secret: bytesOf(keyOf(91)), KeyExpiryMs: start + keyMS, KeyMs: keyMS,
+			Reported: true,
 		},
 	}
-	permanent := &fsmpb.MovedSession{
+	permanent := &fsmpb.StoredSession{
 		KeyHash: bytesOf(keyOf(4)),
 		Id:      bytesOf(idOf(4)), User: "zoë", Policy: "web", Number: 7, CreatedMs: start - 1000, LastUseMs: start - 1000,
 		LastActivityMs: start - 1000,
 		AuthMs:         start - 1000, Permanent: true, Node: "node-b", Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
 		Methods: []fsmpb.Method{fsmpb.Method_METHOD_DIRECTORY},
 	}
-	ofShop := &fsmpb.MovedSession{
+	ofShop := &fsmpb.StoredSession{
 		KeyHash: bytesOf(hashOf(1)), Id: bytesOf(idOf(5)), User: "people/42", Policy: "web", Number: 3,
 		CreatedMs: start - 1000, LastUseMs: start - 1000, LastActivityMs: start - 1000, AuthMs: start - 1000,
 		IdleMs: ptr(int64(600_000)), WindowMs: 18_750, Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
 		Methods: []fsmpb.Method{fsmpb.Method_METHOD_SERVICE}, AttributesVersion: 430,
-		Value: &fsmpb.MovedValue{
+		Value: &fsmpb.StoredValue{
 			Application: "shop", Database: 3, Prefix: "sess:", Value: []byte("\x02\x04user\x0242"),
 		},
 	}
 	first.Label, first.SubjectHash, first.SidHash = "laptop", identityOf(1), identityOf(2)
-	ofProgram := &fsmpb.MovedSession{
+	ofProgram := &fsmpb.StoredSession{
 		KeyHash: bytesOf(keyOf(6)), Id: bytesOf(idOf(6)), User: "ann", Policy: "web", Number: 5, Label: "backup script",
 		CreatedMs: start - 900, LastUseMs: start - 900, LastActivityMs: start - 900, AuthMs: start - 900,
 		IdleMs: ptr(int64(0)), Parent: bytesOf(idOf(1)), Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
@@ -77,30 +78,30 @@ func goldenMove() []goldenStep {
 		{
 			"begin_import_early",
 			beginImport(
-				&fsmpb.BeginImport{Origin: origin, History: 1, Policies: []*fsmpb.MovedPolicy{{Policy: standard}}, LastSealKey: 1},
+				&fsmpb.BeginImport{Origin: origin, History: 1, Policies: []*fsmpb.StoredPolicy{{Policy: standard}}, LastSealKey: 1},
 			),
 		},
 		{"begin_import", beginImport(&fsmpb.BeginImport{
-			Origin: origin, Restart: true, History: 2, Policies: []*fsmpb.MovedPolicy{{Policy: standard, Version: 12},
+			Origin: origin, Restart: true, History: 2, Policies: []*fsmpb.StoredPolicy{{Policy: standard, Version: 12},
 				{Policy: web, Version: 300}},
-			SealKeys: []*fsmpb.MovedSealKey{
+			SealKeys: []*fsmpb.StoredSealKey{
 				{Id: 3, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check},
 			}, LastSealKey: 5,
-			Limits: &fsmpb.MovedLimits{
+			Limits: &fsmpb.StoredLimits{
 				MaxSessions: 1000,
 				OnLimit:     fsmpb.OnLimit_ON_LIMIT_EVICT_IDLE,
 				Version:     200,
 			}, Floor: 17, Version: 500})},
 		{"import_revisions", importRevisions(&fsmpb.ImportRevisions{
-			Origin: origin, Filling: 3, Policies: []*fsmpb.MovedRevisions{
+			Origin: origin, ImportId: 3, Policies: []*fsmpb.StoredRevisions{
 				{
 					Policy: "web",
-					Lifetimes: []*fsmpb.MovedLifetime{
+					Lifetimes: []*fsmpb.StoredLifetime{
 						{UntilMs: start - 4_000_000, LifetimeMs: 6_000_000},
 						{UntilMs: start - 4_500_000, LifetimeMs: 5_900_000},
 					},
 				}}})},
-		{"import_users", importUsers(&fsmpb.ImportUsers{Origin: origin, Filling: 3, Users: []*fsmpb.MovedUser{
+		{"import_users", importUsers(&fsmpb.ImportUsers{Origin: origin, ImportId: 3, Users: []*fsmpb.StoredUser{
 			{
 				Name:        "ann",
 				LastNumber:  9,
@@ -111,10 +112,10 @@ func goldenMove() []goldenStep {
 			{
 				Name:       "shop",
 				LastNumber: 2,
-				Account: &fsmpb.MovedAccount{
+				Account: &fsmpb.StoredAccount{
 					Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}, CreatedMs: start - 100, Version: 451,
-					Application: &fsmpb.MovedApplication{
-						Settings:  &fsmpb.ApplicationSettings{Policy: "web", People: "people", Profile: "name: own"},
+					Application: &fsmpb.StoredApplication{
+						Settings:  &fsmpb.ApplicationSettings{Policy: "web", Realm: "people", Profile: "name: own"},
 						Salt:      bytesOf(keyOf(73)),
 						CreatedMs: start - 100,
 					},
@@ -123,7 +124,7 @@ func goldenMove() []goldenStep {
 			{
 				Name:       "off",
 				LastNumber: 2,
-				Account: &fsmpb.MovedAccount{
+				Account: &fsmpb.StoredAccount{
 					Roles:     []fsmpb.Role{fsmpb.Role_ROLE_USER},
 					Disabled:  true,
 					CreatedMs: start - 100,
@@ -135,12 +136,12 @@ func goldenMove() []goldenStep {
 			"import_sessions",
 			importSessions(
 				&fsmpb.ImportSessions{
-					Origin: origin, Filling: 3, Sessions: []*fsmpb.MovedSession{first, permanent, ofShop, ofProgram, onDevice},
+					Origin: origin, ImportId: 3, Sessions: []*fsmpb.StoredSession{first, permanent, ofShop, ofProgram, onDevice},
 				},
 			),
 		},
 		{"import_keys", &fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
-			Origin: origin, Filling: 3, Keys: []*fsmpb.StoredKey{goldenListPart(0), goldenListPart(2), goldenListPart(0)},
+			Origin: origin, ImportId: 3, Keys: []*fsmpb.StoredKey{goldenListPart(0), goldenListPart(2), goldenListPart(0)},
 			Tombstones: []*fsmpb.Tombstone{{Name: bytesOf(hashOf(7)), User: bytesOf(idOf(7)), ExpireAt: start + 600_000}}}}}},
 		{"finish_import", finishFilling(3, origin, 3, 5)},
 		{"close_cluster", closeCluster()},
@@ -162,17 +163,17 @@ func beginImport(c *fsmpb.BeginImport) *fsmpb.Command {
 }
 
 func importRevisions(c *fsmpb.ImportRevisions) *fsmpb.Command {
-	c.Filling = cmp.Or(c.Filling, firstFilling)
+	c.ImportId = cmp.Or(c.ImportId, firstFilling)
 	return &fsmpb.Command{Kind: &fsmpb.Command_ImportRevisions{ImportRevisions: c}}
 }
 
 func importUsers(c *fsmpb.ImportUsers) *fsmpb.Command {
-	c.Filling = cmp.Or(c.Filling, firstFilling)
+	c.ImportId = cmp.Or(c.ImportId, firstFilling)
 	return &fsmpb.Command{Kind: &fsmpb.Command_ImportUsers{ImportUsers: c}}
 }
 
 func importSessions(c *fsmpb.ImportSessions) *fsmpb.Command {
-	c.Filling = cmp.Or(c.Filling, firstFilling)
+	c.ImportId = cmp.Or(c.ImportId, firstFilling)
 	return &fsmpb.Command{Kind: &fsmpb.Command_ImportSessions{ImportSessions: c}}
 }
 
@@ -183,7 +184,7 @@ func finishImport(origin string, users, sessions uint64) *fsmpb.Command {
 func finishFilling(filling uint64, origin string, users, sessions uint64) *fsmpb.Command {
 	return &fsmpb.Command{
 		Kind: &fsmpb.Command_FinishImport{
-			FinishImport: &fsmpb.FinishImport{Origin: origin, Users: users, Sessions: sessions, Filling: filling},
+			FinishImport: &fsmpb.FinishImport{Origin: origin, Users: users, Sessions: sessions, ImportId: filling},
 		},
 	}
 }
@@ -195,12 +196,12 @@ func closeCluster() *fsmpb.Command {
 func openCluster() *fsmpb.Command { return openClosing(0) }
 
 func openClosing(closing uint64) *fsmpb.Command {
-	return &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: &fsmpb.OpenCluster{Closing: closing}}}
+	return &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: &fsmpb.OpenCluster{CloseId: closing}}}
 }
 
 func leaveCluster(closing uint64, target string) *fsmpb.Command {
 	return &fsmpb.Command{
-		Kind: &fsmpb.Command_LeaveCluster{LeaveCluster: &fsmpb.LeaveCluster{Closing: closing, Target: target}},
+		Kind: &fsmpb.Command_LeaveCluster{LeaveCluster: &fsmpb.LeaveCluster{CloseId: closing, Target: target}},
 	}
 }
 

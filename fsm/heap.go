@@ -36,7 +36,7 @@ func (h *deadlineHeap) less(a, b *heapItem) bool {
 		return a.prefix < b.prefix
 	}
 	recs := &h.sessions.recs
-	return bytes.Compare(recs.at(a.slot).id[:], recs.at(b.slot).id[:]) < 0
+	return bytes.Compare(recs.At(a.slot).id[:], recs.At(b.slot).id[:]) < 0
 }
 
 // min returns the first session and its key; false when there is none.
@@ -52,21 +52,21 @@ func (h *deadlineHeap) push(slot uint32, key int64) {
 	if int(h.n/heapPage) == len(h.pages) {
 		h.pages = append(h.pages, new([heapPage]heapItem))
 	}
-	id := &h.sessions.recs.at(slot).id
+	id := &h.sessions.recs.At(slot).id
 	h.n++
 	h.up(h.n-1, heapItem{key: key, slot: slot, prefix: binary.BigEndian.Uint32(id[:])})
 }
 
 // later gives a session a key that is not smaller than its present one.
 func (h *deadlineHeap) later(slot uint32, key int64) {
-	i := h.sessions.links.at(slot).heapPos[h.which]
+	i := h.sessions.links.At(slot).heapPos[h.which]
 	item := *h.at(i)
 	item.key = key
 	h.down(i, item)
 }
 
 func (h *deadlineHeap) remove(slot uint32) {
-	i := h.sessions.links.at(slot).heapPos[h.which]
+	i := h.sessions.links.At(slot).heapPos[h.which]
 	h.n--
 	last := *h.at(h.n)
 	if i != h.n {
@@ -118,5 +118,5 @@ func (h *deadlineHeap) down(i uint32, item heapItem) {
 
 func (h *deadlineHeap) put(i uint32, item heapItem) {
 	*h.at(i) = item
-	h.sessions.links.at(item.slot).heapPos[h.which] = i
+	h.sessions.links.At(item.slot).heapPos[h.which] = i
 }

@@ -43,7 +43,7 @@ func encode(t testing.TB, clock int64, commands ...*fsmpb.Command) []byte {
 // encodeEnding is encode for an entry that says how many sessions it ends.
 func encodeEnding(t testing.TB, clock int64, ends uint32, origin string, commands ...*fsmpb.Command) []byte {
 	t.Helper()
-	entry := &fsmpb.Entry{FormatLevel: 1, ClockMs: clock, Epoch: term, Ends: ends}
+	entry := &fsmpb.Entry{FormatLevel: 1, ClockMs: clock, Epoch: term, MaxRemovals: ends}
 	if len(commands) > 0 {
 		entry.Batches = []*fsmpb.Batch{{OriginNode: origin, Incarnation: 7, Number: 1, Commands: commands}}
 	}
@@ -110,20 +110,20 @@ func bytesOf[T ~[16]byte | ~[32]byte](v T) []byte {
 	panic(fmt.Sprintf("no bytes of %T", v))
 }
 
-func system() *fsmpb.Authority { return &fsmpb.Authority{System: true} }
+func system() *fsmpb.Caller { return &fsmpb.Caller{System: true} }
 
-func authority(key int, anyOf ...fsmpb.Role) *fsmpb.Authority {
-	return &fsmpb.Authority{KeyHash: bytesOf(keyOf(key)), AnyOf: anyOf}
+func authority(key int, anyOf ...fsmpb.Role) *fsmpb.Caller {
+	return &fsmpb.Caller{KeyHash: bytesOf(keyOf(key)), AnyOf: anyOf}
 }
 
 // vouched makes the command that logs a user in on the cluster's own word.
 func vouched(n int, user string) *fsmpb.CreateSession {
 	return &fsmpb.CreateSession{
-		KeyHash:   bytesOf(keyOf(n)),
-		Id:        bytesOf(idOf(n)),
-		User:      user,
-		Vouched:   true,
-		Authority: system(),
+		KeyHash: bytesOf(keyOf(n)),
+		Id:      bytesOf(idOf(n)),
+		User:    user,
+		Trusted: true,
+		Caller:  system(),
 	}
 }
 
@@ -222,8 +222,8 @@ func useChallenge(c *fsmpb.UseChallenge) *fsmpb.Command {
 }
 
 // verified is the authority of a user whose password was verified.
-func verified(user string, version uint64, anyOf ...fsmpb.Role) *fsmpb.Authority {
-	return &fsmpb.Authority{Verified: &fsmpb.VerifiedUser{User: user, UserVersion: version}, AnyOf: anyOf}
+func verified(user string, version uint64, anyOf ...fsmpb.Role) *fsmpb.Caller {
+	return &fsmpb.Caller{Verified: &fsmpb.VerifiedUser{User: user, UserVersion: version}, AnyOf: anyOf}
 }
 
 func takeAttempt(c *fsmpb.TakeAttempt) *fsmpb.Command {
@@ -231,7 +231,7 @@ func takeAttempt(c *fsmpb.TakeAttempt) *fsmpb.Command {
 }
 
 func giveBack(a *fsmpb.Attempt) *fsmpb.Command {
-	return &fsmpb.Command{Kind: &fsmpb.Command_GiveBackAttempt{GiveBackAttempt: &fsmpb.GiveBackAttempt{Attempt: a}}}
+	return &fsmpb.Command{Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: &fsmpb.RefundAttempt{Attempt: a}}}
 }
 
 func putPolicy(c *fsmpb.PutPolicy) *fsmpb.Command {
@@ -255,7 +255,7 @@ func timers(name string, idle, absolute, window int64) *fsmpb.PutPolicy {
 	return &fsmpb.PutPolicy{
 		Name: name, Mode: fsmpb.PutPolicy_MODE_PUT, IdleMs: &idle, AbsoluteMs: &absolute, TouchWindowMs: &window,
 		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, RotateGraceMs: ptr(int64(rotateGrace)),
-		Authority: system(),
+		Caller: system(),
 	}
 }
 
@@ -284,13 +284,13 @@ func sealed(n, successor int) []byte {
 func account(name, password string, roles ...fsmpb.Role) *fsmpb.PutUser {
 	return &fsmpb.PutUser{
 		Name: name, Mode: fsmpb.PutUser_MODE_CREATE, PasswordHash: &password, Roles: &fsmpb.RoleList{Roles: roles},
-		Authority: system(),
+		Caller: system(),
 	}
 }
 
 func ptr[T any](v T) *T { return &v }
 
 // codeOf is the code that a command was refused with; "" = it was done.
-func codeOf(r *fsmpb.Result) session.Code { return session.Code(r.GetRefusal().GetCode()) }
+func codeOf(r *fsmpb.Result) session.Code { return session.Code(r.GetRejection().GetCode()) }
 
-func fieldOf(r *fsmpb.Result) string { return r.GetRefusal().GetField() }
+func fieldOf(r *fsmpb.Result) string { return r.GetRejection().GetField() }

@@ -45,13 +45,13 @@ func (h *history) application() *fsmpb.Command {
 		return h.putApplication(name)
 	}
 	if h.chance(2) {
-		return deleteApplication(&fsmpb.DeleteApplication{Name: name, Authority: h.authority()})
+		return deleteApplication(&fsmpb.DeleteApplication{Name: name, Caller: h.authority()})
 	}
 	by := authority(key)
 	if h.chance(4) {
 		by = h.authority()
 	}
-	c := &fsmpb.Transact{Authority: by}
+	c := &fsmpb.Transact{Caller: by}
 	for range 1 + h.IntN(3) {
 		c.Transactions = append(c.Transactions, transaction(h.made, h.operation(which)))
 		h.made++
@@ -63,10 +63,10 @@ func (h *history) putApplication(name string) *fsmpb.Command {
 	c := application(name, h.made)
 	c.Create, c.Settings.Policy = h.chance(80), pick(h, append(historyPolicies, "default", "default"))
 	if name == "desk" {
-		c.Settings.People = session.PeopleOfCluster
+		c.Settings.Realm = session.PeopleOfCluster
 	}
 	if h.chance(20) {
-		c.Authority = h.authority()
+		c.Caller = h.authority()
 	}
 	if !c.Create {
 		c.Salt = nil

@@ -116,16 +116,16 @@ func (h *history) filling() uint64 {
 }
 
 func (h *history) importRevisions() *fsmpb.ImportRevisions {
-	c := &fsmpb.ImportRevisions{Origin: historyOrigin, Filling: h.filling()}
+	c := &fsmpb.ImportRevisions{Origin: historyOrigin, ImportId: h.filling()}
 	for _, name := range historyPolicies {
 		if !h.chance(50) {
 			continue
 		}
-		p := &fsmpb.MovedRevisions{Policy: name}
+		p := &fsmpb.StoredRevisions{Policy: name}
 		for range h.IntN(4) {
 			p.Lifetimes = append(
 				p.Lifetimes,
-				&fsmpb.MovedLifetime{UntilMs: start + int64(h.IntN(40_000)) - 20_000, LifetimeMs: int64(h.IntN(6)) * 4000},
+				&fsmpb.StoredLifetime{UntilMs: start + int64(h.IntN(40_000)) - 20_000, LifetimeMs: int64(h.IntN(6)) * 4000},
 			)
 		}
 		c.Policies = append(c.Policies, p)
@@ -133,7 +133,7 @@ func (h *history) importRevisions() *fsmpb.ImportRevisions {
 	if len(c.Policies) > 0 && h.chance(3) {
 		c.Policies[0].Lifetimes = append(
 			c.Policies[0].Lifetimes,
-			&fsmpb.MovedLifetime{UntilMs: fsm.MaxClockMS, LifetimeMs: 1000},
+			&fsmpb.StoredLifetime{UntilMs: fsm.MaxClockMS, LifetimeMs: 1000},
 		)
 	}
 	return c
@@ -149,7 +149,7 @@ func (h *history) beginImport() *fsmpb.BeginImport {
 	}
 	for _, name := range historyPolicies {
 		if h.chance(90) {
-			c.Policies = append(c.Policies, &fsmpb.MovedPolicy{Policy: h.movedPolicy(name), Version: h.Uint64N(501)})
+			c.Policies = append(c.Policies, &fsmpb.StoredPolicy{Policy: h.movedPolicy(name), Version: h.Uint64N(501)})
 		}
 	}
 	for id := range uint32(4) {
@@ -157,12 +157,12 @@ func (h *history) beginImport() *fsmpb.BeginImport {
 			key := putSealKey(id)
 			c.SealKeys = append(
 				c.SealKeys,
-				&fsmpb.MovedSealKey{Id: id, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check},
+				&fsmpb.StoredSealKey{Id: id, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check},
 			)
 		}
 	}
 	if h.chance(80) {
-		c.Limits = &fsmpb.MovedLimits{
+		c.Limits = &fsmpb.StoredLimits{
 			MaxSessions: *h.limit(30, session.MaxSessions+1),
 			OnLimit:     fsmpb.OnLimit(h.IntN(4)),
 			Version:     h.Uint64N(502),
@@ -174,7 +174,7 @@ func (h *history) beginImport() *fsmpb.BeginImport {
 
 func (h *history) movedPolicy(name string) *fsmpb.PutPolicy {
 	c := h.putPolicy()
-	c.Name, c.Mode, c.Authority, c.ExpectedVersion = name, fsmpb.PutPolicy_MODE_PUT, nil, nil
+	c.Name, c.Mode, c.Caller, c.ExpectedVersion = name, fsmpb.PutPolicy_MODE_PUT, nil, nil
 	c.KeyFormat, c.AttributesLocal = h.keyFormat(name), ptr(name == "short")
 	if c.OnLimit > idle && h.chance(90) {
 		c.OnLimit = idle
@@ -187,11 +187,11 @@ func (h *history) movedPolicy(name string) *fsmpb.PutPolicy {
 }
 
 func (h *history) importUsers() *fsmpb.ImportUsers {
-	c := &fsmpb.ImportUsers{Origin: historyOrigin, Filling: h.filling()}
+	c := &fsmpb.ImportUsers{Origin: historyOrigin, ImportId: h.filling()}
 	for _, name := range historyUsers {
 		switch known := h.movedUsers[name]; {
 		case known != nil && h.chance(2):
-			other := proto.Clone(known).(*fsmpb.MovedUser)
+			other := proto.Clone(known).(*fsmpb.StoredUser)
 			other.LastNumber++
 			c.Users = append(c.Users, other)
 		case known != nil:
@@ -203,13 +203,13 @@ func (h *history) importUsers() *fsmpb.ImportUsers {
 	return c
 }
 
-func (h *history) movedUser(name string) *fsmpb.MovedUser {
-	u := &fsmpb.MovedUser{Name: name, LastNumber: 1000 + h.Uint64N(5)}
+func (h *history) movedUser(name string) *fsmpb.StoredUser {
+	u := &fsmpb.StoredUser{Name: name, LastNumber: 1000 + h.Uint64N(5)}
 	if h.chance(30) {
 		u.Preferences = []*fsmpb.Attribute{{Name: pick(h, []string{"hydrastore.a", "hydrastore.b"}), Value: h.plainValue()}}
 	}
 	if h.chance(50) {
-		u.Account = &fsmpb.MovedAccount{
+		u.Account = &fsmpb.StoredAccount{
 			Roles:     []fsmpb.Role{fsmpb.Role(1 + h.IntN(3))},
 			Disabled:  h.chance(10),
 			CreatedMs: start - 1,
@@ -227,7 +227,7 @@ func (h *history) movedUser(name string) *fsmpb.MovedUser {
 		}
 	}
 	if h.movedUsers == nil {
-		h.movedUsers = map[string]*fsmpb.MovedUser{}
+		h.movedUsers = map[string]*fsmpb.StoredUser{}
 	}
 	h.movedUsers[name] = u
 	return u
@@ -235,12 +235,12 @@ func (h *history) movedUser(name string) *fsmpb.MovedUser {
 
 // importSessions sends some that it has sent before, and some new ones.
 func (h *history) importSessions() *fsmpb.ImportSessions {
-	c := &fsmpb.ImportSessions{Origin: historyOrigin, Filling: h.filling()}
+	c := &fsmpb.ImportSessions{Origin: historyOrigin, ImportId: h.filling()}
 	if n := len(h.movedSessions); n > 0 && h.chance(30) {
 		from := h.IntN(n)
 		c.Sessions = append(c.Sessions, h.movedSessions[from:min(n, from+3)]...)
 		if h.chance(10) {
-			other := proto.Clone(c.Sessions[0]).(*fsmpb.MovedSession)
+			other := proto.Clone(c.Sessions[0]).(*fsmpb.StoredSession)
 			other.AttributesVersion++
 			c.Sessions[0] = other
 		}
@@ -252,11 +252,11 @@ func (h *history) importSessions() *fsmpb.ImportSessions {
 	return c
 }
 
-func (h *history) movedSession() *fsmpb.MovedSession {
+func (h *history) movedSession() *fsmpb.StoredSession {
 	n, clock := h.made, h.m.ClockMS()
 	h.made++
 	h.numbers += 1 + h.Uint64N(2)
-	s := &fsmpb.MovedSession{
+	s := &fsmpb.StoredSession{
 		KeyHash: bytesOf(keyOf(n)),
 		Id:      bytesOf(idOf(n)), User: pick(h, historyUsers), Policy: pick(h, historyPolicies), Number: h.numbers,
 		LastUseMs: clock - int64(h.IntN(3000)),
@@ -293,7 +293,7 @@ func (h *history) movedSession() *fsmpb.MovedSession {
 	}
 	grace := int64(0)
 	for range h.IntN(3) {
-		key := &fsmpb.MovedKey{Hash: bytesOf(keyOf(h.made)), GraceMs: grace}
+		key := &fsmpb.RetiredKey{Hash: bytesOf(keyOf(h.made)), GraceMs: grace}
 		if h.chance(60) {
 			grace = max(grace, clock+int64(h.IntN(2000))-500)
 			key.GraceMs = grace
@@ -309,7 +309,7 @@ func (h *history) movedSession() *fsmpb.MovedSession {
 }
 
 // spoil makes few of the sessions impossible.
-func (h *history) spoil(s *fsmpb.MovedSession) {
+func (h *history) spoil(s *fsmpb.StoredSession) {
 	switch h.IntN(150) {
 	case 0:
 		s.Number = 0

@@ -28,8 +28,8 @@ type history struct {
 	m             *fsm.Machine // what the commands are for; nil = sessions are not moved
 	filled        bool         // it begins with a move into the machine
 	numbers       uint64       // the highest of a session that was moved
-	movedUsers    map[string]*fsmpb.MovedUser
-	movedSessions []*fsmpb.MovedSession
+	movedUsers    map[string]*fsmpb.StoredUser
+	movedSessions []*fsmpb.StoredSession
 }
 
 // follow lets the history move sessions in and out of a machine.
@@ -80,21 +80,21 @@ var historyAddresses = []netip.Addr{
 	netip.MustParseAddr("2001:db8:0:1::1"), netip.MustParseAddr("2001:db8:0:1::2"), netip.MustParseAddr("2001:db8:0:2::1"),
 }
 
-func (h *history) authority() *fsmpb.Authority {
+func (h *history) authority() *fsmpb.Caller {
 	switch h.IntN(10) {
 	case 0:
 		return nil
 	case 1:
-		return &fsmpb.Authority{KeyHash: []byte("short")}
+		return &fsmpb.Caller{KeyHash: []byte("short")}
 	case 2, 3:
 		a := authority(h.known())
 		if h.chance(40) {
 			a = verified(pick(h, historyUsers), h.last)
-			if a.Verified.Outside = h.chance(20); a.Verified.Outside && h.chance(70) {
+			if a.Verified.External = h.chance(20); a.Verified.External && h.chance(70) {
 				a.Verified.UserVersion = 0
 			}
 		}
-		a.OrOwner, a.Judged = h.chance(50), h.chance(50)
+		a.OrOwner, a.Validated = h.chance(50), h.chance(50)
 		for _, r := range []fsmpb.Role{fsmpb.Role_ROLE_USER, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN, 9} {
 			if h.IntN(6) == 0 {
 				a.AnyOf = append(a.AnyOf, r)
@@ -171,7 +171,7 @@ func (h *history) command() *fsmpb.Command {
 	case n < 57:
 		c := &fsmpb.TouchSession{
 			KeyHash: h.key(),
-			Address: h.address(), Authority: h.optionalAuthority(), Tickle: h.chance(50), Judged: h.chance(50),
+			Address: h.address(), Caller: h.optionalAuthority(), Tickle: h.chance(50), Validated: h.chance(50),
 		}
 		if h.m != nil && h.chance(50) {
 			c.UsedMs = max(0, h.m.ClockMS()+500-int64(h.IntN(5000)))
@@ -182,13 +182,13 @@ func (h *history) command() *fsmpb.Command {
 	case n < 72:
 		return h.revoke()
 	case n < 76:
-		c := &fsmpb.RevokeSessions{Authority: h.authority()}
+		c := &fsmpb.RevokeSessions{Caller: h.authority()}
 		for range h.IntN(5) {
 			c.Ids = append(c.Ids, bytesOf(idOf(h.known())))
 		}
 		return revokeMany(c)
 	case n < 80:
-		c := &fsmpb.RevokeUserSessions{User: h.user(), Authority: h.authority(), Permanent: h.chance(40)}
+		c := &fsmpb.RevokeUserSessions{User: h.user(), Caller: h.authority(), Permanent: h.chance(40)}
 		if h.chance(50) {
 			c.ExceptId = bytesOf(idOf(h.known()))
 		}
@@ -199,13 +199,13 @@ func (h *history) command() *fsmpb.Command {
 		return h.upgradePassword()
 	case n < 93:
 		return deleteUser(
-			&fsmpb.DeleteUser{Name: h.user(), Authority: h.authority(), ExpectedVersion: h.version()},
+			&fsmpb.DeleteUser{Name: h.user(), Caller: h.authority(), ExpectedVersion: h.version()},
 		)
 	case n < 97:
 		return putPolicy(h.putPolicy())
 	case n < 98:
 		return deletePolicy(
-			&fsmpb.DeletePolicy{Name: pick(h, historyPolicies), Authority: h.authority(), ExpectedVersion: h.version()},
+			&fsmpb.DeletePolicy{Name: pick(h, historyPolicies), Caller: h.authority(), ExpectedVersion: h.version()},
 		)
 	case n < 99 && h.chance(50):
 		return loginFailed(h.loginFailed())
@@ -234,7 +234,7 @@ func (h *history) limit(most, impossible int) *uint32 {
 }
 
 func (h *history) putLimits() *fsmpb.PutLimits {
-	c := &fsmpb.PutLimits{OnLimit: fsmpb.OnLimit(h.IntN(5)), Authority: h.authority(), ExpectedVersion: h.version()}
+	c := &fsmpb.PutLimits{OnLimit: fsmpb.OnLimit(h.IntN(5)), Caller: h.authority(), ExpectedVersion: h.version()}
 	if h.chance(80) {
 		c.MaxSessions = h.limit(30, session.MaxSessions+1)
 	}
@@ -283,7 +283,7 @@ func (h *history) attempt() *fsmpb.Attempt {
 	return a
 }
 
-func (h *history) optionalAuthority() *fsmpb.Authority {
+func (h *history) optionalAuthority() *fsmpb.Caller {
 	if h.chance(70) {
 		return nil
 	}
@@ -311,12 +311,12 @@ func (h *history) create() *fsmpb.CreateSession {
 	c := vouched(n, h.user())
 	c.Address = h.address()
 	if h.chance(20) {
-		c.Authority = h.authority()
+		c.Caller = h.authority()
 	}
 	if h.chance(25) {
-		c.Vouched, c.UserVersion = false, h.last
+		c.Trusted, c.UserVersion = false, h.last
 		if h.chance(70) {
-			c.Authority = nil
+			c.Caller = nil
 		}
 		h.goOutside(c)
 	}
@@ -353,9 +353,9 @@ func (h *history) create() *fsmpb.CreateSession {
 	h.relate(c)
 	switch h.IntN(20) {
 	case 0, 1:
-		c.Replaces, c.ReplacesJudged = bytesOf(keyOf(h.known())), h.chance(30)
+		c.Replaces, c.ReplacesValidated = bytesOf(keyOf(h.known())), h.chance(30)
 		if h.chance(40) {
-			c.CarriesDigest = h.carriedDigest()
+			c.CarriedDigest = h.carriedDigest()
 		}
 		if h.chance(40) {
 			c.Carried = []*fsmpb.Attribute{{Name: "carried", Value: h.plainValue()}}
@@ -364,7 +364,7 @@ func (h *history) create() *fsmpb.CreateSession {
 		c.Replaces = []byte("short")
 	}
 	if h.chance(15) {
-		c.Ends = bytesOf(idOf(h.known()))
+		c.RevokeId = bytesOf(idOf(h.known()))
 	}
 	return c
 }
@@ -393,22 +393,22 @@ func (h *history) rotation() *fsmpb.RotateSession {
 	}
 	h.next = successor
 	c := rotation(key, successor)
-	c.Judged = h.chance(50)
+	c.Validated = h.chance(50)
 	if h.chance(85) {
 		return c
 	}
-	c.Address, c.Authority = h.address(), h.optionalAuthority()
+	c.Address, c.Caller = h.address(), h.optionalAuthority()
 	if h.chance(15) {
 		c.SealedSuccessor = c.SealedSuccessor[1:]
 	}
 	switch h.IntN(3) {
 	case 0:
-		c.Reauthentication = &fsmpb.Reauthentication{UserVersion: h.last, Outside: h.chance(50), Roles: h.outsideRoles()}
-		if c.Reauthentication.Outside && h.chance(70) {
+		c.Reauthentication = &fsmpb.Reauthentication{UserVersion: h.last, External: h.chance(50), Roles: h.outsideRoles()}
+		if c.Reauthentication.External && h.chance(70) {
 			c.Reauthentication.UserVersion = 0
 		}
 	case 1:
-		c.Reauthentication = &fsmpb.Reauthentication{Vouched: true}
+		c.Reauthentication = &fsmpb.Reauthentication{Trusted: true}
 	}
 	return c
 }
@@ -418,7 +418,7 @@ func (h *history) goOutside(c *fsmpb.CreateSession) {
 	if h.chance(50) {
 		return
 	}
-	c.Outside = &fsmpb.OutsideLogin{GrantsPolicy: h.chance(40), Roles: h.outsideRoles()}
+	c.External = &fsmpb.ExternalLogin{GrantsPolicy: h.chance(40), Roles: h.outsideRoles()}
 	if h.chance(60) {
 		c.UserVersion = 0
 	}
@@ -508,7 +508,7 @@ func (h *history) challenge() *fsmpb.Command {
 		}
 		return putSecret(&fsmpb.PutChallengeSecret{HourMs: hour, Secret: secret})
 	}
-	c := &fsmpb.UseChallenge{Hash: bytesOf(idOf(h.IntN(20))), HourMs: hour, EndMs: start + int64(h.IntN(100))*60_000}
+	c := &fsmpb.UseChallenge{Hash: bytesOf(idOf(h.IntN(20))), HourMs: hour, ExpiryMs: start + int64(h.IntN(100))*60_000}
 	if h.chance(5) {
 		c.Hash, c.HourMs = c.Hash[h.IntN(2):], c.HourMs+int64(h.IntN(2))
 	}
@@ -535,8 +535,8 @@ func (h *history) patch() *fsmpb.PatchAttributes {
 	c := &fsmpb.PatchAttributes{
 		KeyHash:   bytesOf(keyOf(h.known())),
 		Address:   h.address(),
-		Authority: h.authority(),
-		Judged:    h.chance(50),
+		Caller:    h.authority(),
+		Validated: h.chance(50),
 	}
 	if h.chance(20) {
 		c.IfVersion = ptr(h.last)
@@ -564,15 +564,15 @@ func (h *history) alter() *fsmpb.Command {
 	key := bytesOf(keyOf(h.known()))
 	if h.chance(40) {
 		return patchPreferences(
-			&fsmpb.PatchPreferences{KeyHash: key, Address: h.address(), Changes: changes, Judged: h.chance(50)},
+			&fsmpb.PatchPreferences{KeyHash: key, Address: h.address(), Changes: changes, Validated: h.chance(50)},
 		)
 	}
 	c := &fsmpb.AlterSession{
 		KeyHash:   key,
 		Address:   h.address(),
-		Authority: h.optionalAuthority(),
+		Caller:    h.optionalAuthority(),
 		Changes:   changes,
-		Judged:    h.chance(50),
+		Validated: h.chance(50),
 	}
 	if h.chance(60) {
 		c.IdleMs = ptr(pick(h, []int64{-1, 0, 10, 1000, 5000, 60_000, 200_000}))
@@ -581,9 +581,9 @@ func (h *history) alter() *fsmpb.Command {
 }
 
 func (h *history) revoke() *fsmpb.Command {
-	c := &fsmpb.RevokeSession{Authority: h.authority()}
+	c := &fsmpb.RevokeSession{Caller: h.authority()}
 	if h.chance(50) {
-		c.KeyHash, c.Authority, c.Address = h.key(), h.optionalAuthority(), h.address()
+		c.KeyHash, c.Caller, c.Address = h.key(), h.optionalAuthority(), h.address()
 	} else {
 		c.Id = bytesOf(idOf(h.known()))
 	}
@@ -603,7 +603,7 @@ func (h *history) loginFailed() *fsmpb.LoginFailed {
 
 func (h *history) putUser() *fsmpb.PutUser {
 	c := &fsmpb.PutUser{
-		Name: h.user(), Mode: fsmpb.PutUser_Mode(h.IntN(4)), Authority: h.authority(), ExpectedVersion: h.version(),
+		Name: h.user(), Mode: fsmpb.PutUser_Mode(h.IntN(4)), Caller: h.authority(), ExpectedVersion: h.version(),
 	}
 	if h.chance(40) {
 		c.PasswordHash = ptr(fmt.Sprintf("hash-%d", h.IntN(3)))
@@ -623,7 +623,7 @@ func (h *history) putUser() *fsmpb.PutUser {
 	if h.chance(30) {
 		c.ExceptId = bytesOf(idOf(h.known()))
 	}
-	c.EndPermanent = h.chance(30)
+	c.RevokePermanent = h.chance(30)
 	if h.chance(30) {
 		c.Md5Login = ptr(h.chance(70))
 	}
@@ -638,7 +638,7 @@ func (h *history) putPolicy() *fsmpb.PutPolicy {
 	c := timers(pick(h, historyPolicies), idle, absolute, int64(h.IntN(4))*100-1)
 	c.AttributesWrite = fsmpb.AttributesWriter(1 + h.IntN(2))
 	c.Mode = fsmpb.PutPolicy_Mode(h.IntN(4))
-	c.Authority, c.ExpectedVersion = h.authority(), h.version()
+	c.Caller, c.ExpectedVersion = h.authority(), h.version()
 	h.rules(c)
 	if h.chance(30) {
 		c.IdleMs = nil

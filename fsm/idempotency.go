@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/hydrastore/hydrastore/session"
+import (
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/session"
+)
 
 // idempotencyDrops bounds how many outdated records one entry removes. It is twice what an entry can add, so that they
 // do not pile up.
@@ -21,19 +24,19 @@ func (r *idempotencyRec) outdated(clock int64) bool {
 
 // idempotency holds the records in a queue, oldest first.
 type idempotency struct {
-	recs       chunked[idempotencyRec]
-	next       chunked[uint32] // the queue, and the list of free slots
+	recs       mem.Array[idempotencyRec]
+	next       mem.Array[uint32] // the queue, and the list of free slots
 	free       uint32
 	head, tail uint32
-	byScope    table
+	byScope    mem.Table
 	serial     uint64
 	n          int
 }
 
 func (s *state) findScope(scope [32]byte) uint32 {
-	return s.idem.byScope.find(
-		s.hasher.random(scope[:]),
-		func(slot uint32) bool { return s.idem.recs.at(slot).scope == scope },
+	return s.idem.byScope.Find(
+		s.hasher.Random(scope[:]),
+		func(slot uint32) bool { return s.idem.recs.At(slot).scope == scope },
 	)
 }
 
@@ -41,8 +44,8 @@ func (s *state) findScope(scope [32]byte) uint32 {
 // are too many.
 func (s *state) remember(scope, body [32]byte, seq uint64) {
 	if old := s.findScope(scope); old != 0 {
-		s.idem.byScope.remove(s.hasher.random(scope[:]), old)
-		s.idem.recs.mut(old, s.shared).seq = 0
+		s.idem.byScope.Remove(s.hasher.Random(scope[:]), old)
+		s.idem.recs.Mut(old, s.shared).seq = 0
 	}
 	if s.idem.n >= session.MaxIdempotencyRecords {
 		s.dropOldestIdempotency()
@@ -55,38 +58,38 @@ func (s *state) placeIdempotency(rec idempotencyRec) {
 	im := &s.idem
 	slot := im.free
 	if slot != 0 {
-		im.free = *im.next.at(slot)
+		im.free = *im.next.At(slot)
 	} else {
-		slot = im.recs.grow(s.shared)
-		im.next.grow(0)
+		slot = im.recs.Grow(s.shared)
+		im.next.Grow(0)
 	}
-	*im.recs.mut(slot, s.shared) = rec
-	*im.next.at(slot) = 0
+	*im.recs.Mut(slot, s.shared) = rec
+	*im.next.At(slot) = 0
 	if im.tail == 0 {
 		im.head = slot
 	} else {
-		*im.next.at(im.tail) = slot
+		*im.next.At(im.tail) = slot
 	}
 	im.tail = slot
 	im.n++
 	if rec.seq != 0 {
-		im.byScope.insert(s.hasher.random(rec.scope[:]), slot)
+		im.byScope.Insert(s.hasher.Random(rec.scope[:]), slot)
 	}
 }
 
 func (s *state) dropOldestIdempotency() {
 	im := &s.idem
 	slot := im.head
-	rec := im.recs.at(slot)
+	rec := im.recs.At(slot)
 	if rec.seq != 0 {
-		im.byScope.remove(s.hasher.random(rec.scope[:]), slot)
+		im.byScope.Remove(s.hasher.Random(rec.scope[:]), slot)
 	}
-	im.head = *im.next.at(slot)
+	im.head = *im.next.At(slot)
 	if im.head == 0 {
 		im.tail = 0
 	}
-	*im.recs.mut(slot, s.shared) = idempotencyRec{}
-	*im.next.at(slot) = im.free
+	*im.recs.Mut(slot, s.shared) = idempotencyRec{}
+	*im.next.At(slot) = im.free
 	im.free = slot
 	im.n--
 }
@@ -95,7 +98,7 @@ func (s *state) dropOldestIdempotency() {
 // gives back memory.
 func (s *state) forgetOutdated() {
 	for range idempotencyDrops {
-		if s.idem.head == 0 || !s.idem.recs.at(s.idem.head).outdated(s.clock) {
+		if s.idem.head == 0 || !s.idem.recs.At(s.idem.head).outdated(s.clock) {
 			return
 		}
 		s.dropOldestIdempotency()

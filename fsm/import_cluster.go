@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -30,7 +31,7 @@ func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
 		return
 	}
 	s.startImport(c, in)
-	r.Payload = &fsmpb.Result_Filling{Filling: s.history}
+	r.Payload = &fsmpb.Result_ImportId{ImportId: s.history}
 }
 
 // MayBeFilled returns the error that a filling would be refused with, and changes nothing.
@@ -105,7 +106,7 @@ func (s *state) parseMovedPolicies(c *fsmpb.BeginImport) (policies []*policy, er
 	}
 	for _, m := range c.Policies {
 		put := m.GetPolicy()
-		if put.GetMode() != fsmpb.PutPolicy_MODE_PUT || put.Authority != nil || put.ExpectedVersion != nil ||
+		if put.GetMode() != fsmpb.PutPolicy_MODE_PUT || put.Caller != nil || put.ExpectedVersion != nil ||
 			m.Version > c.Version {
 			return nil, errRecord("policies")
 		}
@@ -201,7 +202,7 @@ func (s *state) empty() {
 	s.users = users{serial: s.users.serial, floor: s.users.floor, purgeTurn: s.users.purgeTurn}
 	s.initUsers()
 	s.policies = policies{}
-	s.arena = arena{}
+	s.arena = mem.Arena{}
 	s.activity.forget()
 }
 

@@ -31,14 +31,14 @@ func TestAFillingIsGivenUp(t *testing.T) {
 	l.must(sealCommand(putSealKey(0)))
 	c := smallImport("home")
 	key := putSealKey(1)
-	c.SealKeys, c.LastSealKey = []*fsmpb.MovedSealKey{
+	c.SealKeys, c.LastSealKey = []*fsmpb.StoredSealKey{
 		{Id: 2, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check},
 	}, 2
-	c.Limits = &fsmpb.MovedLimits{MaxSessions: 5, Version: 7}
-	c.Policies = append(c.Policies, &fsmpb.MovedPolicy{Policy: proto.Clone(c.Policies[0].Policy).(*fsmpb.PutPolicy)})
+	c.Limits = &fsmpb.StoredLimits{MaxSessions: 5, Version: 7}
+	c.Policies = append(c.Policies, &fsmpb.StoredPolicy{Policy: proto.Clone(c.Policies[0].Policy).(*fsmpb.PutPolicy)})
 	c.Policies[1].Policy.Name = "web"
 	l.must(beginImport(c))
-	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.MovedUser{{Name: "ann", LastNumber: 10_000}}}))
+	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 10_000}}}))
 	l.must(sessionsOf(moved(1)))
 	wantRefusal(l, openCluster(), codeConflict, "restoring")
 	history := l.m.History()
@@ -64,10 +64,10 @@ func TestAFillingIsGivenUp(t *testing.T) {
 func TestBeginImportJudges(t *testing.T) {
 	t.Parallel()
 	key := putSealKey(0)
-	seal := func(id uint32) *fsmpb.MovedSealKey {
-		return &fsmpb.MovedSealKey{Id: id, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check}
+	seal := func(id uint32) *fsmpb.StoredSealKey {
+		return &fsmpb.StoredSealKey{Id: id, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check}
 	}
-	seals := func(n uint32) (keys []*fsmpb.MovedSealKey) {
+	seals := func(n uint32) (keys []*fsmpb.StoredSealKey) {
 		for id := range n {
 			keys = append(keys, seal(id+1))
 		}
@@ -97,9 +97,9 @@ func TestBeginImportJudges(t *testing.T) {
 			codeInvalid, "policies"},
 		"no policy in one": {codeOf(func(c *fsmpb.BeginImport) {
 			c.Policies = append(c.Policies,
-				&fsmpb.MovedPolicy{})
+				&fsmpb.StoredPolicy{})
 		}), codeInvalid, "policies"},
-		"authority": {codeOf(func(c *fsmpb.BeginImport) { c.Policies[0].Policy.Authority = system() }),
+		"authority": {codeOf(func(c *fsmpb.BeginImport) { c.Policies[0].Policy.Caller = system() }),
 			codeInvalid, "policies"},
 		"a policy's version": {codeOf(func(c *fsmpb.BeginImport) { c.Policies[0].Version = 101 }), codeInvalid,
 			"policies"},
@@ -108,9 +108,9 @@ func TestBeginImportJudges(t *testing.T) {
 		"highest version": {codeOf(func(c *fsmpb.BeginImport) { c.Version, c.Floor = 1<<60, 1<<60 }), codeOK, ""},
 		"higher version":  {codeOf(func(c *fsmpb.BeginImport) { c.Version = 1<<60 + 1 }), codeInvalid, "version"},
 		"higher floor":    {codeOf(func(c *fsmpb.BeginImport) { c.Floor = 1<<60 + 1 }), codeInvalid, "version"},
-		"limits' version": {codeOf(func(c *fsmpb.BeginImport) { c.Limits = &fsmpb.MovedLimits{Version: 101} }),
+		"limits' version": {codeOf(func(c *fsmpb.BeginImport) { c.Limits = &fsmpb.StoredLimits{Version: 101} }),
 			codeInvalid, "limits"},
-		"impossible limits": {codeOf(func(c *fsmpb.BeginImport) { c.Limits = &fsmpb.MovedLimits{OnLimit: 9} }),
+		"impossible limits": {codeOf(func(c *fsmpb.BeginImport) { c.Limits = &fsmpb.StoredLimits{OnLimit: 9} }),
 			codeInvalid, "limits"},
 		"another history": {codeOf(func(c *fsmpb.BeginImport) { c.History = 2 }), codeConflict, "history"},
 		"most seal keys": {codeOf(func(c *fsmpb.BeginImport) { c.SealKeys, c.LastSealKey = seals(16), 16 }), codeOK,
@@ -118,7 +118,7 @@ func TestBeginImportJudges(t *testing.T) {
 		"more seal keys": {codeOf(func(c *fsmpb.BeginImport) { c.SealKeys, c.LastSealKey = seals(17), 17 }),
 			codeTooLarge, "seal_keys"},
 		"a key beyond the last": {codeOf(func(c *fsmpb.BeginImport) { c.SealKeys = seals(1) }), codeInvalid, "seal_keys"},
-		"a key of no number": {codeOf(func(c *fsmpb.BeginImport) { c.SealKeys = []*fsmpb.MovedSealKey{seal(0)} }),
+		"a key of no number": {codeOf(func(c *fsmpb.BeginImport) { c.SealKeys = []*fsmpb.StoredSealKey{seal(0)} }),
 			codeInvalid, "seal_keys"},
 		"a key twice": {codeOf(func(c *fsmpb.BeginImport) {
 			c.SealKeys, c.LastSealKey = append(seals(1), seal(1)),
@@ -126,7 +126,7 @@ func TestBeginImportJudges(t *testing.T) {
 		}), codeInvalid, "seal_keys"},
 		"half a key": {codeOf(func(c *fsmpb.BeginImport) {
 			c.SealKeys,
-				c.LastSealKey = []*fsmpb.MovedSealKey{{Id: 1}}, 1
+				c.LastSealKey = []*fsmpb.StoredSealKey{{Id: 1}}, 1
 		}), codeInvalid, "seal_keys"},
 		"ids run out": {codeOf(func(c *fsmpb.BeginImport) { c.LastSealKey = 1<<32 - 1 }), codeTooLarge,
 			"seal_keys"},
@@ -139,7 +139,7 @@ func TestBeginImportJudges(t *testing.T) {
 				wantRefusal(l, c.command, c.code, c.field)
 				return
 			}
-			if r, now := l.must(c.command), l.m.Moving(); r.GetFilling() != firstFilling || now.Filling != firstFilling ||
+			if r, now := l.must(c.command), l.m.Moving(); r.GetImportId() != firstFilling || now.Filling != firstFilling ||
 				now.AtMS != l.clock {
 				t.Errorf("begun: %v, %+v; want number %d at %d", r, now, firstFilling, l.clock)
 			}
@@ -162,8 +162,8 @@ func TestWhoMayBeFilled(t *testing.T) {
 	wantRefusal(l, begin("home"), codeConflict, "sessions")
 	l.must(putUser(account("ann", "$hash")))
 	wantRefusal(l, begin("home"), codeConflict, "users")
-	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Authority: system()}))
-	if r := l.apply(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Authority: system()}),
+	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}))
+	if r := l.apply(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: system()}),
 		begin("home")).Batches[0].Results[1]; fieldOf(
 		r,
 	) != "sessions" {
@@ -208,14 +208,14 @@ func TestAnImportBeginsAnew(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	l.must(sealCommand(putSealKey(0)))
 	first := smallImport("home")
-	first.SealKeys, first.LastSealKey = []*fsmpb.MovedSealKey{
+	first.SealKeys, first.LastSealKey = []*fsmpb.StoredSealKey{
 		{Id: 2, Salt: make([]byte, 16), MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: make([]byte, 16)},
 	}, 2
 	l.must(beginImport(first))
 	if now := l.m.Moving(); now.SealOffset != 1 {
 		t.Fatalf("seal keys are moved by %d, want 1", now.SealOffset)
 	}
-	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.MovedUser{{Name: "ann", LastNumber: 50}}}))
+	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50}}}))
 	sealing := moved(7)
 	sealing.Attributes = []*fsmpb.Attribute{{Name: "token", Value: sealedValue(3, 't')}}
 	l.must(sessionsOf(sealing))
@@ -231,7 +231,7 @@ func TestAnImportBeginsAnew(t *testing.T) {
 	first = proto.Clone(first).(*fsmpb.BeginImport)
 	first.History = firstFilling
 	l.clock += 1000
-	if filling := l.must(beginImport(first)).GetFilling(); filling != firstFilling+1 {
+	if filling := l.must(beginImport(first)).GetImportId(); filling != firstFilling+1 {
 		t.Errorf("begun anew as %d, want %d", filling, firstFilling+1)
 	}
 	for _, c := range late {
@@ -255,9 +255,9 @@ func TestAnImportBeginsAnew(t *testing.T) {
 	l.must(
 		importUsers(
 			&fsmpb.ImportUsers{
-				Origin:  "home",
-				Filling: firstFilling + 1,
-				Users:   []*fsmpb.MovedUser{{Name: "ann", LastNumber: 50}},
+				Origin:   "home",
+				ImportId: firstFilling + 1,
+				Users:    []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50}},
 			},
 		),
 	)
@@ -265,7 +265,7 @@ func TestAnImportBeginsAnew(t *testing.T) {
 	sealing.Attributes[0].Value = sealedValue(6, 't')
 	l.must(
 		importSessions(
-			&fsmpb.ImportSessions{Origin: "home", Filling: firstFilling + 1, Sessions: []*fsmpb.MovedSession{sealing}},
+			&fsmpb.ImportSessions{Origin: "home", ImportId: firstFilling + 1, Sessions: []*fsmpb.StoredSession{sealing}},
 		),
 	)
 	if l.m.LastSeq() != before+1 || before != 1 {
@@ -323,7 +323,7 @@ func TestAFillingMayForgetAnOpenCluster(t *testing.T) {
 	}
 	l.must(
 		importUsers(
-			&fsmpb.ImportUsers{Origin: "home", Filling: history + 1, Users: []*fsmpb.MovedUser{{Name: "ann", LastNumber: 5}}},
+			&fsmpb.ImportUsers{Origin: "home", ImportId: history + 1, Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 5}}},
 		),
 	)
 	if l.apply().Emptied {
@@ -332,7 +332,8 @@ func TestAFillingMayForgetAnOpenCluster(t *testing.T) {
 	living := moved(1)
 	living.LastUseMs, living.LastActivityMs = l.clock, l.clock
 	l.must(
-		importSessions(&fsmpb.ImportSessions{Origin: "home", Filling: history + 1, Sessions: []*fsmpb.MovedSession{living}}),
+		importSessions(&fsmpb.ImportSessions{Origin: "home", ImportId: history + 1,
+			Sessions: []*fsmpb.StoredSession{living}}),
 	)
 	l.must(finishFilling(history+1, "home", 0, 1))
 	if m.History() != history+2 {
@@ -351,7 +352,7 @@ func TestASealKeyStaysForWhatItSeals(t *testing.T) {
 		key := putSealKey(id)
 		c.SealKeys = append(
 			c.SealKeys,
-			&fsmpb.MovedSealKey{Id: id + 1, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check},
+			&fsmpb.StoredSealKey{Id: id + 1, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check},
 		)
 	}
 	c.LastSealKey = session.MaxSealKeys
@@ -372,7 +373,7 @@ func TestVersionsAfterAnImportAreNew(t *testing.T) {
 		importUsers(
 			&fsmpb.ImportUsers{
 				Origin: "home",
-				Users: []*fsmpb.MovedUser{{Name: "ann", LastNumber: 50, Account: &fsmpb.MovedAccount{
+				Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50, Account: &fsmpb.StoredAccount{
 					Roles: []fsmpb.Role{plain}, Version: 999_999}}},
 			},
 		),
@@ -385,15 +386,15 @@ func TestVersionsAfterAnImportAreNew(t *testing.T) {
 		t.Errorf("ann's version is %d", u.Version)
 	}
 	user := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE,
-		Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{service}}, Authority: system()})).
+		Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{service}}, Caller: system()})).
 		GetVersion()
 	policy := l.must(putPolicy(timers("default", 60_000_000, 0, 0))).GetVersion()
-	limits := l.must(putLimits(&fsmpb.PutLimits{MaxSessions: ptr(uint32(5)), Authority: system()})).GetVersion()
+	limits := l.must(putLimits(&fsmpb.PutLimits{MaxSessions: ptr(uint32(5)), Caller: system()})).GetVersion()
 	if user <= 1_000_000 || policy <= user || limits <= policy {
 		t.Errorf("versions %d, %d and %d, want new ones above 1000000", user, policy, limits)
 	}
 	write := func(value string) uint64 {
-		return l.must(patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Authority: system(),
+		return l.must(patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Caller: system(),
 			Changes: []*fsmpb.AttributeChange{{Name: "a", Value: []byte(value)}}})).
 			GetSession().
 			AttributesVersion

@@ -6,7 +6,7 @@ import (
 )
 
 // parseMovedRelations judges what a session has to do with others, by itself; field says what is wrong.
-func parseMovedRelations(m *fsmpb.MovedSession, n *importedSession) (field string) {
+func parseMovedRelations(m *fsmpb.StoredSession, n *importedSession) (field string) {
 	x := &n.related
 	var ok bool
 	if x.subject, ok = identityHash(m.SubjectHash); !ok {

@@ -18,7 +18,7 @@ const (
 )
 
 func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) {
-	if !s.isFilledBy(c.Filling, c.Origin, r) {
+	if !s.isFilledBy(c.ImportId, c.Origin, r) {
 		return
 	}
 	histories := make(map[*policy][]lifetimeStep, len(c.Policies))
@@ -52,7 +52,7 @@ func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) {
 }
 
 // parseMovedRevisions gives the steps that a policy's history means.
-func (s *state) parseMovedRevisions(m *fsmpb.MovedRevisions) (p *policy, steps []lifetimeStep, err *session.Error) {
+func (s *state) parseMovedRevisions(m *fsmpb.StoredRevisions) (p *policy, steps []lifetimeStep, err *session.Error) {
 	if _, p = s.policies.find(m.Policy); p == nil {
 		return nil, nil, errRecord("revisions")
 	}

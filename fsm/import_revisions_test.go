@@ -9,10 +9,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func revisionsOf(policy string, n int) *fsmpb.MovedRevisions {
-	p := &fsmpb.MovedRevisions{Policy: policy}
+func revisionsOf(policy string, n int) *fsmpb.StoredRevisions {
+	p := &fsmpb.StoredRevisions{Policy: policy}
 	for i := range n {
-		p.Lifetimes = append(p.Lifetimes, &fsmpb.MovedLifetime{UntilMs: start - 1000 + int64(i), LifetimeMs: 1000 + int64(i)})
+		p.Lifetimes = append(p.Lifetimes, &fsmpb.StoredLifetime{UntilMs: start - 1000 + int64(i),
+			LifetimeMs: 1000 + int64(i)})
 	}
 	return p
 }
@@ -20,17 +21,17 @@ func revisionsOf(policy string, n int) *fsmpb.MovedRevisions {
 // TestImportRevisionsJudges: what no log can have made, and what is recorded already and is another one.
 func TestImportRevisionsJudges(t *testing.T) {
 	t.Parallel()
-	of := func(lifetimes ...*fsmpb.MovedLifetime) []*fsmpb.MovedRevisions {
-		return []*fsmpb.MovedRevisions{{Policy: "default", Lifetimes: lifetimes}}
+	of := func(lifetimes ...*fsmpb.StoredLifetime) []*fsmpb.StoredRevisions {
+		return []*fsmpb.StoredRevisions{{Policy: "default", Lifetimes: lifetimes}}
 	}
-	nothing := func(n int) (lifetimes []*fsmpb.MovedLifetime) {
+	nothing := func(n int) (lifetimes []*fsmpb.StoredLifetime) {
 		for range n {
-			lifetimes = append(lifetimes, &fsmpb.MovedLifetime{})
+			lifetimes = append(lifetimes, &fsmpb.StoredLifetime{})
 		}
 		return lifetimes
 	}
 	for name, c := range map[string]struct {
-		history []*fsmpb.MovedRevisions
+		history []*fsmpb.StoredRevisions
 		code    session.Code
 		field   string
 		count   uint64
@@ -38,19 +39,19 @@ func TestImportRevisionsJudges(t *testing.T) {
 		"none":          {nil, codeOK, "", 0},
 		"says nothing":  {of(nothing(256)...), codeOK, "", 0},
 		"says too much": {of(nothing(257)...), codeTooLarge, "revisions", 0},
-		"of no policy":  {[]*fsmpb.MovedRevisions{revisionsOf("web", 1)}, codeInvalid, "revisions", 0},
+		"of no policy":  {[]*fsmpb.StoredRevisions{revisionsOf("web", 1)}, codeInvalid, "revisions", 0},
 		"twice": {
-			[]*fsmpb.MovedRevisions{revisionsOf("default", 1), revisionsOf("default", 1)}, codeInvalid, "revisions", 0},
-		"of just now": {of(&fsmpb.MovedLifetime{UntilMs: start + 60_000, LifetimeMs: 1000}), codeOK, "", 1},
-		"of the future": {of(&fsmpb.MovedLifetime{UntilMs: start + 60_001, LifetimeMs: 1000}), codeInvalid, "until_ms",
+			[]*fsmpb.StoredRevisions{revisionsOf("default", 1), revisionsOf("default", 1)}, codeInvalid, "revisions", 0},
+		"of just now": {of(&fsmpb.StoredLifetime{UntilMs: start + 60_000, LifetimeMs: 1000}), codeOK, "", 1},
+		"of the future": {of(&fsmpb.StoredLifetime{UntilMs: start + 60_001, LifetimeMs: 1000}), codeInvalid, "until_ms",
 			0},
-		"before all time": {of(&fsmpb.MovedLifetime{UntilMs: -1, LifetimeMs: 1000}), codeInvalid, "revisions", 0},
-		"without end":     {of(&fsmpb.MovedLifetime{LifetimeMs: 1 << 60}), codeInvalid, "revisions", 0},
-		"negative":        {of(&fsmpb.MovedLifetime{LifetimeMs: -1}), codeInvalid, "revisions", 0},
-		"most":            {[]*fsmpb.MovedRevisions{revisionsOf("default", 64)}, codeOK, "", 1},
-		"more":            {[]*fsmpb.MovedRevisions{revisionsOf("default", 65)}, codeTooLarge, "revisions", 0},
+		"before all time": {of(&fsmpb.StoredLifetime{UntilMs: -1, LifetimeMs: 1000}), codeInvalid, "revisions", 0},
+		"without end":     {of(&fsmpb.StoredLifetime{LifetimeMs: 1 << 60}), codeInvalid, "revisions", 0},
+		"negative":        {of(&fsmpb.StoredLifetime{LifetimeMs: -1}), codeInvalid, "revisions", 0},
+		"most":            {[]*fsmpb.StoredRevisions{revisionsOf("default", 64)}, codeOK, "", 1},
+		"more":            {[]*fsmpb.StoredRevisions{revisionsOf("default", 65)}, codeTooLarge, "revisions", 0},
 		"half of it is bad": {
-			[]*fsmpb.MovedRevisions{revisionsOf("default", 2), revisionsOf("web", 1)}, codeInvalid, "revisions", 0},
+			[]*fsmpb.StoredRevisions{revisionsOf("default", 2), revisionsOf("web", 1)}, codeInvalid, "revisions", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -74,7 +75,7 @@ func TestImportRevisionsJudges(t *testing.T) {
 				wantRefusal(
 					l,
 					importRevisions(&fsmpb.ImportRevisions{
-						Origin: "home", Policies: []*fsmpb.MovedRevisions{revisionsOf("default", 3)},
+						Origin: "home", Policies: []*fsmpb.StoredRevisions{revisionsOf("default", 3)},
 					}),
 					codeConflict,
 					"revisions",
@@ -90,7 +91,7 @@ func TestPolicyHistoryComesBeforeSessions(t *testing.T) {
 	t.Parallel()
 	l := filling(t, fsm.Options{})
 	history := importRevisions(&fsmpb.ImportRevisions{
-		Origin: "home", Policies: []*fsmpb.MovedRevisions{revisionsOf("default", 2)},
+		Origin: "home", Policies: []*fsmpb.StoredRevisions{revisionsOf("default", 2)},
 	})
 	wantRefusal(l, importRevisions(&fsmpb.ImportRevisions{Origin: "elsewhere"}), codeConflict, "origin")
 	l.must(history)

@@ -30,7 +30,7 @@ type sessionImport struct {
 }
 
 func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) {
-	if !s.isFilledBy(c.Filling, c.Origin, r) {
+	if !s.isFilledBy(c.ImportId, c.Origin, r) {
 		return
 	}
 	if len(c.Sessions) > MaxImport {
@@ -57,7 +57,7 @@ func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) {
 }
 
 // take judges one more session.
-func (in *sessionImport) take(m *fsmpb.MovedSession) *session.Error {
+func (in *sessionImport) take(m *fsmpb.StoredSession) *session.Error {
 	s := in.s
 	n, err := s.parseMovedSession(m)
 	if err != nil {
@@ -109,7 +109,7 @@ func (in *sessionImport) takeKeys(n *importedSession) *session.Error {
 }
 
 // parseMovedSession judges a session by itself, as a restore does.
-func (s *state) parseMovedSession(m *fsmpb.MovedSession) (n importedSession, err *session.Error) {
+func (s *state) parseMovedSession(m *fsmpb.StoredSession) (n importedSession, err *session.Error) {
 	if field := s.parseIdentity(m, &n.rec); field != "" {
 		return n, errRecord(field)
 	}
@@ -152,7 +152,7 @@ func (s *state) parseMovedSession(m *fsmpb.MovedSession) (n importedSession, err
 }
 
 // parseIdentity judges what names a session, its user and policy; field says what is wrong.
-func (s *state) parseIdentity(m *fsmpb.MovedSession, rec *sessionRec) (field string) {
+func (s *state) parseIdentity(m *fsmpb.StoredSession, rec *sessionRec) (field string) {
 	var ok bool
 	if rec.key, ok = keyHash(m.KeyHash); !ok {
 		return "key_hash"
@@ -160,10 +160,10 @@ func (s *state) parseIdentity(m *fsmpb.MovedSession, rec *sessionRec) (field str
 	if rec.id, ok = sessionID(m.Id); !ok {
 		return "id"
 	}
-	if rec.user = s.findUser(m.User); rec.user == 0 || s.users.recs.at(rec.user).disabled() {
+	if rec.user = s.findUser(m.User); rec.user == 0 || s.users.recs.At(rec.user).disabled() {
 		return "user"
 	}
-	if rec.number = m.Number; m.Number == 0 || m.Number > s.users.recs.at(rec.user).lastNumber {
+	if rec.number = m.Number; m.Number == 0 || m.Number > s.users.recs.At(rec.user).lastNumber {
 		return "number"
 	}
 	var p *policy
@@ -187,7 +187,7 @@ func (s *state) parseIdentity(m *fsmpb.MovedSession, rec *sessionRec) (field str
 }
 
 // parseInstants judges a session's instants and timers; field says what is wrong.
-func (s *state) parseInstants(m *fsmpb.MovedSession, n *importedSession) (field string) {
+func (s *state) parseInstants(m *fsmpb.StoredSession, n *importedSession) (field string) {
 	rec := &n.rec
 	rec.createdMS, rec.lastUseMS = m.CreatedMs, m.LastUseMs
 	switch {
@@ -224,7 +224,7 @@ func (s *state) parseInstants(m *fsmpb.MovedSession, n *importedSession) (field 
 }
 
 // parseMovedKeys judges what a session remembers of itself; field says what is wrong.
-func (s *state) parseMovedKeys(m *fsmpb.MovedSession) (p keyHistory, field string) {
+func (s *state) parseMovedKeys(m *fsmpb.StoredSession) (p keyHistory, field string) {
 	if p.authMS = m.AuthMs; m.AuthMs < 0 || m.AuthMs != m.CreatedMs && (m.AuthMs == 0 || m.AuthMs > s.clock) {
 		return p, "auth_ms"
 	}
@@ -256,25 +256,25 @@ func (s *state) parseMovedKeys(m *fsmpb.MovedSession) (p keyHistory, field strin
 
 // isSession tells whether a session is recorded just so.
 func (s *state) isSession(slot uint32, n *importedSession) bool {
-	rec := *s.sessions.recs.at(slot)
+	rec := *s.sessions.recs.At(slot)
 	own := s.extrasOf(&rec)
 	if rec.ofApplication() {
 		in := s.sessions.spaces[own.space]
 		if in.of != n.in.of || in.database != n.in.database || in.prefix != n.in.prefix ||
-			!bytes.Equal(s.arena.get(own.value), n.value) {
+			!bytes.Equal(s.arena.Get(own.value), n.value) {
 			return false
 		}
 		own.value, own.space = 0, 0
 	}
 	related := s.relationsOf(&rec)
 	own.related = 0
-	if !bytes.Equal(s.arena.get(own.device.keys), n.device) {
+	if !bytes.Equal(s.arena.Get(own.device.keys), n.device) {
 		return false
 	}
 	own.device.keys = 0
-	same := related == n.related && bytes.Equal(s.arena.get(rec.agent), n.agent) &&
-		bytes.Equal(s.arena.get(rec.attributes), n.attributes) &&
-		bytes.Equal(s.arena.get(rec.keyHistory), n.keyHistory)
+	same := related == n.related && bytes.Equal(s.arena.Get(rec.agent), n.agent) &&
+		bytes.Equal(s.arena.Get(rec.attributes), n.attributes) &&
+		bytes.Equal(s.arena.Get(rec.keyHistory), n.keyHistory)
 	rec.seq, rec.agent, rec.attributes, rec.keyHistory, rec.extras = 0, 0, 0, 0, 0
 	return same && rec == n.rec && own == n.own
 }
@@ -283,12 +283,12 @@ func (s *state) isSession(slot uint32, n *importedSession) bool {
 func (s *state) recordSession(n *importedSession) {
 	rec := n.rec
 	rec.seq = s.sessions.lastSeq + 1
-	rec.agent, rec.attributes, rec.keyHistory = s.arena.put(n.agent), s.arena.put(n.attributes), s.arena.put(n.keyHistory)
+	rec.agent, rec.attributes, rec.keyHistory = s.arena.Put(n.agent), s.arena.Put(n.attributes), s.arena.Put(n.keyHistory)
 	if rec.ofApplication() {
-		n.own.space, n.own.value = s.spaceOf(n.in.of, n.in.database, n.in.prefix), s.arena.put(n.value)
+		n.own.space, n.own.value = s.spaceOf(n.in.of, n.in.database, n.in.prefix), s.arena.Put(n.value)
 	}
-	n.own.related = s.arena.put(n.related.encode())
-	n.own.device.keys = s.arena.put(n.device)
+	n.own.related = s.arena.Put(n.related.encode())
+	n.own.device.keys = s.arena.Put(n.device)
 	s.setExtras(&rec, n.own)
 	p := s.policies.byIndex[rec.policy]
 	p.latestCreationMS = max(p.latestCreationMS, rec.createdMS)

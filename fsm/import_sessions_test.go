@@ -15,92 +15,93 @@ import (
 // TestImportSessionsJudges: what a restore would refuse, an import does, and says what is wrong.
 func TestImportSessionsJudges(t *testing.T) {
 	t.Parallel()
-	with := func(change func(*fsmpb.MovedSession)) []*fsmpb.MovedSession {
+	with := func(change func(*fsmpb.StoredSession)) []*fsmpb.StoredSession {
 		s := moved(2)
 		change(s)
-		return []*fsmpb.MovedSession{moved(1), s}
+		return []*fsmpb.StoredSession{moved(1), s}
 	}
-	many := func(n int) (all []*fsmpb.MovedSession) {
+	many := func(n int) (all []*fsmpb.StoredSession) {
 		for i := range n {
 			all = append(all, moved(i+1))
 		}
 		return all
 	}
-	key := func(hash []byte, grace int64, sealed []byte) *fsmpb.MovedKey {
-		return &fsmpb.MovedKey{Hash: hash, GraceMs: grace, Sealed: sealed}
+	key := func(hash []byte, grace int64, sealed []byte) *fsmpb.RetiredKey {
+		return &fsmpb.RetiredKey{Hash: hash, GraceMs: grace, Sealed: sealed}
 	}
-	retire := func(keys ...*fsmpb.MovedKey) []*fsmpb.MovedSession {
-		return with(func(s *fsmpb.MovedSession) { s.Retired = keys })
+	retire := func(keys ...*fsmpb.RetiredKey) []*fsmpb.StoredSession {
+		return with(func(s *fsmpb.StoredSession) { s.Retired = keys })
 	}
 	successor := bytes.Repeat([]byte{1}, session.SealedKeyBytes)
-	tooManyKeys := make([]*fsmpb.MovedKey, session.MaxRetiredKeys+1)
+	tooManyKeys := make([]*fsmpb.RetiredKey, session.MaxRetiredKeys+1)
 	for i := range tooManyKeys {
 		tooManyKeys[i] = key(bytesOf(keyOf(100+i)), 0, nil)
 	}
 	longest := session.MaxRotateGrace.Milliseconds()
 	for name, c := range map[string]struct {
-		sessions []*fsmpb.MovedSession
+		sessions []*fsmpb.StoredSession
 		code     session.Code
 		field    string
 	}{
-		"whole":     {with(func(*fsmpb.MovedSession) {}), codeOK, ""},
+		"whole":     {with(func(*fsmpb.StoredSession) {}), codeOK, ""},
 		"most":      {many(fsm.MaxImport), codeOK, ""},
 		"more":      {many(fsm.MaxImport + 1), codeTooLarge, "sessions"},
-		"short key": {with(func(s *fsmpb.MovedSession) { s.KeyHash = s.KeyHash[1:] }), codeInvalid, "key_hash"},
-		"short id":  {with(func(s *fsmpb.MovedSession) { s.Id = s.Id[1:] }), codeInvalid, "id"},
-		"the same key": {with(func(s *fsmpb.MovedSession) { s.KeyHash = bytesOf(keyOf(1)) }), codeInvalid,
+		"short key": {with(func(s *fsmpb.StoredSession) { s.KeyHash = s.KeyHash[1:] }), codeInvalid, "key_hash"},
+		"short id":  {with(func(s *fsmpb.StoredSession) { s.Id = s.Id[1:] }), codeInvalid, "id"},
+		"the same key": {with(func(s *fsmpb.StoredSession) { s.KeyHash = bytesOf(keyOf(1)) }), codeInvalid,
 			"key_hash"},
-		"the same id":            {with(func(s *fsmpb.MovedSession) { s.Id = bytesOf(idOf(1)) }), codeInvalid, "id"},
-		"unknown user":           {with(func(s *fsmpb.MovedSession) { s.User = "bob" }), codeInvalid, "user"},
-		"disabled user":          {with(func(s *fsmpb.MovedSession) { s.User = "off" }), codeInvalid, "user"},
-		"unknown policy":         {with(func(s *fsmpb.MovedSession) { s.Policy = "web" }), codeInvalid, "policy"},
-		"no number":              {with(func(s *fsmpb.MovedSession) { s.Number = 0 }), codeInvalid, "number"},
-		"the same number":        {with(func(s *fsmpb.MovedSession) { s.Number = 1 }), codeInvalid, "number"},
-		"number beyond the last": {with(func(s *fsmpb.MovedSession) { s.Number = 10_001 }), codeInvalid, "number"},
-		"the last number":        {with(func(s *fsmpb.MovedSession) { s.Number = 10_000 }), codeOK, ""},
-		"used in the future":     {with(func(s *fsmpb.MovedSession) { s.LastUseMs = start + 1 }), codeInvalid, "last_use_ms"},
-		"used now":               {with(func(s *fsmpb.MovedSession) { s.LastUseMs = start }), codeOK, ""},
-		"never used":             {with(func(s *fsmpb.MovedSession) { s.LastUseMs = -1 }), codeInvalid, "last_use_ms"},
-		"created in the future": {with(func(s *fsmpb.MovedSession) { s.CreatedMs = start + 60_001 }), codeInvalid,
+		"the same id":            {with(func(s *fsmpb.StoredSession) { s.Id = bytesOf(idOf(1)) }), codeInvalid, "id"},
+		"unknown user":           {with(func(s *fsmpb.StoredSession) { s.User = "bob" }), codeInvalid, "user"},
+		"disabled user":          {with(func(s *fsmpb.StoredSession) { s.User = "off" }), codeInvalid, "user"},
+		"unknown policy":         {with(func(s *fsmpb.StoredSession) { s.Policy = "web" }), codeInvalid, "policy"},
+		"no number":              {with(func(s *fsmpb.StoredSession) { s.Number = 0 }), codeInvalid, "number"},
+		"the same number":        {with(func(s *fsmpb.StoredSession) { s.Number = 1 }), codeInvalid, "number"},
+		"number beyond the last": {with(func(s *fsmpb.StoredSession) { s.Number = 10_001 }), codeInvalid, "number"},
+		"the last number":        {with(func(s *fsmpb.StoredSession) { s.Number = 10_000 }), codeOK, ""},
+		"used in the future": {with(func(s *fsmpb.StoredSession) { s.LastUseMs = start + 1 }), codeInvalid,
+			"last_use_ms"},
+		"used now":   {with(func(s *fsmpb.StoredSession) { s.LastUseMs = start }), codeOK, ""},
+		"never used": {with(func(s *fsmpb.StoredSession) { s.LastUseMs = -1 }), codeInvalid, "last_use_ms"},
+		"created in the future": {with(func(s *fsmpb.StoredSession) { s.CreatedMs = start + 60_001 }), codeInvalid,
 			"created_ms"},
-		"never created": {with(func(s *fsmpb.MovedSession) { s.CreatedMs = -1 }), codeInvalid, "created_ms"},
-		"active after its use": {with(func(s *fsmpb.MovedSession) { s.LastActivityMs = s.LastUseMs + 1 }), codeInvalid,
+		"never created": {with(func(s *fsmpb.StoredSession) { s.CreatedMs = -1 }), codeInvalid, "created_ms"},
+		"active after its use": {with(func(s *fsmpb.StoredSession) { s.LastActivityMs = s.LastUseMs + 1 }), codeInvalid,
 			"last_activity_ms"},
-		"never active": {with(func(s *fsmpb.MovedSession) { s.LastActivityMs = -1 }), codeInvalid,
+		"never active": {with(func(s *fsmpb.StoredSession) { s.LastActivityMs = -1 }), codeInvalid,
 			"last_activity_ms"},
-		"permanent and tickled": {with(func(s *fsmpb.MovedSession) { s.Permanent = true; s.LastActivityMs-- }), codeInvalid,
+		"permanent and tickled": {with(func(s *fsmpb.StoredSession) { s.Permanent = true; s.LastActivityMs-- }), codeInvalid,
 			"last_activity_ms"},
-		"permanent, own idle": {with(func(s *fsmpb.MovedSession) { s.Permanent, s.IdleMs = true, ptr(int64(0)) }),
+		"permanent, own idle": {with(func(s *fsmpb.StoredSession) { s.Permanent, s.IdleMs = true, ptr(int64(0)) }),
 			codeInvalid, "idle_ms"},
-		"window of nothing": {with(func(s *fsmpb.MovedSession) { s.WindowMs = 1 }), codeInvalid, "idle_ms"},
-		"impossible idle":   {with(func(s *fsmpb.MovedSession) { s.IdleMs = ptr(int64(5)) }), codeInvalid, "idle_ms"},
-		"window over idle": {with(func(s *fsmpb.MovedSession) { s.IdleMs, s.WindowMs = ptr(int64(1000)), 1001 }),
+		"window of nothing": {with(func(s *fsmpb.StoredSession) { s.WindowMs = 1 }), codeInvalid, "idle_ms"},
+		"impossible idle":   {with(func(s *fsmpb.StoredSession) { s.IdleMs = ptr(int64(5)) }), codeInvalid, "idle_ms"},
+		"window over idle": {with(func(s *fsmpb.StoredSession) { s.IdleMs, s.WindowMs = ptr(int64(1000)), 1001 }),
 			codeInvalid, "idle_ms"},
-		"negative window": {with(func(s *fsmpb.MovedSession) { s.IdleMs, s.WindowMs = ptr(int64(1000)), -1 }),
+		"negative window": {with(func(s *fsmpb.StoredSession) { s.IdleMs, s.WindowMs = ptr(int64(1000)), -1 }),
 			codeInvalid, "idle_ms"},
-		"bound to nowhere": {with(func(s *fsmpb.MovedSession) { s.BindAddress = true }), codeInvalid, "bind_address"},
-		"short address":    {with(func(s *fsmpb.MovedSession) { s.Address = []byte{1} }), codeInvalid, "address"},
-		"no role":          {with(func(s *fsmpb.MovedSession) { s.Roles = nil }), codeInvalid, "roles"},
-		"unknown role":     {with(func(s *fsmpb.MovedSession) { s.Roles = []fsmpb.Role{9} }), codeInvalid, "roles"},
-		"no method":        {with(func(s *fsmpb.MovedSession) { s.Methods = nil }), codeInvalid, "methods"},
-		"unknown method": {with(func(s *fsmpb.MovedSession) { s.Methods = []fsmpb.Method{9} }), codeInvalid,
+		"bound to nowhere": {with(func(s *fsmpb.StoredSession) { s.BindAddress = true }), codeInvalid, "bind_address"},
+		"short address":    {with(func(s *fsmpb.StoredSession) { s.Address = []byte{1} }), codeInvalid, "address"},
+		"no role":          {with(func(s *fsmpb.StoredSession) { s.Roles = nil }), codeInvalid, "roles"},
+		"unknown role":     {with(func(s *fsmpb.StoredSession) { s.Roles = []fsmpb.Role{9} }), codeInvalid, "roles"},
+		"no method":        {with(func(s *fsmpb.StoredSession) { s.Methods = nil }), codeInvalid, "methods"},
+		"unknown method": {with(func(s *fsmpb.StoredSession) { s.Methods = []fsmpb.Method{9} }), codeInvalid,
 			"methods"},
-		"long agent": {with(func(s *fsmpb.MovedSession) {
+		"long agent": {with(func(s *fsmpb.StoredSession) {
 			s.UserAgent = strings.Repeat("a",
 				session.MaxUserAgentBytes+1)
 		}), codeTooLarge, "user_agent"},
-		"highest version": {with(func(s *fsmpb.MovedSession) { s.AttributesVersion = 1 << 60 }), codeOK, ""},
-		"higher version": {with(func(s *fsmpb.MovedSession) { s.AttributesVersion = 1<<60 + 1 }), codeInvalid,
+		"highest version": {with(func(s *fsmpb.StoredSession) { s.AttributesVersion = 1 << 60 }), codeOK, ""},
+		"higher version": {with(func(s *fsmpb.StoredSession) { s.AttributesVersion = 1<<60 + 1 }), codeInvalid,
 			"attributes_version"},
-		"an attribute twice": {with(func(s *fsmpb.MovedSession) {
+		"an attribute twice": {with(func(s *fsmpb.StoredSession) {
 			s.Attributes = []*fsmpb.Attribute{{Name: "a"},
 				{Name: "a"}}
 		}), codeInvalid, "attributes"},
-		"sealed by nobody": {with(func(s *fsmpb.MovedSession) {
+		"sealed by nobody": {with(func(s *fsmpb.StoredSession) {
 			s.Attributes = []*fsmpb.Attribute{{Name: "a", Value: sealedValue(7, 'a')}}
 		}), codeConflict, "attributes"},
-		"proved in the future": {with(func(s *fsmpb.MovedSession) { s.AuthMs = start + 1 }), codeInvalid, "auth_ms"},
-		"never proved":         {with(func(s *fsmpb.MovedSession) { s.AuthMs = 0 }), codeInvalid, "auth_ms"},
+		"proved in the future": {with(func(s *fsmpb.StoredSession) { s.AuthMs = start + 1 }), codeInvalid, "auth_ms"},
+		"never proved":         {with(func(s *fsmpb.StoredSession) { s.AuthMs = 0 }), codeInvalid, "auth_ms"},
 		"retired": {retire(key(bytesOf(keyOf(50)), 0, nil), key(bytesOf(keyOf(51)), start+longest,
 			successor)), codeOK, ""},
 		"its key retired":       {retire(key(bytesOf(keyOf(2)), 0, nil)), codeInvalid, "key_hash"},
@@ -120,11 +121,11 @@ func TestImportSessionsJudges(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := filling(t, fsm.Options{})
-			l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.MovedUser{{Name: "cid", LastNumber: 10_000},
+			l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "cid", LastNumber: 10_000},
 				{
 					Name:       "off",
 					LastNumber: 100,
-					Account:    &fsmpb.MovedAccount{Roles: []fsmpb.Role{plain}, Version: 1, Disabled: true},
+					Account:    &fsmpb.StoredAccount{Roles: []fsmpb.Role{plain}, Version: 1, Disabled: true},
 				}}}))
 			if c.code != codeOK {
 				wantRefusal(l, sessionsOf(c.sessions...), c.code, c.field)
@@ -140,15 +141,15 @@ func TestImportSessionsJudges(t *testing.T) {
 			if r := l.must(sessionsOf(c.sessions...)); r.GetCount() != 0 {
 				t.Errorf("the same again: %d are recorded, want 0", r.GetCount())
 			}
-			for i, change := range []func(*fsmpb.MovedSession){
-				func(s *fsmpb.MovedSession) { s.UserAgent = "another" },
-				func(s *fsmpb.MovedSession) { s.LastUseMs--; s.LastActivityMs = s.LastUseMs },
-				func(s *fsmpb.MovedSession) { s.Retired = append(s.Retired[:0:0], key(bytesOf(keyOf(90)), 0, nil)) },
-				func(s *fsmpb.MovedSession) { s.Attributes = []*fsmpb.Attribute{{Name: "new"}} },
-				func(s *fsmpb.MovedSession) { s.LastActivityMs-- },
-				func(s *fsmpb.MovedSession) { s.IdleMs = ptr(int64(77_000)) },
+			for i, change := range []func(*fsmpb.StoredSession){
+				func(s *fsmpb.StoredSession) { s.UserAgent = "another" },
+				func(s *fsmpb.StoredSession) { s.LastUseMs--; s.LastActivityMs = s.LastUseMs },
+				func(s *fsmpb.StoredSession) { s.Retired = append(s.Retired[:0:0], key(bytesOf(keyOf(90)), 0, nil)) },
+				func(s *fsmpb.StoredSession) { s.Attributes = []*fsmpb.Attribute{{Name: "new"}} },
+				func(s *fsmpb.StoredSession) { s.LastActivityMs-- },
+				func(s *fsmpb.StoredSession) { s.IdleMs = ptr(int64(77_000)) },
 			} {
-				other := proto.Clone(c.sessions[0]).(*fsmpb.MovedSession)
+				other := proto.Clone(c.sessions[0]).(*fsmpb.StoredSession)
 				change(other)
 				if r := l.do(sessionsOf(other)); codeOf(r) != codeConflict || fieldOf(r) != "id" {
 					t.Errorf("change %d: got %v %q, want a conflict", i, codeOf(r), fieldOf(r))

@@ -21,7 +21,7 @@ type importedUser struct {
 }
 
 func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) {
-	if !s.isFilledBy(c.Filling, c.Origin, r) {
+	if !s.isFilledBy(c.ImportId, c.Origin, r) {
 		return
 	}
 	if len(c.Users) > MaxImport {
@@ -59,7 +59,7 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) {
 }
 
 // parseMovedUser judges a user as a restore does.
-func (s *state) parseMovedUser(m *fsmpb.MovedUser) (u importedUser, err *session.Error) {
+func (s *state) parseMovedUser(m *fsmpb.StoredUser) (u importedUser, err *session.Error) {
 	if !validUserName(m.Name) {
 		return u, errRecord("user")
 	}
@@ -81,7 +81,7 @@ func (s *state) parseMovedUser(m *fsmpb.MovedUser) (u importedUser, err *session
 	return u, err
 }
 
-func (s *state) parseMovedAccount(m *fsmpb.MovedAccount, u *importedUser) (err *session.Error) {
+func (s *state) parseMovedAccount(m *fsmpb.StoredAccount, u *importedUser) (err *session.Error) {
 	var known bool
 	u.rec.roles, known = roleBits(m.Roles)
 	switch {
@@ -120,15 +120,15 @@ func (s *state) parseMovedAccount(m *fsmpb.MovedAccount, u *importedUser) (err *
 
 // isUser tells whether a user is recorded just so.
 func (s *state) isUser(slot uint32, u *importedUser) bool {
-	rec := s.users.recs.at(slot)
+	rec := s.users.recs.At(slot)
 	return rec.lastNumber == u.rec.lastNumber && rec.version == u.rec.version && rec.roles == u.rec.roles &&
 		rec.flags == u.rec.flags &&
 		(!u.rec.stored() || rec.createdMS == u.rec.createdMS) &&
-		bytes.Equal(s.arena.get(rec.password), u.password) &&
-		bytes.Equal(s.arena.get(rec.verifier), u.verifier) &&
-		bytes.Equal(s.arena.get(rec.policies), u.policies) &&
-		bytes.Equal(s.arena.get(rec.preferences), u.preferences) &&
-		bytes.Equal(s.arena.get(rec.application), u.application.encode())
+		bytes.Equal(s.arena.Get(rec.password), u.password) &&
+		bytes.Equal(s.arena.Get(rec.verifier), u.verifier) &&
+		bytes.Equal(s.arena.Get(rec.policies), u.policies) &&
+		bytes.Equal(s.arena.Get(rec.preferences), u.preferences) &&
+		bytes.Equal(s.arena.Get(rec.application), u.application.encode())
 }
 
 // recordUser stores a user. Everything has been judged.
@@ -136,8 +136,8 @@ func (s *state) recordUser(u *importedUser) {
 	s.users.serial++
 	rec := u.rec
 	rec.serial = s.users.serial
-	rec.password, rec.verifier = s.arena.put(u.password), s.arena.put(u.verifier)
-	rec.policies, rec.preferences = s.arena.put(u.policies), s.arena.put(u.preferences)
+	rec.password, rec.verifier = s.arena.Put(u.password), s.arena.Put(u.verifier)
+	rec.policies, rec.preferences = s.arena.Put(u.policies), s.arena.Put(u.preferences)
 	s.countVerifier(u.verifier, 1)
 	slot := s.placeUser(rec, u.name)
 	if !rec.stored() {

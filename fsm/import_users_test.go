@@ -15,69 +15,69 @@ import (
 
 func TestImportUsersJudges(t *testing.T) {
 	t.Parallel()
-	with := func(change func(*fsmpb.MovedUser)) []*fsmpb.MovedUser {
-		u := &fsmpb.MovedUser{Name: "bob", LastNumber: 4, Account: &fsmpb.MovedAccount{
+	with := func(change func(*fsmpb.StoredUser)) []*fsmpb.StoredUser {
+		u := &fsmpb.StoredUser{Name: "bob", LastNumber: 4, Account: &fsmpb.StoredAccount{
 			Roles: []fsmpb.Role{
 				plain,
 			}, PasswordHash: "$hash", Policies: []string{"default"}, CreatedMs: start - 1, Version: 100, Md5Login: true}}
 		change(u)
-		return []*fsmpb.MovedUser{{Name: "cid"}, u}
+		return []*fsmpb.StoredUser{{Name: "cid"}, u}
 	}
-	many := func(n int) (all []*fsmpb.MovedUser) {
+	many := func(n int) (all []*fsmpb.StoredUser) {
 		for i := range n {
-			all = append(all, &fsmpb.MovedUser{Name: fmt.Sprintf("user-%d", i)})
+			all = append(all, &fsmpb.StoredUser{Name: fmt.Sprintf("user-%d", i)})
 		}
 		return all
 	}
 	for name, c := range map[string]struct {
-		users []*fsmpb.MovedUser
+		users []*fsmpb.StoredUser
 		code  session.Code
 		field string
 	}{
-		"whole":    {with(func(*fsmpb.MovedUser) {}), codeOK, ""},
+		"whole":    {with(func(*fsmpb.StoredUser) {}), codeOK, ""},
 		"most":     {many(fsm.MaxImport), codeOK, ""},
 		"more":     {many(fsm.MaxImport + 1), codeTooLarge, "users"},
-		"twice":    {with(func(u *fsmpb.MovedUser) { u.Name = "cid" }), codeInvalid, "user"},
-		"nameless": {with(func(u *fsmpb.MovedUser) { u.Name = "" }), codeInvalid, "user"},
-		"long name": {with(func(u *fsmpb.MovedUser) { u.Name = strings.Repeat("n", session.MaxUserNameBytes+1) }),
+		"twice":    {with(func(u *fsmpb.StoredUser) { u.Name = "cid" }), codeInvalid, "user"},
+		"nameless": {with(func(u *fsmpb.StoredUser) { u.Name = "" }), codeInvalid, "user"},
+		"long name": {with(func(u *fsmpb.StoredUser) { u.Name = strings.Repeat("n", session.MaxUserNameBytes+1) }),
 			codeInvalid, "user"},
-		"highest number": {with(func(u *fsmpb.MovedUser) { u.LastNumber = 1 << 60 }), codeOK, ""},
-		"higher number":  {with(func(u *fsmpb.MovedUser) { u.LastNumber = 1<<60 + 1 }), codeInvalid, "last_number"},
-		"sealed preference": {with(func(u *fsmpb.MovedUser) {
+		"highest number": {with(func(u *fsmpb.StoredUser) { u.LastNumber = 1 << 60 }), codeOK, ""},
+		"higher number":  {with(func(u *fsmpb.StoredUser) { u.LastNumber = 1<<60 + 1 }), codeInvalid, "last_number"},
+		"sealed preference": {with(func(u *fsmpb.StoredUser) {
 			u.Preferences = []*fsmpb.Attribute{{Name: "a",
 				Value: sealedValue(1, 'a')}}
 		}), codeInvalid, "preferences"},
-		"a preference twice": {with(func(u *fsmpb.MovedUser) {
+		"a preference twice": {with(func(u *fsmpb.StoredUser) {
 			u.Preferences = []*fsmpb.Attribute{{Name: "a"},
 				{Name: "a"}}
 		}), codeInvalid, "preferences"},
-		"no role":        {with(func(u *fsmpb.MovedUser) { u.Account.Roles = nil }), codeInvalid, "roles"},
-		"unknown role":   {with(func(u *fsmpb.MovedUser) { u.Account.Roles = []fsmpb.Role{9} }), codeInvalid, "roles"},
-		"no version":     {with(func(u *fsmpb.MovedUser) { u.Account.Version = 0 }), codeInvalid, "version"},
-		"higher version": {with(func(u *fsmpb.MovedUser) { u.Account.Version = 101 }), codeInvalid, "version"},
-		"never created":  {with(func(u *fsmpb.MovedUser) { u.Account.CreatedMs = -1 }), codeInvalid, "created_ms"},
-		"created too late": {with(func(u *fsmpb.MovedUser) { u.Account.CreatedMs = fsm.MaxClockMS + 1 }), codeInvalid,
+		"no role":        {with(func(u *fsmpb.StoredUser) { u.Account.Roles = nil }), codeInvalid, "roles"},
+		"unknown role":   {with(func(u *fsmpb.StoredUser) { u.Account.Roles = []fsmpb.Role{9} }), codeInvalid, "roles"},
+		"no version":     {with(func(u *fsmpb.StoredUser) { u.Account.Version = 0 }), codeInvalid, "version"},
+		"higher version": {with(func(u *fsmpb.StoredUser) { u.Account.Version = 101 }), codeInvalid, "version"},
+		"never created":  {with(func(u *fsmpb.StoredUser) { u.Account.CreatedMs = -1 }), codeInvalid, "created_ms"},
+		"created too late": {with(func(u *fsmpb.StoredUser) { u.Account.CreatedMs = fsm.MaxClockMS + 1 }), codeInvalid,
 			"created_ms"},
-		"long hash": {with(func(u *fsmpb.MovedUser) {
+		"long hash": {with(func(u *fsmpb.StoredUser) {
 			u.Account.PasswordHash = strings.Repeat("h",
 				fsm.MaxPasswordHashBytes+1)
 		}), codeTooLarge, "password_hash"},
-		"unknown policy": {with(func(u *fsmpb.MovedUser) { u.Account.Policies = []string{"web"} }), codeInvalid,
+		"unknown policy": {with(func(u *fsmpb.StoredUser) { u.Account.Policies = []string{"web"} }), codeInvalid,
 			"policies"},
-		"a policy twice": {with(func(u *fsmpb.MovedUser) { u.Account.Policies = []string{"default", "default"} }),
+		"a policy twice": {with(func(u *fsmpb.StoredUser) { u.Account.Policies = []string{"default", "default"} }),
 			codeInvalid, "policies"},
-		"too many policies": {with(func(u *fsmpb.MovedUser) {
+		"too many policies": {with(func(u *fsmpb.StoredUser) {
 			u.Account.Policies = make([]string,
 				session.MaxPoliciesPerUser+1)
 		}), codeTooLarge, "policies"},
-		"sealed by nobody": {with(func(u *fsmpb.MovedUser) { u.Account.Md5Verifier = sealedMD5(9, 'm') }), codeInvalid,
+		"sealed by nobody": {with(func(u *fsmpb.StoredUser) { u.Account.Md5Verifier = sealedMD5(9, 'm') }), codeInvalid,
 			"md5_login"},
-		"verified": {with(func(u *fsmpb.MovedUser) { u.Account.Md5Verifier = sealedMD5(1, 'm') }), codeOK, ""},
-		"verifier not wanted": {with(func(u *fsmpb.MovedUser) {
+		"verified": {with(func(u *fsmpb.StoredUser) { u.Account.Md5Verifier = sealedMD5(1, 'm') }), codeOK, ""},
+		"verifier not wanted": {with(func(u *fsmpb.StoredUser) {
 			u.Account.Md5Verifier, u.Account.Md5Login = sealedMD5(1,
 				'm'), false
 		}), codeInvalid, "md5_login"},
-		"verifier of nothing": {with(func(u *fsmpb.MovedUser) {
+		"verifier of nothing": {with(func(u *fsmpb.StoredUser) {
 			u.Account.Md5Verifier, u.Account.PasswordHash = sealedMD5(1,
 				'm'), ""
 		}), codeInvalid, "md5_login"},
@@ -100,9 +100,9 @@ func TestImportUsersJudges(t *testing.T) {
 			if !bytes.Equal(snapshotOf(t, restored(t, snapshot, fsm.Options{})), snapshot) {
 				t.Error("the restored state is another")
 			}
-			other := proto.Clone(c.users[1]).(*fsmpb.MovedUser)
+			other := proto.Clone(c.users[1]).(*fsmpb.StoredUser)
 			other.LastNumber++
-			r := l.do(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.MovedUser{other}}))
+			r := l.do(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{other}}))
 			if codeOf(r) == codeOK || fieldOf(r) != "user" && fieldOf(r) != "last_number" {
 				t.Errorf("another one of that name: got %v %q", codeOf(r), fieldOf(r))
 			}
@@ -119,7 +119,7 @@ func TestUsersWithoutSessionsGoAfterAnImport(t *testing.T) {
 			importUsers(
 				&fsmpb.ImportUsers{
 					Origin: "home",
-					Users:  []*fsmpb.MovedUser{{Name: fmt.Sprintf("bare-%d", i), LastNumber: uint64(20_000 + i)}},
+					Users:  []*fsmpb.StoredUser{{Name: fmt.Sprintf("bare-%d", i), LastNumber: uint64(20_000 + i)}},
 				},
 			),
 		)

@@ -10,15 +10,15 @@ import (
 
 // Applications and their sessions in the records of a restore.
 
-func (a *application) moved() *fsmpb.MovedApplication {
-	return &fsmpb.MovedApplication{
+func (a *application) moved() *fsmpb.StoredApplication {
+	return &fsmpb.StoredApplication{
 		Settings: SettingsToProto(a.Application), Salt: bytes.Clone(a.salt[:]), CreatedMs: a.CreatedAt.UnixMilli(),
 		Generation: a.generation, Reclassifying: a.reclassifying,
 	}
 }
 
 // parseMovedApplication validates an application from a snapshot or a backup.
-func (s *state) parseMovedApplication(name string, m *fsmpb.MovedApplication) (a *application, ok bool) {
+func (s *state) parseMovedApplication(name string, m *fsmpb.StoredApplication) (a *application, ok bool) {
 	a = newApplication(name, m.Settings, m.CreatedMs)
 	a.generation, a.reclassifying = max(m.Generation, 1), m.Reclassifying
 	return a, len(m.Salt) == copy(a.salt[:], m.Salt) && len(m.Salt) == len(a.salt) && m.CreatedMs >= 0 &&
@@ -26,13 +26,13 @@ func (s *state) parseMovedApplication(name string, m *fsmpb.MovedApplication) (a
 }
 
 // movedValue copies out what an application keeps in a session.
-func (s *state) movedValue(x extras) *fsmpb.MovedValue {
-	in, blob := s.sessions.spaces[x.space], bytes.Clone(s.arena.get(x.value))
-	return &fsmpb.MovedValue{Application: in.of.Name, Database: uint32(in.database), Prefix: in.prefix, Value: blob}
+func (s *state) movedValue(x extras) *fsmpb.StoredValue {
+	in, blob := s.sessions.spaces[x.space], bytes.Clone(s.arena.Get(x.value))
+	return &fsmpb.StoredValue{Application: in.of.Name, Database: uint32(in.database), Prefix: in.prefix, Value: blob}
 }
 
 // parseMovedValue judges what makes a session an application's; field says what is wrong.
-func (s *state) parseMovedValue(m *fsmpb.MovedSession, n *importedSession) (field string) {
+func (s *state) parseMovedValue(m *fsmpb.StoredSession, n *importedSession) (field string) {
 	v := m.Value
 	n.in = space{of: s.findApplication(v.Application), database: uint8(v.Database), prefix: v.Prefix}
 	n.value = v.Value

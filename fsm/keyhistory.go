@@ -110,7 +110,7 @@ func (s *state) forgetKeysInGrace(slot uint32) {
 		return
 	}
 	for _, k := range p.retired[first:] { // graces never fall, so all after the first still work
-		s.sessions.byRetired.remove(s.hasher.random(k.hash[:]), slot)
+		s.sessions.byRetired.Remove(s.hasher.Random(k.hash[:]), slot)
 	}
 	p.retired = p.retired[:first]
 	s.setKeyHistory(slot, &p)
@@ -127,7 +127,7 @@ func (p *keyHistory) find(h session.KeyHash) int {
 }
 
 func (s *state) keyHistoryOf(slot uint32) keyHistory {
-	p, _ := decodeKeyHistory(s.arena.get(s.sessions.recs.at(slot).keyHistory))
+	p, _ := decodeKeyHistory(s.arena.Get(s.sessions.recs.At(slot).keyHistory))
 	return p
 }
 
@@ -135,8 +135,8 @@ func (s *state) keyHistoryOf(slot uint32) keyHistory {
 func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
 	s.unqueueGrace(slot)
 	rec := s.mutSession(slot)
-	s.arena.drop(rec.keyHistory, s.shared)
-	rec.keyHistory = s.arena.put(p.encode())
+	s.arena.Drop(rec.keyHistory, s.shared)
+	rec.keyHistory = s.arena.Put(p.encode())
 	s.queueGrace(slot, p)
 }
 
@@ -154,14 +154,14 @@ func newGraces() *btree.BTreeG[graceEnd] {
 
 func (s *state) queueGrace(slot uint32, p *keyHistory) {
 	if ms := p.firstGrace(); ms != 0 {
-		s.sessions.graces.ReplaceOrInsert(graceEnd{ms: ms, seq: s.sessions.recs.at(slot).seq, slot: slot})
+		s.sessions.graces.ReplaceOrInsert(graceEnd{ms: ms, seq: s.sessions.recs.At(slot).seq, slot: slot})
 	}
 }
 
 func (s *state) unqueueGrace(slot uint32) {
 	p := s.keyHistoryOf(slot)
 	if ms := p.firstGrace(); ms != 0 {
-		s.sessions.graces.Delete(graceEnd{ms: ms, seq: s.sessions.recs.at(slot).seq})
+		s.sessions.graces.Delete(graceEnd{ms: ms, seq: s.sessions.recs.At(slot).seq})
 	}
 }
 
@@ -184,31 +184,31 @@ func (s *state) endGraces() {
 
 // indexKeyHistory lets the earlier keys of a session be found.
 func (s *state) indexKeyHistory(slot uint32) {
-	if s.sessions.recs.at(slot).keyHistory == 0 {
+	if s.sessions.recs.At(slot).keyHistory == 0 {
 		return
 	}
 	p := s.keyHistoryOf(slot)
 	for i := range p.retired {
-		s.sessions.byRetired.insert(s.hasher.random(p.retired[i].hash[:]), slot)
+		s.sessions.byRetired.Insert(s.hasher.Random(p.retired[i].hash[:]), slot)
 	}
 	s.queueGrace(slot, &p)
 }
 
 // dropKeyHistory forgets a session's key history.
 func (s *state) dropKeyHistory(slot uint32) {
-	if s.sessions.recs.at(slot).keyHistory == 0 {
+	if s.sessions.recs.At(slot).keyHistory == 0 {
 		return
 	}
 	p := s.keyHistoryOf(slot)
 	for i := range p.retired {
-		s.sessions.byRetired.remove(s.hasher.random(p.retired[i].hash[:]), slot)
+		s.sessions.byRetired.Remove(s.hasher.Random(p.retired[i].hash[:]), slot)
 	}
 	s.setKeyHistory(slot, &keyHistory{})
 }
 
 // authMS is when the session's user last proved who it is: for a program's, in its parent.
 func (s *state) authMS(slot uint32) int64 {
-	if rec := s.sessions.recs.at(slot); rec.ofProgram() {
+	if rec := s.sessions.recs.At(slot); rec.ofProgram() {
 		return s.ownAuthMS(s.parentOf(rec))
 	}
 	return s.ownAuthMS(slot)
@@ -216,8 +216,8 @@ func (s *state) authMS(slot uint32) int64 {
 
 // ownAuthMS is authMS as the session itself remembers it.
 func (s *state) ownAuthMS(slot uint32) int64 {
-	rec := s.sessions.recs.at(slot)
-	if blob := s.arena.get(rec.keyHistory); len(blob) > 0 {
+	rec := s.sessions.recs.At(slot)
+	if blob := s.arena.Get(rec.keyHistory); len(blob) > 0 {
 		if ms := int64(binary.LittleEndian.Uint64(blob)); ms != 0 {
 			return ms
 		}

@@ -15,10 +15,10 @@ const (
 
 // findRetired finds the session that a retired key belongs to, 0 when it is none.
 func (s *state) findRetired(h session.KeyHash) uint32 {
-	if s.sessions.byRetired.n == 0 {
+	if s.sessions.byRetired.Len == 0 {
 		return 0
 	}
-	return s.sessions.byRetired.find(s.hasher.random(h[:]), func(slot uint32) bool {
+	return s.sessions.byRetired.Find(s.hasher.Random(h[:]), func(slot uint32) bool {
 		p := s.keyHistoryOf(slot)
 		return p.find(h) >= 0
 	})
@@ -41,7 +41,7 @@ func (s *state) findAny(h session.KeyHash, node string) (uint32, keyState) {
 	} else if end := s.keyEnd(slot); end != 0 && s.clock >= end {
 		state = keySpent
 	}
-	if s.sessions.recs.at(slot).ofApplication() || !s.alive(slot) || !s.servedBy(node, slot) {
+	if s.sessions.recs.At(slot).ofApplication() || !s.alive(slot) || !s.servedBy(node, slot) {
 		return 0, keyUnknown
 	}
 	return slot, state
@@ -75,7 +75,7 @@ func (s *state) presentAnywhere(h session.KeyHash, address []byte, judged bool) 
 	}
 	if !judged {
 		s.events.stranger(address)
-		if s.sessions.recs.at(slot).ofDevice() {
+		if s.sessions.recs.At(slot).ofDevice() {
 			s.reportSpentKey(slot)
 		} else {
 			s.endByCommand(slot, CauseReused)
@@ -86,7 +86,7 @@ func (s *state) presentAnywhere(h session.KeyHash, address []byte, judged bool) 
 
 // endByCommand ends a session beside what a command is for, and reports it.
 func (s *state) endByCommand(slot uint32, cause Cause) {
-	deadline := s.deadline(s.sessions.recs.at(slot))
+	deadline := s.deadline(s.sessions.recs.At(slot))
 	s.endedByCommands = append(s.endedByCommands, s.endedEvent(slot, deadline, cause))
 	s.removeSession(slot, cause)
 }

@@ -40,7 +40,7 @@ const maxLoaded = 4
 
 // authorizeApplication returns the application whose key a command presents.
 func (s *state) authorizeApplication(c *fsmpb.Transact) (*application, *session.Error) {
-	by, err := s.judge(c.Authority, 0)
+	by, err := s.judge(c.Caller, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func (s *state) authorizeApplication(c *fsmpb.Transact) (*application, *session.
 		return app, nil
 	}
 	if s.by.seq != 0 {
-		if app := s.opens(s.sessions.recs.at(s.by.slot)); app != nil {
+		if app := s.opens(s.sessions.recs.At(s.by.slot)); app != nil {
 			return app, nil
 		}
 	}

@@ -148,7 +148,7 @@ func elementCount(v keyspace.Value) uint64 {
 }
 
 func (s *state) importKeys(c *fsmpb.ImportKeys, r *fsmpb.Result) {
-	if !s.isFilledBy(c.Filling, c.Origin, r) {
+	if !s.isFilledBy(c.ImportId, c.Origin, r) {
 		return
 	}
 	keys := make([]importedKey, 1, 1+len(c.Keys))

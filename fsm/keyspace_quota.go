@@ -99,7 +99,7 @@ func (o *overlay) inUse(at address) bool {
 func (o *overlay) evictAnonymous() bool {
 	s, victim := o.s, uint32(0)
 	o.app.anonymous.Ascend(func(seq uint64) bool {
-		if slot := s.sessions.order.find(seq); !o.inUse(s.keyOf(s.sessions.recs.at(slot)).address) {
+		if slot := s.sessions.order.Find(seq); !o.inUse(s.keyOf(s.sessions.recs.At(slot)).address) {
 			victim = slot
 		}
 		return victim == 0

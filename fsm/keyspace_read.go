@@ -44,7 +44,7 @@ func (t Touch) Operation() *fsmpb.Operation {
 // openedBy returns the application that a key opens, or nil. The caller holds the lock.
 func (m *Machine) openedBy(key session.KeyHash) *application {
 	if slot, _ := m.state.live(key, m.self()); slot != 0 {
-		return m.state.opens(m.state.sessions.recs.at(slot))
+		return m.state.opens(m.state.sessions.recs.At(slot))
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (o *overlay) onlyTouches(c *cell) bool {
 }
 
 func (o *overlay) touch(c *cell, at int64) Touch {
-	s, r := o.s, o.s.sessions.recs.at(c.session.slot)
+	s, r := o.s, o.s.sessions.recs.At(c.session.slot)
 	return Touch{AtMS: at, key: c.keyRef, seq: r.seq, Timers: Record{
 		ID: r.id, LastUseMS: r.lastUseMS, LastActivityMS: r.lastUseMS,
 		IdleMS: s.idleMS(r), InactivityMS: s.inactivityMS(r), WindowMS: s.windowMS(r),

@@ -67,9 +67,9 @@ func (sc *scan) sessions(fromSeq uint64) (next uint64) {
 		if i == count {
 			return firstSessionCursor + seq
 		}
-		if slot := sc.s.sessions.order.find(seq); sc.s.alive(slot) {
-			r := sc.s.sessions.recs.at(slot)
-			sc.visit(sc.s.keyOf(r), typeOf(sc.s.arena.get(sc.s.extrasOf(r).value)))
+		if slot := sc.s.sessions.order.Find(seq); sc.s.alive(slot) {
+			r := sc.s.sessions.recs.At(slot)
+			sc.visit(sc.s.keyOf(r), typeOf(sc.s.arena.Get(sc.s.extrasOf(r).value)))
 		}
 	}
 	return 0
@@ -161,7 +161,7 @@ func (d database) deleteSessions() (more bool) {
 	seqs := d.sessionSeqs(0, maxFlushedSessions+1, func(string) bool { return true })
 	_ = d.Charge(len(seqs) * keyspace.ElementCost) // the error rejects the transaction
 	for _, seq := range seqs[:min(len(seqs), maxFlushedSessions)] {
-		c := d.cell(d.s.keyOf(d.s.sessions.recs.at(d.s.sessions.order.find(seq))))
+		c := d.cell(d.s.keyOf(d.s.sessions.recs.At(d.s.sessions.order.Find(seq))))
 		c.clear()
 		c.dirty = true
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -18,7 +19,7 @@ const unreadableBit = 0x80
 func typeOf(blob []byte) keyspace.Type { return keyspace.Type(blob[0] &^ unreadableBit) }
 
 func (s *state) isUnreadable(r *sessionRec) bool {
-	return s.arena.get(s.extrasOf(r).value)[0]&unreadableBit != 0
+	return s.arena.Get(s.extrasOf(r).value)[0]&unreadableBit != 0
 }
 
 func encodeValue(v keyspace.Value) []byte {
@@ -62,7 +63,7 @@ func validValue(blob []byte) bool {
 // sessionOverhead is the accounted size of a session without its value: records, index entries and its user's record.
 const sessionOverhead = 512
 
-func sessionSize(blob []byte) int64 { return sessionOverhead + blobSize(len(blob)) }
+func sessionSize(blob []byte) int64 { return sessionOverhead + mem.BlobSize(len(blob)) }
 
 // storedSession is a session as a transaction found it.
 type storedSession struct {
@@ -91,7 +92,7 @@ func (o *overlay) loadSession(c *cell) {
 		}
 		return
 	}
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	switch {
 	case s.applicationOf(r) != o.app || s.keyOf(r).db != c.db:
 		o.fail(errMalformedOperation)
@@ -106,7 +107,7 @@ func (o *overlay) loadSession(c *cell) {
 		return
 	}
 	x := s.extrasOf(r)
-	blob := s.arena.get(x.value)
+	blob := s.arena.Get(x.value)
 	if c.Value = keyspace.String(""); !o.flushed[c.db] && !o.onlyDeletes() {
 		c.Value = decodeValue(blob)
 		_ = o.Charge(c.Value.Size()) // the error rejects the transaction
@@ -150,18 +151,18 @@ func (o *overlay) ttlOf(c *cell, p *policy) sessionTTL {
 // setContent stores a cell's value, prefix and TTL in a record.
 func (o *overlay) setContent(r *sessionRec, c *cell, t sessionTTL) {
 	s := o.s
-	s.arena.drop(s.extrasOf(r).value, s.shared)
+	s.arena.Drop(s.extrasOf(r).value, s.shared)
 	if r.flags &^= sessionOwnIdle; t.ttl != 0 {
 		r.flags |= sessionOwnIdle
 	}
 	s.setExtras(r, extras{
-		value: s.arena.put(c.blob), space: s.spaceOf(o.app, uint8(c.db), c.name), idleMS: t.ttl, windowMS: t.window,
+		value: s.arena.Put(c.blob), space: s.spaceOf(o.app, uint8(c.db), c.name), idleMS: t.ttl, windowMS: t.window,
 	})
 }
 
 func (o *overlay) updateSession(c *cell) {
 	s, slot := o.s, c.continues.slot
-	t := o.ttlOf(c, s.policies.byIndex[s.sessions.recs.at(slot).policy])
+	t := o.ttlOf(c, s.policies.byIndex[s.sessions.recs.At(slot).policy])
 	s.useAt(slot, false, t.usedAt)
 	s.disarm(slot)
 	r := s.mutSession(slot)
@@ -233,7 +234,7 @@ func (o *overlay) validateSession(c *cell) error {
 
 // admit checks that a user may have a session under a key.
 func (o *overlay) admit(c *cell, user string) error {
-	if slot := o.s.findUser(cmp.Or(user, o.app.visitors)); slot != 0 && o.s.users.recs.at(slot).disabled() {
+	if slot := o.s.findUser(cmp.Or(user, o.app.visitors)); slot != 0 && o.s.users.recs.At(slot).disabled() {
 		return keyspace.Error("NOPERM the user of this session is disabled")
 	}
 	if o.isBanned(c, user) {

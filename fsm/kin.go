@@ -9,25 +9,25 @@ type kin struct {
 
 // kinOf returns the place of a session among an owner's. One that is alone gets one.
 func (ss *sessions) kinOf(slot uint32, kind int) *kin {
-	at := &ss.links.at(slot).kin[kind]
+	at := &ss.links.At(slot).kin[kind]
 	if *at == 0 {
-		*at = ss.kin.take(0)
-		*ss.kin.at(*at) = kin{prev: slot, next: slot, ownerLink: ownerLink{size: 1, oldest: slot}}
+		*at = ss.kin.Take(0)
+		*ss.kin.At(*at) = kin{prev: slot, next: slot, ownerLink: ownerLink{size: 1, oldest: slot}}
 	}
-	return ss.kin.at(*at)
+	return ss.kin.At(*at)
 }
 
 // next returns the session that follows in the ring of an owner's: itself when it is alone.
 func (ss *sessions) next(slot uint32, kind int) uint32 {
-	if at := ss.links.at(slot).kin[kind]; at != 0 {
-		return ss.kin.at(at).next
+	if at := ss.links.At(slot).kin[kind]; at != 0 {
+		return ss.kin.At(at).next
 	}
 	return slot
 }
 
 func (ss *sessions) prev(slot uint32, kind int) uint32 {
-	if at := ss.links.at(slot).kin[kind]; at != 0 {
-		return ss.kin.at(at).prev
+	if at := ss.links.At(slot).kin[kind]; at != 0 {
+		return ss.kin.At(at).prev
 	}
 	return slot
 }
@@ -53,10 +53,10 @@ func (ss *sessions) leaveRing(slot uint32, kind int) (next uint32) {
 
 // dropKin gives back the places of a session that is taken out.
 func (ss *sessions) dropKin(slot uint32) {
-	for _, at := range ss.links.at(slot).kin {
+	for _, at := range ss.links.At(slot).kin {
 		if at != 0 {
-			*ss.kin.at(at) = kin{}
-			ss.kin.give(at)
+			*ss.kin.At(at) = kin{}
+			ss.kin.Release(at)
 		}
 	}
 }

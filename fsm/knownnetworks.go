@@ -45,7 +45,7 @@ func (s *state) rememberFrom(k attemptKey) {
 func (s *state) passwordWasRight(c *fsmpb.CreateSession) {
 	s.uncount(c.Attempt)
 	switch {
-	case c.Vouched:
+	case c.Trusted:
 	case c.Attempt != nil:
 		s.rememberNetwork(c.Attempt.Address) // that of the service, where it names no client
 		s.rememberUserOf(c.Attempt)
@@ -69,5 +69,5 @@ func (m *Machine) KnownNetwork(address netip.Addr) bool {
 
 func (s *state) knownNetwork(k attemptKey) bool {
 	slot := s.findAttempts(&s.knownNetworks, k)
-	return slot != 0 && s.knownNetworks.recs.at(slot).dryMS > s.clock
+	return slot != 0 && s.knownNetworks.recs.At(slot).dryMS > s.clock
 }

@@ -21,11 +21,11 @@ func TestANetworkIsKnownByALogIn(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putUser(account("ann", "hash")))
-	version := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Authority: system()})).
+	version := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Caller: system()})).
 		GetVersion()
 	byPassword := func(n int, attempt *fsmpb.Attempt) *fsmpb.CreateSession {
 		c := vouched(n, "ann")
-		c.Vouched, c.Authority, c.UserVersion, c.Attempt = false, nil, version, attempt
+		c.Trusted, c.Caller, c.UserVersion, c.Attempt = false, nil, version, attempt
 		return c
 	}
 	l.must(try("2001:db8::1", 7)) // wrong, so it is not given back
@@ -36,7 +36,7 @@ func TestANetworkIsKnownByALogIn(t *testing.T) {
 	l.wantKnown("2001:db8:0:1::1", false) // another customer of the provider, perhaps
 
 	right := giveBack(l.must(try("192.0.2.1", 7)).GetAttempt())
-	right.GetGiveBackAttempt().Right = true
+	right.GetRefundAttempt().Correct = true
 	l.must(right)
 	l.wantKnown("192.0.2.1", true)
 	l.wantKnown("192.0.2.2", false)

@@ -96,7 +96,7 @@ func TestLeasesAreBounded(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	code := func(c *fsmpb.HoldLease) session.Code {
-		return session.Code(l.apply(holdLease(c)).Batches[0].Results[0].GetRefusal().GetCode())
+		return session.Code(l.apply(holdLease(c)).Batches[0].Results[0].GetRejection().GetCode())
 	}
 	for i := range 16 {
 		if got := code(&fsmpb.HoldLease{Name: fmt.Sprint(i)}); got != "" {

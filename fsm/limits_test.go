@@ -20,29 +20,29 @@ func (h *history) crowded() *fsmpb.Command {
 		return touch(h.known())
 	case n < 92:
 		c := &fsmpb.PutPolicy{
-			Name:      pick(h, []string{"default", "short"}),
-			Mode:      fsmpb.PutPolicy_MODE_MERGE,
-			Authority: system(),
+			Name:   pick(h, []string{"default", "short"}),
+			Mode:   fsmpb.PutPolicy_MODE_MERGE,
+			Caller: system(),
 		}
 		h.putPolicyLimits(c)
 		return putPolicy(c)
 	case n < 94:
 		c := h.putLimits()
-		c.Authority, c.ExpectedVersion = system(), nil
+		c.Caller, c.ExpectedVersion = system(), nil
 		return putLimits(c)
 	case n < 96:
 		return revokeUser(
-			&fsmpb.RevokeUserSessions{User: pick(h, historyUsers[:3]), ExceptId: bytesOf(idOf(h.known())), Authority: system()},
+			&fsmpb.RevokeUserSessions{User: pick(h, historyUsers[:3]), ExceptId: bytesOf(idOf(h.known())), Caller: system()},
 		)
 	case n < 98:
 		return putPolicy(allowing(timers("short", int64(1+h.IntN(3))*1000, 0, 0)))
 	}
 	return putUser(
 		&fsmpb.PutUser{
-			Name:      pick(h, historyUsers[:3]),
-			Mode:      fsmpb.PutUser_MODE_UPDATE,
-			Disabled:  ptr(h.chance(30)),
-			Authority: system(),
+			Name:     pick(h, historyUsers[:3]),
+			Mode:     fsmpb.PutUser_MODE_UPDATE,
+			Disabled: ptr(h.chance(30)),
+			Caller:   system(),
 		},
 	)
 }
@@ -229,7 +229,7 @@ func TestAnIPv6NetworkIsOneClient(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(&fsmpb.PutPolicy{
 		Name: "default", Mode: fsmpb.PutPolicy_MODE_MERGE, MaxSessionsPerAddress: ptr(uint32(2)),
-		BindAddress: fsmpb.AddressBinding_ADDRESS_BINDING_STRICT, Authority: system(),
+		BindAddress: fsmpb.AddressBinding_ADDRESS_BINDING_STRICT, Caller: system(),
 	}))
 	from := func(n int, address string) *fsmpb.CreateSession {
 		c := vouched(n, fmt.Sprintf("user-%d", n))
@@ -241,7 +241,7 @@ func TestAnIPv6NetworkIsOneClient(t *testing.T) {
 		n := 10 * network
 		l.must(create(from(n+1, prefix+"1")))
 		l.must(create(from(n+2, prefix+"2")))
-		if r := l.do(create(from(n+3, prefix+"3"))).GetRefusal(); r.GetCode() != string(session.CodeSessionLimit) ||
+		if r := l.do(create(from(n+3, prefix+"3"))).GetRejection(); r.GetCode() != string(session.CodeSessionLimit) ||
 			r.GetField() != "max_sessions_per_address" {
 			t.Errorf("a third log-in from %s/64: %v, want the limit of 2", prefix, r)
 		}
@@ -301,7 +301,7 @@ func TestASingleSessionMakesRoomAtItsAddress(t *testing.T) {
 			}
 			l.must(putPolicy(&fsmpb.PutPolicy{
 				Name: "default", Mode: fsmpb.PutPolicy_MODE_MERGE, SingleSession: ptr(true), MaxSessionsPerAddress: ptr(uint32(3)),
-				Authority: system()}))
+				Caller: system()}))
 			if r := l.do(create(c.login)); codeOf(r) != c.want {
 				t.Errorf("the log-in came to %v %q, want %v", codeOf(r), fieldOf(r), c.want)
 			}
@@ -361,7 +361,7 @@ func TestPermanentSessionsCountWhereThePolicySaysSo(t *testing.T) {
 			l.must(merge("keys", func(c *fsmpb.PutPolicy) { c.PermanentCounted = ptr(true) }))
 			refused("more than the limit", login(8, "ann", false))
 			// Those that a change of their user has killed count no more, though they are not removed yet.
-			l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Permanent: true, Authority: system()}))
+			l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Permanent: true, Caller: system()}))
 			l.must(login(9, "ann", false))
 		}
 	}
@@ -392,12 +392,12 @@ func TestALoginEndsWhatItsUserHasChosen(t *testing.T) {
 			l.must(&fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{
 				RevokeSession: &fsmpb.RevokeSession{KeyHash: bytesOf(keyOf(4))}}})
 			l.must(putPolicy(&fsmpb.PutPolicy{Name: "default", Mode: fsmpb.PutPolicy_MODE_MERGE,
-				MaxSessionsPerUser: ptr(uint32(2)), Authority: system()}))
+				MaxSessionsPerUser: ptr(uint32(2)), Caller: system()}))
 			login := vouched(9, "ann")
 			if c.ends < 0 {
 				login.Replaces, c.ends = bytesOf(keyOf(-c.ends)), -c.ends
 			}
-			login.Ends = bytesOf(idOf(c.ends))
+			login.RevokeId = bytesOf(idOf(c.ends))
 			if r := l.do(create(login)); codeOf(r) != c.want {
 				t.Errorf("the log-in came to %v %q, want %v", codeOf(r), fieldOf(r), c.want)
 			}
@@ -422,19 +422,19 @@ func TestTheFullestLimitIsKnown(t *testing.T) {
 	}
 	policy := func(most uint32, o fsmpb.OnLimit) {
 		l.must(putPolicy(&fsmpb.PutPolicy{
-			Name: "default", Mode: fsmpb.PutPolicy_MODE_MERGE, MaxSessions: &most, OnLimit: o, Authority: system(),
+			Name: "default", Mode: fsmpb.PutPolicy_MODE_MERGE, MaxSessions: &most, OnLimit: o, Caller: system(),
 		}))
 	}
 	l.must(create(vouched(1, "ann")))
 	want(0)
 	l.must(putLimits(&fsmpb.PutLimits{
-		MaxSessions: ptr(uint32(4)), OnLimit: fsmpb.OnLimit_ON_LIMIT_REFUSE, Authority: system(),
+		MaxSessions: ptr(uint32(4)), OnLimit: fsmpb.OnLimit_ON_LIMIT_REFUSE, Caller: system(),
 	}))
 	want(0.25)
 	policy(2, fsmpb.OnLimit_ON_LIMIT_REFUSE)
 	want(0.5)
 	policy(1, fsmpb.OnLimit_ON_LIMIT_EVICT_OLDEST)
 	want(0.25)
-	l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Authority: system()}))
+	l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()}))
 	want(0)
 }

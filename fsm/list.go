@@ -141,10 +141,10 @@ func (l *listing) resolve(f session.Filter) bool {
 	}
 	if f.User != "" {
 		user := s.findUser(f.User)
-		if user == 0 || *s.users.links.at(user).head(f.Permanent) == 0 {
+		if user == 0 || *s.users.links.At(user).head(f.Permanent) == 0 {
 			return false
 		}
-		l.head, l.kind = *s.users.links.at(user).head(f.Permanent), ofUser
+		l.head, l.kind = *s.users.links.At(user).head(f.Permanent), ofUser
 		l.member = func(r *sessionRec) bool { return r.user == user && r.permanent() == f.Permanent }
 		l.matches = append(l.matches, l.member)
 	}
@@ -162,7 +162,7 @@ func (l *listing) run() {
 	}
 	// The cursor's session has ended and the ring is long: look through all sessions for the ring's next one.
 	l.walkAll(func(slot uint32) bool {
-		if !l.member(l.s.sessions.recs.at(slot)) {
+		if !l.member(l.s.sessions.recs.At(slot)) {
 			return false
 		}
 		l.walkRing(slot)
@@ -178,11 +178,11 @@ func (l *listing) startInRing() uint32 {
 	if l.newest {
 		slot = ss.prev(l.head, l.kind)
 	}
-	if at := ss.order.find(l.nextSeq); at != 0 && l.member(ss.recs.at(at)) {
+	if at := ss.order.Find(l.nextSeq); at != 0 && l.member(ss.recs.At(at)) {
 		slot = l.follow(at)
 	}
 	for n := l.budget / 2; n > 0 && slot != 0; n-- {
-		if l.ahead(ss.recs.at(slot).seq) {
+		if l.ahead(ss.recs.At(slot).seq) {
 			return slot
 		}
 		l.budget--
@@ -219,12 +219,12 @@ func (l *listing) walkRing(slot uint32) {
 // walkAll goes through all sessions after the cursor, until instead takes over.
 func (l *listing) walkAll(instead func(slot uint32) bool) {
 	order := &l.s.sessions.order
-	c, step := order.seek(l.nextSeq+1), order.next
+	c, step := order.Seek(l.nextSeq+1), order.Next
 	if l.newest {
-		c, step = order.prev(order.seek(l.nextSeq)), order.prev
+		c, step = order.Prev(order.Seek(l.nextSeq)), order.Prev
 	}
 	for ; ; c = step(c) {
-		_, slot, ok := order.get(c)
+		_, slot, ok := order.Get(c)
 		if !ok {
 			l.done = true
 			return
@@ -237,7 +237,7 @@ func (l *listing) walkAll(instead func(slot uint32) bool) {
 
 // visit looks at one session; false = the call ends here.
 func (l *listing) visit(slot uint32) bool {
-	r := l.s.sessions.recs.at(slot)
+	r := l.s.sessions.recs.At(slot)
 	if l.done = r.seq > l.maxSeq; l.done || l.budget <= 0 || len(l.items) == l.limit {
 		return false
 	}

@@ -22,7 +22,7 @@ func (m *Machine) LoginTerms(user, policy string) LoginTerms {
 	return reading(m, func(s *state) LoginTerms {
 		if policy == "" {
 			if slot := s.findUser(user); slot != 0 {
-				if own := s.arena.get(s.users.recs.at(slot).policies); len(own) > 0 {
+				if own := s.arena.Get(s.users.recs.At(slot).policies); len(own) > 0 {
 					return termsOf(s.policies.byIndex[own[0]].Policy)
 				}
 			}

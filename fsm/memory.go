@@ -81,7 +81,7 @@ type memoryUse struct {
 
 func (s *state) memoryUse() memoryUse {
 	users := s.users.accounts.Len() + s.users.shells
-	u := memoryUse{total: s.arena.bytes + int64(s.sessions.n)*sessionRecordBytes + int64(users)*userRecordBytes}
+	u := memoryUse{total: s.arena.Bytes + int64(s.sessions.n)*sessionRecordBytes + int64(users)*userRecordBytes}
 	pool := s.applicationPool()
 	for _, a := range s.users.applications {
 		plain := a.plainBytes()

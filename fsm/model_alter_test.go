@@ -23,7 +23,7 @@ func (m *model) alter(c *fsmpb.AlterSession, r *fsmpb.Result) {
 		set(r, session.CodeInvalid, "idle_timeout_s")
 		return
 	}
-	s, by := m.presented(c, c.Authority, r)
+	s, by := m.presented(c, c.Caller, r)
 	switch {
 	case s == nil:
 		return

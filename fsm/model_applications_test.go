@@ -90,7 +90,7 @@ func (m *model) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 		set(r, session.CodeNotFound, "policy")
 		return
 	}
-	by, code := m.judge(c.Authority, nil)
+	by, code := m.judge(c.Caller, nil)
 	if code == "" && by != nil && !slices.Contains(by.rolesInForce(), admin) {
 		code = session.CodeForbidden
 	}
@@ -144,7 +144,7 @@ func (m *model) isTaken(u *modelUser) bool {
 }
 
 func (m *model) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) {
-	by, code := m.judge(c.Authority, nil)
+	by, code := m.judge(c.Caller, nil)
 	if code == "" && by != nil && !slices.Contains(by.rolesInForce(), admin) {
 		code = session.CodeForbidden
 	}
@@ -169,7 +169,7 @@ func (m *model) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) {
 }
 
 // judgeApplication returns the application whose key asks.
-func (m *model) judgeApplication(a *fsmpb.Authority, r *fsmpb.Result) *modelUser {
+func (m *model) judgeApplication(a *fsmpb.Caller, r *fsmpb.Result) *modelUser {
 	by, code := m.judge(a, nil)
 	if code == "" && (by == nil || by.user == nil || by.user.app == nil || !slices.Contains(by.rolesKept(), service)) {
 		code = session.CodeForbidden
@@ -191,7 +191,7 @@ func (m *model) endOf(name session.KeyHash) *modelEnd {
 // transact models session keys with strings, one command to a transaction. The commands as such are compared with
 // Redis.
 func (m *model) transact(c *fsmpb.Transact, r *fsmpb.Result) {
-	of := m.judgeApplication(c.Authority, r)
+	of := m.judgeApplication(c.Caller, r)
 	if of == nil {
 		return
 	}
@@ -352,7 +352,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 		old.value = value
 		m.renew(old, ttl)
 		return keyspace.OK(), ""
-	case !strings.Contains(person, "/") && of.app.put.Settings.People != "cluster":
+	case !strings.Contains(person, "/") && of.app.put.Settings.Realm != "cluster":
 		return reply, malformedOperation
 	case u != nil && u.disabled:
 		return reply, "NOPERM the user of this session is disabled"
@@ -387,7 +387,7 @@ func (s *modelSession) setTTL(ttl int64) {
 func (m *model) knowsPeople(person string) bool {
 	people, id, _ := strings.Cut(person, "/")
 	for _, u := range m.users {
-		if u.app != nil && id != "" && cmp.Or(u.app.put.Settings.People, u.name) == people {
+		if u.app != nil && id != "" && cmp.Or(u.app.put.Settings.Realm, u.name) == people {
 			return true
 		}
 	}

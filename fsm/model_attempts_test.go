@@ -91,9 +91,9 @@ func (m *model) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
 	if byUser > 0 || byAddress > 0 {
 		set(r, session.CodeThrottled, "user")
 		if byAddress > byUser {
-			r.Refusal.Field = ""
+			r.Rejection.Field = ""
 		}
-		r.Refusal.RetryAfterMs = max(byUser, byAddress)
+		r.Rejection.RetryAfterMs = max(byUser, byAddress)
 		return
 	}
 	r.Payload = &fsmpb.Result_Attempt{Attempt: &fsmpb.Attempt{
@@ -102,7 +102,7 @@ func (m *model) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
 			k.user,
 			userShare,
 		), UserShareMs: userShare, AddressRun: m.pour(k.address, addressShare), AddressShareMs: addressShare,
-		SiteUserRun: m.pour(k.siteUser, userOfSite), SiteRun: m.pour(k.site, addressOfSite),
+		SubnetUserRun: m.pour(k.siteUser, userOfSite), SubnetRun: m.pour(k.site, addressOfSite),
 	}}
 }
 
@@ -127,7 +127,7 @@ func (m *model) possible(a *fsmpb.Attempt) bool {
 	for _, one := range []struct {
 		run, site uint64
 		share     int64
-	}{{a.GetUserRun(), a.GetSiteUserRun(), a.GetUserShareMs()}, {a.GetAddressRun(), a.GetSiteRun(),
+	}{{a.GetUserRun(), a.GetSubnetUserRun(), a.GetUserShareMs()}, {a.GetAddressRun(), a.GetSubnetRun(),
 		a.GetAddressShareMs()}} {
 		ok = ok && one.run <= m.attempts && one.share >= 0 && one.share <= maxModelWindow &&
 			(one.run == 0) == (one.share == 0)
@@ -142,8 +142,8 @@ func (m *model) giveBack(a *fsmpb.Attempt) {
 	k, _ := countersOf(a.GetAddress(), a.GetUserHash())
 	m.drain(k.user, a.GetUserRun(), a.GetUserShareMs())
 	m.drain(k.address, a.GetAddressRun(), a.GetAddressShareMs())
-	m.drain(k.siteUser, a.GetSiteUserRun(), ofSite(a.GetUserShareMs()))
-	m.drain(k.site, a.GetSiteRun(), ofSite(a.GetAddressShareMs()))
+	m.drain(k.siteUser, a.GetSubnetUserRun(), ofSite(a.GetUserShareMs()))
+	m.drain(k.site, a.GetSubnetRun(), ofSite(a.GetAddressShareMs()))
 }
 
 func (m *model) drain(name string, run uint64, share int64) {
@@ -172,7 +172,7 @@ func (m *model) rememberUser(a *fsmpb.Attempt) {
 func (m *model) passwordWasRight(c *fsmpb.CreateSession) {
 	m.giveBack(c.Attempt)
 	switch {
-	case c.Vouched:
+	case c.Trusted:
 	case c.Attempt != nil:
 		m.rememberNetwork(c.Attempt.Address)
 		m.rememberUser(c.Attempt)

@@ -60,15 +60,15 @@ func (m *model) knowsHour(hour int64) bool {
 func (m *model) useChallenge(c *fsmpb.UseChallenge, r *fsmpb.Result) {
 	used := slices.ContainsFunc(m.used, func(u modelUsed) bool { return u.hash == string(c.Hash) })
 	switch {
-	case len(c.Hash) != 16 || c.HourMs%3_600_000 != 0 || c.HourMs < 0 || c.EndMs <= c.HourMs ||
-		c.EndMs > c.HourMs+3_660_000:
+	case len(c.Hash) != 16 || c.HourMs%3_600_000 != 0 || c.HourMs < 0 || c.ExpiryMs <= c.HourMs ||
+		c.ExpiryMs > c.HourMs+3_660_000:
 		set(r, session.CodeInvalid, "")
-	case c.EndMs <= m.clock:
+	case c.ExpiryMs <= m.clock:
 		set(r, session.CodeUnauthenticated, session.FieldChallenge)
 	case used || !m.knowsHour(c.HourMs):
 		set(r, session.CodeUnauthenticated, "")
 	default:
-		m.used = append(m.used, modelUsed{string(c.Hash), c.EndMs})
+		m.used = append(m.used, modelUsed{string(c.Hash), c.ExpiryMs})
 	}
 }
 

@@ -34,7 +34,7 @@ func (m *model) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 	case *fsmpb.Command_CreateSession:
 		m.create(k.CreateSession, r)
 	case *fsmpb.Command_TouchSession:
-		if s, _ := m.presented(k.TouchSession, k.TouchSession.Authority, r); s != nil {
+		if s, _ := m.presented(k.TouchSession, k.TouchSession.Caller, r); s != nil {
 			at := m.clock
 			if used := k.TouchSession.UsedMs; used > 0 && used < at {
 				at = used
@@ -108,27 +108,27 @@ func (m *model) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 		m.transact(k.Transact, r)
 	case *fsmpb.Command_DelegateSession:
 		m.delegate(k.DelegateSession, r)
-	case *fsmpb.Command_EndIdentity:
-		m.endIdentity(k.EndIdentity, r)
+	case *fsmpb.Command_RevokeIdentity:
+		m.endIdentity(k.RevokeIdentity, r)
 	case *fsmpb.Command_HoldLease:
 		m.holdLease(k.HoldLease, r)
 	case *fsmpb.Command_TakeAttempt:
 		m.takeAttempt(k.TakeAttempt, r)
-	case *fsmpb.Command_GiveBackAttempt:
-		if k.GiveBackAttempt.Attempt == nil || !m.possible(k.GiveBackAttempt.Attempt) {
+	case *fsmpb.Command_RefundAttempt:
+		if k.RefundAttempt.Attempt == nil || !m.possible(k.RefundAttempt.Attempt) {
 			set(r, session.CodeInvalid, "")
 		} else {
-			m.giveBack(k.GiveBackAttempt.Attempt)
-			if k.GiveBackAttempt.Right {
-				m.rememberNetwork(k.GiveBackAttempt.Attempt.Address)
-				m.rememberUser(k.GiveBackAttempt.Attempt)
+			m.giveBack(k.RefundAttempt.Attempt)
+			if k.RefundAttempt.Correct {
+				m.rememberNetwork(k.RefundAttempt.Attempt.Address)
+				m.rememberUser(k.RefundAttempt.Attempt)
 			}
 		}
 	}
 }
 
 // judge returns the session behind an authority: nil for the system.
-func (m *model) judge(a *fsmpb.Authority, owner *modelUser) (*modelSession, session.Code) {
+func (m *model) judge(a *fsmpb.Caller, owner *modelUser) (*modelSession, session.Code) {
 	if a == nil {
 		return nil, session.CodeUnauthenticated
 	}
@@ -145,7 +145,7 @@ func (m *model) judge(a *fsmpb.Authority, owner *modelUser) (*modelSession, sess
 	if a.System {
 		return nil, ""
 	}
-	s := m.present(a.KeyHash, a.Address, a.Judged)
+	s := m.present(a.KeyHash, a.Address, a.Validated)
 	if s == nil {
 		return nil, session.CodeUnauthenticated
 	}
@@ -156,7 +156,7 @@ func (m *model) judge(a *fsmpb.Authority, owner *modelUser) (*modelSession, sess
 	return s, ""
 }
 
-func mayAct(a *fsmpb.Authority, has []fsmpb.Role, own bool) bool {
+func mayAct(a *fsmpb.Caller, has []fsmpb.Role, own bool) bool {
 	for _, r := range a.AnyOf {
 		if slices.Contains(has, r) {
 			return true
@@ -166,13 +166,13 @@ func mayAct(a *fsmpb.Authority, has []fsmpb.Role, own bool) bool {
 }
 
 // judgeVerified returns a session that is none, with what a user has whose password was verified.
-func (m *model) judgeVerified(a *fsmpb.Authority, owner *modelUser) (*modelSession, session.Code) {
+func (m *model) judgeVerified(a *fsmpb.Caller, owner *modelUser) (*modelSession, session.Code) {
 	v := a.Verified
 	if v.User == "" || len(v.User) > 128 {
 		return nil, session.CodeInvalid
 	}
 	u := m.users[v.User]
-	if u == nil || u.refusesVerified(v.UserVersion, v.Outside) {
+	if u == nil || u.refusesVerified(v.UserVersion, v.External) {
 		return nil, session.CodeUnauthenticated
 	}
 	if !mayAct(a, u.roles, u == owner) {
@@ -201,25 +201,25 @@ func set(r *fsmpb.Result, code session.Code, field string) {
 	if field == "authority" { // callers have not heard of that
 		field = ""
 	}
-	if r.Refusal = nil; code != "" {
-		r.Refusal = &fsmpb.Refusal{Code: string(code), Field: field}
+	if r.Rejection = nil; code != "" {
+		r.Rejection = &fsmpb.Rejection{Code: string(code), Field: field}
 	}
 }
 
 func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	if !goodAddress(c.Address) || len(c.Replaces) != 0 && len(c.Replaces) != 32 ||
-		len(c.CarriesDigest) != 0 && len(c.CarriesDigest) != 32 || len(c.Ends) != 0 && len(c.Ends) != 16 {
+		len(c.CarriedDigest) != 0 && len(c.CarriedDigest) != 32 || len(c.RevokeId) != 0 && len(c.RevokeId) != 16 {
 		set(r, session.CodeInvalid, "")
 		return
 	}
-	if c.Vouched && c.Authority == nil || c.WritesLocal && !c.AttributesLocal || c.Attempt != nil &&
-		!m.possible(c.Attempt) || c.Vouched && c.Outside != nil ||
-		c.Outside.GetGrantsPolicy() && c.Policy == "" || badRoles(c.Outside.GetRoles()) ||
+	if c.Trusted && c.Caller == nil || c.WritesLocal && !c.AttributesLocal || c.Attempt != nil &&
+		!m.possible(c.Attempt) || c.Trusted && c.External != nil ||
+		c.External.GetGrantsPolicy() && c.Policy == "" || badRoles(c.External.GetRoles()) ||
 		c.KeyFormat > fsmpb.KeyFormat_KEY_FORMAT_WS {
 		set(r, session.CodeInvalid, "")
 		return
 	}
-	m.presentAnywhere(c.Replaces, c.ReplacesJudged)
+	m.presentAnywhere(c.Replaces, c.ReplacesValidated)
 	attributes := map[string]string{}
 	for _, a := range c.Attributes {
 		if _, twice := attributes[a.Name]; twice {
@@ -243,8 +243,8 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 
 		modelRelations: modelRelations{label: c.Label, subject: string(c.SubjectHash), sid: string(c.SidHash)},
 	}
-	if c.Authority != nil {
-		by, code := m.judge(c.Authority, nil)
+	if c.Caller != nil {
+		by, code := m.judge(c.Caller, nil)
 		if code != "" {
 			set(r, code, "")
 			return
@@ -255,7 +255,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		}
 	}
 	u := m.users[c.User]
-	if c.Vouched {
+	if c.Trusted {
 		free = true
 		if u != nil && (u.disabled || powerful(u.roles)) {
 			set(r, session.CodeForbidden, "user")
@@ -267,14 +267,14 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		if by == nil {
 			by = &modelUser{}
 		}
-		if by.refusesVerified(c.UserVersion, c.Outside != nil) {
+		if by.refusesVerified(c.UserVersion, c.External != nil) {
 			set(r, session.CodeConflict, "user")
 			return
 		}
 		if s.roles = by.roles; !by.stored {
-			s.roles = orPlain(c.Outside.GetRoles())
+			s.roles = orPlain(c.External.GetRoles())
 		}
-		free, s.methods = powerful(s.roles), []fsmpb.Method{verifiedMethod(c.Outside != nil)}
+		free, s.methods = powerful(s.roles), []fsmpb.Method{verifiedMethod(c.External != nil)}
 	}
 	allowed := []string{"default", "netx", "faircom", "flowtraq", "tokenizer", "livejournal-short", "livejournal-long"}
 	if u != nil && len(u.policies) > 0 {
@@ -289,12 +289,12 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	case p == nil:
 		set(r, session.CodeInvalid, "policy")
 		return
-	case c.Policy != "" && !free && !c.Outside.GetGrantsPolicy() && !slices.Contains(allowed, name):
+	case c.Policy != "" && !free && !c.External.GetGrantsPolicy() && !slices.Contains(allowed, name):
 		set(r, session.CodeForbidden, "policy")
 		return
 	case m.refusesTimers(c, p, free, r):
 		return
-	case len(c.SubjectHash) > 0 && !free && c.Authority == nil:
+	case len(c.SubjectHash) > 0 && !free && c.Caller == nil:
 		set(r, session.CodeForbidden, "identity")
 		return
 	case max(c.KeyFormat, fsmpb.KeyFormat_KEY_FORMAT_NATIVE) != p.keys:
@@ -334,7 +334,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	}
 	brings := c.WritesLocal ||
 		slices.ContainsFunc(c.Attributes, func(a *fsmpb.Attribute) bool { return !strings.HasPrefix(a.Name, "hydrastore.") })
-	if brings && !p.bearer && !free && c.Authority == nil {
+	if brings && !p.bearer && !free && c.Caller == nil {
 		set(r, session.CodeForbidden, "attributes")
 		return
 	}
@@ -343,11 +343,11 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		old = nil
 	}
 	carries := old != nil && old.user == u && (p.bearer || !old.policy.bearer)
-	if carries && len(c.CarriesDigest) > 0 && !bytes.Equal(c.CarriesDigest, old.carriedDigest()) {
+	if carries && len(c.CarriedDigest) > 0 && !bytes.Equal(c.CarriedDigest, old.carriedDigest()) {
 		set(r, session.CodeConflict, "")
 		return
 	}
-	chosen := m.byID(c.Ends)
+	chosen := m.byID(c.RevokeId)
 	if chosen != nil && (!m.serves(chosen) || chosen.user != u || chosen == old || old != nil && chosen.parent == old) {
 		chosen = nil // with its parent it ends in any case
 	}
@@ -442,7 +442,7 @@ func (m *model) repeat(c *fsmpb.CreateSession, s *modelSession, r *fsmpb.Result)
 	}
 	old.key, old.node = s.key, s.node
 	old.retired = slices.DeleteFunc(old.retired, func(k *modelKey) bool { return m.clock < k.until })
-	if c.Outside != nil && !old.user.stored {
+	if c.External != nil && !old.user.stored {
 		old.roles = s.roles
 	}
 	m.use(old, false, r)
@@ -491,8 +491,8 @@ func (s *modelSession) use(clock int64, tickle bool) {
 func (m *model) presented(c interface {
 	GetKeyHash() []byte
 	GetAddress() []byte
-	GetJudged() bool
-}, a *fsmpb.Authority, r *fsmpb.Result) (s, by *modelSession) {
+	GetValidated() bool
+}, a *fsmpb.Caller, r *fsmpb.Result) (s, by *modelSession) {
 	if !goodAddress(c.GetAddress()) {
 		set(r, session.CodeInvalid, "")
 		return nil, nil
@@ -504,7 +504,7 @@ func (m *model) presented(c interface {
 			return nil, nil
 		}
 	}
-	if s = m.present(c.GetKeyHash(), c.GetAddress(), c.GetJudged()); s == nil {
+	if s = m.present(c.GetKeyHash(), c.GetAddress(), c.GetValidated()); s == nil {
 		set(r, session.CodeUnauthenticated, "")
 		return nil, nil
 	}
@@ -523,7 +523,7 @@ func (m *model) patch(c *fsmpb.PatchAttributes, r *fsmpb.Result) {
 		set(r, session.CodeConflict, "attributes")
 		return
 	}
-	s, by := m.presented(c, c.Authority, r)
+	s, by := m.presented(c, c.Caller, r)
 	switch {
 	case s == nil:
 		return
@@ -553,8 +553,8 @@ func (m *model) revoke(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 			set(r, session.CodeInvalid, "")
 			return
 		}
-		if c.Authority != nil {
-			if _, code := m.judge(c.Authority, nil); code != "" {
+		if c.Caller != nil {
+			if _, code := m.judge(c.Caller, nil); code != "" {
 				set(r, code, "authority")
 				return
 			}
@@ -575,9 +575,9 @@ func (m *model) revoke(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 	if s != nil {
 		owner = s.user
 	}
-	_, code := m.judge(c.Authority, owner)
+	_, code := m.judge(c.Caller, owner)
 	switch {
-	case code == session.CodeForbidden && c.Authority.OrOwner || code == "" && s == nil:
+	case code == session.CodeForbidden && c.Caller.OrOwner || code == "" && s == nil:
 		set(r, session.CodeNotFound, "")
 	case code != "":
 		set(r, code, "authority")
@@ -588,11 +588,11 @@ func (m *model) revoke(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 }
 
 func (m *model) revokeMany(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
-	by, code := m.judge(c.Authority, nil)
-	own := code == session.CodeForbidden && c.Authority.OrOwner
+	by, code := m.judge(c.Caller, nil)
+	own := code == session.CodeForbidden && c.Caller.OrOwner
 	if own {
-		if by = m.verified(c.Authority); by == nil {
-			m.by = m.liveByKey(c.Authority.KeyHash)
+		if by = m.verified(c.Caller); by == nil {
+			m.by = m.liveByKey(c.Caller.KeyHash)
 			by = m.by
 		}
 	} else if code != "" {
@@ -615,7 +615,7 @@ func (m *model) revokeMany(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
 }
 
 // verified is who has proved it by a password; nil = the authority is a key.
-func (m *model) verified(a *fsmpb.Authority) *modelSession {
+func (m *model) verified(a *fsmpb.Caller) *modelSession {
 	if a.Verified == nil {
 		return nil
 	}
@@ -631,7 +631,7 @@ func (m *model) exempt(u *modelUser, id []byte) *modelSession {
 
 func (m *model) revokeUser(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) {
 	u := m.users[c.User]
-	if _, code := m.judge(c.Authority, u); code != "" {
+	if _, code := m.judge(c.Caller, u); code != "" {
 		set(r, code, "authority")
 		return
 	}
@@ -662,7 +662,7 @@ func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 		}
 	}
 	u := m.users[c.Name]
-	by, code := m.judge(c.Authority, u)
+	by, code := m.judge(c.Caller, u)
 	if code == "" && by != nil && !slices.Contains(by.rolesInForce(), admin) {
 		ownPassword := by.user == u && c.Mode == fsmpb.PutUser_MODE_UPDATE && c.GetPasswordHash() != ""
 		if !ownPassword || c.Roles != nil || c.Policies != nil || c.Disabled != nil || c.Md5Login != nil {
@@ -777,13 +777,13 @@ func (m *model) changeUser(u *modelUser, c *fsmpb.PutUser, roles []fsmpb.Role) {
 	if all || others {
 		m.markRevoked(u, false, except)
 	}
-	if all || others && c.EndPermanent {
+	if all || others && c.RevokePermanent {
 		m.markRevoked(u, true, except)
 	}
 }
 
 func (m *model) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) {
-	if _, code := m.judge(c.Authority, nil); code != "" {
+	if _, code := m.judge(c.Caller, nil); code != "" {
 		set(r, code, "authority")
 		return
 	}

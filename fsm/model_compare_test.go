@@ -30,7 +30,7 @@ func seeds() uint64 {
 func (m *model) answer(s *modelSession, r *fsmpb.Result) {
 	st := &fsmpb.SessionState{
 		Id: bytes.Clone(s.id[:]), Number: s.number, Seq: s.seq, CreatedMs: s.created, LastUseMs: s.lastUse,
-		AbsoluteEndMs: zeroIfNever(s.shownAbsoluteEnd()), DeadlineMs: zeroIfNever(s.shownDeadline()), Label: s.label,
+		AbsoluteExpiryMs: zeroIfNever(s.shownAbsoluteEnd()), DeadlineMs: zeroIfNever(s.shownDeadline()), Label: s.label,
 		IdleMs: s.idle(), WindowMs: s.window(), InactivityMs: s.inactivity(), LastActivityMs: s.activity,
 		NoTickle: s.policy.noTickle, Permanent: s.permanent, BindAddress: s.binding(), User: s.user.name,
 		Policy: s.policy.name,
@@ -79,7 +79,7 @@ func sortedRoles(roles []fsmpb.Role) (out []fsmpb.Role) {
 func asResult(r fsm.Record) *fsmpb.SessionState {
 	st := &fsmpb.SessionState{
 		Id: bytes.Clone(r.ID[:]), Number: r.Number, Seq: r.Seq, CreatedMs: r.CreatedMS, LastUseMs: r.LastUseMS,
-		AbsoluteEndMs: r.AbsoluteEndMS, DeadlineMs: r.DeadlineMS, IdleMs: r.IdleMS, WindowMs: r.WindowMS, User: r.User,
+		AbsoluteExpiryMs: r.AbsoluteEndMS, DeadlineMs: r.DeadlineMS, IdleMs: r.IdleMS, WindowMs: r.WindowMS, User: r.User,
 		Policy: r.Policy, Rotate: r.Rotate, AuthMs: r.AuthMS, AttributesVersion: r.AttributesVersion, UserAgent: r.UserAgent,
 		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, AttributesLocal: r.AttributesLocal,
 		InactivityMs: r.InactivityMS, LastActivityMs: r.LastActivityMS, NoTickle: r.NoTickle, Permanent: r.Permanent,
@@ -389,7 +389,7 @@ func compareValues(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	t.Helper()
 	for name, u := range want.users {
 		a, ok := got.Application(name)
-		if ok != (u.app != nil) || ok && a.People != u.app.put.Settings.People {
+		if ok != (u.app != nil) || ok && a.People != u.app.put.Settings.Realm {
 			t.Fatalf("application %q: %+v %v", name, a, ok)
 		}
 		access := fsm.Access{Key: keyOf(h.keys[name])}
@@ -484,7 +484,7 @@ func withoutMessages(r *fsmpb.Result) *fsmpb.Result {
 	for _, out := range r.GetTransact().GetOutcomes() {
 		out.Loaded = nil
 	}
-	if f := r.Refusal; f != nil {
+	if f := r.Rejection; f != nil {
 		f.Message, f.Outdated = "", fsmpb.Outdated_OUTDATED_UNSPECIFIED
 		if session.Code(f.Code) != session.CodeThrottled {
 			f.RetryAfterMs = 0

@@ -62,7 +62,7 @@ func (l *modelLimits) impossible() string {
 }
 
 func (m *model) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) {
-	if _, code := m.judge(c.Authority, nil); code != "" {
+	if _, code := m.judge(c.Caller, nil); code != "" {
 		set(r, code, "authority")
 		return
 	}

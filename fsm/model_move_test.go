@@ -20,7 +20,7 @@ func mayMove(c *fsmpb.Command) bool {
 		*fsmpb.Command_FinishImport, *fsmpb.Command_CloseCluster,
 		*fsmpb.Command_LeaveCluster, *fsmpb.Command_OpenCluster, *fsmpb.Command_SetFormatLevel, *fsmpb.Command_NoOp,
 		*fsmpb.Command_PutSealKey, *fsmpb.Command_HoldSealKeys,
-		*fsmpb.Command_AskSealKeys, *fsmpb.Command_AnswerSealKeys:
+		*fsmpb.Command_QuerySealKeys, *fsmpb.Command_ReplySealKeys:
 		return true
 	}
 	return false
@@ -48,11 +48,11 @@ func (m *model) closeCluster(r *fsmpb.Result) {
 	if m.moving.Phase == fsm.PhaseClosed {
 		m.moving.Closing++
 	}
-	r.Payload = &fsmpb.Result_Closing{Closing: m.moving.Closing}
+	r.Payload = &fsmpb.Result_CloseId{CloseId: m.moving.Closing}
 }
 
 func (m *model) leaveCluster(c *fsmpb.LeaveCluster, r *fsmpb.Result) {
-	current := m.moving.Phase == fsm.PhaseClosed && m.moving.Closing == c.Closing
+	current := m.moving.Phase == fsm.PhaseClosed && m.moving.Closing == c.CloseId
 	switch {
 	case current:
 		m.moving.Phase, m.moving.Target = fsm.PhaseMoved, c.Target
@@ -73,7 +73,7 @@ func (m *model) openCluster(c *fsmpb.OpenCluster, r *fsmpb.Result) {
 	case m.moving.Phase == fsm.PhaseFilling:
 		m.dropFilling()
 		return
-	case c.Closing != 0 && c.Closing != m.moving.Closing:
+	case c.CloseId != 0 && c.CloseId != m.moving.Closing:
 		set(r, session.CodeConflict, "closing")
 		return
 	}
@@ -96,7 +96,7 @@ func (m *model) finishImport(c *fsmpb.FinishImport, r *fsmpb.Result) {
 	switch {
 	case m.open() && m.moving.Origin == c.Origin:
 		set(r, session.CodeExists, "origin")
-	case !m.filledBy(c.Filling, c.Origin, r):
+	case !m.filledBy(c.ImportId, c.Origin, r):
 	case c.Users != uint64(m.accounts()):
 		set(r, session.CodeConflict, "users")
 	case c.Sessions != uint64(len(m.sessions)):
@@ -136,7 +136,7 @@ func (m *model) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
 	case len(c.SealKeys) > 16:
 		set(r, session.CodeTooLarge, "seal_keys")
 		return
-	case slices.ContainsFunc(c.SealKeys, func(k *fsmpb.MovedSealKey) bool { return k.Id == 0 }):
+	case slices.ContainsFunc(c.SealKeys, func(k *fsmpb.StoredSealKey) bool { return k.Id == 0 }):
 		set(r, session.CodeInvalid, "seal_keys")
 		return
 	case limits.impossible() != "" || c.Limits.GetVersion() > c.Version:
@@ -163,7 +163,7 @@ func (m *model) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
 	m.sealKeys, m.lastSealKey = own, m.lastSealKey+c.LastSealKey
 	m.moving.SealLast = m.lastSealKey
 	m.floor, m.version = max(m.floor, c.Floor), max(m.version, c.Version)
-	r.Payload = &fsmpb.Result_Filling{Filling: m.history}
+	r.Payload = &fsmpb.Result_ImportId{ImportId: m.history}
 }
 
 // isMoved tells whether a seal key came with the filling that is under way.
@@ -209,9 +209,9 @@ func (m *model) movedPolicies(c *fsmpb.BeginImport, r *fsmpb.Result) map[string]
 			return nil
 		}
 		put := proto.Clone(moved.Policy).(*fsmpb.PutPolicy)
-		put.Authority = system()
+		put.Caller = system()
 		scratch.putPolicy(put, r)
-		if r.Payload = nil; r.Refusal != nil {
+		if r.Payload = nil; r.Rejection != nil {
 			return nil
 		}
 		scratch.policies[put.Name].version = moved.Version
@@ -224,7 +224,7 @@ func (m *model) movedPolicies(c *fsmpb.BeginImport, r *fsmpb.Result) map[string]
 }
 
 func (m *model) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) {
-	if !m.filledBy(c.Filling, c.Origin, r) {
+	if !m.filledBy(c.ImportId, c.Origin, r) {
 		return
 	}
 	raises := map[string][]modelRaise{}
@@ -235,7 +235,7 @@ func (m *model) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) {
 			set(r, session.CodeInvalid, "revisions")
 			return
 		}
-		if slices.ContainsFunc(history.Lifetimes, func(l *fsmpb.MovedLifetime) bool { return l.UntilMs > m.clock+60_000 }) {
+		if slices.ContainsFunc(history.Lifetimes, func(l *fsmpb.StoredLifetime) bool { return l.UntilMs > m.clock+60_000 }) {
 			set(r, session.CodeInvalid, "until_ms")
 			return
 		}
@@ -263,7 +263,7 @@ func (m *model) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) {
 
 // raisesOf is until when a policy's sessions must have been created to live shorter than it says. For each instant that
 // is the least of all lifetimes that reach as far.
-func raisesOf(history []*fsmpb.MovedLifetime, lifetime int64) (raises []modelRaise) {
+func raisesOf(history []*fsmpb.StoredLifetime, lifetime int64) (raises []modelRaise) {
 	least := func(created int64) int64 {
 		l := lifetime
 		for _, e := range history {
@@ -283,7 +283,7 @@ func raisesOf(history []*fsmpb.MovedLifetime, lifetime int64) (raises []modelRai
 }
 
 func (m *model) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) {
-	if !m.filledBy(c.Filling, c.Origin, r) {
+	if !m.filledBy(c.ImportId, c.Origin, r) {
 		return
 	}
 	var fresh []*modelUser
@@ -317,7 +317,7 @@ func (m *model) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) {
 	count(r, uint64(len(fresh)))
 }
 
-func newMovedUser(moved *fsmpb.MovedUser) *modelUser {
+func newMovedUser(moved *fsmpb.StoredUser) *modelUser {
 	u := &modelUser{
 		name:        moved.Name,
 		lastNumber:  moved.LastNumber,
@@ -338,7 +338,7 @@ func newMovedUser(moved *fsmpb.MovedUser) *modelUser {
 }
 
 func (m *model) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) {
-	if !m.filledBy(c.Filling, c.Origin, r) {
+	if !m.filledBy(c.ImportId, c.Origin, r) {
 		return
 	}
 	var fresh []*modelSession
@@ -368,7 +368,7 @@ func (m *model) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) {
 	count(r, uint64(len(fresh)))
 }
 
-func (m *model) refusesSession(moved *fsmpb.MovedSession, r *fsmpb.Result) bool {
+func (m *model) refusesSession(moved *fsmpb.StoredSession, r *fsmpb.Result) bool {
 	u := m.users[moved.User]
 	code := session.CodeInvalid
 	var field string
@@ -393,7 +393,7 @@ func (m *model) refusesSession(moved *fsmpb.MovedSession, r *fsmpb.Result) bool 
 }
 
 // refusesPlace judges a session beside those that are there and those that come with it.
-func (m *model) refusesPlace(moved *fsmpb.MovedSession, with []*modelSession, r *fsmpb.Result) bool {
+func (m *model) refusesPlace(moved *fsmpb.StoredSession, with []*modelSession, r *fsmpb.Result) bool {
 	keys := [][]byte{moved.KeyHash}
 	for _, k := range moved.Retired {
 		keys = append(keys, k.Hash)
@@ -429,7 +429,7 @@ func (m *model) refusesPlace(moved *fsmpb.MovedSession, with []*modelSession, r 
 	return false
 }
 
-func (m *model) newMovedSession(moved *fsmpb.MovedSession) *modelSession {
+func (m *model) newMovedSession(moved *fsmpb.StoredSession) *modelSession {
 	p := m.policies[moved.Policy]
 	s := &modelSession{
 		user: m.users[moved.User], policy: p, number: moved.Number, created: moved.CreatedMs, lastUse: moved.LastUseMs,

@@ -8,7 +8,7 @@ import (
 )
 
 func (m *model) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) {
-	if _, code := m.judge(c.Authority, nil); code != "" {
+	if _, code := m.judge(c.Caller, nil); code != "" {
 		set(r, code, "authority")
 		return
 	}
@@ -173,7 +173,7 @@ func (p *modelPolicy) raise(under []*modelSession, lifetime int64) {
 }
 
 func (m *model) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) {
-	if _, code := m.judge(c.Authority, nil); code != "" {
+	if _, code := m.judge(c.Caller, nil); code != "" {
 		set(r, code, "authority")
 		return
 	}

@@ -56,7 +56,7 @@ func (m *model) delegate(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 		set(r, session.CodeInvalid, "label")
 		return
 	}
-	parent, _ := m.presented(c, c.Authority, r)
+	parent, _ := m.presented(c, c.Caller, r)
 	switch {
 	case parent == nil:
 		return
@@ -95,8 +95,8 @@ func (m *model) delegate(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 	m.answer(s, r)
 }
 
-func (m *model) endIdentity(c *fsmpb.EndIdentity, r *fsmpb.Result) {
-	by, code := m.judge(c.Authority, nil)
+func (m *model) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
+	by, code := m.judge(c.Caller, nil)
 	if code == "" && !mayActForOthers(by) {
 		code = session.CodeForbidden
 	}
@@ -106,14 +106,14 @@ func (m *model) endIdentity(c *fsmpb.EndIdentity, r *fsmpb.Result) {
 	}
 	if len(c.TokenHash) > 0 {
 		switch {
-		case c.TokenEndMs <= m.clock || c.TokenEndMs > m.clock+session.MaxLogoutTokenLifetime.Milliseconds():
+		case c.TokenExpiryMs <= m.clock || c.TokenExpiryMs > m.clock+session.MaxLogoutTokenLifetime.Milliseconds():
 			set(r, session.CodeInvalid, "token")
 			return
 		case m.logouts[string(c.TokenHash)] > m.clock:
 			set(r, session.CodeExists, "token")
 			return
 		}
-		m.logouts[string(c.TokenHash)] = c.TokenEndMs
+		m.logouts[string(c.TokenHash)] = c.TokenExpiryMs
 	}
 	n := uint64(0)
 	for _, s := range m.of(func(s *modelSession) bool {
@@ -128,7 +128,7 @@ func (m *model) endIdentity(c *fsmpb.EndIdentity, r *fsmpb.Result) {
 		m.removeFor(s, fsm.CauseProvider)
 		n += uint64(before - len(m.sessions))
 	}
-	for _, name := range c.Persons {
+	for _, name := range c.RealmUsers {
 		if u := m.users[name]; u != nil {
 			n += m.markRevoked(u, false, nil)
 		}
@@ -143,8 +143,8 @@ func delegate(c *fsmpb.DelegateSession) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_DelegateSession{DelegateSession: c}}
 }
 
-func endIdentity(c *fsmpb.EndIdentity) *fsmpb.Command {
-	return &fsmpb.Command{Kind: &fsmpb.Command_EndIdentity{EndIdentity: c}}
+func endIdentity(c *fsmpb.RevokeIdentity) *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{RevokeIdentity: c}}
 }
 
 // program makes the command by which session n makes another one, for a program.
@@ -157,15 +157,15 @@ func program(n, made int) *fsmpb.DelegateSession {
 // relation is a command about programs' sessions, or identities.
 func (h *history) relation() *fsmpb.Command {
 	if h.chance(25) {
-		c := &fsmpb.EndIdentity{Authority: h.authority(), SubjectHash: identityOf(h.IntN(6))}
+		c := &fsmpb.RevokeIdentity{Caller: h.authority(), SubjectHash: identityOf(h.IntN(6))}
 		if h.chance(50) {
 			c.SidHash = identityOf(20 + h.IntN(12))
 		}
 		if h.chance(20) {
-			c.Persons = []string{pick(h, []string{historyUsers[0], "shop/1", "shop/2"})}
+			c.RealmUsers = []string{pick(h, []string{historyUsers[0], "shop/1", "shop/2"})}
 		}
 		if h.chance(40) && h.m != nil {
-			c.TokenHash, c.TokenEndMs = identityOf(h.IntN(20)), h.m.ClockMS()+int64(h.IntN(20_000))-500
+			c.TokenHash, c.TokenExpiryMs = identityOf(h.IntN(20)), h.m.ClockMS()+int64(h.IntN(20_000))-500
 		}
 		return endIdentity(c)
 	}
@@ -176,7 +176,7 @@ func (h *history) relation() *fsmpb.Command {
 		h.made++
 	}
 	c := program(h.known(), made)
-	c.Address, c.Authority, c.Judged = h.address(), h.optionalAuthority(), h.chance(50)
+	c.Address, c.Caller, c.Validated = h.address(), h.optionalAuthority(), h.chance(50)
 	if h.chance(40) {
 		c.IdleMs = ptr(pick(h, []int64{-1, 0, 10, 1000, 5000, 60_000}))
 	}

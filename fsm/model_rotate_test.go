@@ -80,14 +80,14 @@ func orPlain(l *fsmpb.RoleList) []fsmpb.Role {
 
 func (m *model) rotate(c *fsmpb.RotateSession, r *fsmpb.Result) {
 	a := c.Reauthentication
-	if len(c.SuccessorHash) != 32 || len(c.SealedSuccessor) != 48 || a.GetVouched() && (c.Authority == nil ||
-		a.UserVersion != 0 || a.Outside) ||
-		a != nil && !a.Outside && a.Roles != nil ||
+	if len(c.SuccessorHash) != 32 || len(c.SealedSuccessor) != 48 || a.GetTrusted() && (c.Caller == nil ||
+		a.UserVersion != 0 || a.External) ||
+		a != nil && !a.External && a.Roles != nil ||
 		badRoles(a.GetRoles()) {
 		set(r, session.CodeInvalid, "")
 		return
 	}
-	s, by := m.presented(c, c.Authority, r)
+	s, by := m.presented(c, c.Caller, r)
 	if s == nil {
 		return
 	}
@@ -112,13 +112,13 @@ func (m *model) rotate(c *fsmpb.RotateSession, r *fsmpb.Result) {
 	case a != nil && s.parent != nil:
 		set(r, session.CodeForbidden, "")
 		return
-	case a != nil && !a.Vouched && s.user.refusesVerified(a.UserVersion, a.Outside):
+	case a != nil && !a.Trusted && s.user.refusesVerified(a.UserVersion, a.External):
 		set(r, session.CodeConflict, "user")
 		return
-	case a.GetVouched() && !mayActForOthers(by):
+	case a.GetTrusted() && !mayActForOthers(by):
 		set(r, session.CodeForbidden, "authority")
 		return
-	case a.GetVouched() && powerful(s.user.roles):
+	case a.GetTrusted() && powerful(s.user.roles):
 		set(r, session.CodeForbidden, "user")
 		return
 	case m.taken(c.SuccessorHash):
@@ -133,8 +133,8 @@ func (m *model) rotate(c *fsmpb.RotateSession, r *fsmpb.Result) {
 	s.retired = s.retired[max(0, len(s.retired)-16):]
 	copy(s.key[:], c.SuccessorHash)
 	if a != nil {
-		method := verifiedMethod(a.Outside)
-		if a.Vouched {
+		method := verifiedMethod(a.External)
+		if a.Trusted {
 			method = fsmpb.Method_METHOD_SERVICE
 		}
 		if s.auth = m.clock; !slices.Contains(s.methods, method) {
@@ -142,7 +142,7 @@ func (m *model) rotate(c *fsmpb.RotateSession, r *fsmpb.Result) {
 		}
 	}
 	s.roles = s.rolesDue()
-	if a.GetOutside() && !s.user.stored {
+	if a.GetExternal() && !s.user.stored {
 		s.roles = orPlain(a.Roles)
 	}
 	m.use(s, false, r)

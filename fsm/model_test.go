@@ -70,8 +70,8 @@ type modelUser struct {
 	version     uint64
 	lastNumber  uint64
 	preferences map[string]string
-	moved       *fsmpb.MovedUser // what it came as
-	app         *modelApp        // that it is the account of; nil = none's
+	moved       *fsmpb.StoredUser // what it came as
+	app         *modelApp         // that it is the account of; nil = none's
 }
 
 type modelSession struct {
@@ -100,9 +100,9 @@ type modelSession struct {
 	retired     []*modelKey
 	address     string
 	agent       string
-	node        string              // that alone serves it; "" = all do
-	moved       *fsmpb.MovedSession // what it came as
-	value       *modelValue         // of an application's; nil = a key opens it
+	node        string               // that alone serves it; "" = all do
+	moved       *fsmpb.StoredSession // what it came as
+	value       *modelValue          // of an application's; nil = a key opens it
 }
 
 // modelKey is a key that was rotated.

@@ -16,18 +16,18 @@ import (
 // smallImport is the least that a cluster is filled with: its policy, with long timers.
 func smallImport(origin string) *fsmpb.BeginImport {
 	standard := timers("default", 3_600_000, 0, 0)
-	standard.Authority = nil
+	standard.Caller = nil
 	return &fsmpb.BeginImport{
 		Origin:   origin,
 		History:  1,
-		Policies: []*fsmpb.MovedPolicy{{Policy: standard, Version: 3}},
+		Policies: []*fsmpb.StoredPolicy{{Policy: standard, Version: 3}},
 		Version:  100,
 	}
 }
 
 // moved is a session of ann's that was made and used a second ago.
-func moved(n int) *fsmpb.MovedSession {
-	return &fsmpb.MovedSession{
+func moved(n int) *fsmpb.StoredSession {
+	return &fsmpb.StoredSession{
 		KeyHash: bytesOf(keyOf(n)),
 		Id:      bytesOf(idOf(n)), User: "ann", Policy: "default", Number: uint64(n), CreatedMs: start - 1000,
 		LastUseMs:      start - 1000,
@@ -41,11 +41,11 @@ func filling(t testing.TB, o fsm.Options) *log {
 	t.Helper()
 	l := newLog(t, o)
 	l.must(beginImport(smallImport("home")))
-	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.MovedUser{{Name: "ann", LastNumber: 10_000}}}))
+	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 10_000}}}))
 	return l
 }
 
-func sessionsOf(sessions ...*fsmpb.MovedSession) *fsmpb.Command {
+func sessionsOf(sessions ...*fsmpb.StoredSession) *fsmpb.Command {
 	return importSessions(&fsmpb.ImportSessions{Origin: "home", Sessions: sessions})
 }
 
@@ -90,7 +90,7 @@ func TestAClosedClusterChangesNothing(t *testing.T) {
 		for _, step := range goldenSteps() {
 			switch step.command.Kind.(type) {
 			case *fsmpb.Command_SetFormatLevel, *fsmpb.Command_NoOp, *fsmpb.Command_PutSealKey, *fsmpb.Command_HoldSealKeys,
-				*fsmpb.Command_AskSealKeys, *fsmpb.Command_AnswerSealKeys, *fsmpb.Command_ReportMemory, *fsmpb.Command_Chunk,
+				*fsmpb.Command_QuerySealKeys, *fsmpb.Command_ReplySealKeys, *fsmpb.Command_ReportMemory, *fsmpb.Command_Chunk,
 				*fsmpb.Command_ReportBackup: // an operator's, which a move needs
 				continue
 			}
@@ -129,7 +129,7 @@ func TestNoLogInMeetsTheDeadAfterOpening(t *testing.T) {
 	l.must(closeCluster())
 	l.clock += 60_000
 	applied := l.apply(openCluster(), create(vouched(2, "bob")))
-	if r := applied.Batches[0].Results[1]; r.Refusal != nil || len(applied.Ended) != 1 ||
+	if r := applied.Batches[0].Results[1]; r.Rejection != nil || len(applied.Ended) != 1 ||
 		applied.Ended[0].Cause != fsm.CauseIdle {
 		t.Errorf("got %v, ended %+v", r, applied.Ended)
 	}
@@ -142,7 +142,7 @@ func TestAClosingIsOpenedWhileItIsTheLast(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	wantClosing := func(want uint64) {
 		t.Helper()
-		if got := l.must(closeCluster()).GetClosing(); got != want || l.m.Moving().Closing != want {
+		if got := l.must(closeCluster()).GetCloseId(); got != want || l.m.Moving().Closing != want {
 			t.Errorf("closing %d, and then %d, want %d", got, l.m.Moving().Closing, want)
 		}
 	}
@@ -176,11 +176,11 @@ func TestAMoveIsDecidedOnce(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	l.must(create(vouched(1, "bob")))
 	wantRefusal(l, leaveCluster(0, "new"), codeConflict, "closing")
-	closing := l.must(closeCluster()).GetClosing()
+	closing := l.must(closeCluster()).GetCloseId()
 	l.must(openClosing(closing))
 	wantRefusal(l, leaveCluster(closing, "new"), codeConflict, "closing") // given up
 	l.must(closeCluster())
-	closing = l.must(closeCluster()).GetClosing()
+	closing = l.must(closeCluster()).GetCloseId()
 	wantRefusal(l, leaveCluster(closing-1, "new"), codeConflict, "closing") // another move has begun since
 	wantRefusal(l, leaveCluster(closing, ""), codeInvalid, "target")
 	wantRefusal(l, leaveCluster(closing, strings.Repeat("x", fsm.MaxOriginBytes+1)), codeInvalid, "target")
@@ -193,7 +193,7 @@ func TestAMoveIsDecidedOnce(t *testing.T) {
 		t.Errorf("got %+v", now)
 	}
 	l.must(leaveCluster(closing, "new")) // the answer to the first one may have been lost
-	if repeated := l.must(closeCluster()).GetClosing(); repeated != closing {
+	if repeated := l.must(closeCluster()).GetCloseId(); repeated != closing {
 		t.Errorf("closed again as %d, want %d: the move is repeated", repeated, closing)
 	}
 	wantRefusal(l, leaveCluster(closing, "other"), codeConflict, "migrated")
@@ -214,7 +214,7 @@ func TestAMovedClusterTakesItsSessionsBack(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(create(vouched(1, "bob")))
-	l.must(leaveCluster(l.must(closeCluster()).GetClosing(), "new"))
+	l.must(leaveCluster(l.must(closeCluster()).GetCloseId(), "new"))
 	back := smallImport("new")
 	back.Restart = true
 	l.must(beginImport(back))
@@ -230,11 +230,11 @@ func TestAnExportGoesInPages(t *testing.T) {
 	t.Parallel()
 	l := filling(t, fsm.Options{})
 	for n := range 6 {
-		var sessions []*fsmpb.MovedSession
-		var users []*fsmpb.MovedUser
+		var sessions []*fsmpb.StoredSession
+		var users []*fsmpb.StoredUser
 		for i := range 250 {
 			sessions = append(sessions, moved(1+n*250+i))
-			users = append(users, &fsmpb.MovedUser{Name: fmt.Sprintf("user-%d-%d", n, i)})
+			users = append(users, &fsmpb.StoredUser{Name: fmt.Sprintf("user-%d-%d", n, i)})
 		}
 		l.must(sessionsOf(sessions...))
 		l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: users}))
@@ -272,19 +272,19 @@ func TestWhatEventsTellOfAMove(t *testing.T) {
 	l.must(putPolicy(timers("default", 60_000, 0, 0)))
 	begin := smallImport("home")
 	web := timers("web", 60_000, 0, 0)
-	web.Authority = nil
-	begin.Policies = append(begin.Policies, &fsmpb.MovedPolicy{Policy: web, Version: 40})
-	begin.Limits = &fsmpb.MovedLimits{MaxSessions: 70, Version: 50}
+	web.Caller = nil
+	begin.Policies = append(begin.Policies, &fsmpb.StoredPolicy{Policy: web, Version: 40})
+	begin.Limits = &fsmpb.StoredLimits{MaxSessions: 70, Version: 50}
 	restart := proto.Clone(begin).(*fsmpb.BeginImport)
 	restart.Restart, restart.History = true, firstFilling
-	ann := importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.MovedUser{
+	ann := importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{
 		{
 			Name:       "ann",
 			LastNumber: 8,
-			Account:    &fsmpb.MovedAccount{PasswordHash: "$hash", Roles: []fsmpb.Role{plain}, Version: 9},
+			Account:    &fsmpb.StoredAccount{PasswordHash: "$hash", Roles: []fsmpb.Role{plain}, Version: 9},
 		}, {Name: "bare"}}})
 	annRetry := proto.Clone(ann).(*fsmpb.Command)
-	annRetry.GetImportUsers().Filling = firstFilling + 1
+	annRetry.GetImportUsers().ImportId = firstFilling + 1
 	for i, step := range []struct {
 		command *fsmpb.Command
 		want    string
@@ -298,8 +298,8 @@ func TestWhatEventsTellOfAMove(t *testing.T) {
 		{sessionsOf(moved(1)), "session_imported session=1 user=ann number=1 policy=default system=true"},
 		{beginImport(restart), "import_begun count=1 system=true users=1 origin=home"},
 		{annRetry, "user_imported user=ann password=true system=true"},
-		{importSessions(&fsmpb.ImportSessions{Origin: "home", Filling: firstFilling + 1,
-			Sessions: []*fsmpb.MovedSession{moved(1), moved(2)}}), "session_imported session=1 user=ann number=1 " +
+		{importSessions(&fsmpb.ImportSessions{Origin: "home", ImportId: firstFilling + 1,
+			Sessions: []*fsmpb.StoredSession{moved(1), moved(2)}}), "session_imported session=1 user=ann number=1 " +
 			"policy=default system=true\n" +
 			"session_imported session=2 user=ann number=2 policy=default system=true"},
 		{finishFilling(firstFilling+1, "home", 0, 0), ""},

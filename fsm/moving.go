@@ -98,14 +98,14 @@ func (s *state) closedTo(c *fsmpb.Command) bool {
 	}
 	switch k := c.Kind.(type) {
 	case *fsmpb.Command_ReportBackup:
-		return !k.ReportBackup.GetAuthority().GetSystem() // using a session would change it
+		return !k.ReportBackup.GetCaller().GetSystem() // using a session would change it
 	case *fsmpb.Command_BeginImport, *fsmpb.Command_ImportRevisions,
 		*fsmpb.Command_ImportUsers, *fsmpb.Command_ImportSessions,
 		*fsmpb.Command_ImportKeys, *fsmpb.Command_FinishImport,
 		*fsmpb.Command_CloseCluster, *fsmpb.Command_LeaveCluster, *fsmpb.Command_OpenCluster, *fsmpb.Command_SetFormatLevel,
 		*fsmpb.Command_NoOp, *fsmpb.Command_ReportMemory,
 		*fsmpb.Command_PutSealKey, *fsmpb.Command_HoldSealKeys,
-		*fsmpb.Command_AskSealKeys, *fsmpb.Command_AnswerSealKeys, nil:
+		*fsmpb.Command_QuerySealKeys, *fsmpb.Command_ReplySealKeys, nil:
 		return false
 	}
 	return true
@@ -142,7 +142,7 @@ func (s *state) closeCluster(r *fsmpb.Result) {
 	default:
 		s.moving.closing++
 	}
-	r.Payload = &fsmpb.Result_Closing{Closing: s.moving.closing}
+	r.Payload = &fsmpb.Result_CloseId{CloseId: s.moving.closing}
 }
 
 // leaveCluster decides a move: before it nobody but this cluster may serve its sessions, and after it nobody but the
@@ -154,7 +154,7 @@ func (s *state) leaveCluster(c *fsmpb.LeaveCluster, r *fsmpb.Result) {
 	case s.moving.phase == PhaseMoved && s.moving.target != c.Target:
 		refuse(r, errPhase(PhaseMoved))
 	case s.moving.phase == PhaseMoved:
-	case s.moving.phase != PhaseClosed || s.moving.closing != c.Closing:
+	case s.moving.phase != PhaseClosed || s.moving.closing != c.CloseId:
 		refuse(r, errReclosed())
 	default:
 		s.moving.phase, s.moving.target = PhaseMoved, c.Target
@@ -171,7 +171,7 @@ func (s *state) openCluster(c *fsmpb.OpenCluster, r *fsmpb.Result) {
 		return
 	case s.moving.phase == PhaseFilling:
 		s.dropFilling()
-	case c.Closing != 0 && c.Closing != s.moving.closing:
+	case c.CloseId != 0 && c.CloseId != s.moving.closing:
 		refuse(r, errReclosed())
 		return
 	}
@@ -205,7 +205,7 @@ func (s *state) finishImport(c *fsmpb.FinishImport, r *fsmpb.Result) {
 		return
 	}
 	switch {
-	case !s.isFilledBy(c.Filling, c.Origin, r):
+	case !s.isFilledBy(c.ImportId, c.Origin, r):
 	case c.Users != uint64(s.users.accounts.Len()):
 		refuse(r, errNotEmpty("users"))
 	case c.Sessions != uint64(s.sessions.n):

@@ -58,7 +58,7 @@ func (s *state) ownerOf(r *sessionRec) string {
 
 // servedBy reports whether a node serves a session.
 func (s *state) servedBy(node string, slot uint32) bool {
-	r := s.sessions.recs.at(slot)
+	r := s.sessions.recs.At(slot)
 	return r.flags&sessionOwned == 0 || s.ownerOf(r) == node
 }
 
@@ -109,7 +109,7 @@ func (s *state) revokeAtNodes(user uint32, permanent bool, survivor uint32) {
 	if survivor == 0 {
 		return
 	}
-	if r := s.sessions.recs.at(survivor); r.flags&sessionOwned != 0 {
+	if r := s.sessions.recs.At(survivor); r.flags&sessionOwned != 0 {
 		s.sessions.nodes.all[s.extrasOf(r).node].living[key] = 1
 	}
 }

@@ -22,11 +22,11 @@ func TestOnlyItsNodeServesASession(t *testing.T) {
 	l := newLog(t, fsm.Options{Self: func() string { return "node-b" }})
 	l.must(create(ownedBy(1, "ann")))
 	l.must(create(vouched(2, "ann")))
-	byID := revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Authority: system()})
+	byID := revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Caller: system()})
 	l.origin = "node-b"
 	l.wantCode(touch(1), session.CodeUnauthenticated)
 	l.wantCode(rotate(rotation(1, 3)), session.CodeUnauthenticated)
-	put := &fsmpb.PutUser{Name: "x", Mode: fsmpb.PutUser_MODE_CREATE, Authority: authority(1)}
+	put := &fsmpb.PutUser{Name: "x", Mode: fsmpb.PutUser_MODE_CREATE, Caller: authority(1)}
 	l.wantCode(putUser(put), session.CodeUnauthenticated)
 	l.wantCode(byID, session.CodeNotFound)
 	if n := l.must(revoke(&fsmpb.RevokeSession{KeyHash: bytesOf(keyOf(1))})).GetCount(); n != 0 {
@@ -75,7 +75,7 @@ func TestWhatConcernsAUserConcernsAllNodes(t *testing.T) {
 	l.must(create(ownedBy(1, "ann")))
 	l.origin = "node-b"
 	l.wantCode(create(ownedBy(2, "ann")), session.CodeSessionLimit)
-	if n := l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Authority: system()})).GetCount(); n != 1 {
+	if n := l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()})).GetCount(); n != 1 {
 		t.Errorf("ended %d sessions of other nodes, want 1", n)
 	}
 	l.must(create(ownedBy(3, "ann")))

@@ -16,13 +16,13 @@ func newOrphanUsers() *btree.BTreeG[orphanUser] {
 }
 
 func (s *state) addOrphan(slot uint32) {
-	s.users.orphans.ReplaceOrInsert(orphanUser{serial: s.users.recs.at(slot).serial, slot: slot})
+	s.users.orphans.ReplaceOrInsert(orphanUser{serial: s.users.recs.At(slot).serial, slot: slot})
 }
 
 // adopt notes that a user is no orphan any more.
 func (s *state) adopt(slot uint32) {
 	if s.users.orphans.Len() > 0 {
-		s.users.orphans.Delete(orphanUser{serial: s.users.recs.at(slot).serial})
+		s.users.orphans.Delete(orphanUser{serial: s.users.recs.At(slot).serial})
 	}
 }
 

@@ -27,7 +27,7 @@ func BenchmarkApplyCreateForFew(b *testing.B) {
 			m = fsm.New(fsm.Options{})
 		}
 		applied, err := m.Apply(uint64(i+1), term, entries[i%batches])
-		if err != nil || applied.Batches[0].Results[0].Refusal != nil {
+		if err != nil || applied.Batches[0].Results[0].Rejection != nil {
 			b.Fatal(err, applied)
 		}
 	}

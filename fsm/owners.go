@@ -22,9 +22,9 @@ func sameClient(a, b [16]byte) bool {
 // one for the others, without the revoked ones, which markRevoked takes out all at once.
 
 func (s *state) linkUser(slot uint32, rec *sessionRec) {
-	u := s.users.links.at(rec.user)
+	u := s.users.links.At(rec.user)
 	s.adopt(rec.user)
-	if !s.revoked(s.users.recs.at(rec.user), rec) {
+	if !s.revoked(s.users.recs.At(rec.user), rec) {
 		root := u.root(rec.permanent())
 		*root = s.sessions.tree(ofUser).append(*root, slot)
 	}
@@ -36,8 +36,8 @@ func (s *state) linkUser(slot uint32, rec *sessionRec) {
 }
 
 func (s *state) unlinkUser(slot uint32, rec *sessionRec) {
-	u := s.users.links.at(rec.user)
-	if !s.revoked(s.users.recs.at(rec.user), rec) {
+	u := s.users.links.At(rec.user)
+	if !s.revoked(s.users.recs.At(rec.user), rec) {
 		root := u.root(rec.permanent())
 		*root = s.sessions.tree(ofUser).remove(*root, slot)
 	}
@@ -53,7 +53,7 @@ func (s *state) linkAddress(slot uint32, address [16]byte) {
 	}
 	tree, root := s.sessions.tree(ofAddress), s.addressRoot(address)
 	if root == 0 {
-		s.sessions.byAddress.insert(s.hashClient(address), tree.insert(0, slot))
+		s.sessions.byAddress.Insert(s.hashClient(address), tree.insert(0, slot))
 		return
 	}
 	s.sessions.joinRing(tree.oldest(root), slot, ofAddress)
@@ -65,7 +65,7 @@ func (s *state) unlinkAddress(slot uint32, address [16]byte) {
 		return
 	}
 	if s.sessions.leaveRing(slot, ofAddress) == 0 {
-		s.sessions.byAddress.remove(s.hashClient(address), slot)
+		s.sessions.byAddress.Remove(s.hashClient(address), slot)
 		return
 	}
 	root := s.addressRoot(address)
@@ -74,13 +74,13 @@ func (s *state) unlinkAddress(slot uint32, address [16]byte) {
 
 func (s *state) hashClient(address [16]byte) uint64 {
 	network := clientNetwork(address)
-	return s.hasher.bytes(network[:])
+	return s.hasher.Bytes(network[:])
 }
 
 // moveRoot notes that a client's tree has another root.
 func (s *state) moveRoot(address [16]byte, from, to uint32) {
 	if from != to {
-		s.sessions.byAddress.replace(s.hashClient(address), from, to)
+		s.sessions.byAddress.Replace(s.hashClient(address), from, to)
 	}
 }
 
@@ -88,7 +88,7 @@ func (s *state) moveRoot(address [16]byte, from, to uint32) {
 func (s *state) usedAt(slot uint32, instant int64) {
 	rec := s.mutSession(slot)
 	users, addresses := s.sessions.tree(ofUser), s.sessions.tree(ofAddress)
-	mine, root := s.users.links.at(rec.user).root(rec.permanent()), uint32(0)
+	mine, root := s.users.links.At(rec.user).root(rec.permanent()), uint32(0)
 	if rec.address != ([16]byte{}) {
 		root = s.addressRoot(rec.address)
 	}

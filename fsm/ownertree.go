@@ -30,8 +30,8 @@ func (t ownerTree) link(slot uint32) *ownerLink { return &t.sessions.kinOf(slot,
 
 // look returns a copy of a session's place. One that is alone has no other than this.
 func (t ownerTree) look(slot uint32) ownerLink {
-	if at := t.sessions.links.at(slot).kin[t.kind]; at != 0 {
-		return t.sessions.kin.at(at).ownerLink
+	if at := t.sessions.links.At(slot).kin[t.kind]; at != 0 {
+		return t.sessions.kin.At(at).ownerLink
 	}
 	return ownerLink{size: 1, oldest: slot}
 }
@@ -44,7 +44,7 @@ func (t ownerTree) size(root uint32) uint32 {
 }
 
 func (t ownerTree) less(a, b uint32) bool {
-	x, y := t.sessions.recs.at(a), t.sessions.recs.at(b)
+	x, y := t.sessions.recs.At(a), t.sessions.recs.At(b)
 	switch {
 	case x.policy != y.policy:
 		return x.policy < y.policy
@@ -58,7 +58,7 @@ func (t ownerTree) less(a, b uint32) bool {
 
 // above tells whether a stands nearer to the root than b.
 func (t ownerTree) above(a, b uint32) bool {
-	x, y := t.sessions.recs.at(a), t.sessions.recs.at(b)
+	x, y := t.sessions.recs.At(a), t.sessions.recs.At(b)
 	p, q := binary.LittleEndian.Uint32(x.id[8:]), binary.LittleEndian.Uint32(y.id[8:])
 	if p != q {
 		return p > q
@@ -68,7 +68,7 @@ func (t ownerTree) above(a, b uint32) bool {
 
 // older returns the session of the lower sequence number; 0 is none.
 func (t ownerTree) older(a, b uint32) uint32 {
-	if a == 0 || b != 0 && t.sessions.recs.at(b).seq < t.sessions.recs.at(a).seq {
+	if a == 0 || b != 0 && t.sessions.recs.At(b).seq < t.sessions.recs.At(a).seq {
 		return b
 	}
 	return a
@@ -91,7 +91,7 @@ func (t ownerTree) summarize(n uint32) uint32 {
 
 // insert adds a session that is not there and returns the new root.
 func (t ownerTree) insert(root, slot uint32) uint32 {
-	if root == 0 && t.sessions.links.at(slot).kin[t.kind] == 0 {
+	if root == 0 && t.sessions.links.At(slot).kin[t.kind] == 0 {
 		return slot // alone
 	}
 	if root == 0 || t.above(slot, root) {
@@ -197,7 +197,7 @@ func indexKeyOf(policy uint8, permanent bool) indexKey {
 }
 
 func (t ownerTree) place(n uint32) indexKey {
-	r := t.sessions.recs.at(n)
+	r := t.sessions.recs.At(n)
 	return indexKey(classes*uint(r.policy) + uint(r.class()))
 }
 

@@ -28,8 +28,8 @@ func newGrove(t *testing.T, seed uint64, priorities uint32) *grove {
 		tree:   ownerTree{sessions: &sessions{}, kind: int(seed % ownerKinds)},
 	}
 	for range 60 {
-		slot := g.tree.sessions.recs.grow(0)
-		g.tree.sessions.links.grow(0)
+		slot := g.tree.sessions.recs.Grow(0)
+		g.tree.sessions.links.Grow(0)
 		r := g.rec(slot)
 		r.policy = uint8(g.random.IntN(3))
 		if g.random.IntN(4) == 0 {
@@ -41,7 +41,7 @@ func newGrove(t *testing.T, seed uint64, priorities uint32) *grove {
 	return g
 }
 
-func (g *grove) rec(slot uint32) *sessionRec { return g.tree.sessions.recs.at(slot) }
+func (g *grove) rec(slot uint32) *sessionRec { return g.tree.sessions.recs.At(slot) }
 
 // take moves a random session between the two lists.
 func (g *grove) take(from, to *[]uint32) uint32 {

@@ -223,7 +223,7 @@ func firstOf(some []*policy) (d due, ok bool) {
 		if deadline == forever || deadline > d.deadline {
 			return
 		}
-		cid := p.absolute.sessions.recs.at(slot).id[:]
+		cid := p.absolute.sessions.recs.At(slot).id[:]
 		if !ok || deadline < d.deadline || bytes.Compare(cid, id) < 0 {
 			d, id, ok = due{slot, deadline}, cid, true
 		}

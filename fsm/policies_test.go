@@ -153,7 +153,7 @@ func TestPoliciesAreCreatedMergedAndDeleted(t *testing.T) {
 		Mode:            fsmpb.PutPolicy_MODE_MERGE,
 		AbsoluteMs:      ptr(int64(7000_000)),
 		ExpectedVersion: &v,
-		Authority:       system(),
+		Caller:          system(),
 	}
 	l.must(putPolicy(merge))
 	l.wantCode(putPolicy(merge), codeVersion)
@@ -165,21 +165,21 @@ func TestPoliciesAreCreatedMergedAndDeleted(t *testing.T) {
 	c := vouched(2, "ann")
 	c.Policy = "web"
 	l.must(create(c))
-	deleted := deletePolicy(&fsmpb.DeletePolicy{Name: "web", Authority: system()})
+	deleted := deletePolicy(&fsmpb.DeletePolicy{Name: "web", Caller: system()})
 	l.wantCode(deleted, codeConflict)
 	l.must(revokeKey(2))
 	l.must(
 		putUser(
 			&fsmpb.PutUser{
-				Name:      "bob",
-				Mode:      fsmpb.PutUser_MODE_CREATE,
-				Policies:  &fsmpb.NameList{Names: []string{"web"}},
-				Authority: system(),
+				Name:     "bob",
+				Mode:     fsmpb.PutUser_MODE_CREATE,
+				Policies: &fsmpb.NameList{Names: []string{"web"}},
+				Caller:   system(),
 			},
 		),
 	)
 	l.wantCode(deleted, codeConflict)
-	l.must(deleteUser(&fsmpb.DeleteUser{Name: "bob", Authority: system()}))
+	l.must(deleteUser(&fsmpb.DeleteUser{Name: "bob", Caller: system()}))
 	l.must(deleted)
 	if got := l.m.Policies(); len(got) != 1 || got[0].Name != "default" {
 		t.Fatalf("left: %+v", got)

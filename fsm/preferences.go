@@ -18,7 +18,7 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) {
 		return
 	}
 	shown, ok := s.presented(c, nil, r)
-	if ok && s.prefer(s.sessions.recs.at(shown.slot).user, changes, attributeQuota(c.MaxAttributesBytes), r) {
+	if ok && s.prefer(s.sessions.recs.At(shown.slot).user, changes, attributeQuota(c.MaxAttributesBytes), r) {
 		s.use(shown.slot, true)
 		s.answer(shown, r)
 	}
@@ -26,7 +26,7 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) {
 
 // prefer merges changes into a user's preferences, if they stay within the limits.
 func (s *state) prefer(user uint32, changes []*fsmpb.AttributeChange, most int, r *fsmpb.Result) bool {
-	old := s.arena.get(s.users.recs.at(user).preferences)
+	old := s.arena.Get(s.users.recs.At(user).preferences)
 	blob, err := s.mergeWithinBudget(old, changes, most)
 	if err != nil {
 		refuse(r, about("preferences", err))
@@ -34,8 +34,8 @@ func (s *state) prefer(user uint32, changes []*fsmpb.AttributeChange, most int, 
 	}
 	if !bytes.Equal(blob, old) {
 		u := s.mutUser(user)
-		s.arena.drop(u.preferences, s.shared)
-		u.preferences = s.arena.put(blob)
+		s.arena.Drop(u.preferences, s.shared)
+		u.preferences = s.arena.Put(blob)
 	}
 	return true
 }
@@ -61,6 +61,6 @@ func (m *Machine) Preferences(user string) []Attribute {
 		if slot == 0 {
 			return nil
 		}
-		return attributesOf(s.arena.get(s.users.recs.at(slot).preferences))
+		return attributesOf(s.arena.Get(s.users.recs.At(slot).preferences))
 	})
 }

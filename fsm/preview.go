@@ -51,22 +51,22 @@ type policyPreview struct {
 // look judges the next sessions after a sequence number, up to the last one.
 func (v *policyPreview) look(after, last uint64) (next uint64, done bool) {
 	order := &v.s.sessions.order
-	c := order.seek(after + 1)
+	c := order.Seek(after + 1)
 	for range looksPerPreview {
-		seq, slot, ok := order.get(c)
+		seq, slot, ok := order.Get(c)
 		if !ok || seq > last {
 			return after, true
 		}
-		if v.s.sessions.recs.at(slot).policy == v.index {
+		if v.s.sessions.recs.At(slot).policy == v.index {
 			v.judge(slot)
 		}
-		after, c = seq, order.next(c)
+		after, c = seq, order.Next(c)
 	}
 	return after, false
 }
 
 func (v *policyPreview) judge(slot uint32) {
-	r := v.s.sessions.recs.at(slot)
+	r := v.s.sessions.recs.At(slot)
 	end := v.end(v.now, r)
 	if end <= v.clock || !v.s.alive(slot) {
 		return
@@ -85,7 +85,7 @@ func (v *policyPreview) judge(slot uint32) {
 func (v *policyPreview) end(p *policy, r *sessionRec) int64 {
 	end := v.s.endsUnder(p, r).first()
 	if r.ofProgram() {
-		end = min(end, v.s.endsUnder(p, v.s.sessions.recs.at(v.s.parentOf(r))).first())
+		end = min(end, v.s.endsUnder(p, v.s.sessions.recs.At(v.s.parentOf(r))).first())
 	}
 	return end
 }

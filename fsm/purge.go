@@ -6,10 +6,10 @@ func (s *state) queuePurge(slot uint32) {
 	if u.purgeHead == 0 {
 		u.purgeHead = slot
 	} else {
-		u.links.at(u.purgeTail).nextPurge = slot
+		u.links.At(u.purgeTail).nextPurge = slot
 	}
 	u.purgeTail = slot
-	u.links.at(slot).nextPurge = 0
+	u.links.At(slot).nextPurge = 0
 	u.purges++
 }
 
@@ -20,10 +20,10 @@ func (s *state) purge(ended []Ended) ([]Ended, bool) {
 	if slot == 0 {
 		return ended, false
 	}
-	links := s.users.links.at(slot)
+	links := s.users.links.At(slot)
 	for _, permanent := range [...]bool{false, true} {
 		if victim := s.victim(slot, permanent); victim != 0 {
-			ended = append(ended, s.endedEvent(victim, s.deadline(s.sessions.recs.at(victim)), CauseUser))
+			ended = append(ended, s.endedEvent(victim, s.deadline(s.sessions.recs.At(victim)), CauseUser))
 			s.removeSession(victim, CauseUser)
 			return ended, true
 		}
@@ -44,13 +44,13 @@ func (s *state) purge(ended []Ended) ([]Ended, bool) {
 
 // victim finds the first revoked session in one of the user's rings, 0 when there is none.
 func (s *state) victim(user uint32, permanent bool) uint32 {
-	slot := *s.users.links.at(user).head(permanent)
-	revoked := s.revocationsOf(s.users.recs.at(user)).of(permanent)
-	if slot != 0 && !revoked.holds(s.sessions.recs.at(slot).seq) {
+	slot := *s.users.links.At(user).head(permanent)
+	revoked := s.revocationsOf(s.users.recs.At(user)).of(permanent)
+	if slot != 0 && !revoked.holds(s.sessions.recs.At(slot).seq) {
 		// At most one survivor stands before revoked sessions: the exempt one.
 		slot = s.sessions.next(slot, ofUser)
 	}
-	if slot == 0 || !revoked.holds(s.sessions.recs.at(slot).seq) {
+	if slot == 0 || !revoked.holds(s.sessions.recs.At(slot).seq) {
 		return 0
 	}
 	return slot

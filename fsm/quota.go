@@ -141,11 +141,11 @@ func (s *state) limitsOf(l *login) (limits []sessionLimit) {
 // are permanent.
 func (s *state) leaving(l *login, of counted) (leaving, permanent int) {
 	for _, slot := range [...]uint32{l.old, l.ends} {
-		if slot == 0 || s.sessions.recs.at(slot).ofProgram() || !of.has(s.sessions.recs.at(slot)) {
+		if slot == 0 || s.sessions.recs.At(slot).ofProgram() || !of.has(s.sessions.recs.At(slot)) {
 			continue // limits do not count programs' sessions, so the end of one makes no room
 		}
 		leaving++
-		permanent += listNumber(s.sessions.recs.at(slot).permanent())
+		permanent += listNumber(s.sessions.recs.At(slot).permanent())
 	}
 	return leaving, permanent
 }
@@ -186,7 +186,7 @@ func (s *state) freedAt(limit sessionLimit, freed int, l *login) (n int) {
 	}
 	tree, root := user.tree(false)
 	tree.each(root, indexKeyOf(user.policy, false), func(slot uint32) bool {
-		if !l.leaving(slot) && sameClient(s.sessions.recs.at(slot).address, l.address) {
+		if !l.leaving(slot) && sameClient(s.sessions.recs.At(slot).address, l.address) {
 			n++
 		}
 		return true
@@ -228,7 +228,7 @@ func (s *state) evict(limit sessionLimit) {
 
 // endDead removes a session that is due or revoked, before its turn.
 func (s *state) endDead(slot uint32) {
-	s.byTime(func() { s.endByCommand(slot, s.causeOfDeath(s.sessions.recs.at(slot))) })
+	s.byTime(func() { s.endByCommand(slot, s.causeOfDeath(s.sessions.recs.At(slot))) })
 }
 
 // causeOfDeath returns why a recorded session is no longer alive.

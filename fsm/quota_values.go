@@ -52,7 +52,7 @@ func (v anonymousFirst) anonymousOf(a *application) (count int, oldest uint32) {
 			continue
 		}
 		found := ownerSessions{s: v.s, kind: ofUser, user: owner, policy: uint8(index)}.under(false)
-		if found.first != 0 && v.has(v.s.sessions.recs.at(found.first)) {
+		if found.first != 0 && v.has(v.s.sessions.recs.At(found.first)) {
 			count, oldest = count+int(found.count), v.s.older(oldest, found.first)
 		}
 	}
@@ -88,7 +88,7 @@ func (v applicationVictims) victim(session.OnLimit) (oldest uint32) {
 		// The bound is for each space, because their order differs between nodes.
 		skipped := 0
 		s.sessions.spaces[i].sessions.Ascend(func(seq uint64) bool {
-			if slot := s.sessions.order.find(seq); v.has(s.sessions.recs.at(slot)) {
+			if slot := s.sessions.order.Find(seq); v.has(s.sessions.recs.At(slot)) {
 				oldest = s.older(oldest, slot)
 				return false
 			}
@@ -104,7 +104,7 @@ const maxSkippedSessions = 1024
 
 // older returns the session that was created first; 0 stands for none.
 func (s *state) older(a, b uint32) uint32 {
-	if a == 0 || b != 0 && s.sessions.recs.at(b).seq < s.sessions.recs.at(a).seq {
+	if a == 0 || b != 0 && s.sessions.recs.At(b).seq < s.sessions.recs.At(a).seq {
 		return b
 	}
 	return a

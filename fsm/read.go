@@ -45,7 +45,7 @@ func (m *Machine) SessionByKey(h session.KeyHash) (Record, bool) {
 	}
 	r := m.state.record(slot)
 	if state == keyInGrace {
-		r.Rotate, r.KeyEndMS = !m.state.sessions.recs.at(slot).ofDevice(), 0
+		r.Rotate, r.KeyEndMS = !m.state.sessions.recs.At(slot).ofDevice(), 0
 	}
 	return r, true
 }

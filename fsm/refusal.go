@@ -17,21 +17,21 @@ import (
 const removalPause = time.Second
 
 // refuse records why a command did nothing.
-func refuse(r *fsmpb.Result, e *session.Error) { r.Refusal = refusalOf(e) }
+func refuse(r *fsmpb.Result, e *session.Error) { r.Rejection = refusalOf(e) }
 
-func refusalOf(e *session.Error) *fsmpb.Refusal {
+func refusalOf(e *session.Error) *fsmpb.Rejection {
 	var o Outdated
 	_ = errors.As(e.Err, &o) // else it was refused for another reason
-	return &fsmpb.Refusal{
+	return &fsmpb.Rejection{
 		Code:  string(e.Code),
 		Field: e.Field, Message: e.Message, RetryAfterMs: e.RetryAfter.Milliseconds(), Outdated: fsmpb.Outdated(o),
 	}
 }
 
 // Refused returns the *session.Error that a command was refused with; nil if it was done.
-func Refused(r *fsmpb.Result) error { return refusedWith(r.GetRefusal()) }
+func Refused(r *fsmpb.Result) error { return refusedWith(r.GetRejection()) }
 
-func refusedWith(f *fsmpb.Refusal) error {
+func refusedWith(f *fsmpb.Rejection) error {
 	if f == nil {
 		return nil
 	}
@@ -55,7 +55,7 @@ const (
 	// OutdatedCarried: the attributes that a log-in takes along from the session that it replaces.
 	OutdatedCarried = Outdated(fsmpb.Outdated_OUTDATED_CARRIED)
 	// OutdatedPlace: the session's attributes are the nodes' own.
-	OutdatedPlace = Outdated(fsmpb.Outdated_OUTDATED_PLACE)
+	OutdatedPlace = Outdated(fsmpb.Outdated_OUTDATED_ATTRIBUTES_LOCAL)
 	// OutdatedStaging: the staging area is full, or no longer holds the earlier chunks of a large command.
 	OutdatedStaging = Outdated(fsmpb.Outdated_OUTDATED_STAGING)
 )

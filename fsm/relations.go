@@ -50,7 +50,7 @@ func (s *state) relationsOf(r *sessionRec) relations {
 	if r.flags&sessionRelated == 0 {
 		return relations{}
 	}
-	x, _ := parseRelations(s.arena.get(s.extrasOf(r).related))
+	x, _ := parseRelations(s.arena.Get(s.extrasOf(r).related))
 	return x
 }
 
@@ -59,7 +59,7 @@ func (r *sessionRec) ofProgram() bool { return r.methods == methodDelegation }
 
 // parentOf finds the parent of a program's session. It is recorded as long as that is.
 func (s *state) parentOf(r *sessionRec) uint32 {
-	return s.findID(session.ID(s.arena.get(s.extrasOf(r).related)[:session.IDBytes]))
+	return s.findID(session.ID(s.arena.Get(s.extrasOf(r).related)[:session.IDBytes]))
 }
 
 // parentLives judges what a session's own timers do not tell: nothing outlives its parent.
@@ -86,7 +86,7 @@ func newIdentities() *btree.BTreeG[identified] {
 
 // relate lets a recorded session be found by what it has to do with others.
 func (s *state) relate(slot uint32) {
-	rec := s.sessions.recs.at(slot)
+	rec := s.sessions.recs.At(slot)
 	x := s.relationsOf(rec)
 	if rec.ofProgram() {
 		parent := s.parentOf(rec)
@@ -115,7 +115,7 @@ func (s *state) endPrograms(slot uint32) {
 // unrelate is the way back, before a session is removed. Its programs' sessions end first.
 func (s *state) unrelate(slot uint32) {
 	s.endPrograms(slot)
-	rec := s.sessions.recs.at(slot)
+	rec := s.sessions.recs.At(slot)
 	if rec.flags&sessionRelated == 0 {
 		return
 	}
@@ -140,7 +140,7 @@ func (s *state) unrelate(slot uint32) {
 func (s *state) withIdentity(hash session.IdentityHash) (slot uint32) {
 	s.sessions.identities.AscendGreaterOrEqual(identified{hash: hash}, func(i identified) bool {
 		if i.hash == hash {
-			slot = s.sessions.order.find(i.seq)
+			slot = s.sessions.order.Find(i.seq)
 		}
 		return false
 	})

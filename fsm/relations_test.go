@@ -30,8 +30,8 @@ func TestProgramsEndWithTheirParent(t *testing.T) {
 	newLogin.Replaces = bytesOf(keyOf(1))
 	limit := timers("default", 60_000, 0, 0)
 	limit.MaxSessionsPerUser, limit.OnLimit = ptr(uint32(1)), oldest
-	byFilter := &fsmpb.RevokeSessions{Ids: [][]byte{bytesOf(idOf(1))}, Authority: system()}
-	elsewhere := &fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Authority: system()}
+	byFilter := &fsmpb.RevokeSessions{Ids: [][]byte{bytesOf(idOf(1))}, Caller: system()}
+	elsewhere := &fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Caller: system()}
 	single := timers("default", 60_000, 0, 0)
 	single.SingleSession = ptr(true)
 	for name, c := range map[string]struct {
@@ -39,10 +39,10 @@ func TestProgramsEndWithTheirParent(t *testing.T) {
 		left     string
 	}{
 		"log-out":         {[]*fsmpb.Command{revokeKey(1)}, "45"},
-		"by id":           {[]*fsmpb.Command{revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Authority: system()})}, "45"},
-		"by user":         {[]*fsmpb.Command{revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Authority: system()})}, "45"},
+		"by id":           {[]*fsmpb.Command{revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Caller: system()})}, "45"},
+		"by user":         {[]*fsmpb.Command{revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()})}, "45"},
 		"by filter":       {[]*fsmpb.Command{revokeMany(byFilter)}, "45"},
-		"deleted user":    {[]*fsmpb.Command{deleteUser(&fsmpb.DeleteUser{Name: "ann", Authority: system()})}, "45"},
+		"deleted user":    {[]*fsmpb.Command{deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()})}, "45"},
 		"another log-in":  {[]*fsmpb.Command{create(newLogin)}, "459"},
 		"single session":  {[]*fsmpb.Command{putPolicy(single), create(vouched(9, "ann"))}, "459"},
 		"evicted":         {[]*fsmpb.Command{putPolicy(limit), create(vouched(9, "ann"))}, "459"},
@@ -165,7 +165,7 @@ func TestProgramsHaveNoMoreThanTheirParent(t *testing.T) {
 	l.wantCode(rotate(proof), session.CodeForbidden)
 	l.must(putUser(account("root", "$hash", admin)))
 	l.must(putUser(&fsmpb.PutUser{
-		Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{plain}}, Authority: system(),
+		Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{plain}}, Caller: system(),
 	}))
 	if r, _ := l.m.SessionByKey(keyOf(2)); len(r.Roles) != 1 || r.Roles[0] != session.RoleUser {
 		t.Errorf("its user is no admin any more, and it has %v", r.Roles)
@@ -181,8 +181,8 @@ func TestIdentityWithManySessions(t *testing.T) {
 		c.SubjectHash = identityOf(1)
 		l.must(create(c))
 	}
-	c := &fsmpb.EndIdentity{
-		SubjectHash: identityOf(1), TokenHash: identityOf(2), TokenEndMs: l.clock + 1000, Authority: system(),
+	c := &fsmpb.RevokeIdentity{
+		SubjectHash: identityOf(1), TokenHash: identityOf(2), TokenExpiryMs: l.clock + 1000, Caller: system(),
 	}
 	if r := l.must(endIdentity(c)); r.GetCount() != fsm.MaxIdentityEnds || !r.More {
 		t.Errorf("got %v", r)
@@ -206,9 +206,9 @@ func TestUsersHaveNoIdentityOnTheirOwnWord(t *testing.T) {
 		KeyHash: bytesOf(keyOf(1)), Id: bytesOf(idOf(1)), User: "ann", UserVersion: version, SubjectHash: identityOf(1),
 	}
 	l.wantCode(create(c), session.CodeForbidden)
-	c.Authority = system()
+	c.Caller = system()
 	l.must(create(c))
-	l.wantCode(endIdentity(&fsmpb.EndIdentity{SubjectHash: identityOf(1), Authority: authority(1)}), session.CodeForbidden)
+	l.wantCode(endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: authority(1)}), session.CodeForbidden)
 }
 
 // A log-in can take the place of one session and end another one, which ends with the first already.
@@ -218,7 +218,7 @@ func TestALogInEndsAProgramWithItsParent(t *testing.T) {
 	l.must(putPolicy(timers("default", 60_000, 0, 0)))
 	l.apply(create(vouched(1, "ann")), delegate(program(1, 2)), create(vouched(4, "bob")))
 	c := vouched(9, "ann")
-	c.Replaces, c.Ends = bytesOf(keyOf(1)), bytesOf(idOf(2))
+	c.Replaces, c.RevokeId = bytesOf(keyOf(1)), bytesOf(idOf(2))
 	l.must(create(c))
 	wantAlive(t, l, "after the log-in", "49")
 	wantAlive(t, &log{m: restored(t, snapshotOf(t, l.m), fsm.Options{})}, "after a restore", "49")
@@ -237,7 +237,7 @@ func TestTheEndOfAProgramMakesNoRoom(t *testing.T) {
 		l.must(putPolicy(policy))
 		l.apply(create(vouched(1, "ann")), delegate(program(1, 2)))
 		ends, replaces := vouched(3, "ann"), vouched(3, "ann")
-		ends.Ends, replaces.Replaces = bytesOf(idOf(2)), bytesOf(keyOf(2))
+		ends.RevokeId, replaces.Replaces = bytesOf(idOf(2)), bytesOf(keyOf(2))
 		l.wantCode(create(ends), session.CodeSessionLimit)
 		l.wantCode(create(replaces), session.CodeSessionLimit)
 		wantAlive(t, l, "after both", "12")

@@ -272,8 +272,8 @@ func (b *builder) user(f *fields) bool {
 		}
 	}
 	b.userSerial = u.serial
-	u.password, u.policies, u.verifier = b.s.arena.put(password), b.s.arena.put(own), b.s.arena.put(verifier)
-	u.preferences = b.s.arena.put(preferences)
+	u.password, u.policies, u.verifier = b.s.arena.Put(password), b.s.arena.Put(own), b.s.arena.Put(verifier)
+	u.preferences = b.s.arena.Put(preferences)
 	b.s.countVerifier(verifier, 1)
 	b.s.setRevocations(&u, c)
 	slot := b.s.placeUser(u, name)
@@ -314,7 +314,7 @@ func (b *builder) session(f *fields) bool {
 		return false
 	}
 	r.user++ // ordinal to slot
-	if u := s.users.recs.at(r.user); r.number == 0 || r.number > u.lastNumber || s.revoked(u, &r) && !s.waits(u) ||
+	if u := s.users.recs.At(r.user); r.number == 0 || r.number > u.lastNumber || s.revoked(u, &r) && !s.waits(u) ||
 		u.disabled() && !s.revoked(u, &r) || r.number <= s.lastNumberOf(r.user) {
 		return false
 	}
@@ -322,18 +322,18 @@ func (b *builder) session(f *fields) bool {
 		return false
 	}
 	s.countSealed(attributes, 1)
-	r.agent, r.attributes, r.keyHistory = s.arena.put(agent), s.arena.put(attributes), s.arena.put(before)
+	r.agent, r.attributes, r.keyHistory = s.arena.Put(agent), s.arena.Put(attributes), s.arena.Put(before)
 	if r.flags&sessionOwned != 0 {
 		own.node = s.nodeNumber(owner)
 	}
 	if r.ofDevice() {
-		device.keys = s.arena.put(keys)
+		device.keys = s.arena.Put(keys)
 		own.device = device
 	}
 	if r.ofApplication() {
-		own.space, own.value = s.spaceOf(place.of, place.database, place.prefix), s.arena.put(value)
+		own.space, own.value = s.spaceOf(place.of, place.database, place.prefix), s.arena.Put(value)
 	}
-	own.related = s.arena.put(related.encode())
+	own.related = s.arena.Put(related.encode())
 	s.setExtras(&r, own)
 	s.placeSession(r)
 	return true
@@ -341,10 +341,10 @@ func (b *builder) session(f *fields) bool {
 
 // lastNumberOf is the highest number of a user's sessions that are recorded: each next one has a higher one.
 func (s *state) lastNumberOf(user uint32) (highest uint64) {
-	for _, head := range s.users.links.at(user).heads {
+	for _, head := range s.users.links.At(user).heads {
 		if head != 0 {
 			newest := s.sessions.prev(head, ofUser)
-			highest = max(highest, s.sessions.recs.at(newest).number)
+			highest = max(highest, s.sessions.recs.At(newest).number)
 		}
 	}
 	return highest
@@ -477,7 +477,7 @@ func (b *builder) knownNetwork(f *fields) bool {
 	if f.bad || !r.possible() || r.user&attemptBySite != 0 ||
 		r.dryMS > s.clock+session.KnownNetworkLifetime.Milliseconds() ||
 		known.n == session.MaxKnownNetworks ||
-		known.newest != 0 && r.dryMS < known.recs.at(known.newest).dryMS ||
+		known.newest != 0 && r.dryMS < known.recs.At(known.newest).dryMS ||
 		s.findAttempts(known, r.attemptKey) != 0 {
 		return false
 	}
@@ -522,7 +522,7 @@ func (b *builder) finish() error {
 	if _, p := s.policies.find(session.DefaultPolicyName); p == nil {
 		return errors.New("snapshot is damaged: it has no policy " + session.DefaultPolicyName)
 	}
-	turn := func(slot uint32) uint64 { return s.revocationsOf(s.users.recs.at(slot)).purgeTurn }
+	turn := func(slot uint32) uint64 { return s.revocationsOf(s.users.recs.At(slot)).purgeTurn }
 	slices.SortFunc(b.purges, func(x, y uint32) int { return cmp.Compare(turn(x), turn(y)) })
 	for i, slot := range b.purges {
 		if i > 0 && turn(slot) == turn(b.purges[i-1]) {
@@ -531,8 +531,8 @@ func (b *builder) finish() error {
 		s.queuePurge(slot)
 	}
 	for slot := uint32(1); slot <= b.users; slot++ {
-		u := s.users.recs.at(slot)
-		if u.stored() || s.waits(u) || s.users.links.at(slot).any() {
+		u := s.users.recs.At(slot)
+		if u.stored() || s.waits(u) || s.users.links.At(slot).any() {
 			continue
 		}
 		if s.moving.origin == "" {

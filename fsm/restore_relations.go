@@ -23,7 +23,7 @@ func (s *state) possibleRelations(r *sessionRec, x relations) bool {
 		return !r.ofProgram() && (!r.ofApplication() || x == relations{})
 	}
 	slot := s.findID(x.parent)
-	return slot != 0 && possibleProgram(r, x, s.sessions.recs.at(slot), len(s.sessions.programs[slot]))
+	return slot != 0 && possibleProgram(r, x, s.sessions.recs.At(slot), len(s.sessions.programs[slot]))
 }
 
 // possibleProgram reports whether a session can be a program's whose parent has others already.
@@ -41,7 +41,7 @@ func (b *builder) logout(f *fields) bool {
 	s := b.s
 	logouts := &s.sessions.logouts
 	if f.bad || r.endMS > s.clock+session.MaxLogoutTokenLifetime.Milliseconds() ||
-		logouts.byName.n == session.MaxLogoutTokens || logouts.recorded(s, r.name) != 0 {
+		logouts.byName.Len == session.MaxLogoutTokens || logouts.recorded(s, r.name) != 0 {
 		return false
 	}
 	logouts.put(s, r)

@@ -36,14 +36,14 @@ func (s *state) revocationsOf(u *userRec) revocations {
 	if u.revoked == 0 {
 		return revocations{}
 	}
-	return parseRevocations(s.arena.get(u.revoked))
+	return parseRevocations(s.arena.Get(u.revoked))
 }
 
 func (s *state) setRevocations(u *userRec, c revocations) {
-	s.arena.drop(u.revoked, s.shared)
+	s.arena.Drop(u.revoked, s.shared)
 	u.revoked = 0
 	if c != (revocations{}) {
-		u.revoked = s.arena.put(
+		u.revoked = s.arena.Put(
 			appendUints(nil, c.sessions.notBefore, c.sessions.exempt, c.permanent.notBefore, c.permanent.exempt, c.purgeTurn),
 		)
 	}
@@ -60,14 +60,14 @@ func (s *state) revoked(u *userRec, r *sessionRec) bool {
 // markRevoked kills a user's permanent sessions, or all others, at once, except the one numbered exempt (0 = none), and
 // queues their removal. An exempt number of the other kind exempts nothing. It returns how many it has killed.
 func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
-	if at := s.sessions.order.find(exempt); at == 0 || s.sessions.recs.at(at).permanent() != permanent {
+	if at := s.sessions.order.Find(exempt); at == 0 || s.sessions.recs.At(at).permanent() != permanent {
 		exempt = 0
 	}
 	survivors := uint32(0)
 	if exempt != 0 {
 		survivors = 1
 	}
-	killed := s.sessions.tree(ofUser).size(*s.users.links.at(slot).root(permanent)) - survivors
+	killed := s.sessions.tree(ofUser).size(*s.users.links.At(slot).root(permanent)) - survivors
 	if killed == 0 {
 		return 0
 	}
@@ -91,7 +91,7 @@ func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
 // leaveInTree takes a user's permanent sessions, or all others, out of what limits count, but for the one numbered
 // exempt, in as many steps as there are policies.
 func (s *state) leaveInTree(slot uint32, permanent bool, exempt uint64) {
-	tree, root := s.sessions.tree(ofUser), s.users.links.at(slot).root(permanent)
+	tree, root := s.sessions.tree(ofUser), s.users.links.At(slot).root(permanent)
 	take := func(p *policy, n int) {
 		if permanent {
 			p.livePermanent -= n
@@ -108,11 +108,11 @@ func (s *state) leaveInTree(slot uint32, permanent bool, exempt uint64) {
 		}
 	}
 	*root = 0
-	survivor := s.sessions.order.find(exempt)
+	survivor := s.sessions.order.Find(exempt)
 	s.revokeAtNodes(slot, permanent, survivor)
 	if survivor != 0 {
 		*root = tree.insert(0, survivor)
-		take(s.policies.byIndex[s.sessions.recs.at(survivor).policy], -1)
+		take(s.policies.byIndex[s.sessions.recs.At(survivor).policy], -1)
 	}
 }
 

@@ -17,7 +17,7 @@ func crowd(t *testing.T, sessions int) *Machine {
 	m := New(Options{})
 	hash := "hash"
 	do(t, m, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
-		Name: "ann", Mode: fsmpb.PutUser_MODE_CREATE, PasswordHash: &hash, Authority: &fsmpb.Authority{System: true}}}})
+		Name: "ann", Mode: fsmpb.PutUser_MODE_CREATE, PasswordHash: &hash, Caller: &fsmpb.Caller{System: true}}}})
 	for first := 0; first < sessions; first += 1000 {
 		var commands []*fsmpb.Command
 		for n := first; n < first+1000; n++ {
@@ -27,7 +27,7 @@ func crowd(t *testing.T, sessions int) *Machine {
 			copy(id[:], key[:])
 			binary.BigEndian.PutUint64(id[8:], (uint64(n)+1)*0xbf58476d1ce4e5b9)
 			commands = append(commands, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{
-				KeyHash: key[:], Id: id[:], User: "ann", Vouched: true, Authority: &fsmpb.Authority{System: true}}}})
+				KeyHash: key[:], Id: id[:], User: "ann", Trusted: true, Caller: &fsmpb.Caller{System: true}}}})
 		}
 		do(t, m, commands...)
 	}
@@ -46,7 +46,7 @@ func do(t *testing.T, m *Machine, commands ...*fsmpb.Command) *Applied {
 		t.Fatal(err)
 	}
 	for _, r := range applied.Batches[0].Results {
-		if r.Refusal != nil {
+		if r.Rejection != nil {
 			t.Fatalf("got %v", r)
 		}
 	}
@@ -57,7 +57,7 @@ func do(t *testing.T, m *Machine, commands ...*fsmpb.Command) *Applied {
 // behind the first ones, and in the tree everywhere but along its edges.
 func trap(m *Machine, user string, first int) {
 	s := m.state
-	links := s.users.links.at(s.findUser(user))
+	links := s.users.links.At(s.findUser(user))
 	edge := map[uint32]bool{}
 	for n := *links.root(false); n != 0; n = s.sessions.tree(ofUser).link(n).left {
 		edge[n] = true
@@ -65,7 +65,7 @@ func trap(m *Machine, user string, first int) {
 	for n := *links.root(false); n != 0; n = s.sessions.tree(ofUser).link(n).right {
 		edge[n] = true
 	}
-	for n := uint32(1); n < s.sessions.recs.n; n++ {
+	for n := uint32(1); n < s.sessions.recs.Len; n++ {
 		if k := s.sessions.tree(ofUser).link(n); !edge[n] {
 			k.left, k.right = nowhere, nowhere
 		}
@@ -78,30 +78,23 @@ func trap(m *Machine, user string, first int) {
 }
 
 // touched counts the chunks of session records that were written since a snapshot began.
-func touched(m *Machine) (n int) {
-	for _, generation := range m.state.sessions.recs.gens {
-		if generation == m.state.sharing.last {
-			n++
-		}
-	}
-	return n
-}
+func touched(m *Machine) int { return m.state.sessions.recs.Copied(m.state.shared) }
 
 // TestEndingAllSessionsOfAUserIsLittleWork: the entry that kills them looks at few and writes to none, and each entry
 // after it at no more than it ends.
 func TestEndingAllSessionsOfAUserIsLittleWork(t *testing.T) {
 	t.Parallel()
 	const sessions, looks = 20_000, 3 * DefaultEndsPerEntry
-	by := &fsmpb.Authority{System: true}
+	by := &fsmpb.Caller{System: true}
 	disabled, password := true, "another hash"
 	for name, command := range map[string]*fsmpb.Command{
 		"disabled": {Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE,
-			Disabled: &disabled, Authority: by}}},
+			Disabled: &disabled, Caller: by}}},
 		"password": {Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE,
-			PasswordHash: &password, Authority: by}}},
-		"deleted": {Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{Name: "ann", Authority: by}}},
+			PasswordHash: &password, Caller: by}}},
+		"deleted": {Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{Name: "ann", Caller: by}}},
 		"revoked": {Kind: &fsmpb.Command_RevokeUserSessions{RevokeUserSessions: &fsmpb.RevokeUserSessions{User: "ann",
-			Authority: by}}},
+			Caller: by}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -42,9 +42,9 @@ func (s *state) rolesOf(r *sessionRec) uint8 {
 // rolesKept gives the roles that a session was given, as far as its user still has them.
 func (s *state) rolesKept(r *sessionRec) uint8 {
 	if r.ofProgram() {
-		return common(r.roles, s.rolesKept(s.sessions.recs.at(s.parentOf(r))))
+		return common(r.roles, s.rolesKept(s.sessions.recs.At(s.parentOf(r))))
 	}
-	u := s.users.recs.at(r.user)
+	u := s.users.recs.At(r.user)
 	if !u.stored() {
 		return r.roles
 	}
@@ -65,7 +65,7 @@ func (s *state) opens(r *sessionRec) *application {
 // rolesDue gives the roles that a rotation would leave the session with. One for which only services have ever vouched
 // gains nothing by it: a service cannot come to an admin's session by vouching early.
 func (s *state) rolesDue(r *sessionRec) uint8 {
-	u := s.users.recs.at(r.user)
+	u := s.users.recs.At(r.user)
 	if !u.stored() || r.methods == methodService || r.ofProgram() {
 		return r.roles
 	}

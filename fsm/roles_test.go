@@ -35,19 +35,19 @@ func TestMoreRightsNeedARotation(t *testing.T) {
 	l.must(login(1, "ann", v))
 	l.setRoles("ann", plain, admin)
 	l.wantRoles(1, true, session.RoleUser)
-	l.wantCode(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Authority: authority(1, admin)}), codeForbidden)
+	l.wantCode(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: authority(1, admin)}), codeForbidden)
 	r := l.must(rotate(rotation(1, 2)))
 	if !slices.Equal(r.GetSession().Roles, []fsmpb.Role{admin, plain}) || r.GetSession().Rotate {
 		t.Fatalf("the rotation answers %v", r)
 	}
 	l.wantRoles(2, false, session.RoleAdmin, session.RoleUser)
-	l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Authority: authority(2, admin)}))
+	l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: authority(2, admin)}))
 	if _, ok := l.m.SessionByKey(keyOf(1)); ok {
 		t.Fatal("the key from before has come to an admin's session")
 	}
 	l.setRoles("ann", plain)
 	l.wantRoles(2, true, session.RoleUser)
-	l.wantCode(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Authority: authority(2, admin)}), codeForbidden)
+	l.wantCode(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: authority(2, admin)}), codeForbidden)
 	l.must(rotate(rotation(2, 3))) // a loss is no reason to end the old key at once
 	l.wantRoles(3, false, session.RoleUser)
 	l.wantRoles(2, true, session.RoleUser)
@@ -105,13 +105,13 @@ func TestAVouchedSessionGainsNothing(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	l.must(create(vouched(1, "ann")))
 	v := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_CREATE,
-		Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{admin}}, Authority: system()})).
+		Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{admin}}, Caller: system()})).
 		GetVersion()
 	l.wantRoles(1, false, session.RoleUser)
 	l.must(rotate(rotation(1, 2)))
 	l.wantRoles(2, false, session.RoleUser)
 	vouch := rotation(2, 3)
-	vouch.Authority, vouch.Reauthentication = system(), &fsmpb.Reauthentication{Vouched: true}
+	vouch.Caller, vouch.Reauthentication = system(), &fsmpb.Reauthentication{Trusted: true}
 	l.wantCode(rotate(vouch), codeForbidden) // nobody vouches for an admin
 	proved := rotation(2, 3)
 	proved.Reauthentication = &fsmpb.Reauthentication{UserVersion: v}
@@ -145,7 +145,7 @@ func TestReauthenticationIsARotationThatSaysWhen(t *testing.T) {
 		t.Fatalf("reauthenticated: %v", r)
 	}
 	vouch := rotation(3, 4)
-	vouch.Authority, vouch.Reauthentication = system(), &fsmpb.Reauthentication{Vouched: true}
+	vouch.Caller, vouch.Reauthentication = system(), &fsmpb.Reauthentication{Trusted: true}
 	l.clock += 100
 	r = l.must(rotate(vouch)).GetSession()
 	if r.AuthMs != start+5100 ||
@@ -222,7 +222,7 @@ func TestAPermanentLogInReplacesNothing(t *testing.T) {
 		l.must(create(browser))
 		permanent := func(n int) *fsmpb.CreateSession {
 			c := vouched(n, user)
-			c.Policy, c.Permanent, c.Replaces, c.CarriesDigest = "keys", true, bytesOf(keyOf(1)), carriedDigest()
+			c.Policy, c.Permanent, c.Replaces, c.CarriedDigest = "keys", true, bytesOf(keyOf(1)), carriedDigest()
 			return c
 		}
 		if made := l.must(create(permanent(2))).GetSession(); len(made.GetAttributes()) != 0 {
@@ -266,11 +266,11 @@ func TestALogInThatFailsLeavesTheSession(t *testing.T) {
 	credentials := fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")}
 	for _, change := range []func(c *fsmpb.CreateSession){
 		func(c *fsmpb.CreateSession) { c.Policy = "missing" },
-		func(c *fsmpb.CreateSession) { c.Authority = authority(1) },
+		func(c *fsmpb.CreateSession) { c.Caller = authority(1) },
 		func(c *fsmpb.CreateSession) { c.KeyHash = bytesOf(keyOf(1)) },
 		func(c *fsmpb.CreateSession) { c.Replaces = c.Replaces[1:] },
-		func(c *fsmpb.CreateSession) { c.CarriesDigest = carriedDigest(credentials) },
-		func(c *fsmpb.CreateSession) { c.CarriesDigest = carriedDigest()[1:] },
+		func(c *fsmpb.CreateSession) { c.CarriedDigest = carriedDigest(credentials) },
+		func(c *fsmpb.CreateSession) { c.CarriedDigest = carriedDigest()[1:] },
 	} {
 		c := vouched(2, "ann")
 		c.Replaces = bytesOf(keyOf(1))
@@ -290,22 +290,22 @@ func TestALogInWithStaleAttributesIsRetried(t *testing.T) {
 	l.must(create(vouched(1, "ann")))
 	change := func(name, value string) {
 		t.Helper()
-		l.must(patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Authority: system(),
+		l.must(patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Caller: system(),
 			Changes: []*fsmpb.AttributeChange{{Name: name, Value: []byte(value)}}}))
 	}
 	change("cart", "1")
 	change(session.CredentialsAttribute, "1")
 	c := vouched(2, "ann")
-	c.Replaces, c.CarriesDigest = bytesOf(keyOf(1)), carriedDigest()
+	c.Replaces, c.CarriedDigest = bytesOf(keyOf(1)), carriedDigest()
 	r := l.do(create(c))
 	if !errors.Is(fsm.Refused(r), fsm.OutdatedCarried) {
 		t.Fatalf("got %v", r)
 	}
 	l.wantLive(1, true)
 	other := vouched(3, "bob") // takes nothing along from another user
-	other.CarriesDigest = c.CarriesDigest
+	other.CarriedDigest = c.CarriedDigest
 	l.must(create(other))
-	c.CarriesDigest = carriedDigest(fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")})
+	c.CarriedDigest = carriedDigest(fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")})
 	change("cart", "2")
 	after := l.must(create(c)).GetSession().GetAttributes()
 	if len(after) != 2 || string(after[0].Value) != "2" || string(after[1].Value) != "1" {

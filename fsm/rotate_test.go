@@ -84,10 +84,10 @@ func TestAnyUseOfASpentKeyEndsTheSession(t *testing.T) {
 		"log-out": revokeKey,
 		"rotate":  func(key int) *fsmpb.Command { return rotate(rotation(key, 50)) },
 		"patch": func(key int) *fsmpb.Command {
-			return patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(key)), Authority: system()})
+			return patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(key)), Caller: system()})
 		},
 		"authority": func(key int) *fsmpb.Command {
-			return revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Authority: authority(key)})
+			return revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: authority(key)})
 		},
 		"log-in over it": func(key int) *fsmpb.Command {
 			c := vouched(60+key, "ann")
@@ -153,39 +153,39 @@ func TestWhatWasPresentedInTimeIsNoReuse(t *testing.T) {
 	l.must(rotate(rotation(5, 6)))
 	l.clock += rotateGrace
 	l.apply()
-	inTime := func(a *fsmpb.Authority) *fsmpb.Authority {
-		a.Judged = true
+	inTime := func(a *fsmpb.Caller) *fsmpb.Caller {
+		a.Validated = true
 		return a
 	}
-	touched := func(key int, by *fsmpb.Authority) *fsmpb.Command {
+	touched := func(key int, by *fsmpb.Caller) *fsmpb.Command {
 		return &fsmpb.Command{
 			Kind: &fsmpb.Command_TouchSession{
-				TouchSession: &fsmpb.TouchSession{KeyHash: bytesOf(keyOf(key)), Authority: by, Judged: true},
+				TouchSession: &fsmpb.TouchSession{KeyHash: bytesOf(keyOf(key)), Caller: by, Validated: true},
 			},
 		}
 	}
-	patched := func(key int, by *fsmpb.Authority) *fsmpb.Command {
+	patched := func(key int, by *fsmpb.Caller) *fsmpb.Command {
 		return patch(
 			&fsmpb.PatchAttributes{
 				KeyHash:   bytesOf(keyOf(key)),
-				Authority: by,
-				Judged:    true,
+				Caller:    by,
+				Validated: true,
 				Changes:   []*fsmpb.AttributeChange{{Name: "a", Value: []byte("1")}},
 			},
 		)
 	}
 	rotated, proved := rotation(1, 50), rotation(1, 51)
 	proved.Reauthentication = &fsmpb.Reauthentication{UserVersion: 2}
-	rotated.Judged, proved.Judged = true, true
+	rotated.Validated, proved.Validated = true, true
 	for name, use := range map[string]*fsmpb.Command{
 		"touch": touched(1, nil), "touch by a service": touched(1, authority(6, service)), "touch by a spent key": touched(2,
 			inTime(authority(5, service))),
 		"patch": patched(1, nil), "patch by a service": patched(1, authority(6, service)), "patch by a spent key": patched(2,
 			inTime(authority(5, service))),
 		"rotate": rotate(rotated), "rotate by a proof": rotate(proved),
-		"alter":       alter(&fsmpb.AlterSession{KeyHash: bytesOf(keyOf(1)), Judged: true}),
-		"preferences": patchPreferences(&fsmpb.PatchPreferences{KeyHash: bytesOf(keyOf(1)), Judged: true}),
-		"authority":   revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Authority: inTime(authority(5, service))}),
+		"alter":       alter(&fsmpb.AlterSession{KeyHash: bytesOf(keyOf(1)), Validated: true}),
+		"preferences": patchPreferences(&fsmpb.PatchPreferences{KeyHash: bytesOf(keyOf(1)), Validated: true}),
+		"authority":   revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: inTime(authority(5, service))}),
 	} {
 		if applied := l.apply(use); codeOf(applied.Batches[0].Results[0]) != codeUnauthenticated || len(applied.Ended) > 0 {
 			t.Errorf("%s: %v, ended %+v", name, applied.Batches[0].Results[0], applied.Ended)
@@ -422,12 +422,12 @@ func TestMalformedRotationsDoNothing(t *testing.T) {
 		"another's key":     {func(c *fsmpb.RotateSession) { c.SuccessorHash = bytesOf(keyOf(3)) }, codeConflict},
 		"another's retired": {func(c *fsmpb.RotateSession) { c.SuccessorHash = bytesOf(keyOf(2)) }, codeConflict},
 		"unknown":           {func(c *fsmpb.RotateSession) { c.KeyHash = bytesOf(keyOf(9)) }, codeUnauthenticated},
-		"vouched by nobody": {func(c *fsmpb.RotateSession) { c.Reauthentication = &fsmpb.Reauthentication{Vouched: true} },
+		"vouched by nobody": {func(c *fsmpb.RotateSession) { c.Reauthentication = &fsmpb.Reauthentication{Trusted: true} },
 			codeInvalid},
 		"password of no user": {func(c *fsmpb.RotateSession) { c.Reauthentication = &fsmpb.Reauthentication{} },
 			codeConflict},
 		"vouched by the plain": {func(c *fsmpb.RotateSession) {
-			c.Reauthentication, c.Authority = &fsmpb.Reauthentication{Vouched: true}, authority(3)
+			c.Reauthentication, c.Caller = &fsmpb.Reauthentication{Trusted: true}, authority(3)
 		}, codeForbidden},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -183,12 +183,12 @@ func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) {
 		refuse(r, session.ErrNoSuchSession())
 		return
 	}
-	changes, err := s.revalidate(s.arena.get(s.sessions.recs.at(slot).attributes), c.Changes)
+	changes, err := s.revalidate(s.arena.Get(s.sessions.recs.At(slot).attributes), c.Changes)
 	if err != nil {
 		refuse(r, about("attributes", err))
 		return
 	}
-	blob, err := mergeAttributes(s.arena.get(s.sessions.recs.at(slot).attributes), changes, session.MaxAttributesBytes)
+	blob, err := mergeAttributes(s.arena.Get(s.sessions.recs.At(slot).attributes), changes, session.MaxAttributesBytes)
 	if err != nil {
 		refuse(r, about("attributes", err))
 		return

@@ -44,7 +44,7 @@ func TestUsesOfSealKeysAreCounted(t *testing.T) {
 	l.must(sealCommand(putSealKey(0)))
 	l.must(create(withSealed(1, sealedValue(1, 'x'), []byte(`"plain"`), sealedValue(1, 'y'))))
 	l.wantUses(1, 2)
-	l.must(patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Authority: system(), Changes: []*fsmpb.AttributeChange{
+	l.must(patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Caller: system(), Changes: []*fsmpb.AttributeChange{
 		{Name: "a0", Delete: true}, {Name: "a1", Value: sealedValue(1, 'z')}}}))
 	l.wantUses(1, 2)
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
@@ -52,9 +52,9 @@ func TestUsesOfSealKeysAreCounted(t *testing.T) {
 	l.must(
 		patch(
 			&fsmpb.PatchAttributes{
-				KeyHash:   bytesOf(keyOf(1)),
-				Authority: system(),
-				Changes:   []*fsmpb.AttributeChange{{Name: "a2", Value: []byte("1")}},
+				KeyHash: bytesOf(keyOf(1)),
+				Caller:  system(),
+				Changes: []*fsmpb.AttributeChange{{Name: "a2", Value: []byte("1")}},
 			},
 		),
 	)

@@ -22,20 +22,20 @@ type SealAnswer struct {
 
 // Command asks the question.
 func (q SealQuestion) Command() *fsmpb.Command {
-	return &fsmpb.Command{Kind: &fsmpb.Command_AskSealKeys{
-		AskSealKeys: &fsmpb.AskSealKeys{Question: q.ID, Keys: movedSealKeys(q.Keys)},
+	return &fsmpb.Command{Kind: &fsmpb.Command_QuerySealKeys{
+		QuerySealKeys: &fsmpb.QuerySealKeys{QueryId: q.ID, Keys: movedSealKeys(q.Keys)},
 	}}
 }
 
 // Command gives the answer.
 func (a SealAnswer) Command() *fsmpb.Command {
-	return &fsmpb.Command{Kind: &fsmpb.Command_AnswerSealKeys{
-		AnswerSealKeys: &fsmpb.AnswerSealKeys{Question: a.Question, Node: a.Node, Opens: a.Opens},
+	return &fsmpb.Command{Kind: &fsmpb.Command_ReplySealKeys{
+		ReplySealKeys: &fsmpb.ReplySealKeys{QueryId: a.Question, Node: a.Node, CanDecrypt: a.Opens},
 	}}
 }
 
-func (s *state) askSealKeys(c *fsmpb.AskSealKeys, r *fsmpb.Result) {
-	q := SealQuestion{ID: c.Question, AtMS: s.clock}
+func (s *state) askSealKeys(c *fsmpb.QuerySealKeys, r *fsmpb.Result) {
+	q := SealQuestion{ID: c.QueryId, AtMS: s.clock}
 	if len(c.Keys) > session.MaxSealKeys {
 		refuse(r, errMalformed())
 		return
@@ -51,14 +51,14 @@ func (s *state) askSealKeys(c *fsmpb.AskSealKeys, r *fsmpb.Result) {
 	s.sealQuestions = append(s.sealQuestions, q)
 }
 
-func (s *state) answerSealKeys(c *fsmpb.AnswerSealKeys) {
-	s.sealAnswers = append(s.sealAnswers, SealAnswer{Question: c.Question, Node: c.Node, Opens: c.Opens})
+func (s *state) answerSealKeys(c *fsmpb.ReplySealKeys) {
+	s.sealAnswers = append(s.sealAnswers, SealAnswer{Question: c.QueryId, Node: c.Node, Opens: c.CanDecrypt})
 }
 
 // movedSealKeys are keys in the form in which they pass from one cluster to another.
-func movedSealKeys(keys []SealKey) (out []*fsmpb.MovedSealKey) {
+func movedSealKeys(keys []SealKey) (out []*fsmpb.StoredSealKey) {
 	for _, k := range keys {
-		out = append(out, &fsmpb.MovedSealKey{
+		out = append(out, &fsmpb.StoredSealKey{
 			Id: k.ID, Salt: k.Salt[:], MemoryKib: k.MemoryKiB, Iterations: k.Iterations, Parallelism: uint32(k.Parallelism),
 			Check: k.Check[:],
 		})
@@ -67,7 +67,7 @@ func movedSealKeys(keys []SealKey) (out []*fsmpb.MovedSealKey) {
 }
 
 // movedSealKey reads that form, but for the id; false when there is no such key.
-func movedSealKey(m *fsmpb.MovedSealKey) (SealKey, bool) {
+func movedSealKey(m *fsmpb.StoredSealKey) (SealKey, bool) {
 	return sealKeyOf(&fsmpb.PutSealKey{
 		Salt: m.Salt, MemoryKib: m.MemoryKib, Iterations: m.Iterations, Parallelism: m.Parallelism, Check: m.Check,
 	})

@@ -47,13 +47,13 @@ func (m *Machine) Search(prefix string, newest bool) func(
 	began := reading(m, func(*state) uint64 { return m.restores })
 	for next := uint32(1); next != 0; {
 		next = reading(m, func(s *state) uint32 {
-			end := min(next+usersPerLook, s.users.recs.n)
+			end := min(next+usersPerLook, s.users.recs.Len)
 			for ; next < end; next++ {
 				if bytes.HasPrefix(s.userName(next), text) { // no user has an empty name
 					found.add(next)
 				}
 			}
-			if next >= s.users.recs.n {
+			if next >= s.users.recs.Len {
 				found.restores = m.restores
 				return 0
 			}
@@ -77,15 +77,15 @@ func (l *listing) walkUsers(permanent bool) bool {
 	var found []place
 	var seen int
 	for _, user := range l.users.slots {
-		if seen++; user >= links.n { // the cluster is filled anew
+		if seen++; user >= links.Len { // the cluster is filled anew
 			return false
 		}
-		head := *links.at(user).head(permanent)
+		head := *links.At(user).head(permanent)
 		for slot := head; slot != 0; {
 			if seen++; seen > fewSessions {
 				return false
 			}
-			if seq := sessions.recs.at(slot).seq; l.ahead(seq) {
+			if seq := sessions.recs.At(slot).seq; l.ahead(seq) {
 				found = append(found, place{seq, slot})
 			}
 			if slot = sessions.next(slot, ofUser); slot == head {

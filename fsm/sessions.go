@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/google/btree"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -22,10 +23,10 @@ type sessionRec struct {
 	attributesVersion uint64
 
 	user       uint32
-	attributes blobRef
-	agent      blobRef
-	extras     blobRef
-	keyHistory blobRef // earlier keys
+	attributes mem.Ref
+	agent      mem.Ref
+	extras     mem.Ref
+	keyHistory mem.Ref // earlier keys
 	policy     uint8
 	flags      uint8
 	roles      uint8 // that it was given; rolesOf tells which are in force
@@ -40,14 +41,14 @@ type sessionLinks struct {
 
 // sessions holds the recorded sessions, with every way to find one.
 type sessions struct {
-	recs             records[sessionRec]
-	links            chunked[sessionLinks]
-	kin              records[kin]
-	byKey            table
-	byRetired        table // retired keys, so that a session may be there many times
-	byID             table
-	byAddress        table // the root of each client's tree, by the network
-	order            seqLog
+	recs             mem.Pool[sessionRec]
+	links            mem.Array[sessionLinks]
+	kin              mem.Pool[kin]
+	byKey            mem.Table
+	byRetired        mem.Table // retired keys, so that a session may be there many times
+	byID             mem.Table
+	byAddress        mem.Table // the root of each client's tree, by the network
+	order            mem.SeqLog
 	nodes            nodes // that own sessions
 	spaces           []*space
 	spacePlaces      map[spaceKey]uint32
@@ -74,23 +75,23 @@ func newSessions() sessions {
 func (ss *sessions) tree(kind int) ownerTree { return ownerTree{sessions: ss, kind: kind} }
 
 func (s *state) findKey(h session.KeyHash) uint32 {
-	return s.sessions.byKey.find(
-		s.hasher.random(h[:]),
-		func(slot uint32) bool { return s.sessions.recs.at(slot).key.Equal(h) },
+	return s.sessions.byKey.Find(
+		s.hasher.Random(h[:]),
+		func(slot uint32) bool { return s.sessions.recs.At(slot).key.Equal(h) },
 	)
 }
 
 func (s *state) findID(id session.ID) uint32 {
-	return s.sessions.byID.find(
-		s.hasher.random(id[:]),
-		func(slot uint32) bool { return s.sessions.recs.at(slot).id == id },
+	return s.sessions.byID.Find(
+		s.hasher.Random(id[:]),
+		func(slot uint32) bool { return s.sessions.recs.At(slot).id == id },
 	)
 }
 
 // addressRoot returns the root of the tree of an address's client, 0 when there is no session from there.
 func (s *state) addressRoot(address [16]byte) uint32 {
-	return s.sessions.byAddress.find(s.hashClient(address), func(slot uint32) bool {
-		return sameClient(s.sessions.recs.at(slot).address, address)
+	return s.sessions.byAddress.Find(s.hashClient(address), func(slot uint32) bool {
+		return sameClient(s.sessions.recs.At(slot).address, address)
 	})
 }
 
@@ -99,24 +100,24 @@ func (s *state) findAddress(address [16]byte) uint32 {
 	return s.sessions.tree(ofAddress).oldest(s.addressRoot(address))
 }
 
-func (s *state) mutSession(slot uint32) *sessionRec { return s.sessions.recs.mut(slot, s.shared) }
+func (s *state) mutSession(slot uint32) *sessionRec { return s.sessions.recs.Mut(slot, s.shared) }
 
 // alive judges a recorded session at the replicated clock. Removal follows later and decides nothing.
 func (s *state) alive(slot uint32) bool {
-	r := s.sessions.recs.at(slot)
-	u := s.users.recs.at(r.user)
+	r := s.sessions.recs.At(slot)
+	u := s.users.recs.At(r.user)
 	return !u.disabled() && !s.revoked(u, r) && s.clock < s.deadline(r) && s.parentLives(r)
 }
 
 // placeSession stores a record whose sequence number is greater than all before, and indexes it.
 func (s *state) placeSession(rec sessionRec) uint32 {
 	ss := &s.sessions
-	slot := ss.recs.take(s.shared)
-	ss.links.accompany(slot)
+	slot := ss.recs.Take(s.shared)
+	ss.links.Ensure(slot)
 	*s.mutSession(slot) = rec
-	ss.byKey.insert(s.hasher.random(rec.key[:]), slot)
-	ss.byID.insert(s.hasher.random(rec.id[:]), slot)
-	ss.order.append(rec.seq, slot)
+	ss.byKey.Insert(s.hasher.Random(rec.key[:]), slot)
+	ss.byID.Insert(s.hasher.Random(rec.id[:]), slot)
+	ss.order.Append(rec.seq, slot)
 	s.linkUser(slot, &rec)
 	s.linkAddress(slot, rec.address)
 	s.arm(slot)
@@ -134,7 +135,7 @@ func (s *state) placeSession(rec sessionRec) uint32 {
 // passes here and is reported with its cause.
 func (s *state) removeSession(slot uint32, cause Cause) {
 	ss := &s.sessions
-	rec := *ss.recs.at(slot)
+	rec := *ss.recs.At(slot)
 	if !s.isVisitor(&rec) {
 		s.activity.now().ends[cause]++
 		if s.events != nil {
@@ -153,24 +154,24 @@ func (s *state) removeSession(slot uint32, cause Cause) {
 	s.disarm(slot)
 	s.unlinkAddress(slot, rec.address)
 	s.unlinkUser(slot, &rec)
-	ss.order.remove(rec.seq)
-	ss.byID.remove(s.hasher.random(rec.id[:]), slot)
-	ss.byKey.remove(s.hasher.random(rec.key[:]), slot)
+	ss.order.Remove(rec.seq)
+	ss.byID.Remove(s.hasher.Random(rec.id[:]), slot)
+	ss.byKey.Remove(s.hasher.Random(rec.key[:]), slot)
 	s.dropKeyHistory(slot)
-	s.countSealed(s.arena.get(rec.attributes), -1)
-	s.arena.drop(rec.attributes, s.shared)
-	s.arena.drop(rec.agent, s.shared)
+	s.countSealed(s.arena.Get(rec.attributes), -1)
+	s.arena.Drop(rec.attributes, s.shared)
+	s.arena.Drop(rec.agent, s.shared)
 	if rec.ofApplication() {
-		s.arena.drop(s.extrasOf(&rec).value, s.shared)
+		s.arena.Drop(s.extrasOf(&rec).value, s.shared)
 	}
 	if rec.flags&sessionRelated != 0 {
-		s.arena.drop(s.extrasOf(&rec).related, s.shared)
+		s.arena.Drop(s.extrasOf(&rec).related, s.shared)
 	}
-	s.arena.drop(rec.extras, s.shared)
+	s.arena.Drop(rec.extras, s.shared)
 	ss.dropKin(slot)
-	*s.mutSession(slot), *ss.links.at(slot) = sessionRec{}, sessionLinks{}
-	if ss.recs.give(slot) {
-		ss.links.leave(slot)
+	*s.mutSession(slot), *ss.links.At(slot) = sessionRec{}, sessionLinks{}
+	if ss.recs.Release(slot) {
+		ss.links.Discard(slot)
 	}
 	ss.n--
 	s.dropIfForgotten(rec.user)
@@ -178,7 +179,7 @@ func (s *state) removeSession(slot uint32, cause Cause) {
 
 // countSession adds a session to the counters that limits are about, or with -1 takes it out.
 func (s *state) countSession(rec *sessionRec, n int) {
-	revoked := s.revoked(s.users.recs.at(rec.user), rec)
+	revoked := s.revoked(s.users.recs.At(rec.user), rec)
 	s.countAtNode(rec, n, !revoked)
 	switch {
 	case rec.ofProgram(): // limits do not count it
@@ -199,7 +200,7 @@ func (s *state) countSession(rec *sessionRec, n int) {
 // rekey lets another key open a session; the present one opens nothing any more.
 func (s *state) rekey(slot uint32, key session.KeyHash) {
 	rec := s.mutSession(slot)
-	s.sessions.byKey.remove(s.hasher.random(rec.key[:]), slot)
+	s.sessions.byKey.Remove(s.hasher.Random(rec.key[:]), slot)
 	rec.key = key
-	s.sessions.byKey.insert(s.hasher.random(key[:]), slot)
+	s.sessions.byKey.Insert(s.hasher.Random(key[:]), slot)
 }

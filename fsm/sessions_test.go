@@ -38,7 +38,7 @@ func TestSessionLivesByUseAndEndsThroughTheLog(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 2000, 0, 100)))
 	made := l.must(create(vouched(1, "ann"))).GetSession()
-	if made.DeadlineMs != start+2100 || made.Number != 1 || made.AbsoluteEndMs != 0 || made.CreatedMs != start {
+	if made.DeadlineMs != start+2100 || made.Number != 1 || made.AbsoluteExpiryMs != 0 || made.CreatedMs != start {
 		t.Fatalf("created: %v", made)
 	}
 	l.clock += 2099
@@ -108,16 +108,16 @@ func TestNothingRevivesAnEndedSession(t *testing.T) {
 	t.Parallel()
 	ends := map[string]*fsmpb.Command{
 		"log-out":     revokeKey(1),
-		"by id":       revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Authority: system()}),
-		"by ids":      revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{bytesOf(idOf(1))}, Authority: system()}),
-		"all of user": revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Authority: system()}),
+		"by id":       revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Caller: system()}),
+		"by ids":      revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{bytesOf(idOf(1))}, Caller: system()}),
+		"all of user": revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()}),
 		"disabled": putUser(
-			&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(true), Authority: system()},
+			&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(true), Caller: system()},
 		),
 		"new password": putUser(
-			&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("new"), Authority: system()},
+			&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("new"), Caller: system()},
 		),
-		"deleted": deleteUser(&fsmpb.DeleteUser{Name: "ann", Authority: system()}),
+		"deleted": deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}),
 	}
 	for name, end := range ends {
 		t.Run(name, func(t *testing.T) {
@@ -130,9 +130,9 @@ func TestNothingRevivesAnEndedSession(t *testing.T) {
 			// In the same entry, too: all that follows the end finds nothing.
 			repeated := patch(
 				&fsmpb.PatchAttributes{
-					KeyHash:   bytesOf(keyOf(1)),
-					Authority: nil,
-					Changes:   []*fsmpb.AttributeChange{{Name: "a", Value: []byte("1")}},
+					KeyHash: bytesOf(keyOf(1)),
+					Caller:  nil,
+					Changes: []*fsmpb.AttributeChange{{Name: "a", Value: []byte("1")}},
 				},
 			)
 			results := l.apply(end, touch(1), repeated).Batches[0].Results
@@ -143,7 +143,7 @@ func TestNothingRevivesAnEndedSession(t *testing.T) {
 			l.wantLive(1, false)
 			// Enabled or created anew, the user's old keys stay dead.
 			l.do(
-				putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(false), Authority: system()}),
+				putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(false), Caller: system()}),
 			)
 			l.do(putUser(account("ann", "other")))
 			l.wantLive(1, false)
@@ -270,7 +270,7 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 	}
 	key, id := bytesOf(keyOf(1)), bytesOf(idOf(1))
 	change := func(c *fsmpb.AttributeChange) *fsmpb.Command {
-		return patch(&fsmpb.PatchAttributes{KeyHash: key, Authority: system(), Changes: []*fsmpb.AttributeChange{c}})
+		return patch(&fsmpb.PatchAttributes{KeyHash: key, Caller: system(), Changes: []*fsmpb.AttributeChange{c}})
 	}
 	put := func(f func(*fsmpb.PutUser)) *fsmpb.Command {
 		u := account("new", "hash")
@@ -289,15 +289,15 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 		"long user": {at(func(c *fsmpb.CreateSession) { c.User = long[:session.MaxUserNameBytes+1] }),
 			codeInvalid},
 		"IPv4 address":         {at(func(c *fsmpb.CreateSession) { c.Address = []byte{10, 0, 0, 1} }), codeInvalid},
-		"vouched by nobody":    {at(func(c *fsmpb.CreateSession) { c.Authority = nil }), codeInvalid},
+		"vouched by nobody":    {at(func(c *fsmpb.CreateSession) { c.Caller = nil }), codeInvalid},
 		"vouched with version": {at(func(c *fsmpb.CreateSession) { c.UserVersion = 3 }), codeInvalid},
 		"local but not local":  {at(func(c *fsmpb.CreateSession) { c.WritesLocal = true }), codeInvalid},
-		"empty authority":      {at(func(c *fsmpb.CreateSession) { c.Authority = &fsmpb.Authority{} }), codeInvalid},
+		"empty authority":      {at(func(c *fsmpb.CreateSession) { c.Caller = &fsmpb.Caller{} }), codeInvalid},
 		"key and system": {at(func(c *fsmpb.CreateSession) {
-			c.Authority = &fsmpb.Authority{System: true,
+			c.Caller = &fsmpb.Caller{System: true,
 				KeyHash: key}
 		}), codeInvalid},
-		"unknown role": {at(func(c *fsmpb.CreateSession) { c.Authority = authority(1, 9) }), codeInvalid},
+		"unknown role": {at(func(c *fsmpb.CreateSession) { c.Caller = authority(1, 9) }), codeInvalid},
 		"long user agent": {at(func(c *fsmpb.CreateSession) { c.UserAgent = long[:session.MaxUserAgentBytes+1] }),
 			codeTooLarge},
 		"long policy name": {at(func(c *fsmpb.CreateSession) { c.Policy = long[:session.MaxPolicyNameBytes+1] }),
@@ -336,21 +336,21 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 		"nameless change":     {change(&fsmpb.AttributeChange{Value: []byte("1")}), codeInvalid},
 		"deletes and sets":    {change(&fsmpb.AttributeChange{Name: "a", Value: []byte("1"), Delete: true}), codeInvalid},
 		"long attribute name": {change(&fsmpb.AttributeChange{Name: long[:session.MaxAttributeNameBytes+1]}), codeTooLarge},
-		"old version": {patch(&fsmpb.PatchAttributes{KeyHash: key, Authority: system(), IfVersion: ptr(uint64(1))}),
+		"old version": {patch(&fsmpb.PatchAttributes{KeyHash: key, Caller: system(), IfVersion: ptr(uint64(1))}),
 			codeVersion},
 		"bearer may not": {patch(&fsmpb.PatchAttributes{KeyHash: key}), codeForbidden},
 		"empty revoke":   {revoke(&fsmpb.RevokeSession{}), codeInvalid},
-		"key and id":     {revoke(&fsmpb.RevokeSession{KeyHash: key, Id: id, Authority: system()}), codeInvalid},
+		"key and id":     {revoke(&fsmpb.RevokeSession{KeyHash: key, Id: id, Caller: system()}), codeInvalid},
 		"id on no word":  {revoke(&fsmpb.RevokeSession{Id: id}), codeUnauthenticated},
-		"id of nothing":  {revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(99)), Authority: system()}), codeNotFound},
-		"short ids":      {revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{id[1:]}, Authority: system()}), codeInvalid},
+		"id of nothing":  {revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(99)), Caller: system()}), codeNotFound},
+		"short ids":      {revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{id[1:]}, Caller: system()}), codeInvalid},
 		"many ids": {revokeMany(&fsmpb.RevokeSessions{Ids: make([][]byte, fsm.MaxRevokeIDs+1),
-			Authority: system()}), codeTooLarge},
+			Caller: system()}), codeTooLarge},
 		"ids on no word":  {revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{id}}), codeUnauthenticated},
 		"user on no word": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann"}), codeUnauthenticated},
-		"except short": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: id[1:], Authority: system()}),
+		"except short": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: id[1:], Caller: system()}),
 			codeInvalid},
-		"nobody's sessions":  {revokeUser(&fsmpb.RevokeUserSessions{Authority: system()}), codeInvalid},
+		"nobody's sessions":  {revokeUser(&fsmpb.RevokeUserSessions{Caller: system()}), codeInvalid},
 		"put nobody":         {put(func(u *fsmpb.PutUser) { u.Name = "" }), codeInvalid},
 		"put somehow":        {put(func(u *fsmpb.PutUser) { u.Mode = 0 }), codeInvalid},
 		"put later mode":     {put(func(u *fsmpb.PutUser) { u.Mode = 9 }), codeInvalid},
@@ -371,10 +371,10 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 			u.Policies = &fsmpb.NameList{Names: make([]string, session.MaxPoliciesPerUser+1)}
 		}), codeTooLarge},
 		"version of nothing": {put(func(u *fsmpb.PutUser) { u.ExpectedVersion = ptr(uint64(1)) }), codeVersion},
-		"put on no word":     {put(func(u *fsmpb.PutUser) { u.Authority = nil }), codeUnauthenticated},
-		"delete nobody":      {deleteUser(&fsmpb.DeleteUser{Name: "nobody", Authority: system()}), codeNotFound},
+		"put on no word":     {put(func(u *fsmpb.PutUser) { u.Caller = nil }), codeUnauthenticated},
+		"delete nobody":      {deleteUser(&fsmpb.DeleteUser{Name: "nobody", Caller: system()}), codeNotFound},
 		"delete old version": {deleteUser(&fsmpb.DeleteUser{Name: "ann", ExpectedVersion: ptr(uint64(1)),
-			Authority: system()}), codeVersion},
+			Caller: system()}), codeVersion},
 		"policy without end": {putPolicy(timers("p", 0, 0, 0)), codeInvalid},
 		"policy for aeons":   {putPolicy(timers("p", 1<<60, 0, 0)), codeInvalid},
 		"policy of no time":  {putPolicy(timers("p", 1, 0, 0)), codeInvalid},
@@ -382,10 +382,10 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 		"window over idle":   {putPolicy(timers("p", 1000, 0, 2000)), codeInvalid},
 		"policy misnamed":    {putPolicy(timers("No Name", 1000, 0, 0)), codeInvalid},
 		"half a policy": {putPolicy(&fsmpb.PutPolicy{Name: "p", Mode: fsmpb.PutPolicy_MODE_PUT,
-			IdleMs: ptr(int64(1000)), Authority: system()}), codeInvalid},
-		"merge with nothing": {putPolicy(&fsmpb.PutPolicy{Name: "p", Mode: fsmpb.PutPolicy_MODE_MERGE, Authority: system()}),
+			IdleMs: ptr(int64(1000)), Caller: system()}), codeInvalid},
+		"merge with nothing": {putPolicy(&fsmpb.PutPolicy{Name: "p", Mode: fsmpb.PutPolicy_MODE_MERGE, Caller: system()}),
 			codeNotFound},
-		"policy in use": {deletePolicy(&fsmpb.DeletePolicy{Name: "default", Authority: system()}), codeConflict},
+		"policy in use": {deletePolicy(&fsmpb.DeletePolicy{Name: "default", Caller: system()}), codeConflict},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -419,7 +419,7 @@ func TestAttributesHaveTheQuotaThatTheNodeSays(t *testing.T) {
 	value := func(n int) []byte { return bytes.Repeat([]byte("x"), n) }
 	set := func(quota uint32, name string, value []byte) *fsmpb.Command {
 		return patch(&fsmpb.PatchAttributes{
-			KeyHash: bytesOf(keyOf(1)), Authority: system(), MaxAttributesBytes: quota,
+			KeyHash: bytesOf(keyOf(1)), Caller: system(), MaxAttributesBytes: quota,
 			Changes: []*fsmpb.AttributeChange{{Name: name, Value: value, Delete: value == nil}},
 		})
 	}

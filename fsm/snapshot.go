@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -18,26 +19,26 @@ type Snapshot struct {
 	smallest NodeMemory
 	staging  staging
 	policies []frozenPolicy // in the order of their names
-	users    frozen[userRec]
-	sessions frozen[sessionRec]
+	users    mem.Frozen[userRec]
+	sessions mem.Frozen[sessionRec]
 	owners   []*ownerNode
-	logouts  frozen[timedName]
-	idem     frozen[idempotencyRec]
-	attempts frozen[attemptRec]
-	networks frozen[attemptRec] // known ones
+	logouts  mem.Frozen[timedName]
+	idem     mem.Frozen[idempotencyRec]
+	attempts mem.Frozen[attemptRec]
+	networks mem.Frozen[attemptRec] // known ones
 	seals    seals
 	secrets  []challengeSecret
-	used     frozen[usedChallenge]
+	used     mem.Frozen[usedChallenge]
 	spaces   []*space
 	tables   []frozenTable
-	arena    frozenArena
+	arena    mem.FrozenArena
 
-	tombstones, bans frozen[timedName]
+	tombstones, bans mem.Frozen[timedName]
 
 	accounts, recorded int // users with an account, and sessions
 
 	generation uint64
-	sharing    *sharing
+	sharing    *mem.Snapshots
 	released   atomic.Bool
 }
 
@@ -77,16 +78,16 @@ func (m *Machine) Snapshot() *Snapshot {
 			moving: s.moving, leases: slices.Clone(s.leases), activity: s.activity.clone(),
 		},
 		smallest: s.smallest, staging: slices.Clone(s.staging),
-		users: s.users.recs.freeze(), sessions: s.sessions.recs.freeze(), owners: s.sessions.nodes.all,
-		idem: s.idem.recs.freeze(), attempts: s.attempts.recs.freeze(), arena: s.arena.freeze(),
-		networks: s.knownNetworks.recs.freeze(),
-		logouts:  s.sessions.logouts.recs.freeze(),
+		users: s.users.recs.Freeze(), sessions: s.sessions.recs.Freeze(), owners: s.sessions.nodes.all,
+		idem: s.idem.recs.Freeze(), attempts: s.attempts.recs.Freeze(), arena: s.arena.Freeze(),
+		networks: s.knownNetworks.recs.Freeze(),
+		logouts:  s.sessions.logouts.recs.Freeze(),
 		spaces:   s.sessions.spaces, tables: s.freezeTables(),
-		tombstones: s.sessions.tombstones.recs.freeze(), bans: s.sessions.bans.recs.freeze(),
+		tombstones: s.sessions.tombstones.recs.Freeze(), bans: s.sessions.bans.recs.Freeze(),
 		seals:   seals{keys: slices.Clone(s.seals.keys), holders: s.seals.holders},
-		secrets: s.challenges.secrets, used: s.challenges.used.freeze(),
+		secrets: s.challenges.secrets, used: s.challenges.used.Freeze(),
 		accounts: s.users.accounts.Len(), recorded: s.sessions.n,
-		sharing: &s.sharing, generation: s.sharing.begin(),
+		sharing: &s.sharing, generation: s.sharing.Begin(),
 	}
 	for _, i := range s.policies.sorted() {
 		p := s.policies.byIndex[i]
@@ -99,7 +100,7 @@ func (m *Machine) Snapshot() *Snapshot {
 // goroutine, but not while WriteTo runs.
 func (s *Snapshot) Release() {
 	s.released.Store(true)
-	s.sharing.end(s.generation)
+	s.sharing.End(s.generation)
 }
 
 // Index is the log index of the last entry that the snapshot holds.
@@ -148,10 +149,10 @@ type place struct {
 }
 
 // inOrder lists the records in use, in the order that the log gave them.
-func inOrder[T any](f frozen[T], order func(*T) uint64) []place {
-	places := make([]place, 0, f.n) // at once: growing would cost the applies beside it more than what stays unused
-	for i := uint32(1); i < f.n; i++ {
-		if o := order(f.at(i)); o != 0 {
+func inOrder[T any](f mem.Frozen[T], order func(*T) uint64) []place {
+	places := make([]place, 0, f.Len) // at once: growing would cost the applies beside it more than what stays unused
+	for i := uint32(1); i < f.Len; i++ {
+		if o := order(f.At(i)); o != 0 {
 			places = append(places, place{o, i})
 		}
 	}
@@ -161,10 +162,10 @@ func inOrder[T any](f frozen[T], order func(*T) uint64) []place {
 
 // writeUsers returns the ordinal in the snapshot of each user's slot.
 func (s *Snapshot) writeUsers(b *blockWriter, policies *[session.MaxPolicies]uint8) []uint32 {
-	ordinals := make([]uint32, s.users.n)
+	ordinals := make([]uint32, s.users.Len)
 	for i, p := range inOrder(s.users, func(u *userRec) uint64 { return u.serial }) {
 		ordinals[p.slot] = uint32(i)
-		u := s.users.at(p.slot)
+		u := s.users.At(p.slot)
 		b.record(blockUsers, func(out []byte) []byte { return s.appendUser(out, u, policies) })
 	}
 	return ordinals
@@ -172,12 +173,12 @@ func (s *Snapshot) writeUsers(b *blockWriter, policies *[session.MaxPolicies]uin
 
 func (s *Snapshot) writeSessions(b *blockWriter, users []uint32, policies *[session.MaxPolicies]uint8) {
 	for _, p := range inOrder(s.sessions, func(r *sessionRec) uint64 { return r.seq }) {
-		r := s.sessions.at(p.slot)
+		r := s.sessions.At(p.slot)
 		if !b.record(blockSessions, func(out []byte) []byte {
 			out = appendSession(out, r, users[r.user], policies[r.policy])
-			out = appendShort(out, s.arena.get(r.agent))
-			out = appendLong(out, s.arena.get(r.attributes))
-			out = appendShort(out, s.arena.get(r.keyHistory))
+			out = appendShort(out, s.arena.Get(r.agent))
+			out = appendLong(out, s.arena.Get(r.attributes))
+			out = appendShort(out, s.arena.Get(r.keyHistory))
 			return s.appendRelations(s.appendValue(s.appendExtras(out, r), r, users), r)
 		}) {
 			return
@@ -190,17 +191,17 @@ func (s *Snapshot) appendValue(out []byte, r *sessionRec, users []uint32) []byte
 	if !r.ofApplication() {
 		return out
 	}
-	x := parseExtras(s.arena.get(r.extras))
+	x := parseExtras(s.arena.Get(r.extras))
 	in := s.spaces[x.space]
 	out = append(binary.LittleEndian.AppendUint32(out, users[in.of.user]), in.database)
-	return appendLong(appendShort(out, []byte(in.prefix)), s.arena.get(x.value))
+	return appendLong(appendShort(out, []byte(in.prefix)), s.arena.Get(x.value))
 }
 
 func (s *Snapshot) appendRelations(out []byte, r *sessionRec) []byte {
 	if r.flags&sessionRelated == 0 {
 		return out
 	}
-	return appendShort(out, s.arena.get(parseExtras(s.arena.get(r.extras)).related))
+	return appendShort(out, s.arena.Get(parseExtras(s.arena.Get(r.extras)).related))
 }
 
 // writeTimedNames writes no serials: a restore numbers the names anew, in this order.
@@ -208,7 +209,7 @@ func (s *Snapshot) writeTimedNames(b *blockWriter) {
 	serial := func(r *timedName) uint64 { return r.serial }
 	s.writeTombstones(b)
 	for _, p := range inOrder(s.logouts, serial) {
-		r := s.logouts.at(p.slot)
+		r := s.logouts.At(p.slot)
 		if !b.record(blockLogouts, func(out []byte) []byte {
 			return appendUints(append(out, r.name[:]...), uint64(r.endMS))
 		}) {
@@ -226,7 +227,7 @@ func bit(set bool) byte {
 
 func (s *Snapshot) writeIdempotency(b *blockWriter) {
 	for _, p := range inOrder(s.idem, func(r *idempotencyRec) uint64 { return r.serial }) {
-		r := s.idem.at(p.slot)
+		r := s.idem.At(p.slot)
 		if !b.record(blockIdempotency, func(out []byte) []byte {
 			out = append(append(out, r.scope[:]...), r.body[:]...)
 			return appendUints(out, r.serial, r.seq, uint64(r.createdMS))
@@ -256,7 +257,7 @@ func (s *Snapshot) writeSeals(b *blockWriter) {
 
 func (s *Snapshot) writeAttempts(b *blockWriter) {
 	for _, p := range inOrder(s.attempts, func(r *attemptRec) uint64 { return r.serial }) {
-		r := s.attempts.at(p.slot)
+		r := s.attempts.At(p.slot)
 		if !b.record(blockAttempts, func(out []byte) []byte {
 			out = binary.LittleEndian.AppendUint32(append(out, r.network[:]...), r.user)
 			return appendUints(out, r.serial, r.run, uint64(r.dryMS))
@@ -269,7 +270,7 @@ func (s *Snapshot) writeAttempts(b *blockWriter) {
 // writeKnownNetworks writes no serials: a restore numbers the networks anew, in this order.
 func (s *Snapshot) writeKnownNetworks(b *blockWriter) {
 	for _, p := range inOrder(s.networks, func(r *attemptRec) uint64 { return r.serial }) {
-		r := s.networks.at(p.slot)
+		r := s.networks.At(p.slot)
 		if !b.record(blockKnownNetworks, func(out []byte) []byte {
 			return appendUints(binary.LittleEndian.AppendUint32(append(out, r.network[:]...), r.user), uint64(r.dryMS))
 		}) {
@@ -286,7 +287,7 @@ func (s *Snapshot) writeChallenges(b *blockWriter) {
 		)
 	}
 	for _, p := range inOrder(s.used, func(u *usedChallenge) uint64 { return u.serial }) {
-		u := s.used.at(p.slot)
+		u := s.used.At(p.slot)
 		if !b.record(
 			blockUsedChallenges,
 			func(out []byte) []byte { return appendUints(append(out, u.hash[:]...), u.serial, uint64(u.endMS)) },
@@ -397,27 +398,27 @@ func (p frozenPolicy) rules() (rules byte) {
 }
 
 func (s *Snapshot) appendUser(out []byte, u *userRec, policies *[session.MaxPolicies]uint8) []byte {
-	c := parseRevocations(s.arena.get(u.revoked))
+	c := parseRevocations(s.arena.Get(u.revoked))
 	out = appendUints(
 		out, u.serial, u.version, u.lastNumber, c.sessions.notBefore, c.sessions.exempt, c.purgeTurn,
 		uint64(u.createdMS),
 	)
 	out = append(out, u.roles, u.flags)
 	out = appendUints(out, c.permanent.notBefore, c.permanent.exempt)
-	out = appendShort(out, s.arena.get(u.name))
-	out = appendShort(out, s.arena.get(u.password))
-	out = appendShort(out, s.arena.get(u.verifier))
-	own := s.arena.get(u.policies)
+	out = appendShort(out, s.arena.Get(u.name))
+	out = appendShort(out, s.arena.Get(u.password))
+	out = appendShort(out, s.arena.Get(u.verifier))
+	own := s.arena.Get(u.policies)
 	out = append(out, byte(len(own)))
 	for _, index := range own {
 		out = append(out, policies[index])
 	}
-	return appendShort(appendLong(out, s.arena.get(u.preferences)), s.arena.get(u.application))
+	return appendShort(appendLong(out, s.arena.Get(u.preferences)), s.arena.Get(u.application))
 }
 
 // appendExtras appends what a session's flags say that it has.
 func (s *Snapshot) appendExtras(out []byte, r *sessionRec) []byte {
-	extras := s.arena.get(r.extras)
+	extras := s.arena.Get(r.extras)
 	if r.flags&(sessionOwnIdle|sessionTickled) != 0 {
 		out = append(out, extras[:timerBytes]...)
 	}
@@ -426,7 +427,7 @@ func (s *Snapshot) appendExtras(out []byte, r *sessionRec) []byte {
 	}
 	if r.ofDevice() {
 		x := parseExtras(extras).device
-		out = appendShort(x.appendInstants(out), s.arena.get(x.keys))
+		out = appendShort(x.appendInstants(out), s.arena.Get(x.keys))
 	}
 	return out
 }

@@ -15,32 +15,32 @@ func (s *Snapshot) Living(after uint32, n int) (found []Event, last uint32, done
 		policies[p.index] = p.Name
 	}
 	last = after
-	for ; n > 0 && last+1 < s.sessions.n; n-- {
+	for ; n > 0 && last+1 < s.sessions.Len; n-- {
 		last++
-		if r := s.sessions.at(last); r.seq != 0 {
+		if r := s.sessions.At(last); r.seq != 0 {
 			if e, living := s.describe(r); living {
 				e.Policy = policies[r.policy]
 				found = append(found, e)
 			}
 		}
 	}
-	return found, last, last+1 >= s.sessions.n
+	return found, last, last+1 >= s.sessions.Len
 }
 
 // describe gives what an event says of a session; false if a change of its user has killed it, and for the visitors of
 // applications, of which no event tells.
 func (s *Snapshot) describe(r *sessionRec) (e Event, living bool) {
-	u := s.users.at(r.user)
-	if u.disabled() || u.revoked != 0 && parseRevocations(s.arena.get(u.revoked)).of(r.permanent()).holds(r.seq) {
+	u := s.users.At(r.user)
+	if u.disabled() || u.revoked != 0 && parseRevocations(s.arena.Get(u.revoked)).of(r.permanent()).holds(r.seq) {
 		return e, false
 	}
 	e = Event{
-		User: string(s.arena.get(u.name)), Session: r.id, Number: r.number, Address: addressOf(r.address[:]),
-		UserAgent: string(s.arena.get(r.agent)), Permanent: r.permanent(),
+		User: string(s.arena.Get(u.name)), Session: r.id, Number: r.number, Address: addressOf(r.address[:]),
+		UserAgent: string(s.arena.Get(r.agent)), Permanent: r.permanent(),
 	}
 	if r.ofApplication() {
-		of := s.spaces[parseExtras(s.arena.get(r.extras)).space].of.user
-		e.Application = string(s.arena.get(s.users.at(of).name))
+		of := s.spaces[parseExtras(s.arena.Get(r.extras)).space].of.user
+		e.Application = string(s.arena.Get(s.users.At(of).name))
 	}
 	return e, e.Application == "" || e.User != e.Application+session.PeopleMark
 }

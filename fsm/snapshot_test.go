@@ -127,22 +127,22 @@ func oneOfEach(l *log) {
 	known.SubjectHash, known.SidHash = identityOf(1), identityOf(2)
 	hour := l.clock - l.clock%3_600_000
 	for _, c := range []*fsmpb.Command{
-		putLimits(&fsmpb.PutLimits{MaxSessions: ptr(uint32(0)), Authority: system()}), putPolicy(allowing(timers("sample",
+		putLimits(&fsmpb.PutLimits{MaxSessions: ptr(uint32(0)), Caller: system()}), putPolicy(allowing(timers("sample",
 			3600_000, 0, 0))),
 		sealCommand(putSealKey(lastSeal)), holdSealKeys("sample", lastSeal+1), create(permanent), create(repeated),
 		create(sealing),
 		rotate(rotation(first+2, first+3)), takeAttempt(&fsmpb.TakeAttempt{UserHash: 1,
 			PerUser: &fsmpb.AttemptLimit{Attempts: 3, WindowMs: 60_000}}),
 		create(named(4, "sampled")), create(named(5, "sampled")), create(named(6, "sampled")),
-		create(known), delegate(program(first+20, first+21)), endIdentity(&fsmpb.EndIdentity{
-			SubjectHash: identityOf(3), TokenHash: bytesOf(idOf(first)), TokenEndMs: l.clock + 60_000, Authority: system(),
+		create(known), delegate(program(first+20, first+21)), endIdentity(&fsmpb.RevokeIdentity{
+			SubjectHash: identityOf(3), TokenHash: bytesOf(idOf(first)), TokenExpiryMs: l.clock + 60_000, Caller: system(),
 		}),
 		reportMemory(1<<30, ""), chunk(&fsmpb.Chunk{Id: 1, Total: 9, Data: []byte("first")}),
 		putSecret(&fsmpb.PutChallengeSecret{HourMs: hour, Secret: []byte("sealed")}),
-		useChallenge(&fsmpb.UseChallenge{Hash: bytesOf(idOf(1000)), HourMs: hour, EndMs: l.clock + 60_000}),
-		revokeUser(&fsmpb.RevokeUserSessions{User: "sampled", Authority: system()}),
+		useChallenge(&fsmpb.UseChallenge{Hash: bytesOf(idOf(1000)), HourMs: hour, ExpiryMs: l.clock + 60_000}),
+		revokeUser(&fsmpb.RevokeUserSessions{User: "sampled", Caller: system()}),
 		putApplication(application("sample-shop", first+10)), transact(&fsmpb.Transact{
-			Authority: authority(first + 10), Transactions: []*fsmpb.Transaction{
+			Caller: authority(first + 10), Transactions: []*fsmpb.Transaction{
 				transaction(first+11, setText(first, "ends", "shop/ann")), transaction(0, operation("del", sessionKey(first))),
 				transaction(first+12, setText(first+1, "stays", "shop/ann"), operation("hset", sessionKey(first+2), "a", "b"),
 					operation("psetex", fsm.PlainKey("lock"), "5000", "mine"), operation("zadd", fsm.PlainKey("z"), "1.5", "a")),
@@ -328,7 +328,7 @@ func TestVersionsAndNumbersOfTheFutureAreRefused(t *testing.T) {
 	policy := l.index
 	l.must(putUser(account("ann", "$hash")))
 	user := l.index
-	l.must(putLimits(&fsmpb.PutLimits{MaxSessions: ptr(uint32(77)), Authority: system()}))
+	l.must(putLimits(&fsmpb.PutLimits{MaxSessions: ptr(uint32(77)), Caller: system()}))
 	limits := l.index
 	l.must(create(vouched(1, "bob")))
 	l.must(create(vouched(2, "bob")))

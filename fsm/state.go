@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -23,11 +24,11 @@ type state struct {
 	knownNetworks attempts
 	seals         seals
 	challenges    challenges
-	arena         arena
+	arena         mem.Arena
 
-	sharing   sharing
+	sharing   mem.Snapshots
 	shared    uint64 // the newest snapshot that ran when the present entry began
-	hasher    hasher
+	hasher    mem.Hasher
 	roles     roleSets
 	methods   methodSets
 	by        authorized
@@ -65,7 +66,7 @@ func newState(seed uint64) *state {
 
 func emptyState(seed uint64) *state {
 	s := &state{
-		hasher:  hasher(seed),
+		hasher:  mem.Hasher(seed),
 		roles:   newRoleSets(),
 		methods: newMethodSets(),
 		limits:  session.ClusterLimits{OnLimit: session.OnLimitRefuse},

@@ -26,11 +26,11 @@ func (m *Machine) Stats() Stats {
 			Sessions: s.sessions.n - s.ownedByOthers(
 				m.self(),
 				0,
-			), Users: s.users.accounts.Len(), ShellUsers: s.users.shells, Addresses: s.sessions.byAddress.n,
-			Policies: s.policies.n, BlobBytes: s.arena.bytes, IdempotencyRecords: s.idem.n, AttemptCounters: s.attempts.n,
+			), Users: s.users.accounts.Len(), ShellUsers: s.users.shells, Addresses: s.sessions.byAddress.Len,
+			Policies: s.policies.n, BlobBytes: s.arena.Bytes, IdempotencyRecords: s.idem.n, AttemptCounters: s.attempts.n,
 			KnownNetworks:  s.knownNetworks.n,
 			UsedChallenges: s.challenges.n, PendingPurges: s.users.purges,
-			RetiredKeys: s.sessions.byRetired.n, GraceSessions: s.sessions.graces.Len(),
+			RetiredKeys: s.sessions.byRetired.Len, GraceSessions: s.sessions.graces.Len(),
 		}
 	})
 }

@@ -5,15 +5,16 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // timedNames is a table of hashes that expire: tombstones, and used logout tokens. Lookups ignore expired records, so
 // removal only frees memory.
 type timedNames struct {
-	recs   chunked[timedName]
+	recs   mem.Array[timedName]
 	free   uint32 // each free record has the next one in number
-	byName table
+	byName mem.Table
 	ends   *btree.BTreeG[nameEnd]
 	serial uint64
 }
@@ -56,18 +57,18 @@ func newTimedNames() timedNames {
 
 // find returns the record of a name whose time is not over, 0 when there is none.
 func (t *timedNames) find(s *state, name session.KeyHash) uint32 {
-	if t.byName.n == 0 {
+	if t.byName.Len == 0 {
 		return 0
 	}
 	slot := t.recorded(s, name)
-	if slot == 0 || t.recs.at(slot).endMS <= s.clock {
+	if slot == 0 || t.recs.At(slot).endMS <= s.clock {
 		return 0
 	}
 	return slot
 }
 
 func (t *timedNames) recorded(s *state, name session.KeyHash) uint32 {
-	return t.byName.find(s.hasher.random(name[:]), func(slot uint32) bool { return t.recs.at(slot).name.Equal(name) })
+	return t.byName.Find(s.hasher.Random(name[:]), func(slot uint32) bool { return t.recs.At(slot).name.Equal(name) })
 }
 
 // put stores a record in the place of the name's present one, if there is any.
@@ -77,22 +78,22 @@ func (t *timedNames) put(s *state, rec timedName) {
 	}
 	slot := t.free
 	if slot != 0 {
-		t.free = uint32(t.recs.at(slot).number)
+		t.free = uint32(t.recs.At(slot).number)
 	} else {
-		slot = t.recs.grow(s.shared)
+		slot = t.recs.Grow(s.shared)
 	}
 	t.serial++
 	rec.serial = t.serial
-	*t.recs.mut(slot, s.shared) = rec
-	t.byName.insert(s.hasher.random(rec.name[:]), slot)
+	*t.recs.Mut(slot, s.shared) = rec
+	t.byName.Insert(s.hasher.Random(rec.name[:]), slot)
 	t.ends.ReplaceOrInsert(nameEnd{rec.endMS, rec.serial, slot})
 }
 
 func (t *timedNames) drop(s *state, slot uint32) {
-	rec := *t.recs.at(slot)
+	rec := *t.recs.At(slot)
 	t.ends.Delete(nameEnd{ms: rec.endMS, serial: rec.serial})
-	t.byName.remove(s.hasher.random(rec.name[:]), slot)
-	*t.recs.mut(slot, s.shared) = timedName{number: uint64(t.free)}
+	t.byName.Remove(s.hasher.Random(rec.name[:]), slot)
+	*t.recs.Mut(slot, s.shared) = timedName{number: uint64(t.free)}
 	t.free = slot
 }
 

@@ -24,7 +24,7 @@ func with(c *fsmpb.PutPolicy, more func(*fsmpb.PutPolicy)) *fsmpb.Command {
 
 // merge changes one policy by some fields.
 func merge(name string, more func(*fsmpb.PutPolicy)) *fsmpb.Command {
-	return with(&fsmpb.PutPolicy{Name: name, Mode: fsmpb.PutPolicy_MODE_MERGE, Authority: system()}, more)
+	return with(&fsmpb.PutPolicy{Name: name, Mode: fsmpb.PutPolicy_MODE_MERGE, Caller: system()}, more)
 }
 
 // endsAt lets time pass by one millisecond steps around an instant: the session must live before it and end at it.
@@ -63,7 +63,7 @@ func TestAnyActivityInTheLastMinuteIsTheAnswer(t *testing.T) {
 	t.Parallel()
 	for name, activity := range map[string]*fsmpb.Command{
 		"a use":   touch(1),
-		"a patch": patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Authority: system()}),
+		"a patch": patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Caller: system()}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -183,8 +183,8 @@ func TestAStrictPolicyBindsToTheAddress(t *testing.T) {
 	}
 	// A service's own key is bound too, also where it only vouches.
 	by := vouched(3, "bob")
-	by.Address, by.Authority = goldenAddress(3), authority(2, fsmpb.Role_ROLE_ADMIN)
-	by.Authority.Address = goldenAddress(9)
+	by.Address, by.Caller = goldenAddress(3), authority(2, fsmpb.Role_ROLE_ADMIN)
+	by.Caller.Address = goldenAddress(9)
 	l.wantCode(create(by), codeUnauthenticated)
 	if st := l.must(at(goldenAddress(1))).GetSession(); st.LastUseMs != l.clock {
 		t.Fatalf("at the right address: %v", st)
@@ -261,15 +261,15 @@ func TestPermanentSessionsSurviveAllButTheirEnd(t *testing.T) {
 		left bool
 	}{
 		"another password": {putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("new"),
-			Authority: system()}), true},
+			Caller: system()}), true},
 		"password, asked to": {putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("new"),
-			EndPermanent: true, Authority: system()}), false},
-		"the others revoked": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Authority: system()}), true},
-		"revoked": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Permanent: true, Authority: system()}),
+			RevokePermanent: true, Caller: system()}), false},
+		"the others revoked": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()}), true},
+		"revoked": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Permanent: true, Caller: system()}),
 			false},
 		"disabled": {putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(true),
-			Authority: system()}), false},
-		"deleted":        {deleteUser(&fsmpb.DeleteUser{Name: "ann", Authority: system()}), false},
+			Caller: system()}), false},
+		"deleted":        {deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}), false},
 		"shorter timers": {putPolicy(timers("default", 1000, 1000, 0)), true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -283,7 +283,7 @@ func TestPermanentSessionsSurviveAllButTheirEnd(t *testing.T) {
 				p := vouched(n, "ann")
 				p.Permanent = true
 				if st := l.must(create(p)).GetSession(); !st.Permanent || st.DeadlineMs != 0 || st.IdleMs != 0 ||
-					st.AbsoluteEndMs != 0 {
+					st.AbsoluteExpiryMs != 0 {
 					t.Fatalf("created %v", st)
 				}
 				l.must(create(vouched(10+n, "ann")))
@@ -322,7 +322,7 @@ func TestPermanentSessionsNeedTheirPolicysLeave(t *testing.T) {
 	l.must(with(timers("keys", 5000, 0, 0), func(p *fsmpb.PutPolicy) { p.PermanentAllowed = ptr(true) }))
 	c.Policy = "keys"
 	l.must(create(c))
-	l.wantCode(deletePolicy(&fsmpb.DeletePolicy{Name: "keys", Authority: system()}), codeConflict)
+	l.wantCode(deletePolicy(&fsmpb.DeletePolicy{Name: "keys", Caller: system()}), codeConflict)
 	if items, _, _ := l.m.ListSessions(session.Filter{}, 0, 0, 10, 100); len(items) != 0 {
 		t.Fatalf("listed among the others: %+v", items)
 	}
@@ -333,7 +333,7 @@ func TestPermanentSessionsNeedTheirPolicysLeave(t *testing.T) {
 	l.must(merge("keys", func(p *fsmpb.PutPolicy) { p.PermanentAllowed = ptr(false) }))
 	l.wantLive(1, true)
 	l.must(revokeKey(1))
-	l.must(deletePolicy(&fsmpb.DeletePolicy{Name: "keys", Authority: system()}))
+	l.must(deletePolicy(&fsmpb.DeletePolicy{Name: "keys", Caller: system()}))
 }
 
 func TestASessionsOwnIdleTimeout(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -28,7 +29,7 @@ func (s *state) leavesTombstone(r *sessionRec, cause Cause) bool {
 // leavesBan reports whether a session was revoked, even if it has expired while it awaited removal.
 func (s *state) leavesBan(r *sessionRec, cause Cause) bool {
 	return r.ofApplication() && !s.isVisitor(r) &&
-		(cause == CauseUser || cause == CauseRevoked || cause == CauseProvider || s.revoked(s.users.recs.at(r.user), r))
+		(cause == CauseUser || cause == CauseRevoked || cause == CauseProvider || s.revoked(s.users.recs.At(r.user), r))
 }
 
 func (s *state) newTombstone(r *sessionRec) timedName {
@@ -80,7 +81,7 @@ func (s *state) maxTombstones() int {
 
 func (s *state) putTombstone(t timedName) {
 	all := s.tableOf(t)
-	if all.byName.n >= s.maxTombstones() && all.recorded(s, t.name) == 0 {
+	if all.byName.Len >= s.maxTombstones() && all.recorded(s, t.name) == 0 {
 		all.dropFirst(s)
 	}
 	all.put(s, t)
@@ -89,19 +90,19 @@ func (s *state) putTombstone(t timedName) {
 // tombstone returns a copy of a key's tombstone, or nil.
 func (s *state) tombstone(key session.KeyHash) *timedName {
 	if slot := s.sessions.tombstones.find(s, key); slot != 0 {
-		return new(*s.sessions.tombstones.recs.at(slot))
+		return new(*s.sessions.tombstones.recs.At(slot))
 	}
 	return nil
 }
 
 func (s *state) updateTombstone(key session.KeyHash, update func(*timedName)) {
 	if slot := s.sessions.tombstones.find(s, key); slot != 0 {
-		update(s.sessions.tombstones.recs.mut(slot, s.shared))
+		update(s.sessions.tombstones.recs.Mut(slot, s.shared))
 	}
 }
 
 func (s *state) findBan(key session.KeyHash, user string) (slot uint32) {
-	if user == "" || s.sessions.bans.byName.n == 0 {
+	if user == "" || s.sessions.bans.byName.Len == 0 {
 		return 0
 	}
 	return s.sessions.bans.find(s, banName(key, hashPerson([]byte(user))))
@@ -184,11 +185,11 @@ func (o *overlay) reportReturn(slot uint32, user string) {
 func (s *state) applicationSessions() iter.Seq2[uint32, *sessionRec] {
 	return func(yield func(uint32, *sessionRec) bool) {
 		for next := uint64(1); ; {
-			seq, slot, ok := s.sessions.order.get(s.sessions.order.seek(next))
+			seq, slot, ok := s.sessions.order.Get(s.sessions.order.Seek(next))
 			if !ok {
 				return
 			}
-			if r := s.sessions.recs.at(slot); r.ofApplication() && !yield(slot, r) {
+			if r := s.sessions.recs.At(slot); r.ofApplication() && !yield(slot, r) {
 				return
 			}
 			next = seq + 1
@@ -211,7 +212,7 @@ func (s *state) pendingBans() (bans []timedName) {
 
 // removeBanned ends the sessions that a restore has brought back although this cluster had revoked them.
 func (s *state) removeBanned() {
-	if s.sessions.bans.byName.n == 0 {
+	if s.sessions.bans.byName.Len == 0 {
 		return
 	}
 	for slot, r := range s.applicationSessions() {
@@ -226,7 +227,7 @@ func (m *Machine) ExportTombstones() (all []*fsmpb.Tombstone) {
 	s := m.state
 	for _, table := range []*timedNames{&s.sessions.tombstones, &s.sessions.bans} {
 		table.ends.Ascend(func(e nameEnd) bool {
-			all = append(all, table.recs.at(e.slot).proto())
+			all = append(all, table.recs.At(e.slot).proto())
 			return true
 		})
 	}
@@ -254,9 +255,9 @@ func parseTombstone(m *fsmpb.Tombstone) (t timedName, ok bool) {
 }
 
 func (s *Snapshot) writeTombstones(b *blockWriter) {
-	for _, table := range []frozen[timedName]{s.tombstones, s.bans} {
+	for _, table := range []mem.Frozen[timedName]{s.tombstones, s.bans} {
 		for _, p := range inOrder(table, func(t *timedName) uint64 { return t.serial }) {
-			data, _ := table.at(p.slot).proto().MarshalVT() // fails only for a wrong buffer size
+			data, _ := table.At(p.slot).proto().MarshalVT() // fails only for a wrong buffer size
 			if !b.record(blockTombstones, func(out []byte) []byte { return appendShort(out, data) }) {
 				return
 			}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 
 	"github.com/google/btree"
+
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 )
 
 const (
@@ -24,13 +26,13 @@ type userRec struct {
 	version     uint64
 	lastNumber  uint64
 	createdMS   int64
-	name        blobRef
-	password    blobRef
-	verifier    blobRef // the sealed MD5 of the password
-	policies    blobRef // their indexes
-	preferences blobRef // the user's own, in the form of attributes
-	revoked     blobRef // revocations
-	application blobRef // that it is the service account of
+	name        mem.Ref
+	password    mem.Ref
+	verifier    mem.Ref // the sealed MD5 of the password
+	policies    mem.Ref // their indexes
+	preferences mem.Ref // the user's own, in the form of attributes
+	revoked     mem.Ref // revocations
+	application mem.Ref // that it is the service account of
 	roles       uint8
 	flags       uint8
 }
@@ -63,9 +65,9 @@ func listNumber(permanent bool) int {
 
 // users holds the user records.
 type users struct {
-	recs     records[userRec]
-	links    chunked[userLinks]
-	byName   table
+	recs     mem.Pool[userRec]
+	links    mem.Array[userLinks]
+	byName   mem.Table
 	accounts *btree.BTreeG[accountKey] // in the order of names
 	admins   int
 	enabled  int // of them
@@ -109,20 +111,20 @@ func (s *state) initUsers() {
 	)
 }
 
-func (s *state) userName(slot uint32) []byte { return s.arena.get(s.users.recs.at(slot).name) }
+func (s *state) userName(slot uint32) []byte { return s.arena.Get(s.users.recs.At(slot).name) }
 
 // findUser returns a user's slot, 0 when there is no record.
 func (s *state) findUser(name string) uint32 {
-	return s.users.byName.find(
-		s.hasher.bytes([]byte(name)),
+	return s.users.byName.Find(
+		s.hasher.Bytes([]byte(name)),
 		func(slot uint32) bool { return string(s.userName(slot)) == name },
 	)
 }
 
 // hasAccount tells accounts from shells, and from no user at all (slot 0).
-func (s *state) hasAccount(slot uint32) bool { return slot != 0 && s.users.recs.at(slot).stored() }
+func (s *state) hasAccount(slot uint32) bool { return slot != 0 && s.users.recs.At(slot).stored() }
 
-func (s *state) mutUser(slot uint32) *userRec { return s.users.recs.mut(slot, s.shared) }
+func (s *state) mutUser(slot uint32) *userRec { return s.users.recs.Mut(slot, s.shared) }
 
 // addUser makes a shell record with role user.
 func (s *state) addUser(name string) uint32 {
@@ -134,18 +136,18 @@ func (s *state) addUser(name string) uint32 {
 // placeUser stores a record and indexes it.
 func (s *state) placeUser(rec userRec, name []byte) uint32 {
 	u := &s.users
-	slot := u.recs.take(s.shared)
-	u.links.accompany(slot)
-	rec.name = s.arena.put(name)
+	slot := u.recs.Take(s.shared)
+	u.links.Ensure(slot)
+	rec.name = s.arena.Put(name)
 	*s.mutUser(slot) = rec
-	u.byName.insert(s.hasher.bytes(name), slot)
+	u.byName.Insert(s.hasher.Bytes(name), slot)
 	s.countUser(slot, 1)
 	return slot
 }
 
 // countUser adds a record to the counters and the list of accounts, or with -1 takes it out.
 func (s *state) countUser(slot uint32, n int) {
-	rec := s.users.recs.at(slot)
+	rec := s.users.recs.At(slot)
 	if !rec.stored() {
 		s.users.shells += n
 		return
@@ -161,32 +163,32 @@ func (s *state) countUser(slot uint32, n int) {
 	} else {
 		s.users.accounts.Delete(accountKey{slot: slot})
 	}
-	for _, index := range s.arena.get(rec.policies) {
+	for _, index := range s.arena.Get(rec.policies) {
 		s.policies.byIndex[index].users += n
 	}
 }
 
 // isLastAdmin tells whether nobody else could change users and policies.
 func (s *state) isLastAdmin(slot uint32) bool {
-	u := s.users.recs.at(slot)
+	u := s.users.recs.At(slot)
 	return u.stored() && !u.disabled() && u.roles&roleAdmin != 0 && s.users.enabled == 1
 }
 
 // dropIfForgotten removes a shell that has no session left. Its numbers are never given out again.
 func (s *state) dropIfForgotten(slot uint32) {
-	rec, u := s.users.recs.at(slot), &s.users
-	if rec.stored() || s.waits(rec) || slot == s.pinned || u.links.at(slot).any() {
+	rec, u := s.users.recs.At(slot), &s.users
+	if rec.stored() || s.waits(rec) || slot == s.pinned || u.links.At(slot).any() {
 		return
 	}
 	s.adopt(slot)
 	s.countUser(slot, -1)
 	u.floor = max(u.floor, rec.lastNumber)
-	u.byName.remove(s.hasher.bytes(s.userName(slot)), slot)
-	s.arena.drop(rec.name, s.shared)
-	s.arena.drop(rec.revoked, s.shared)
-	s.arena.drop(rec.preferences, s.shared)
-	*s.mutUser(slot), *u.links.at(slot) = userRec{}, userLinks{}
-	if u.recs.give(slot) {
-		u.links.leave(slot)
+	u.byName.Remove(s.hasher.Bytes(s.userName(slot)), slot)
+	s.arena.Drop(rec.name, s.shared)
+	s.arena.Drop(rec.revoked, s.shared)
+	s.arena.Drop(rec.preferences, s.shared)
+	*s.mutUser(slot), *u.links.At(slot) = userRec{}, userLinks{}
+	if u.recs.Release(slot) {
+		u.links.Discard(slot)
 	}
 }

@@ -18,7 +18,7 @@ func login(n int, user string, version uint64) *fsmpb.Command {
 }
 
 func update(c *fsmpb.PutUser) *fsmpb.Command {
-	c.Mode, c.Authority = fsmpb.PutUser_MODE_UPDATE, system()
+	c.Mode, c.Caller = fsmpb.PutUser_MODE_UPDATE, system()
 	return putUser(c)
 }
 
@@ -53,7 +53,7 @@ func TestANewPasswordEndsTheOtherSessions(t *testing.T) {
 		t.Fatalf("got %+v", u)
 	}
 	l.must(login(5, "ann", v))
-	if r := l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Authority: authority(2),
+	if r := l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: authority(2),
 		ExceptId: bytesOf(idOf(5))})); r.GetCount() != 1 {
 		t.Fatalf("%d ended, want 1", r.GetCount())
 	}
@@ -75,9 +75,9 @@ func TestAuthorityIsJudgedAtTheCommandsPlace(t *testing.T) {
 	v := l.must(putUser(account("svc", "hash", service))).GetVersion()
 	l.must(login(1, "svc", v))
 	l.must(create(vouched(2, "ann")))
-	by := func(n int, a *fsmpb.Authority) *fsmpb.Command {
+	by := func(n int, a *fsmpb.Caller) *fsmpb.Command {
 		c := vouched(n, "bob")
-		c.Authority = a
+		c.Caller = a
 		return create(c)
 	}
 	l.must(by(10, authority(1, service, admin)))
@@ -91,16 +91,16 @@ func TestAuthorityIsJudgedAtTheCommandsPlace(t *testing.T) {
 	l.wantLive(12, false)
 	// An owner's own session, and another's.
 	l.must(create(vouched(3, "ann")))
-	own := &fsmpb.Authority{KeyHash: bytesOf(keyOf(2)), AnyOf: []fsmpb.Role{admin}, OrOwner: true}
-	l.wantCode(revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(10)), Authority: own}), codeNotFound)
-	l.must(revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(3)), Authority: own}))
-	r := l.must(revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{bytesOf(idOf(10)), bytesOf(idOf(2))}, Authority: own}))
+	own := &fsmpb.Caller{KeyHash: bytesOf(keyOf(2)), AnyOf: []fsmpb.Role{admin}, OrOwner: true}
+	l.wantCode(revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(10)), Caller: own}), codeNotFound)
+	l.must(revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(3)), Caller: own}))
+	r := l.must(revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{bytesOf(idOf(10)), bytesOf(idOf(2))}, Caller: own}))
 	if r.GetCount() != 1 {
 		t.Fatalf("%d ended, want the own one alone", r.GetCount())
 	}
 	l.wantLive(10, true)
 	l.wantCode(
-		revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Authority: own}),
+		revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: own}),
 		codeUnauthenticated,
 	) // it has just ended itself
 }
@@ -131,7 +131,7 @@ func TestTheLastAdminStays(t *testing.T) {
 	l.must(putUser(account("off", "hash", admin)))
 	l.must(update(&fsmpb.PutUser{Name: "off", Disabled: ptr(true)}))
 	ends := []*fsmpb.Command{
-		deleteUser(&fsmpb.DeleteUser{Name: "ann", Authority: system()}),
+		deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}),
 		update(&fsmpb.PutUser{Name: "ann", Disabled: ptr(true)}),
 		update(&fsmpb.PutUser{Name: "ann", Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{service}}}),
 		update(&fsmpb.PutUser{Name: "ann", Roles: &fsmpb.RoleList{}}),
@@ -144,10 +144,10 @@ func TestTheLastAdminStays(t *testing.T) {
 	l.must(
 		update(&fsmpb.PutUser{Name: "ann", Disabled: ptr(false), Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{plain, admin}}}),
 	)
-	l.must(deleteUser(&fsmpb.DeleteUser{Name: "off", Authority: system()})) // a disabled one is not missed
+	l.must(deleteUser(&fsmpb.DeleteUser{Name: "off", Caller: system()})) // a disabled one is not missed
 	// Two that end each other in one entry: one of them stays.
 	l.must(putUser(account("bob", "hash", admin)))
-	results := l.apply(deleteUser(&fsmpb.DeleteUser{Name: "ann", Authority: system()}),
+	results := l.apply(deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}),
 		update(&fsmpb.PutUser{Name: "bob", Disabled: ptr(true)})).Batches[0].Results
 	if codeOf(results[0]) != codeOK || codeOf(results[1]) != codeConflict {
 		t.Fatalf("got %v", results)
@@ -171,7 +171,7 @@ func TestOutsideLogins(t *testing.T) {
 				User:        user,
 				UserVersion: version,
 				Policy:      policy,
-				Outside:     &fsmpb.OutsideLogin{GrantsPolicy: grants},
+				External:    &fsmpb.ExternalLogin{GrantsPolicy: grants},
 			},
 		)
 	}
@@ -196,7 +196,7 @@ func TestOutsideLogins(t *testing.T) {
 	v := l.must(update(&fsmpb.PutUser{Name: "ann", Disabled: ptr(true)})).GetVersion()
 	l.wantLive(3, false)
 	l.wantCode(outside(9, "ann", v, "", false), codeConflict)
-	l.must(putUser(&fsmpb.PutUser{Name: "xan", Mode: fsmpb.PutUser_MODE_CREATE, Disabled: ptr(true), Authority: system()}))
+	l.must(putUser(&fsmpb.PutUser{Name: "xan", Mode: fsmpb.PutUser_MODE_CREATE, Disabled: ptr(true), Caller: system()}))
 	l.wantLive(1, false)
 	l.wantCode(outside(9, "xan", 0, "", false), codeConflict)
 }
@@ -212,7 +212,7 @@ func TestOutsideRoles(t *testing.T) {
 			Id:          bytesOf(idOf(n)),
 			User:        user,
 			UserVersion: version,
-			Outside:     &fsmpb.OutsideLogin{Roles: r},
+			External:    &fsmpb.ExternalLogin{Roles: r},
 		}
 		if idem {
 			c.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(90)), BodyHash: bytesOf(keyOf(91))}
@@ -227,7 +227,7 @@ func TestOutsideRoles(t *testing.T) {
 	}
 	l.must(outside(1, "xan", 0, roles(admin), true))
 	want(1, session.RoleAdmin)
-	l.must(putUser(&fsmpb.PutUser{Name: "new", Mode: fsmpb.PutUser_MODE_CREATE, Authority: authority(1, admin)}))
+	l.must(putUser(&fsmpb.PutUser{Name: "new", Mode: fsmpb.PutUser_MODE_CREATE, Caller: authority(1, admin)}))
 	l.must(outside(2, "xan", 0, nil, false))
 	want(2, session.RoleUser)
 	want(1, session.RoleAdmin) // groups are judged at log-in
@@ -243,7 +243,7 @@ func TestOutsideRoles(t *testing.T) {
 	l.must(rotate(retry))
 	want(5, session.RoleAdmin)
 	retry = rotation(5, 6)
-	retry.Reauthentication = &fsmpb.Reauthentication{Outside: true, Roles: roles(service)}
+	retry.Reauthentication = &fsmpb.Reauthentication{External: true, Roles: roles(service)}
 	l.must(rotate(retry))
 	want(6, session.RoleService)
 	if r := l.must(outside(7, "xan", 0, nil, true)); !r.Repeated {
@@ -263,9 +263,9 @@ func TestUsersChangeTheirOwnPassword(t *testing.T) {
 	l.must(putUser(account("bob", "hash")))
 	l.must(login(1, "ann", v))
 	l.must(login(2, "ann", v))
-	own := &fsmpb.Authority{KeyHash: bytesOf(keyOf(1)), AnyOf: []fsmpb.Role{admin}, OrOwner: true}
+	own := &fsmpb.Caller{KeyHash: bytesOf(keyOf(1)), AnyOf: []fsmpb.Role{admin}, OrOwner: true}
 	by := func(c *fsmpb.PutUser) *fsmpb.Command {
-		c.Mode, c.Authority = cmp.Or(c.Mode, fsmpb.PutUser_MODE_UPDATE), own
+		c.Mode, c.Caller = cmp.Or(c.Mode, fsmpb.PutUser_MODE_UPDATE), own
 		return putUser(c)
 	}
 	for _, c := range []*fsmpb.PutUser{
@@ -284,7 +284,7 @@ func TestUsersChangeTheirOwnPassword(t *testing.T) {
 		Name:         "bob",
 		PasswordHash: ptr("mine"),
 		Mode:         fsmpb.PutUser_MODE_UPDATE,
-		Authority:    authority(1),
+		Caller:       authority(1),
 	}
 	l.wantCode(putUser(anyKey), codeForbidden) // an authority of any role is no admin's
 	l.must(by(&fsmpb.PutUser{Name: "ann", PasswordHash: ptr("new"), ExceptId: bytesOf(idOf(1))}))
@@ -326,7 +326,7 @@ func TestVersionsDifferWithinAnEntry(t *testing.T) {
 	l.must(putUser(account("ann", "hash")))
 	l.must(create(vouched(1, "bob")))
 	set := func(value string, version *uint64) *fsmpb.Command {
-		return patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Authority: system(), IfVersion: version,
+		return patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Caller: system(), IfVersion: version,
 			Changes: []*fsmpb.AttributeChange{{Name: "a", Value: []byte(value)}}})
 	}
 	results := l.apply(set("1", nil), set("2", nil), update(&fsmpb.PutUser{Name: "ann", PasswordHash: ptr("b")}),
@@ -347,7 +347,7 @@ func TestAUsersSessionsAreRemovedInSteps(t *testing.T) {
 		l.must(create(vouched(i, []string{"ann", "bob"}[i%2])))
 	}
 	if n := l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(0)),
-		Authority: system()})).GetCount(); n != 47 {
+		Caller: system()})).GetCount(); n != 47 {
 		t.Fatalf("%d ended", n)
 	}
 	if st := l.m.Stats(); st.Sessions != 95 || st.PendingPurges != 1 {
@@ -401,7 +401,7 @@ func TestARenamedUserKeepsItsSessions(t *testing.T) {
 	}
 	l.wantCode(to("ann"), codeInvalid)
 	own := to("eve")
-	own.GetPutUser().Authority = authority(1)
+	own.GetPutUser().Caller = authority(1)
 	l.wantCode(own, codeForbidden) // users do not rename themselves
 
 	v = l.must(to("zoe")).GetVersion()
@@ -433,9 +433,9 @@ func TestAUserWithoutAccountCanBeDisabled(t *testing.T) {
 	l.must(create(vouched(1, "guest")))
 	l.wantCode(update(&fsmpb.PutUser{Name: "guets", Disabled: ptr(true)}), codeNotFound) // a mistyped name makes nobody
 	byItself := putUser(
-		&fsmpb.PutUser{Name: "guest", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("mine"), Authority: authority(1)},
+		&fsmpb.PutUser{Name: "guest", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("mine"), Caller: authority(1)},
 	)
-	byItself.GetPutUser().Authority.OrOwner = true
+	byItself.GetPutUser().Caller.OrOwner = true
 	l.wantCode(byItself, codeNotFound)
 	l.must(update(&fsmpb.PutUser{Name: "guest", Disabled: ptr(true)}))
 	l.wantLive(1, false)

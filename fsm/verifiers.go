@@ -29,7 +29,7 @@ func (s *state) validVerifier(sealed []byte) bool {
 
 // mayKeepVerifier tells whether the verifier that a change brings, if it will be kept at all, is one that may be.
 func (s *state) mayKeepVerifier(slot uint32, c *userChange) bool {
-	on := slot != 0 && s.users.recs.at(slot).md5()
+	on := slot != 0 && s.users.recs.At(slot).md5()
 	if c.md5 != nil {
 		on = *c.md5
 	}
@@ -58,9 +58,9 @@ func (s *state) setVerifier(u *userRec, sealed []byte) {
 	if u.verifier == 0 && len(sealed) == 0 {
 		return
 	}
-	s.countVerifier(s.arena.get(u.verifier), -1)
-	s.arena.drop(u.verifier, s.shared)
-	u.verifier = s.arena.put(sealed)
+	s.countVerifier(s.arena.Get(u.verifier), -1)
+	s.arena.Drop(u.verifier, s.shared)
+	u.verifier = s.arena.Put(sealed)
 	s.countVerifier(sealed, 1)
 }
 
@@ -80,11 +80,11 @@ func (s *state) replaceVerifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) {
 		return
 	}
 	slot := s.findUser(c.User)
-	if slot == 0 || !s.users.recs.at(slot).stored() {
+	if slot == 0 || !s.users.recs.At(slot).stored() {
 		refuse(r, session.ErrNoSuchUser())
 		return
 	}
-	old := s.arena.get(s.users.recs.at(slot).verifier)
+	old := s.arena.Get(s.users.recs.At(slot).verifier)
 	if len(old) == 0 || !bytes.Equal(old, c.Changes[0].Old) {
 		setCount(r, 0)
 		return

@@ -17,7 +17,7 @@ func (l *log) wantVerifier(user string, want []byte) {
 }
 
 func updateUser(name string, change func(*fsmpb.PutUser)) *fsmpb.Command {
-	c := &fsmpb.PutUser{Name: name, Mode: fsmpb.PutUser_MODE_UPDATE, Authority: system()}
+	c := &fsmpb.PutUser{Name: name, Mode: fsmpb.PutUser_MODE_UPDATE, Caller: system()}
 	change(c)
 	return putUser(c)
 }
@@ -65,7 +65,7 @@ func TestAVerifierLivesAndDiesWithItsPassword(t *testing.T) {
 		c.Md5Login, c.PasswordHash, c.Md5Verifier = ptr(true), ptr("five"), sealedMD5(1, 'c')
 	}))
 	l.wantUses(1, 1)
-	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Authority: system()}))
+	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}))
 	l.wantUses(1, 0)
 }
 
@@ -115,7 +115,7 @@ func TestUsersDoNotAllowThemselvesMD5(t *testing.T) {
 		Mode:         fsmpb.PutUser_MODE_UPDATE,
 		PasswordHash: ptr("two"),
 		Md5Login:     ptr(true),
-		Authority:    own,
+		Caller:       own,
 	}
 	l.wantCode(putUser(change), codeForbidden)
 	change.Md5Login = nil
@@ -132,19 +132,19 @@ func TestVerifiedUsersAreJudgedAgain(t *testing.T) {
 	l.must(create(vouched(1, "ann")))
 	l.must(create(vouched(2, "bob")))
 	l.must(create(vouched(3, "carl")))
-	own := func(user string, version uint64) *fsmpb.Authority {
+	own := func(user string, version uint64) *fsmpb.Caller {
 		a := verified(user, version)
 		a.OrOwner, a.AnyOf = true, []fsmpb.Role{admin}
 		return a
 	}
-	revokeOf := func(user string, a *fsmpb.Authority) *fsmpb.Command {
-		return revokeUser(&fsmpb.RevokeUserSessions{User: user, Authority: a})
+	revokeOf := func(user string, a *fsmpb.Caller) *fsmpb.Command {
+		return revokeUser(&fsmpb.RevokeUserSessions{User: user, Caller: a})
 	}
-	both := func(a *fsmpb.Authority) *fsmpb.Command {
-		return revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{hash16(1), hash16(2)}, Authority: a})
+	both := func(a *fsmpb.Caller) *fsmpb.Command {
+		return revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{hash16(1), hash16(2)}, Caller: a})
 	}
 	outside := own("carl", 0)
-	outside.Verified.Outside = true
+	outside.Verified.External = true
 	twice := own("ann", u.Version)
 	twice.KeyHash = bytesOf(keyOf(1))
 	l.wantCode(revokeOf("ann", own("ann", u.Version-1)), codeUnauthenticated)

@@ -47,20 +47,20 @@ func orZero(instant int64) int64 {
 func (s *state) shownEnds(r *sessionRec) ends {
 	e := s.endsOf(r)
 	if r.ofProgram() {
-		e.absolute = s.deadline(s.sessions.recs.at(s.parentOf(r)))
+		e.absolute = s.deadline(s.sessions.recs.At(s.parentOf(r)))
 	}
 	return e
 }
 
 // record copies a session out.
 func (s *state) record(slot uint32) Record {
-	r := s.sessions.recs.at(slot)
-	u := s.users.recs.at(r.user)
+	r := s.sessions.recs.At(slot)
+	u := s.users.recs.At(r.user)
 	p := s.policies.byIndex[r.policy]
 	e, related := s.shownEnds(r), s.relationsOf(r)
 	out := Record{
 		Label: related.label, Parent: related.parent,
-		ID: r.id, Seq: r.seq, Number: r.number, User: string(s.arena.get(u.name)), UserVersion: u.version,
+		ID: r.id, Seq: r.seq, Number: r.number, User: string(s.arena.Get(u.name)), UserVersion: u.version,
 		Roles: s.roles.domain[s.rolesOf(r)], Rotate: r.roles != s.rolesDue(r), AuthMS: s.authMS(slot),
 		Methods: s.methods.domain[r.methods],
 		Policy:  p.Name, CreatedMS: r.createdMS, LastUseMS: r.lastUseMS,
@@ -72,8 +72,8 @@ func (s *state) record(slot uint32) Record {
 		InactivityMS:    s.inactivityMS(r), NoTickle: p.NoTickle, Permanent: r.permanent(),
 		BindAddress: s.binding(r),
 		DeviceBound: s.deviceBound(slot), KeyEndMS: s.keyEnd(slot),
-		AttributesVersion: r.attributesVersion, UserAgent: string(s.arena.get(r.agent)),
-		Attributes: attributesOf(s.arena.get(r.attributes)),
+		AttributesVersion: r.attributesVersion, UserAgent: string(s.arena.Get(r.agent)),
+		Attributes: attributesOf(s.arena.Get(r.attributes)),
 	}
 	out.ApplicationKey = s.users.applications[r.user] != nil
 	if r.ofDevice() {
@@ -114,27 +114,27 @@ func (s *state) sessionResult(slot uint32, user string, out *fsmpb.Result) {
 	if s.shown = slot; !s.awaited {
 		return
 	}
-	r := s.sessions.recs.at(slot)
-	u := s.users.recs.at(r.user)
+	r := s.sessions.recs.At(slot)
+	u := s.users.recs.At(r.user)
 	p := s.policies.byIndex[r.policy]
 	if user == "" {
-		user = string(s.arena.get(u.name))
+		user = string(s.arena.Get(u.name))
 	}
 	a := &sessionAnswer{id: r.id, address: r.address}
 	st := &a.state
 	st.Id, st.Number, st.Seq, st.CreatedMs, st.LastUseMs = a.id[:], r.number, r.seq, r.createdMS, r.lastUseMS
 	e := s.shownEnds(r)
-	st.AbsoluteEndMs, st.DeadlineMs = orZero(e.absolute), orZero(e.first())
+	st.AbsoluteExpiryMs, st.DeadlineMs = orZero(e.absolute), orZero(e.first())
 	st.IdleMs, st.WindowMs, st.User, st.Policy = s.idleMS(r), s.windowMS(r), user, p.Name
 	st.LastActivityMs, st.InactivityMs, st.NoTickle = r.lastActivity(s.extrasOf(r)), s.inactivityMS(r), p.NoTickle
 	st.AttributesLocal = p.Attributes == session.AttributesLocal
 	st.Permanent, st.BindAddress = r.permanent(), bindingTo(s.binding(r))
 	st.Roles, st.AttributesVersion, st.UserAgent = s.roles.proto[s.rolesOf(r)], r.attributesVersion, string(
-		s.arena.get(r.agent),
+		s.arena.Get(r.agent),
 	)
 	st.Rotate, st.AuthMs, st.Methods = r.roles != s.rolesDue(r), s.authMS(slot), s.methods.proto[r.methods]
 	if r.ofDevice() {
-		st.Rotate, st.DeviceBound, st.KeyEndMs = false, s.deviceBound(slot), s.keyEnd(slot)
+		st.Rotate, st.DeviceBound, st.KeyExpiryMs = false, s.deviceBound(slot), s.keyEnd(slot)
 	}
 	st.AttributesWrite = fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE
 	if p.AttributesWrite == session.WriteByBearer {
@@ -143,7 +143,7 @@ func (s *state) sessionResult(slot uint32, user string, out *fsmpb.Result) {
 	if r.address != ([16]byte{}) {
 		st.Address = a.address[:]
 	}
-	st.Attributes = protoAttributes(s.arena.get(r.attributes))
+	st.Attributes = protoAttributes(s.arena.Get(r.attributes))
 	related := s.relationsOf(r)
 	st.Label, st.Parent = related.label, bytesOrNone(related.parent)
 	a.payload.Session = st
@@ -152,18 +152,18 @@ func (s *state) sessionResult(slot uint32, user string, out *fsmpb.Result) {
 
 // userRecord copies a user out.
 func (s *state) userRecord(slot uint32) UserRecord {
-	u, roots, tree := s.users.recs.at(slot), s.users.links.at(slot).roots, s.sessions.tree(ofUser)
+	u, roots, tree := s.users.recs.At(slot), s.users.links.At(slot).roots, s.sessions.tree(ofUser)
 	out := UserRecord{
 		User: session.User{
-			Name:  string(s.arena.get(u.name)),
+			Name:  string(s.arena.Get(u.name)),
 			Roles: s.roles.domain[u.roles], Disabled: u.disabled(), HasPassword: u.password != 0, MD5Login: u.md5(),
 			Sessions:  int(tree.size(roots[0]) + tree.size(roots[1])),
 			CreatedAt: time.UnixMilli(u.createdMS).UTC(), Version: u.version,
 		},
-		PasswordHash: string(s.arena.get(u.password)), Verifier: bytes.Clone(s.arena.get(u.verifier)),
+		PasswordHash: string(s.arena.Get(u.password)), Verifier: bytes.Clone(s.arena.Get(u.verifier)),
 		Shell: !u.stored(),
 	}
-	for _, index := range s.arena.get(u.policies) {
+	for _, index := range s.arena.Get(u.policies) {
 		out.Policies = append(out.Policies, s.policies.byIndex[index].Name)
 	}
 	return out

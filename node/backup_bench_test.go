@@ -137,7 +137,7 @@ func manySessions(b *testing.B, sessions int) io.Reader {
 			_, _ = rand.Read(key) // as incompressible as real ones
 			_, _ = rand.Read(id)
 			commands[i] = &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{
-				KeyHash: key, Id: id, User: fmt.Sprint("user-", first+i), Vouched: true, Authority: &fsmpb.Authority{System: true},
+				KeyHash: key, Id: id, User: fmt.Sprint("user-", first+i), Trusted: true, Caller: &fsmpb.Caller{System: true},
 			}}}
 		}
 		entry, err := proto.Marshal(
@@ -152,7 +152,7 @@ func manySessions(b *testing.B, sessions int) io.Reader {
 			b.Fatal(err)
 		}
 		applied, err := m.Apply(uint64(first/batch+1), 1, entry)
-		if err != nil || applied.Batches[0].Results[0].Refusal != nil {
+		if err != nil || applied.Batches[0].Results[0].Rejection != nil {
 			b.Fatal(applied.Batches[0].Results[0], err)
 		}
 	}

@@ -36,8 +36,8 @@ func backupOf(t *testing.T, clockMS int64, commands ...*fsmpb.Command) []byte {
 		t.Fatal(err)
 	}
 	for i, r := range applied.Batches[0].Results {
-		if r.Refusal != nil {
-			t.Fatalf("command %d: %v", i+1, r.Refusal)
+		if r.Rejection != nil {
+			t.Fatalf("command %d: %v", i+1, r.Rejection)
 		}
 	}
 	state := m.Snapshot()
@@ -51,9 +51,9 @@ func backupOf(t *testing.T, clockMS int64, commands ...*fsmpb.Command) []byte {
 
 const madeFilling = 2 // the number of the first filling of a new machine
 
-func movedPolicy(name string) *fsmpb.MovedPolicy {
+func movedPolicy(name string) *fsmpb.StoredPolicy {
 	idle, absolute, window, grace := time.Hour.Milliseconds(), (12 * time.Hour).Milliseconds(), int64(-1), int64(1000)
-	return &fsmpb.MovedPolicy{Version: 1, Policy: &fsmpb.PutPolicy{
+	return &fsmpb.StoredPolicy{Version: 1, Policy: &fsmpb.PutPolicy{
 		Name: name, Mode: fsmpb.PutPolicy_MODE_PUT, IdleMs: &idle, AbsoluteMs: &absolute, TouchWindowMs: &window,
 		RotateGraceMs: &grace, AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE,
 	}}
@@ -68,7 +68,7 @@ func sealedHome(t *testing.T, costs auth.Params, passwords ...string) (file []by
 	id := session.ID{7}
 	begin := &fsmpb.BeginImport{
 		Origin: "made", History: 1, Version: 1, LastSealKey: uint32(len(passwords)),
-		Policies: []*fsmpb.MovedPolicy{movedPolicy(session.DefaultPolicyName)},
+		Policies: []*fsmpb.StoredPolicy{movedPolicy(session.DefaultPolicyName)},
 	}
 	var sealed []byte
 	for i, password := range passwords {
@@ -76,7 +76,7 @@ func sealedHome(t *testing.T, costs auth.Params, passwords ...string) (file []by
 		if err != nil {
 			t.Fatal(err)
 		}
-		begin.SealKeys = append(begin.SealKeys, &fsmpb.MovedSealKey{
+		begin.SealKeys = append(begin.SealKeys, &fsmpb.StoredSealKey{
 			Id:   uint32(i + 1),
 			Salt: recipe.Salt[:], Check: recipe.Check[:], MemoryKib: costs.MemoryKiB, Iterations: costs.Iterations,
 			Parallelism: uint32(costs.Parallelism),
@@ -89,7 +89,7 @@ func sealedHome(t *testing.T, costs auth.Params, passwords ...string) (file []by
 		}
 	}
 	hash := key.Hash()
-	s := &fsmpb.MovedSession{
+	s := &fsmpb.StoredSession{
 		Id: id[:], Number: 1, User: "ada", Policy: session.DefaultPolicyName, KeyHash: hash[:], Permanent: true,
 		CreatedMs: now, LastUseMs: now, LastActivityMs: now, AuthMs: now,
 		Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER}, Methods: []fsmpb.Method{fsmpb.Method_METHOD_PASSWORD},
@@ -100,14 +100,14 @@ func sealedHome(t *testing.T, costs auth.Params, passwords ...string) (file []by
 		now,
 		&fsmpb.Command{Kind: &fsmpb.Command_BeginImport{BeginImport: begin}},
 		&fsmpb.Command{Kind: &fsmpb.Command_ImportUsers{ImportUsers: &fsmpb.ImportUsers{
-			Origin: "made", Filling: madeFilling, Users: []*fsmpb.MovedUser{{Name: "ada", LastNumber: 1}},
+			Origin: "made", ImportId: madeFilling, Users: []*fsmpb.StoredUser{{Name: "ada", LastNumber: 1}},
 		}}},
 		&fsmpb.Command{Kind: &fsmpb.Command_ImportSessions{ImportSessions: &fsmpb.ImportSessions{
-			Origin: "made", Filling: madeFilling, Sessions: []*fsmpb.MovedSession{s},
+			Origin: "made", ImportId: madeFilling, Sessions: []*fsmpb.StoredSession{s},
 		}}},
 		&fsmpb.Command{
 			Kind: &fsmpb.Command_FinishImport{
-				FinishImport: &fsmpb.FinishImport{Origin: "made", Filling: madeFilling, Sessions: 1},
+				FinishImport: &fsmpb.FinishImport{Origin: "made", ImportId: madeFilling, Sessions: 1},
 			},
 		},
 	), key
@@ -188,22 +188,22 @@ func TestAsMuchPolicyHistoryAsAClusterCanHave(t *testing.T) {
 			name = fmt.Sprintf("p.%0*d", session.MaxPolicyNameBytes-2, i)
 		}
 		begin.Policies = append(begin.Policies, movedPolicy(name))
-		history := &fsmpb.MovedRevisions{Policy: name}
+		history := &fsmpb.StoredRevisions{Policy: name}
 		for n := range int64(most) {
 			history.Lifetimes = append(
 				history.Lifetimes,
-				&fsmpb.MovedLifetime{UntilMs: now - 24*3_600_000 + n, LifetimeMs: 3_600_000 + 1000*n},
+				&fsmpb.StoredLifetime{UntilMs: now - 24*3_600_000 + n, LifetimeMs: 3_600_000 + 1000*n},
 			)
 		}
 		revisions := &fsmpb.ImportRevisions{
-			Origin: "made", Filling: madeFilling, Policies: []*fsmpb.MovedRevisions{history},
+			Origin: "made", ImportId: madeFilling, Policies: []*fsmpb.StoredRevisions{history},
 		}
 		commands = append(commands, &fsmpb.Command{Kind: &fsmpb.Command_ImportRevisions{ImportRevisions: revisions}})
 	}
 	commands = append(
 		commands,
 		&fsmpb.Command{
-			Kind: &fsmpb.Command_FinishImport{FinishImport: &fsmpb.FinishImport{Origin: "made", Filling: madeFilling}},
+			Kind: &fsmpb.Command_FinishImport{FinishImport: &fsmpb.FinishImport{Origin: "made", ImportId: madeFilling}},
 		},
 	)
 	c := startTrio(t, 1, nil)

@@ -32,7 +32,7 @@ func machine(t *testing.T, users int) *fsm.Machine {
 		batch.Commands = append(batch.Commands, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
 			Name: string(name),
 			Mode: fsmpb.PutUser_MODE_CREATE, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER}},
-			Authority: &fsmpb.Authority{System: true},
+			Caller: &fsmpb.Caller{System: true},
 		}}})
 	}
 	entry, err := proto.Marshal(&fsmpb.Entry{FormatLevel: 1, Epoch: 1, ClockMs: clockMS, Batches: []*fsmpb.Batch{batch}})
@@ -40,7 +40,7 @@ func machine(t *testing.T, users int) *fsm.Machine {
 		t.Fatal(err)
 	}
 	applied, err := m.Apply(7, 1, entry)
-	if err != nil || applied.Batches[0].Results[0].Refusal != nil {
+	if err != nil || applied.Batches[0].Results[0].Rejection != nil {
 		t.Fatalf("apply: %v, %v", applied, err)
 	}
 	return m

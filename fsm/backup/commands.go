@@ -94,9 +94,9 @@ func (c *Content) Fill(into fsm.Moving, maxBytes int, send func(*fsmpb.Command) 
 		c.laterMS = max(0, into.AtMS-c.from.ClockMS())
 	}
 	maxBytes -= commandBytes + len(c.options.Origin)
-	history := newParcel(maxBytes, func(some []*fsmpb.MovedRevisions) error {
+	history := newParcel(maxBytes, func(some []*fsmpb.StoredRevisions) error {
 		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportRevisions{ImportRevisions: &fsmpb.ImportRevisions{
-			Origin: c.options.Origin, Filling: into.Filling, Policies: some,
+			Origin: c.options.Origin, ImportId: into.Filling, Policies: some,
 		}}})
 	})
 	for _, p := range c.cluster.PolicyHistory(c.laterMS) {
@@ -122,7 +122,7 @@ func (c *Content) Fill(into fsm.Moving, maxBytes int, send func(*fsmpb.Command) 
 func (c *Content) fillTombstones(maxBytes int, send func(*fsmpb.Command) error) error {
 	tombstones := newParcel(maxBytes, func(some []*fsmpb.Tombstone) error {
 		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
-			Origin: c.options.Origin, Filling: c.into.Filling, Tombstones: some,
+			Origin: c.options.Origin, ImportId: c.into.Filling, Tombstones: some,
 		}}})
 	})
 	for _, t := range c.from.ExportTombstones() {
@@ -139,7 +139,7 @@ func (c *Content) fillTombstones(maxBytes int, send func(*fsmpb.Command) error) 
 func (c *Content) fillKeys(maxBytes int, send func(*fsmpb.Command) error) error {
 	keys := newParcel(maxBytes, func(some []*fsmpb.StoredKey) error {
 		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
-			Origin: c.options.Origin, Filling: c.into.Filling, Keys: some,
+			Origin: c.options.Origin, ImportId: c.into.Filling, Keys: some,
 		}}})
 	})
 	snapshot := c.from.Snapshot()
@@ -159,9 +159,9 @@ func (c *Content) fillKeys(maxBytes int, send func(*fsmpb.Command) error) error 
 }
 
 func (c *Content) fillUsers(maxBytes int, send func(*fsmpb.Command) error) error {
-	users := newParcel(maxBytes, func(some []*fsmpb.MovedUser) error {
+	users := newParcel(maxBytes, func(some []*fsmpb.StoredUser) error {
 		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportUsers{ImportUsers: &fsmpb.ImportUsers{
-			Origin: c.options.Origin, Filling: c.into.Filling, Users: some,
+			Origin: c.options.Origin, ImportId: c.into.Filling, Users: some,
 		}}})
 	})
 	for cursor, more := "", true; more; more = cursor != "" {
@@ -184,9 +184,9 @@ func (c *Content) fillUsers(maxBytes int, send func(*fsmpb.Command) error) error
 }
 
 func (c *Content) fillSessions(maxBytes int, send func(*fsmpb.Command) error) error {
-	sessions := newParcel(maxBytes, func(some []*fsmpb.MovedSession) error {
+	sessions := newParcel(maxBytes, func(some []*fsmpb.StoredSession) error {
 		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportSessions{ImportSessions: &fsmpb.ImportSessions{
-			Origin: c.options.Origin, Filling: c.into.Filling, Sessions: some,
+			Origin: c.options.Origin, ImportId: c.into.Filling, Sessions: some,
 		}}})
 	})
 	for after, done := uint64(0), false; !done; {
@@ -204,14 +204,14 @@ func (c *Content) fillSessions(maxBytes int, send func(*fsmpb.Command) error) er
 				continue
 			}
 			c.Sessions++
-			c.extend(s.MovedSession)
+			c.extend(s.StoredSession)
 			if s.Node != "" && c.options.Owner != nil {
 				s.Node = c.options.Owner(s.Node)
 			}
 			for _, a := range s.Attributes {
 				a.Value = c.resealed(a.Value)
 			}
-			if err := sessions.add(s.MovedSession); err != nil {
+			if err := sessions.add(s.StoredSession); err != nil {
 				return err
 			}
 		}
@@ -222,12 +222,12 @@ func (c *Content) fillSessions(maxBytes int, send func(*fsmpb.Command) error) er
 // Finish is the command that ends the filling. The cluster refuses it if it does not hold what Fill has sent.
 func (c *Content) Finish() *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: &fsmpb.FinishImport{
-		Origin: c.options.Origin, Filling: c.into.Filling, Users: uint64(c.Accounts), Sessions: uint64(c.Sessions),
+		Origin: c.options.Origin, ImportId: c.into.Filling, Users: uint64(c.Accounts), Sessions: uint64(c.Sessions),
 	}}}
 }
 
 // extend makes the time since the backup as if it had not passed.
-func (c *Content) extend(s *fsmpb.MovedSession) {
+func (c *Content) extend(s *fsmpb.StoredSession) {
 	for _, instant := range []*int64{&s.CreatedMs, &s.LastUseMs, &s.LastActivityMs, &s.AuthMs} {
 		*instant += c.laterMS
 	}
@@ -237,7 +237,7 @@ func (c *Content) extend(s *fsmpb.MovedSession) {
 		}
 	}
 	if s.Device != nil {
-		s.Device.KeyEndMs += c.laterMS
+		s.Device.KeyExpiryMs += c.laterMS
 	}
 }
 

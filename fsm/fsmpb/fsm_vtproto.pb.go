@@ -49,8 +49,8 @@ func (m *Entry) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Ends != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Ends))
+	if m.MaxRemovals != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MaxRemovals))
 		i--
 		dAtA[i] = 0x28
 	}
@@ -512,15 +512,15 @@ func (m *Command_TakeAttempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
-func (m *Command_GiveBackAttempt) MarshalToVT(dAtA []byte) (int, error) {
+func (m *Command_RefundAttempt) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *Command_GiveBackAttempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *Command_RefundAttempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	i := len(dAtA)
-	if m.GiveBackAttempt != nil {
-		size, err := m.GiveBackAttempt.MarshalToSizedBufferVT(dAtA[:i])
+	if m.RefundAttempt != nil {
+		size, err := m.RefundAttempt.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -533,15 +533,15 @@ func (m *Command_GiveBackAttempt) MarshalToSizedBufferVT(dAtA []byte) (int, erro
 	}
 	return len(dAtA) - i, nil
 }
-func (m *Command_ForgetAttempts) MarshalToVT(dAtA []byte) (int, error) {
+func (m *Command_ResetAttempts) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *Command_ForgetAttempts) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *Command_ResetAttempts) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	i := len(dAtA)
-	if m.ForgetAttempts != nil {
-		size, err := m.ForgetAttempts.MarshalToSizedBufferVT(dAtA[:i])
+	if m.ResetAttempts != nil {
+		size, err := m.ResetAttempts.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -617,15 +617,15 @@ func (m *Command_ReplaceSealed) MarshalToSizedBufferVT(dAtA []byte) (int, error)
 	}
 	return len(dAtA) - i, nil
 }
-func (m *Command_AskSealKeys) MarshalToVT(dAtA []byte) (int, error) {
+func (m *Command_QuerySealKeys) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *Command_AskSealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *Command_QuerySealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	i := len(dAtA)
-	if m.AskSealKeys != nil {
-		size, err := m.AskSealKeys.MarshalToSizedBufferVT(dAtA[:i])
+	if m.QuerySealKeys != nil {
+		size, err := m.QuerySealKeys.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -638,15 +638,15 @@ func (m *Command_AskSealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
-func (m *Command_AnswerSealKeys) MarshalToVT(dAtA []byte) (int, error) {
+func (m *Command_ReplySealKeys) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *Command_AnswerSealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *Command_ReplySealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	i := len(dAtA)
-	if m.AnswerSealKeys != nil {
-		size, err := m.AnswerSealKeys.MarshalToSizedBufferVT(dAtA[:i])
+	if m.ReplySealKeys != nil {
+		size, err := m.ReplySealKeys.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -1079,15 +1079,15 @@ func (m *Command_DelegateSession) MarshalToSizedBufferVT(dAtA []byte) (int, erro
 	}
 	return len(dAtA) - i, nil
 }
-func (m *Command_EndIdentity) MarshalToVT(dAtA []byte) (int, error) {
+func (m *Command_RevokeIdentity) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *Command_EndIdentity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *Command_RevokeIdentity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	i := len(dAtA)
-	if m.EndIdentity != nil {
-		size, err := m.EndIdentity.MarshalToSizedBufferVT(dAtA[:i])
+	if m.RevokeIdentity != nil {
+		size, err := m.RevokeIdentity.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -1312,7 +1312,7 @@ func (m *ReportMemory) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *Authority) MarshalVT() (dAtA []byte, err error) {
+func (m *Caller) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -1325,12 +1325,12 @@ func (m *Authority) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *Authority) MarshalToVT(dAtA []byte) (int, error) {
+func (m *Caller) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *Authority) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *Caller) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -1342,9 +1342,9 @@ func (m *Authority) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Judged {
+	if m.Validated {
 		i--
-		if m.Judged {
+		if m.Validated {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -1454,9 +1454,9 @@ func (m *VerifiedUser) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Outside {
+	if m.External {
 		i--
-		if m.Outside {
+		if m.External {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -1603,10 +1603,10 @@ func (m *CreateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if len(m.Ends) > 0 {
-		i -= len(m.Ends)
-		copy(dAtA[i:], m.Ends)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Ends)))
+	if len(m.RevokeId) > 0 {
+		i -= len(m.RevokeId)
+		copy(dAtA[i:], m.RevokeId)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.RevokeId)))
 		i--
 		dAtA[i] = 0xa
 		i--
@@ -1682,8 +1682,8 @@ func (m *CreateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xe2
 	}
-	if m.Outside != nil {
-		size, err := m.Outside.MarshalToSizedBufferVT(dAtA[:i])
+	if m.External != nil {
+		size, err := m.External.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -1694,9 +1694,9 @@ func (m *CreateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x92
 	}
-	if m.ReplacesJudged {
+	if m.ReplacesValidated {
 		i--
-		if m.ReplacesJudged {
+		if m.ReplacesValidated {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -1732,10 +1732,10 @@ func (m *CreateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 			dAtA[i] = 0xd2
 		}
 	}
-	if len(m.CarriesDigest) > 0 {
-		i -= len(m.CarriesDigest)
-		copy(dAtA[i:], m.CarriesDigest)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.CarriesDigest)))
+	if len(m.CarriedDigest) > 0 {
+		i -= len(m.CarriedDigest)
+		copy(dAtA[i:], m.CarriedDigest)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.CarriedDigest)))
 		i--
 		dAtA[i] = 0x2
 		i--
@@ -1831,8 +1831,8 @@ func (m *CreateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x3a
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -1846,9 +1846,9 @@ func (m *CreateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x28
 	}
-	if m.Vouched {
+	if m.Trusted {
 		i--
-		if m.Vouched {
+		if m.Trusted {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -1943,9 +1943,9 @@ func (m *DelegateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x2a
 	}
-	if m.Judged {
+	if m.Validated {
 		i--
-		if m.Judged {
+		if m.Validated {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -1953,8 +1953,8 @@ func (m *DelegateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x20
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -1980,7 +1980,7 @@ func (m *DelegateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *EndIdentity) MarshalVT() (dAtA []byte, err error) {
+func (m *RevokeIdentity) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -1993,12 +1993,12 @@ func (m *EndIdentity) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *EndIdentity) MarshalToVT(dAtA []byte) (int, error) {
+func (m *RevokeIdentity) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *EndIdentity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *RevokeIdentity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -2010,8 +2010,8 @@ func (m *EndIdentity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.TokenEndMs != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TokenEndMs))
+	if m.TokenExpiryMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TokenExpiryMs))
 		i--
 		dAtA[i] = 0x30
 	}
@@ -2022,11 +2022,11 @@ func (m *EndIdentity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x2a
 	}
-	if len(m.Persons) > 0 {
-		for iNdEx := len(m.Persons) - 1; iNdEx >= 0; iNdEx-- {
-			i -= len(m.Persons[iNdEx])
-			copy(dAtA[i:], m.Persons[iNdEx])
-			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Persons[iNdEx])))
+	if len(m.RealmUsers) > 0 {
+		for iNdEx := len(m.RealmUsers) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.RealmUsers[iNdEx])
+			copy(dAtA[i:], m.RealmUsers[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.RealmUsers[iNdEx])))
 			i--
 			dAtA[i] = 0x22
 		}
@@ -2045,8 +2045,8 @@ func (m *EndIdentity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x12
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -2058,7 +2058,7 @@ func (m *EndIdentity) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *OutsideLogin) MarshalVT() (dAtA []byte, err error) {
+func (m *ExternalLogin) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -2071,12 +2071,12 @@ func (m *OutsideLogin) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *OutsideLogin) MarshalToVT(dAtA []byte) (int, error) {
+func (m *ExternalLogin) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *OutsideLogin) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *ExternalLogin) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -2148,9 +2148,9 @@ func (m *TouchSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xd8
 	}
-	if m.Judged {
+	if m.Validated {
 		i--
-		if m.Judged {
+		if m.Validated {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -2172,8 +2172,8 @@ func (m *TouchSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xa0
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -2293,9 +2293,9 @@ func (m *PatchAttributes) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x98
 	}
-	if m.Judged {
+	if m.Validated {
 		i--
-		if m.Judged {
+		if m.Validated {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -2305,8 +2305,8 @@ func (m *PatchAttributes) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xd0
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -2386,9 +2386,9 @@ func (m *AlterSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x98
 	}
-	if m.Judged {
+	if m.Validated {
 		i--
-		if m.Judged {
+		if m.Validated {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -2415,8 +2415,8 @@ func (m *AlterSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x20
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -2479,9 +2479,9 @@ func (m *PatchPreferences) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x98
 	}
-	if m.Judged {
+	if m.Validated {
 		i--
-		if m.Judged {
+		if m.Validated {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -2550,9 +2550,9 @@ func (m *RotateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Judged {
+	if m.Validated {
 		i--
-		if m.Judged {
+		if m.Validated {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -2586,8 +2586,8 @@ func (m *RotateSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x22
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -2655,9 +2655,9 @@ func (m *Reauthentication) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x92
 	}
-	if m.Outside {
+	if m.External {
 		i--
-		if m.Outside {
+		if m.External {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -2670,9 +2670,9 @@ func (m *Reauthentication) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x10
 	}
-	if m.Vouched {
+	if m.Trusted {
 		i--
-		if m.Vouched {
+		if m.Trusted {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -2722,8 +2722,8 @@ func (m *RevokeSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x82
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -2779,8 +2779,8 @@ func (m *RevokeSessions) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -2843,8 +2843,8 @@ func (m *RevokeUserSessions) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xa0
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -3135,8 +3135,8 @@ func (m *PutUser) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.ForgetAttempts != nil {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.ForgetAttempts))
+	if m.ResetAttempts != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.ResetAttempts))
 		i--
 		dAtA[i] = 0x5
 		i--
@@ -3172,9 +3172,9 @@ func (m *PutUser) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xd0
 	}
-	if m.EndPermanent {
+	if m.RevokePermanent {
 		i--
-		if m.EndPermanent {
+		if m.RevokePermanent {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -3184,8 +3184,8 @@ func (m *PutUser) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xa0
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -3349,8 +3349,8 @@ func (m *DeleteUser) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -3539,8 +3539,8 @@ func (m *PutPolicy) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xa0
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -3619,8 +3619,8 @@ func (m *PutLimits) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -3677,8 +3677,8 @@ func (m *DeletePolicy) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -3840,13 +3840,13 @@ func (m *Attempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.SiteRun != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SiteRun))
+	if m.SubnetRun != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SubnetRun))
 		i--
 		dAtA[i] = 0x40
 	}
-	if m.SiteUserRun != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SiteUserRun))
+	if m.SubnetUserRun != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SubnetUserRun))
 		i--
 		dAtA[i] = 0x38
 	}
@@ -3885,7 +3885,7 @@ func (m *Attempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *GiveBackAttempt) MarshalVT() (dAtA []byte, err error) {
+func (m *RefundAttempt) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -3898,12 +3898,12 @@ func (m *GiveBackAttempt) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *GiveBackAttempt) MarshalToVT(dAtA []byte) (int, error) {
+func (m *RefundAttempt) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *GiveBackAttempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *RefundAttempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -3915,9 +3915,9 @@ func (m *GiveBackAttempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Right {
+	if m.Correct {
 		i--
-		if m.Right {
+		if m.Correct {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -3938,7 +3938,7 @@ func (m *GiveBackAttempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *ForgetAttempts) MarshalVT() (dAtA []byte, err error) {
+func (m *ResetAttempts) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -3951,12 +3951,12 @@ func (m *ForgetAttempts) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *ForgetAttempts) MarshalToVT(dAtA []byte) (int, error) {
+func (m *ResetAttempts) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *ForgetAttempts) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *ResetAttempts) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -3968,8 +3968,8 @@ func (m *ForgetAttempts) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -4127,7 +4127,7 @@ func (m *HoldSealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *AskSealKeys) MarshalVT() (dAtA []byte, err error) {
+func (m *QuerySealKeys) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -4140,12 +4140,12 @@ func (m *AskSealKeys) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *AskSealKeys) MarshalToVT(dAtA []byte) (int, error) {
+func (m *QuerySealKeys) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *AskSealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *QuerySealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -4169,15 +4169,15 @@ func (m *AskSealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 			dAtA[i] = 0x12
 		}
 	}
-	if m.Question != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Question))
+	if m.QueryId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.QueryId))
 		i--
 		dAtA[i] = 0x8
 	}
 	return len(dAtA) - i, nil
 }
 
-func (m *AnswerSealKeys) MarshalVT() (dAtA []byte, err error) {
+func (m *ReplySealKeys) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -4190,12 +4190,12 @@ func (m *AnswerSealKeys) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *AnswerSealKeys) MarshalToVT(dAtA []byte) (int, error) {
+func (m *ReplySealKeys) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *AnswerSealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *ReplySealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -4207,9 +4207,9 @@ func (m *AnswerSealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Opens {
+	if m.CanDecrypt {
 		i--
-		if m.Opens {
+		if m.CanDecrypt {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -4224,8 +4224,8 @@ func (m *AnswerSealKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x12
 	}
-	if m.Question != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Question))
+	if m.QueryId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.QueryId))
 		i--
 		dAtA[i] = 0x8
 	}
@@ -4422,8 +4422,8 @@ func (m *UseChallenge) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.EndMs != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.EndMs))
+	if m.ExpiryMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ExpiryMs))
 		i--
 		dAtA[i] = 0x18
 	}
@@ -4598,54 +4598,6 @@ func (m *BeginImport) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *MovedPolicy) MarshalVT() (dAtA []byte, err error) {
-	if m == nil {
-		return nil, nil
-	}
-	size := m.SizeVT()
-	dAtA = make([]byte, size)
-	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
-	if err != nil {
-		return nil, err
-	}
-	return dAtA[:n], nil
-}
-
-func (m *MovedPolicy) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *MovedPolicy) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	if m == nil {
-		return 0, nil
-	}
-	i := len(dAtA)
-	_ = i
-	var l int
-	_ = l
-	if m.unknownFields != nil {
-		i -= len(m.unknownFields)
-		copy(dAtA[i:], m.unknownFields)
-	}
-	if m.Version != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Version))
-		i--
-		dAtA[i] = 0x10
-	}
-	if m.Policy != nil {
-		size, err := m.Policy.MarshalToSizedBufferVT(dAtA[:i])
-		if err != nil {
-			return 0, err
-		}
-		i -= size
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-		i--
-		dAtA[i] = 0xa
-	}
-	return len(dAtA) - i, nil
-}
-
 func (m *ImportRevisions) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -4688,8 +4640,8 @@ func (m *ImportRevisions) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 			dAtA[i] = 0x1a
 		}
 	}
-	if m.Filling != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Filling))
+	if m.ImportId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ImportId))
 		i--
 		dAtA[i] = 0x10
 	}
@@ -4703,7 +4655,7 @@ func (m *ImportRevisions) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *MovedRevisions) MarshalVT() (dAtA []byte, err error) {
+func (m *ImportUsers) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -4716,12 +4668,355 @@ func (m *MovedRevisions) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *MovedRevisions) MarshalToVT(dAtA []byte) (int, error) {
+func (m *ImportUsers) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *MovedRevisions) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *ImportUsers) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ImportId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ImportId))
+		i--
+		dAtA[i] = 0x18
+	}
+	if len(m.Users) > 0 {
+		for iNdEx := len(m.Users) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.Users[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x12
+		}
+	}
+	if len(m.Origin) > 0 {
+		i -= len(m.Origin)
+		copy(dAtA[i:], m.Origin)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Origin)))
+		i--
+		dAtA[i] = 0xa
+	}
+	return len(dAtA) - i, nil
+}
+
+func (m *ImportSessions) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *ImportSessions) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *ImportSessions) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ImportId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ImportId))
+		i--
+		dAtA[i] = 0x18
+	}
+	if len(m.Sessions) > 0 {
+		for iNdEx := len(m.Sessions) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.Sessions[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x12
+		}
+	}
+	if len(m.Origin) > 0 {
+		i -= len(m.Origin)
+		copy(dAtA[i:], m.Origin)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Origin)))
+		i--
+		dAtA[i] = 0xa
+	}
+	return len(dAtA) - i, nil
+}
+
+func (m *FinishImport) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *FinishImport) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *FinishImport) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ImportId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ImportId))
+		i--
+		dAtA[i] = 0x20
+	}
+	if m.Sessions != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Sessions))
+		i--
+		dAtA[i] = 0x18
+	}
+	if m.Users != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Users))
+		i--
+		dAtA[i] = 0x10
+	}
+	if len(m.Origin) > 0 {
+		i -= len(m.Origin)
+		copy(dAtA[i:], m.Origin)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Origin)))
+		i--
+		dAtA[i] = 0xa
+	}
+	return len(dAtA) - i, nil
+}
+
+func (m *CloseCluster) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *CloseCluster) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *CloseCluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	return len(dAtA) - i, nil
+}
+
+func (m *LeaveCluster) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *LeaveCluster) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *LeaveCluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.Target) > 0 {
+		i -= len(m.Target)
+		copy(dAtA[i:], m.Target)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Target)))
+		i--
+		dAtA[i] = 0x12
+	}
+	if m.CloseId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CloseId))
+		i--
+		dAtA[i] = 0x8
+	}
+	return len(dAtA) - i, nil
+}
+
+func (m *OpenCluster) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *OpenCluster) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *OpenCluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Force {
+		i--
+		if m.Force {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x10
+	}
+	if m.CloseId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CloseId))
+		i--
+		dAtA[i] = 0x8
+	}
+	return len(dAtA) - i, nil
+}
+
+func (m *StoredPolicy) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *StoredPolicy) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *StoredPolicy) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Version != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Version))
+		i--
+		dAtA[i] = 0x10
+	}
+	if m.Policy != nil {
+		size, err := m.Policy.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0xa
+	}
+	return len(dAtA) - i, nil
+}
+
+func (m *StoredRevisions) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *StoredRevisions) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *StoredRevisions) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -4755,7 +5050,7 @@ func (m *MovedRevisions) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *MovedLifetime) MarshalVT() (dAtA []byte, err error) {
+func (m *StoredLifetime) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -4768,12 +5063,12 @@ func (m *MovedLifetime) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *MovedLifetime) MarshalToVT(dAtA []byte) (int, error) {
+func (m *StoredLifetime) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *MovedLifetime) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *StoredLifetime) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -4798,7 +5093,7 @@ func (m *MovedLifetime) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *MovedSealKey) MarshalVT() (dAtA []byte, err error) {
+func (m *StoredSealKey) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -4811,12 +5106,12 @@ func (m *MovedSealKey) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *MovedSealKey) MarshalToVT(dAtA []byte) (int, error) {
+func (m *StoredSealKey) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *MovedSealKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *StoredSealKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -4865,7 +5160,7 @@ func (m *MovedSealKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *MovedLimits) MarshalVT() (dAtA []byte, err error) {
+func (m *StoredLimits) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -4878,12 +5173,12 @@ func (m *MovedLimits) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *MovedLimits) MarshalToVT(dAtA []byte) (int, error) {
+func (m *StoredLimits) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *MovedLimits) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *StoredLimits) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -4913,7 +5208,7 @@ func (m *MovedLimits) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *ImportUsers) MarshalVT() (dAtA []byte, err error) {
+func (m *StoredUser) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -4926,69 +5221,12 @@ func (m *ImportUsers) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *ImportUsers) MarshalToVT(dAtA []byte) (int, error) {
+func (m *StoredUser) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *ImportUsers) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	if m == nil {
-		return 0, nil
-	}
-	i := len(dAtA)
-	_ = i
-	var l int
-	_ = l
-	if m.unknownFields != nil {
-		i -= len(m.unknownFields)
-		copy(dAtA[i:], m.unknownFields)
-	}
-	if m.Filling != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Filling))
-		i--
-		dAtA[i] = 0x18
-	}
-	if len(m.Users) > 0 {
-		for iNdEx := len(m.Users) - 1; iNdEx >= 0; iNdEx-- {
-			size, err := m.Users[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
-			if err != nil {
-				return 0, err
-			}
-			i -= size
-			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-			i--
-			dAtA[i] = 0x12
-		}
-	}
-	if len(m.Origin) > 0 {
-		i -= len(m.Origin)
-		copy(dAtA[i:], m.Origin)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Origin)))
-		i--
-		dAtA[i] = 0xa
-	}
-	return len(dAtA) - i, nil
-}
-
-func (m *MovedUser) MarshalVT() (dAtA []byte, err error) {
-	if m == nil {
-		return nil, nil
-	}
-	size := m.SizeVT()
-	dAtA = make([]byte, size)
-	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
-	if err != nil {
-		return nil, err
-	}
-	return dAtA[:n], nil
-}
-
-func (m *MovedUser) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *MovedUser) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *StoredUser) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -5037,7 +5275,7 @@ func (m *MovedUser) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *MovedAccount) MarshalVT() (dAtA []byte, err error) {
+func (m *StoredAccount) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -5050,12 +5288,12 @@ func (m *MovedAccount) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *MovedAccount) MarshalToVT(dAtA []byte) (int, error) {
+func (m *StoredAccount) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *MovedAccount) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *StoredAccount) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -5154,7 +5392,7 @@ func (m *MovedAccount) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *MovedApplication) MarshalVT() (dAtA []byte, err error) {
+func (m *StoredApplication) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -5167,12 +5405,12 @@ func (m *MovedApplication) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *MovedApplication) MarshalToVT(dAtA []byte) (int, error) {
+func (m *StoredApplication) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *MovedApplication) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *StoredApplication) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -5224,7 +5462,7 @@ func (m *MovedApplication) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *ApplicationSettings) MarshalVT() (dAtA []byte, err error) {
+func (m *StoredSession) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -5237,168 +5475,12 @@ func (m *ApplicationSettings) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *ApplicationSettings) MarshalToVT(dAtA []byte) (int, error) {
+func (m *StoredSession) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *ApplicationSettings) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	if m == nil {
-		return 0, nil
-	}
-	i := len(dAtA)
-	_ = i
-	var l int
-	_ = l
-	if m.unknownFields != nil {
-		i -= len(m.unknownFields)
-		copy(dAtA[i:], m.unknownFields)
-	}
-	if len(m.Profile) > 0 {
-		i -= len(m.Profile)
-		copy(dAtA[i:], m.Profile)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Profile)))
-		i--
-		dAtA[i] = 0x4a
-	}
-	if len(m.Framework) > 0 {
-		i -= len(m.Framework)
-		copy(dAtA[i:], m.Framework)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Framework)))
-		i--
-		dAtA[i] = 0x42
-	}
-	if m.ScriptsDisabled {
-		i--
-		if m.ScriptsDisabled {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
-		i--
-		dAtA[i] = 0x38
-	}
-	if len(m.Eviction) > 0 {
-		i -= len(m.Eviction)
-		copy(dAtA[i:], m.Eviction)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Eviction)))
-		i--
-		dAtA[i] = 0x32
-	}
-	if m.MaxMemoryBytes != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MaxMemoryBytes))
-		i--
-		dAtA[i] = 0x28
-	}
-	if len(m.SessionPatterns) > 0 {
-		for iNdEx := len(m.SessionPatterns) - 1; iNdEx >= 0; iNdEx-- {
-			i -= len(m.SessionPatterns[iNdEx])
-			copy(dAtA[i:], m.SessionPatterns[iNdEx])
-			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.SessionPatterns[iNdEx])))
-			i--
-			dAtA[i] = 0x22
-		}
-	}
-	if len(m.People) > 0 {
-		i -= len(m.People)
-		copy(dAtA[i:], m.People)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.People)))
-		i--
-		dAtA[i] = 0x1a
-	}
-	if len(m.UserField) > 0 {
-		i -= len(m.UserField)
-		copy(dAtA[i:], m.UserField)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.UserField)))
-		i--
-		dAtA[i] = 0x12
-	}
-	if len(m.Policy) > 0 {
-		i -= len(m.Policy)
-		copy(dAtA[i:], m.Policy)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Policy)))
-		i--
-		dAtA[i] = 0xa
-	}
-	return len(dAtA) - i, nil
-}
-
-func (m *ImportSessions) MarshalVT() (dAtA []byte, err error) {
-	if m == nil {
-		return nil, nil
-	}
-	size := m.SizeVT()
-	dAtA = make([]byte, size)
-	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
-	if err != nil {
-		return nil, err
-	}
-	return dAtA[:n], nil
-}
-
-func (m *ImportSessions) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *ImportSessions) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	if m == nil {
-		return 0, nil
-	}
-	i := len(dAtA)
-	_ = i
-	var l int
-	_ = l
-	if m.unknownFields != nil {
-		i -= len(m.unknownFields)
-		copy(dAtA[i:], m.unknownFields)
-	}
-	if m.Filling != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Filling))
-		i--
-		dAtA[i] = 0x18
-	}
-	if len(m.Sessions) > 0 {
-		for iNdEx := len(m.Sessions) - 1; iNdEx >= 0; iNdEx-- {
-			size, err := m.Sessions[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
-			if err != nil {
-				return 0, err
-			}
-			i -= size
-			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-			i--
-			dAtA[i] = 0x12
-		}
-	}
-	if len(m.Origin) > 0 {
-		i -= len(m.Origin)
-		copy(dAtA[i:], m.Origin)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Origin)))
-		i--
-		dAtA[i] = 0xa
-	}
-	return len(dAtA) - i, nil
-}
-
-func (m *MovedSession) MarshalVT() (dAtA []byte, err error) {
-	if m == nil {
-		return nil, nil
-	}
-	size := m.SizeVT()
-	dAtA = make([]byte, size)
-	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
-	if err != nil {
-		return nil, err
-	}
-	return dAtA[:n], nil
-}
-
-func (m *MovedSession) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *MovedSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *StoredSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -5660,7 +5742,7 @@ func (m *MovedSession) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *MovedDevice) MarshalVT() (dAtA []byte, err error) {
+func (m *StoredDevice) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -5673,12 +5755,12 @@ func (m *MovedDevice) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *MovedDevice) MarshalToVT(dAtA []byte) (int, error) {
+func (m *StoredDevice) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *MovedDevice) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *StoredDevice) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -5705,8 +5787,8 @@ func (m *MovedDevice) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x20
 	}
-	if m.KeyEndMs != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.KeyEndMs))
+	if m.KeyExpiryMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.KeyExpiryMs))
 		i--
 		dAtA[i] = 0x18
 	}
@@ -5727,7 +5809,7 @@ func (m *MovedDevice) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *MovedValue) MarshalVT() (dAtA []byte, err error) {
+func (m *StoredValue) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -5740,12 +5822,12 @@ func (m *MovedValue) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *MovedValue) MarshalToVT(dAtA []byte) (int, error) {
+func (m *StoredValue) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *MovedValue) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *StoredValue) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -5786,7 +5868,7 @@ func (m *MovedValue) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *MovedKey) MarshalVT() (dAtA []byte, err error) {
+func (m *RetiredKey) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -5799,12 +5881,12 @@ func (m *MovedKey) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *MovedKey) MarshalToVT(dAtA []byte) (int, error) {
+func (m *RetiredKey) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *MovedKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *RetiredKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -5838,7 +5920,7 @@ func (m *MovedKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *FinishImport) MarshalVT() (dAtA []byte, err error) {
+func (m *StoredKey) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -5851,12 +5933,12 @@ func (m *FinishImport) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *FinishImport) MarshalToVT(dAtA []byte) (int, error) {
+func (m *StoredKey) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *FinishImport) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *StoredKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -5868,20 +5950,202 @@ func (m *FinishImport) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Filling != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Filling))
+	if m.Offset != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Offset))
+		i--
+		dAtA[i] = 0x38
+	}
+	if len(m.Elements) > 0 {
+		for iNdEx := len(m.Elements) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.Elements[iNdEx])
+			copy(dAtA[i:], m.Elements[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Elements[iNdEx])))
+			i--
+			dAtA[i] = 0x32
+		}
+	}
+	if m.Type != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Type))
+		i--
+		dAtA[i] = 0x28
+	}
+	if m.ExpireAt != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ExpireAt))
 		i--
 		dAtA[i] = 0x20
 	}
-	if m.Sessions != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Sessions))
+	if len(m.Name) > 0 {
+		i -= len(m.Name)
+		copy(dAtA[i:], m.Name)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Name)))
+		i--
+		dAtA[i] = 0x1a
+	}
+	if m.Db != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Db))
+		i--
+		dAtA[i] = 0x10
+	}
+	if len(m.Application) > 0 {
+		i -= len(m.Application)
+		copy(dAtA[i:], m.Application)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Application)))
+		i--
+		dAtA[i] = 0xa
+	}
+	return len(dAtA) - i, nil
+}
+
+func (m *Tombstone) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *Tombstone) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Tombstone) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Superseded {
+		i--
+		if m.Superseded {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
+	if m.PairsReads {
+		i--
+		if m.PairsReads {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
+	if m.Reads != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Reads))
+		i--
+		dAtA[i] = 0x30
+	}
+	if m.Ban {
+		i--
+		if m.Ban {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
+	}
+	if m.ExpireAt != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ExpireAt))
+		i--
+		dAtA[i] = 0x20
+	}
+	if m.Seq != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Seq))
 		i--
 		dAtA[i] = 0x18
 	}
-	if m.Users != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Users))
+	if len(m.User) > 0 {
+		i -= len(m.User)
+		copy(dAtA[i:], m.User)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.User)))
 		i--
-		dAtA[i] = 0x10
+		dAtA[i] = 0x12
+	}
+	if len(m.Name) > 0 {
+		i -= len(m.Name)
+		copy(dAtA[i:], m.Name)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Name)))
+		i--
+		dAtA[i] = 0xa
+	}
+	return len(dAtA) - i, nil
+}
+
+func (m *ImportKeys) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *ImportKeys) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *ImportKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.Tombstones) > 0 {
+		for iNdEx := len(m.Tombstones) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.Tombstones[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x22
+		}
+	}
+	if m.ImportId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ImportId))
+		i--
+		dAtA[i] = 0x18
+	}
+	if len(m.Keys) > 0 {
+		for iNdEx := len(m.Keys) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.Keys[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x12
+		}
 	}
 	if len(m.Origin) > 0 {
 		i -= len(m.Origin)
@@ -5893,7 +6157,7 @@ func (m *FinishImport) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *CloseCluster) MarshalVT() (dAtA []byte, err error) {
+func (m *ApplicationSettings) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -5906,12 +6170,12 @@ func (m *CloseCluster) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *CloseCluster) MarshalToVT(dAtA []byte) (int, error) {
+func (m *ApplicationSettings) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *CloseCluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *ApplicationSettings) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -5923,98 +6187,71 @@ func (m *CloseCluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	return len(dAtA) - i, nil
-}
-
-func (m *LeaveCluster) MarshalVT() (dAtA []byte, err error) {
-	if m == nil {
-		return nil, nil
-	}
-	size := m.SizeVT()
-	dAtA = make([]byte, size)
-	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
-	if err != nil {
-		return nil, err
-	}
-	return dAtA[:n], nil
-}
-
-func (m *LeaveCluster) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *LeaveCluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	if m == nil {
-		return 0, nil
-	}
-	i := len(dAtA)
-	_ = i
-	var l int
-	_ = l
-	if m.unknownFields != nil {
-		i -= len(m.unknownFields)
-		copy(dAtA[i:], m.unknownFields)
-	}
-	if len(m.Target) > 0 {
-		i -= len(m.Target)
-		copy(dAtA[i:], m.Target)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Target)))
+	if len(m.Profile) > 0 {
+		i -= len(m.Profile)
+		copy(dAtA[i:], m.Profile)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Profile)))
 		i--
-		dAtA[i] = 0x12
+		dAtA[i] = 0x4a
 	}
-	if m.Closing != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Closing))
+	if len(m.Framework) > 0 {
+		i -= len(m.Framework)
+		copy(dAtA[i:], m.Framework)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Framework)))
 		i--
-		dAtA[i] = 0x8
+		dAtA[i] = 0x42
 	}
-	return len(dAtA) - i, nil
-}
-
-func (m *OpenCluster) MarshalVT() (dAtA []byte, err error) {
-	if m == nil {
-		return nil, nil
-	}
-	size := m.SizeVT()
-	dAtA = make([]byte, size)
-	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
-	if err != nil {
-		return nil, err
-	}
-	return dAtA[:n], nil
-}
-
-func (m *OpenCluster) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *OpenCluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	if m == nil {
-		return 0, nil
-	}
-	i := len(dAtA)
-	_ = i
-	var l int
-	_ = l
-	if m.unknownFields != nil {
-		i -= len(m.unknownFields)
-		copy(dAtA[i:], m.unknownFields)
-	}
-	if m.Force {
+	if m.ScriptsDisabled {
 		i--
-		if m.Force {
+		if m.ScriptsDisabled {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
 		}
 		i--
-		dAtA[i] = 0x10
+		dAtA[i] = 0x38
 	}
-	if m.Closing != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Closing))
+	if len(m.Eviction) > 0 {
+		i -= len(m.Eviction)
+		copy(dAtA[i:], m.Eviction)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Eviction)))
 		i--
-		dAtA[i] = 0x8
+		dAtA[i] = 0x32
+	}
+	if m.MaxMemoryBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MaxMemoryBytes))
+		i--
+		dAtA[i] = 0x28
+	}
+	if len(m.SessionPatterns) > 0 {
+		for iNdEx := len(m.SessionPatterns) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.SessionPatterns[iNdEx])
+			copy(dAtA[i:], m.SessionPatterns[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.SessionPatterns[iNdEx])))
+			i--
+			dAtA[i] = 0x22
+		}
+	}
+	if len(m.Realm) > 0 {
+		i -= len(m.Realm)
+		copy(dAtA[i:], m.Realm)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Realm)))
+		i--
+		dAtA[i] = 0x1a
+	}
+	if len(m.UserField) > 0 {
+		i -= len(m.UserField)
+		copy(dAtA[i:], m.UserField)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.UserField)))
+		i--
+		dAtA[i] = 0x12
+	}
+	if len(m.Policy) > 0 {
+		i -= len(m.Policy)
+		copy(dAtA[i:], m.Policy)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Policy)))
+		i--
+		dAtA[i] = 0xa
 	}
 	return len(dAtA) - i, nil
 }
@@ -6049,8 +6286,8 @@ func (m *PutApplication) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -6136,8 +6373,8 @@ func (m *DeleteApplication) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -6227,8 +6464,8 @@ func (m *Transact) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 			dAtA[i] = 0x12
 		}
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -6553,98 +6790,6 @@ func (m *Classify) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.Application)
 		copy(dAtA[i:], m.Application)
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Application)))
-		i--
-		dAtA[i] = 0xa
-	}
-	return len(dAtA) - i, nil
-}
-
-func (m *Tombstone) MarshalVT() (dAtA []byte, err error) {
-	if m == nil {
-		return nil, nil
-	}
-	size := m.SizeVT()
-	dAtA = make([]byte, size)
-	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
-	if err != nil {
-		return nil, err
-	}
-	return dAtA[:n], nil
-}
-
-func (m *Tombstone) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *Tombstone) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	if m == nil {
-		return 0, nil
-	}
-	i := len(dAtA)
-	_ = i
-	var l int
-	_ = l
-	if m.unknownFields != nil {
-		i -= len(m.unknownFields)
-		copy(dAtA[i:], m.unknownFields)
-	}
-	if m.Superseded {
-		i--
-		if m.Superseded {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
-		i--
-		dAtA[i] = 0x40
-	}
-	if m.PairsReads {
-		i--
-		if m.PairsReads {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
-		i--
-		dAtA[i] = 0x38
-	}
-	if m.Reads != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Reads))
-		i--
-		dAtA[i] = 0x30
-	}
-	if m.Ban {
-		i--
-		if m.Ban {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
-		i--
-		dAtA[i] = 0x28
-	}
-	if m.ExpireAt != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ExpireAt))
-		i--
-		dAtA[i] = 0x20
-	}
-	if m.Seq != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Seq))
-		i--
-		dAtA[i] = 0x18
-	}
-	if len(m.User) > 0 {
-		i -= len(m.User)
-		copy(dAtA[i:], m.User)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.User)))
-		i--
-		dAtA[i] = 0x12
-	}
-	if len(m.Name) > 0 {
-		i -= len(m.Name)
-		copy(dAtA[i:], m.Name)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Name)))
 		i--
 		dAtA[i] = 0xa
 	}
@@ -7009,151 +7154,6 @@ func (m *Reply) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *ImportKeys) MarshalVT() (dAtA []byte, err error) {
-	if m == nil {
-		return nil, nil
-	}
-	size := m.SizeVT()
-	dAtA = make([]byte, size)
-	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
-	if err != nil {
-		return nil, err
-	}
-	return dAtA[:n], nil
-}
-
-func (m *ImportKeys) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *ImportKeys) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	if m == nil {
-		return 0, nil
-	}
-	i := len(dAtA)
-	_ = i
-	var l int
-	_ = l
-	if m.unknownFields != nil {
-		i -= len(m.unknownFields)
-		copy(dAtA[i:], m.unknownFields)
-	}
-	if len(m.Tombstones) > 0 {
-		for iNdEx := len(m.Tombstones) - 1; iNdEx >= 0; iNdEx-- {
-			size, err := m.Tombstones[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
-			if err != nil {
-				return 0, err
-			}
-			i -= size
-			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-			i--
-			dAtA[i] = 0x22
-		}
-	}
-	if m.Filling != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Filling))
-		i--
-		dAtA[i] = 0x18
-	}
-	if len(m.Keys) > 0 {
-		for iNdEx := len(m.Keys) - 1; iNdEx >= 0; iNdEx-- {
-			size, err := m.Keys[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
-			if err != nil {
-				return 0, err
-			}
-			i -= size
-			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-			i--
-			dAtA[i] = 0x12
-		}
-	}
-	if len(m.Origin) > 0 {
-		i -= len(m.Origin)
-		copy(dAtA[i:], m.Origin)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Origin)))
-		i--
-		dAtA[i] = 0xa
-	}
-	return len(dAtA) - i, nil
-}
-
-func (m *StoredKey) MarshalVT() (dAtA []byte, err error) {
-	if m == nil {
-		return nil, nil
-	}
-	size := m.SizeVT()
-	dAtA = make([]byte, size)
-	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
-	if err != nil {
-		return nil, err
-	}
-	return dAtA[:n], nil
-}
-
-func (m *StoredKey) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *StoredKey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	if m == nil {
-		return 0, nil
-	}
-	i := len(dAtA)
-	_ = i
-	var l int
-	_ = l
-	if m.unknownFields != nil {
-		i -= len(m.unknownFields)
-		copy(dAtA[i:], m.unknownFields)
-	}
-	if m.Offset != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Offset))
-		i--
-		dAtA[i] = 0x38
-	}
-	if len(m.Elements) > 0 {
-		for iNdEx := len(m.Elements) - 1; iNdEx >= 0; iNdEx-- {
-			i -= len(m.Elements[iNdEx])
-			copy(dAtA[i:], m.Elements[iNdEx])
-			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Elements[iNdEx])))
-			i--
-			dAtA[i] = 0x32
-		}
-	}
-	if m.Type != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Type))
-		i--
-		dAtA[i] = 0x28
-	}
-	if m.ExpireAt != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ExpireAt))
-		i--
-		dAtA[i] = 0x20
-	}
-	if len(m.Name) > 0 {
-		i -= len(m.Name)
-		copy(dAtA[i:], m.Name)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Name)))
-		i--
-		dAtA[i] = 0x1a
-	}
-	if m.Db != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Db))
-		i--
-		dAtA[i] = 0x10
-	}
-	if len(m.Application) > 0 {
-		i -= len(m.Application)
-		copy(dAtA[i:], m.Application)
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Application)))
-		i--
-		dAtA[i] = 0xa
-	}
-	return len(dAtA) - i, nil
-}
-
 func (m *SetFormatLevel) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -7255,8 +7255,8 @@ func (m *ReportBackup) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Authority != nil {
-		size, err := m.Authority.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Caller != nil {
+		size, err := m.Caller.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -7325,7 +7325,7 @@ func (m *LoginFailed) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *Refusal) MarshalVT() (dAtA []byte, err error) {
+func (m *Rejection) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -7338,12 +7338,12 @@ func (m *Refusal) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *Refusal) MarshalToVT(dAtA []byte) (int, error) {
+func (m *Rejection) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *Refusal) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *Rejection) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -7511,8 +7511,8 @@ func (m *Result) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x18
 	}
-	if m.Refusal != nil {
-		size, err := m.Refusal.MarshalToSizedBufferVT(dAtA[:i])
+	if m.Rejection != nil {
+		size, err := m.Rejection.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
 			return 0, err
 		}
@@ -7588,28 +7588,28 @@ func (m *Result_Attempt) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
-func (m *Result_Filling) MarshalToVT(dAtA []byte) (int, error) {
+func (m *Result_ImportId) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *Result_Filling) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *Result_ImportId) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	i := len(dAtA)
-	i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Filling))
+	i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ImportId))
 	i--
 	dAtA[i] = 0x6
 	i--
 	dAtA[i] = 0xf8
 	return len(dAtA) - i, nil
 }
-func (m *Result_Closing) MarshalToVT(dAtA []byte) (int, error) {
+func (m *Result_CloseId) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *Result_Closing) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *Result_CloseId) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	i := len(dAtA)
-	i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Closing))
+	i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CloseId))
 	i--
 	dAtA[i] = 0x7
 	i--
@@ -7667,8 +7667,8 @@ func (m *SessionState) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.KeyEndMs != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.KeyEndMs))
+	if m.KeyExpiryMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.KeyExpiryMs))
 		i--
 		dAtA[i] = 0x8
 		i--
@@ -7893,8 +7893,8 @@ func (m *SessionState) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x38
 	}
-	if m.AbsoluteEndMs != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AbsoluteEndMs))
+	if m.AbsoluteExpiryMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AbsoluteExpiryMs))
 		i--
 		dAtA[i] = 0x30
 	}
@@ -7949,8 +7949,8 @@ func (m *Entry) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
-	if m.Ends != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Ends))
+	if m.MaxRemovals != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.MaxRemovals))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -8190,26 +8190,26 @@ func (m *Command_TakeAttempt) SizeVT() (n int) {
 	}
 	return n
 }
-func (m *Command_GiveBackAttempt) SizeVT() (n int) {
+func (m *Command_RefundAttempt) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	if m.GiveBackAttempt != nil {
-		l = m.GiveBackAttempt.SizeVT()
+	if m.RefundAttempt != nil {
+		l = m.RefundAttempt.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
 }
-func (m *Command_ForgetAttempts) SizeVT() (n int) {
+func (m *Command_ResetAttempts) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	if m.ForgetAttempts != nil {
-		l = m.ForgetAttempts.SizeVT()
+	if m.ResetAttempts != nil {
+		l = m.ResetAttempts.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -8250,26 +8250,26 @@ func (m *Command_ReplaceSealed) SizeVT() (n int) {
 	}
 	return n
 }
-func (m *Command_AskSealKeys) SizeVT() (n int) {
+func (m *Command_QuerySealKeys) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	if m.AskSealKeys != nil {
-		l = m.AskSealKeys.SizeVT()
+	if m.QuerySealKeys != nil {
+		l = m.QuerySealKeys.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
 }
-func (m *Command_AnswerSealKeys) SizeVT() (n int) {
+func (m *Command_ReplySealKeys) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	if m.AnswerSealKeys != nil {
-		l = m.AnswerSealKeys.SizeVT()
+	if m.ReplySealKeys != nil {
+		l = m.ReplySealKeys.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -8514,14 +8514,14 @@ func (m *Command_DelegateSession) SizeVT() (n int) {
 	}
 	return n
 }
-func (m *Command_EndIdentity) SizeVT() (n int) {
+func (m *Command_RevokeIdentity) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	if m.EndIdentity != nil {
-		l = m.EndIdentity.SizeVT()
+	if m.RevokeIdentity != nil {
+		l = m.RevokeIdentity.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -8630,7 +8630,7 @@ func (m *ReportMemory) SizeVT() (n int) {
 	return n
 }
 
-func (m *Authority) SizeVT() (n int) {
+func (m *Caller) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -8661,7 +8661,7 @@ func (m *Authority) SizeVT() (n int) {
 		l = m.Verified.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Judged {
+	if m.Validated {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -8681,7 +8681,7 @@ func (m *VerifiedUser) SizeVT() (n int) {
 	if m.UserVersion != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.UserVersion))
 	}
-	if m.Outside {
+	if m.External {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -8742,14 +8742,14 @@ func (m *CreateSession) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Vouched {
+	if m.Trusted {
 		n += 2
 	}
 	if m.UserVersion != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.UserVersion))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	l = len(m.Policy)
@@ -8790,7 +8790,7 @@ func (m *CreateSession) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	l = len(m.CarriesDigest)
+	l = len(m.CarriedDigest)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
@@ -8803,11 +8803,11 @@ func (m *CreateSession) SizeVT() (n int) {
 	if m.WritesLocal {
 		n += 3
 	}
-	if m.ReplacesJudged {
+	if m.ReplacesValidated {
 		n += 3
 	}
-	if m.Outside != nil {
-		l = m.Outside.SizeVT()
+	if m.External != nil {
+		l = m.External.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.Attempt != nil {
@@ -8835,7 +8835,7 @@ func (m *CreateSession) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	l = len(m.Ends)
+	l = len(m.RevokeId)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
@@ -8857,11 +8857,11 @@ func (m *DelegateSession) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Judged {
+	if m.Validated {
 		n += 2
 	}
 	l = len(m.NewKeyHash)
@@ -8887,14 +8887,14 @@ func (m *DelegateSession) SizeVT() (n int) {
 	return n
 }
 
-func (m *EndIdentity) SizeVT() (n int) {
+func (m *RevokeIdentity) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	l = len(m.SubjectHash)
@@ -8905,8 +8905,8 @@ func (m *EndIdentity) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if len(m.Persons) > 0 {
-		for _, s := range m.Persons {
+	if len(m.RealmUsers) > 0 {
+		for _, s := range m.RealmUsers {
 			l = len(s)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
@@ -8915,14 +8915,14 @@ func (m *EndIdentity) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.TokenEndMs != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.TokenEndMs))
+	if m.TokenExpiryMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TokenExpiryMs))
 	}
 	n += len(m.unknownFields)
 	return n
 }
 
-func (m *OutsideLogin) SizeVT() (n int) {
+func (m *ExternalLogin) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -8953,14 +8953,14 @@ func (m *TouchSession) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.Tickle {
 		n += 3
 	}
-	if m.Judged {
+	if m.Validated {
 		n += 3
 	}
 	if m.UsedMs != 0 {
@@ -9014,11 +9014,11 @@ func (m *PatchAttributes) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Judged {
+	if m.Validated {
 		n += 3
 	}
 	if m.MaxAttributesBytes != 0 {
@@ -9042,8 +9042,8 @@ func (m *AlterSession) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.IdleMs != nil {
@@ -9055,7 +9055,7 @@ func (m *AlterSession) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
-	if m.Judged {
+	if m.Validated {
 		n += 3
 	}
 	if m.MaxAttributesBytes != 0 {
@@ -9085,7 +9085,7 @@ func (m *PatchPreferences) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
-	if m.Judged {
+	if m.Validated {
 		n += 3
 	}
 	if m.MaxAttributesBytes != 0 {
@@ -9109,8 +9109,8 @@ func (m *RotateSession) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	l = len(m.SuccessorHash)
@@ -9125,7 +9125,7 @@ func (m *RotateSession) SizeVT() (n int) {
 		l = m.Reauthentication.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Judged {
+	if m.Validated {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -9138,13 +9138,13 @@ func (m *Reauthentication) SizeVT() (n int) {
 	}
 	var l int
 	_ = l
-	if m.Vouched {
+	if m.Trusted {
 		n += 2
 	}
 	if m.UserVersion != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.UserVersion))
 	}
-	if m.Outside {
+	if m.External {
 		n += 2
 	}
 	if m.Roles != nil {
@@ -9169,8 +9169,8 @@ func (m *RevokeSession) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	l = len(m.Address)
@@ -9193,8 +9193,8 @@ func (m *RevokeSessions) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -9215,8 +9215,8 @@ func (m *RevokeUserSessions) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.Permanent {
@@ -9356,11 +9356,11 @@ func (m *PutUser) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.EndPermanent {
+	if m.RevokePermanent {
 		n += 3
 	}
 	if m.Md5Login != nil {
@@ -9374,8 +9374,8 @@ func (m *PutUser) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.ForgetAttempts != nil {
-		n += 2 + protohelpers.SizeOfVarint(uint64(*m.ForgetAttempts))
+	if m.ResetAttempts != nil {
+		n += 2 + protohelpers.SizeOfVarint(uint64(*m.ResetAttempts))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9419,8 +9419,8 @@ func (m *DeleteUser) SizeVT() (n int) {
 	if m.ExpectedVersion != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.ExpectedVersion))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -9455,8 +9455,8 @@ func (m *PutPolicy) SizeVT() (n int) {
 	if m.ExpectedVersion != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.ExpectedVersion))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.InactivityMs != nil {
@@ -9523,8 +9523,8 @@ func (m *PutLimits) SizeVT() (n int) {
 	if m.ExpectedVersion != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.ExpectedVersion))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -9544,8 +9544,8 @@ func (m *DeletePolicy) SizeVT() (n int) {
 	if m.ExpectedVersion != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.ExpectedVersion))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -9618,17 +9618,17 @@ func (m *Attempt) SizeVT() (n int) {
 	if m.AddressShareMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.AddressShareMs))
 	}
-	if m.SiteUserRun != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.SiteUserRun))
+	if m.SubnetUserRun != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.SubnetUserRun))
 	}
-	if m.SiteRun != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.SiteRun))
+	if m.SubnetRun != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.SubnetRun))
 	}
 	n += len(m.unknownFields)
 	return n
 }
 
-func (m *GiveBackAttempt) SizeVT() (n int) {
+func (m *RefundAttempt) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -9638,14 +9638,14 @@ func (m *GiveBackAttempt) SizeVT() (n int) {
 		l = m.Attempt.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Right {
+	if m.Correct {
 		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
 }
 
-func (m *ForgetAttempts) SizeVT() (n int) {
+func (m *ResetAttempts) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -9662,8 +9662,8 @@ func (m *ForgetAttempts) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -9721,14 +9721,14 @@ func (m *HoldSealKeys) SizeVT() (n int) {
 	return n
 }
 
-func (m *AskSealKeys) SizeVT() (n int) {
+func (m *QuerySealKeys) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	if m.Question != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Question))
+	if m.QueryId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.QueryId))
 	}
 	if len(m.Keys) > 0 {
 		for _, e := range m.Keys {
@@ -9740,20 +9740,20 @@ func (m *AskSealKeys) SizeVT() (n int) {
 	return n
 }
 
-func (m *AnswerSealKeys) SizeVT() (n int) {
+func (m *ReplySealKeys) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	if m.Question != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Question))
+	if m.QueryId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.QueryId))
 	}
 	l = len(m.Node)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Opens {
+	if m.CanDecrypt {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -9836,8 +9836,8 @@ func (m *UseChallenge) SizeVT() (n int) {
 	if m.HourMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.HourMs))
 	}
-	if m.EndMs != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.EndMs))
+	if m.ExpiryMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ExpiryMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9909,7 +9909,142 @@ func (m *BeginImport) SizeVT() (n int) {
 	return n
 }
 
-func (m *MovedPolicy) SizeVT() (n int) {
+func (m *ImportRevisions) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	l = len(m.Origin)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.ImportId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ImportId))
+	}
+	if len(m.Policies) > 0 {
+		for _, e := range m.Policies {
+			l = e.SizeVT()
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *ImportUsers) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	l = len(m.Origin)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if len(m.Users) > 0 {
+		for _, e := range m.Users {
+			l = e.SizeVT()
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if m.ImportId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ImportId))
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *ImportSessions) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	l = len(m.Origin)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if len(m.Sessions) > 0 {
+		for _, e := range m.Sessions {
+			l = e.SizeVT()
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if m.ImportId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ImportId))
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *FinishImport) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	l = len(m.Origin)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Users != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Users))
+	}
+	if m.Sessions != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Sessions))
+	}
+	if m.ImportId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ImportId))
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *CloseCluster) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *LeaveCluster) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.CloseId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.CloseId))
+	}
+	l = len(m.Target)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *OpenCluster) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.CloseId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.CloseId))
+	}
+	if m.Force {
+		n += 2
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *StoredPolicy) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -9926,30 +10061,7 @@ func (m *MovedPolicy) SizeVT() (n int) {
 	return n
 }
 
-func (m *ImportRevisions) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	l = len(m.Origin)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if m.Filling != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Filling))
-	}
-	if len(m.Policies) > 0 {
-		for _, e := range m.Policies {
-			l = e.SizeVT()
-			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-		}
-	}
-	n += len(m.unknownFields)
-	return n
-}
-
-func (m *MovedRevisions) SizeVT() (n int) {
+func (m *StoredRevisions) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -9969,7 +10081,7 @@ func (m *MovedRevisions) SizeVT() (n int) {
 	return n
 }
 
-func (m *MovedLifetime) SizeVT() (n int) {
+func (m *StoredLifetime) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -9985,7 +10097,7 @@ func (m *MovedLifetime) SizeVT() (n int) {
 	return n
 }
 
-func (m *MovedSealKey) SizeVT() (n int) {
+func (m *StoredSealKey) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -10015,7 +10127,7 @@ func (m *MovedSealKey) SizeVT() (n int) {
 	return n
 }
 
-func (m *MovedLimits) SizeVT() (n int) {
+func (m *StoredLimits) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -10034,30 +10146,7 @@ func (m *MovedLimits) SizeVT() (n int) {
 	return n
 }
 
-func (m *ImportUsers) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	l = len(m.Origin)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if len(m.Users) > 0 {
-		for _, e := range m.Users {
-			l = e.SizeVT()
-			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-		}
-	}
-	if m.Filling != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Filling))
-	}
-	n += len(m.unknownFields)
-	return n
-}
-
-func (m *MovedUser) SizeVT() (n int) {
+func (m *StoredUser) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -10084,7 +10173,7 @@ func (m *MovedUser) SizeVT() (n int) {
 	return n
 }
 
-func (m *MovedAccount) SizeVT() (n int) {
+func (m *StoredAccount) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -10131,7 +10220,7 @@ func (m *MovedAccount) SizeVT() (n int) {
 	return n
 }
 
-func (m *MovedApplication) SizeVT() (n int) {
+func (m *StoredApplication) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -10158,76 +10247,7 @@ func (m *MovedApplication) SizeVT() (n int) {
 	return n
 }
 
-func (m *ApplicationSettings) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	l = len(m.Policy)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	l = len(m.UserField)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	l = len(m.People)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if len(m.SessionPatterns) > 0 {
-		for _, s := range m.SessionPatterns {
-			l = len(s)
-			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-		}
-	}
-	if m.MaxMemoryBytes != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.MaxMemoryBytes))
-	}
-	l = len(m.Eviction)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if m.ScriptsDisabled {
-		n += 2
-	}
-	l = len(m.Framework)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	l = len(m.Profile)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	n += len(m.unknownFields)
-	return n
-}
-
-func (m *ImportSessions) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	l = len(m.Origin)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if len(m.Sessions) > 0 {
-		for _, e := range m.Sessions {
-			l = e.SizeVT()
-			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-		}
-	}
-	if m.Filling != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Filling))
-	}
-	n += len(m.unknownFields)
-	return n
-}
-
-func (m *MovedSession) SizeVT() (n int) {
+func (m *StoredSession) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -10345,7 +10365,7 @@ func (m *MovedSession) SizeVT() (n int) {
 	return n
 }
 
-func (m *MovedDevice) SizeVT() (n int) {
+func (m *StoredDevice) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -10359,8 +10379,8 @@ func (m *MovedDevice) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.KeyEndMs != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.KeyEndMs))
+	if m.KeyExpiryMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.KeyExpiryMs))
 	}
 	if m.KeyMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.KeyMs))
@@ -10372,7 +10392,7 @@ func (m *MovedDevice) SizeVT() (n int) {
 	return n
 }
 
-func (m *MovedValue) SizeVT() (n int) {
+func (m *StoredValue) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -10397,7 +10417,7 @@ func (m *MovedValue) SizeVT() (n int) {
 	return n
 }
 
-func (m *MovedKey) SizeVT() (n int) {
+func (m *RetiredKey) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -10418,7 +10438,79 @@ func (m *MovedKey) SizeVT() (n int) {
 	return n
 }
 
-func (m *FinishImport) SizeVT() (n int) {
+func (m *StoredKey) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	l = len(m.Application)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Db != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Db))
+	}
+	l = len(m.Name)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.ExpireAt != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ExpireAt))
+	}
+	if m.Type != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Type))
+	}
+	if len(m.Elements) > 0 {
+		for _, b := range m.Elements {
+			l = len(b)
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if m.Offset != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Offset))
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *Tombstone) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	l = len(m.Name)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	l = len(m.User)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Seq != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Seq))
+	}
+	if m.ExpireAt != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ExpireAt))
+	}
+	if m.Ban {
+		n += 2
+	}
+	if m.Reads != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Reads))
+	}
+	if m.PairsReads {
+		n += 2
+	}
+	if m.Superseded {
+		n += 2
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *ImportKeys) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -10428,57 +10520,66 @@ func (m *FinishImport) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Users != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Users))
+	if len(m.Keys) > 0 {
+		for _, e := range m.Keys {
+			l = e.SizeVT()
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
-	if m.Sessions != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Sessions))
+	if m.ImportId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ImportId))
 	}
-	if m.Filling != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Filling))
+	if len(m.Tombstones) > 0 {
+		for _, e := range m.Tombstones {
+			l = e.SizeVT()
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
 	n += len(m.unknownFields)
 	return n
 }
 
-func (m *CloseCluster) SizeVT() (n int) {
+func (m *ApplicationSettings) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	n += len(m.unknownFields)
-	return n
-}
-
-func (m *LeaveCluster) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	if m.Closing != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Closing))
-	}
-	l = len(m.Target)
+	l = len(m.Policy)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	n += len(m.unknownFields)
-	return n
-}
-
-func (m *OpenCluster) SizeVT() (n int) {
-	if m == nil {
-		return 0
+	l = len(m.UserField)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	var l int
-	_ = l
-	if m.Closing != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Closing))
+	l = len(m.Realm)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Force {
+	if len(m.SessionPatterns) > 0 {
+		for _, s := range m.SessionPatterns {
+			l = len(s)
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if m.MaxMemoryBytes != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.MaxMemoryBytes))
+	}
+	l = len(m.Eviction)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.ScriptsDisabled {
 		n += 2
+	}
+	l = len(m.Framework)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	l = len(m.Profile)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10509,8 +10610,8 @@ func (m *PutApplication) SizeVT() (n int) {
 		l = m.Key.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -10527,8 +10628,8 @@ func (m *DeleteApplication) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -10541,8 +10642,8 @@ func (m *Transact) SizeVT() (n int) {
 	}
 	var l int
 	_ = l
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if len(m.Transactions) > 0 {
@@ -10698,42 +10799,6 @@ func (m *Classify) SizeVT() (n int) {
 	return n
 }
 
-func (m *Tombstone) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	l = len(m.Name)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	l = len(m.User)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if m.Seq != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Seq))
-	}
-	if m.ExpireAt != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.ExpireAt))
-	}
-	if m.Ban {
-		n += 2
-	}
-	if m.Reads != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Reads))
-	}
-	if m.PairsReads {
-		n += 2
-	}
-	if m.Superseded {
-		n += 2
-	}
-	n += len(m.unknownFields)
-	return n
-}
-
 func (m *Watch) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -10874,71 +10939,6 @@ func (m *Reply) SizeVT() (n int) {
 	return n
 }
 
-func (m *ImportKeys) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	l = len(m.Origin)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if len(m.Keys) > 0 {
-		for _, e := range m.Keys {
-			l = e.SizeVT()
-			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-		}
-	}
-	if m.Filling != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Filling))
-	}
-	if len(m.Tombstones) > 0 {
-		for _, e := range m.Tombstones {
-			l = e.SizeVT()
-			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-		}
-	}
-	n += len(m.unknownFields)
-	return n
-}
-
-func (m *StoredKey) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	l = len(m.Application)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if m.Db != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Db))
-	}
-	l = len(m.Name)
-	if l > 0 {
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if m.ExpireAt != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.ExpireAt))
-	}
-	if m.Type != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Type))
-	}
-	if len(m.Elements) > 0 {
-		for _, b := range m.Elements {
-			l = len(b)
-			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-		}
-	}
-	if m.Offset != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Offset))
-	}
-	n += len(m.unknownFields)
-	return n
-}
-
 func (m *SetFormatLevel) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -10968,8 +10968,8 @@ func (m *ReportBackup) SizeVT() (n int) {
 	}
 	var l int
 	_ = l
-	if m.Authority != nil {
-		l = m.Authority.SizeVT()
+	if m.Caller != nil {
+		l = m.Caller.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -11000,7 +11000,7 @@ func (m *LoginFailed) SizeVT() (n int) {
 	return n
 }
 
-func (m *Refusal) SizeVT() (n int) {
+func (m *Rejection) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -11052,8 +11052,8 @@ func (m *Result) SizeVT() (n int) {
 	}
 	var l int
 	_ = l
-	if m.Refusal != nil {
-		l = m.Refusal.SizeVT()
+	if m.Rejection != nil {
+		l = m.Rejection.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.Repeated {
@@ -11117,22 +11117,22 @@ func (m *Result_Attempt) SizeVT() (n int) {
 	}
 	return n
 }
-func (m *Result_Filling) SizeVT() (n int) {
+func (m *Result_ImportId) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	n += 2 + protohelpers.SizeOfVarint(uint64(m.Filling))
+	n += 2 + protohelpers.SizeOfVarint(uint64(m.ImportId))
 	return n
 }
-func (m *Result_Closing) SizeVT() (n int) {
+func (m *Result_CloseId) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
 	var l int
 	_ = l
-	n += 2 + protohelpers.SizeOfVarint(uint64(m.Closing))
+	n += 2 + protohelpers.SizeOfVarint(uint64(m.CloseId))
 	return n
 }
 func (m *Result_Transact) SizeVT() (n int) {
@@ -11169,8 +11169,8 @@ func (m *SessionState) SizeVT() (n int) {
 	if m.LastUseMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastUseMs))
 	}
-	if m.AbsoluteEndMs != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.AbsoluteEndMs))
+	if m.AbsoluteExpiryMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.AbsoluteExpiryMs))
 	}
 	if m.DeadlineMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.DeadlineMs))
@@ -11258,8 +11258,8 @@ func (m *SessionState) SizeVT() (n int) {
 	if m.DeviceBound {
 		n += 3
 	}
-	if m.KeyEndMs != 0 {
-		n += 2 + protohelpers.SizeOfVarint(uint64(m.KeyEndMs))
+	if m.KeyExpiryMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.KeyExpiryMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -11387,9 +11387,9 @@ func (m *Entry) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 5:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Ends", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field MaxRemovals", wireType)
 			}
-			m.Ends = 0
+			m.MaxRemovals = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -11399,7 +11399,7 @@ func (m *Entry) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.Ends |= uint32(b&0x7F) << shift
+				m.MaxRemovals |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -12268,7 +12268,7 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 61:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field GiveBackAttempt", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field RefundAttempt", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -12295,21 +12295,21 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if oneof, ok := m.Kind.(*Command_GiveBackAttempt); ok {
-				if err := oneof.GiveBackAttempt.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if oneof, ok := m.Kind.(*Command_RefundAttempt); ok {
+				if err := oneof.RefundAttempt.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
 			} else {
-				v := &GiveBackAttempt{}
+				v := &RefundAttempt{}
 				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
-				m.Kind = &Command_GiveBackAttempt{GiveBackAttempt: v}
+				m.Kind = &Command_RefundAttempt{RefundAttempt: v}
 			}
 			iNdEx = postIndex
 		case 62:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field ForgetAttempts", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field ResetAttempts", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -12336,16 +12336,16 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if oneof, ok := m.Kind.(*Command_ForgetAttempts); ok {
-				if err := oneof.ForgetAttempts.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if oneof, ok := m.Kind.(*Command_ResetAttempts); ok {
+				if err := oneof.ResetAttempts.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
 			} else {
-				v := &ForgetAttempts{}
+				v := &ResetAttempts{}
 				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
-				m.Kind = &Command_ForgetAttempts{ForgetAttempts: v}
+				m.Kind = &Command_ResetAttempts{ResetAttempts: v}
 			}
 			iNdEx = postIndex
 		case 70:
@@ -12473,7 +12473,7 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 73:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field AskSealKeys", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field QuerySealKeys", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -12500,21 +12500,21 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if oneof, ok := m.Kind.(*Command_AskSealKeys); ok {
-				if err := oneof.AskSealKeys.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if oneof, ok := m.Kind.(*Command_QuerySealKeys); ok {
+				if err := oneof.QuerySealKeys.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
 			} else {
-				v := &AskSealKeys{}
+				v := &QuerySealKeys{}
 				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
-				m.Kind = &Command_AskSealKeys{AskSealKeys: v}
+				m.Kind = &Command_QuerySealKeys{QuerySealKeys: v}
 			}
 			iNdEx = postIndex
 		case 74:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field AnswerSealKeys", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field ReplySealKeys", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -12541,16 +12541,16 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if oneof, ok := m.Kind.(*Command_AnswerSealKeys); ok {
-				if err := oneof.AnswerSealKeys.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if oneof, ok := m.Kind.(*Command_ReplySealKeys); ok {
+				if err := oneof.ReplySealKeys.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
 			} else {
-				v := &AnswerSealKeys{}
+				v := &ReplySealKeys{}
 				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
-				m.Kind = &Command_AnswerSealKeys{AnswerSealKeys: v}
+				m.Kind = &Command_ReplySealKeys{ReplySealKeys: v}
 			}
 			iNdEx = postIndex
 		case 80:
@@ -13395,7 +13395,7 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 131:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field EndIdentity", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field RevokeIdentity", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -13422,16 +13422,16 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if oneof, ok := m.Kind.(*Command_EndIdentity); ok {
-				if err := oneof.EndIdentity.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if oneof, ok := m.Kind.(*Command_RevokeIdentity); ok {
+				if err := oneof.RevokeIdentity.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
 			} else {
-				v := &EndIdentity{}
+				v := &RevokeIdentity{}
 				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
-				m.Kind = &Command_EndIdentity{EndIdentity: v}
+				m.Kind = &Command_RevokeIdentity{RevokeIdentity: v}
 			}
 			iNdEx = postIndex
 		case 140:
@@ -13939,7 +13939,7 @@ func (m *ReportMemory) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *Authority) UnmarshalVT(dAtA []byte) error {
+func (m *Caller) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -13962,10 +13962,10 @@ func (m *Authority) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: Authority: wiretype end group for non-group")
+			return fmt.Errorf("proto: Caller: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: Authority: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: Caller: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -14183,7 +14183,7 @@ func (m *Authority) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 91:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Judged", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Validated", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -14200,7 +14200,7 @@ func (m *Authority) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Judged = bool(v != 0)
+			m.Validated = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -14305,7 +14305,7 @@ func (m *VerifiedUser) UnmarshalVT(dAtA []byte) error {
 			}
 		case 3:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Outside", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field External", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -14322,7 +14322,7 @@ func (m *VerifiedUser) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Outside = bool(v != 0)
+			m.External = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -14712,7 +14712,7 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 4:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Vouched", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Trusted", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -14729,7 +14729,7 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Vouched = bool(v != 0)
+			m.Trusted = bool(v != 0)
 		case 5:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field UserVersion", wireType)
@@ -14751,7 +14751,7 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 			}
 		case 6:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -14778,10 +14778,10 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -15068,7 +15068,7 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 41:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field CarriesDigest", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field CarriedDigest", wireType)
 			}
 			var byteLen int
 			for shift := uint(0); ; shift += 7 {
@@ -15095,9 +15095,9 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.CarriesDigest = append(m.CarriesDigest[:0], dAtA[iNdEx:postIndex]...)
-			if m.CarriesDigest == nil {
-				m.CarriesDigest = []byte{}
+			m.CarriedDigest = append(m.CarriedDigest[:0], dAtA[iNdEx:postIndex]...)
+			if m.CarriedDigest == nil {
+				m.CarriedDigest = []byte{}
 			}
 			iNdEx = postIndex
 		case 42:
@@ -15156,7 +15156,7 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 			m.WritesLocal = bool(v != 0)
 		case 44:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field ReplacesJudged", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field ReplacesValidated", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -15173,10 +15173,10 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.ReplacesJudged = bool(v != 0)
+			m.ReplacesValidated = bool(v != 0)
 		case 50:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Outside", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field External", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -15203,10 +15203,10 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Outside == nil {
-				m.Outside = &OutsideLogin{}
+			if m.External == nil {
+				m.External = &ExternalLogin{}
 			}
-			if err := m.Outside.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.External.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -15407,7 +15407,7 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 160:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Ends", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field RevokeId", wireType)
 			}
 			var byteLen int
 			for shift := uint(0); ; shift += 7 {
@@ -15434,9 +15434,9 @@ func (m *CreateSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Ends = append(m.Ends[:0], dAtA[iNdEx:postIndex]...)
-			if m.Ends == nil {
-				m.Ends = []byte{}
+			m.RevokeId = append(m.RevokeId[:0], dAtA[iNdEx:postIndex]...)
+			if m.RevokeId == nil {
+				m.RevokeId = []byte{}
 			}
 			iNdEx = postIndex
 		default:
@@ -15560,7 +15560,7 @@ func (m *DelegateSession) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 3:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -15587,16 +15587,16 @@ func (m *DelegateSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
 		case 4:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Judged", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Validated", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -15613,7 +15613,7 @@ func (m *DelegateSession) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Judged = bool(v != 0)
+			m.Validated = bool(v != 0)
 		case 5:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field NewKeyHash", wireType)
@@ -15788,7 +15788,7 @@ func (m *DelegateSession) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *EndIdentity) UnmarshalVT(dAtA []byte) error {
+func (m *RevokeIdentity) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -15811,15 +15811,15 @@ func (m *EndIdentity) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: EndIdentity: wiretype end group for non-group")
+			return fmt.Errorf("proto: RevokeIdentity: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: EndIdentity: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: RevokeIdentity: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -15846,10 +15846,10 @@ func (m *EndIdentity) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -15923,7 +15923,7 @@ func (m *EndIdentity) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 4:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Persons", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field RealmUsers", wireType)
 			}
 			var stringLen uint64
 			for shift := uint(0); ; shift += 7 {
@@ -15951,7 +15951,7 @@ func (m *EndIdentity) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Persons = append(m.Persons, string(dAtA[iNdEx:postIndex]))
+			m.RealmUsers = append(m.RealmUsers, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
 		case 5:
 			if wireType != 2 {
@@ -15989,9 +15989,9 @@ func (m *EndIdentity) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 6:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field TokenEndMs", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field TokenExpiryMs", wireType)
 			}
-			m.TokenEndMs = 0
+			m.TokenExpiryMs = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -16001,7 +16001,7 @@ func (m *EndIdentity) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.TokenEndMs |= int64(b&0x7F) << shift
+				m.TokenExpiryMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -16028,7 +16028,7 @@ func (m *EndIdentity) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *OutsideLogin) UnmarshalVT(dAtA []byte) error {
+func (m *ExternalLogin) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -16051,10 +16051,10 @@ func (m *OutsideLogin) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: OutsideLogin: wiretype end group for non-group")
+			return fmt.Errorf("proto: ExternalLogin: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: OutsideLogin: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: ExternalLogin: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -16234,7 +16234,7 @@ func (m *TouchSession) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 3:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -16261,10 +16261,10 @@ func (m *TouchSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -16290,7 +16290,7 @@ func (m *TouchSession) UnmarshalVT(dAtA []byte) error {
 			m.Tickle = bool(v != 0)
 		case 90:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Judged", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Validated", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -16307,7 +16307,7 @@ func (m *TouchSession) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Judged = bool(v != 0)
+			m.Validated = bool(v != 0)
 		case 91:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field UsedMs", wireType)
@@ -16639,7 +16639,7 @@ func (m *PatchAttributes) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 5:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -16666,16 +16666,16 @@ func (m *PatchAttributes) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
 		case 90:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Judged", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Validated", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -16692,7 +16692,7 @@ func (m *PatchAttributes) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Judged = bool(v != 0)
+			m.Validated = bool(v != 0)
 		case 99:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field MaxAttributesBytes", wireType)
@@ -16833,7 +16833,7 @@ func (m *AlterSession) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 3:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -16860,10 +16860,10 @@ func (m *AlterSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -16923,7 +16923,7 @@ func (m *AlterSession) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 90:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Judged", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Validated", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -16940,7 +16940,7 @@ func (m *AlterSession) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Judged = bool(v != 0)
+			m.Validated = bool(v != 0)
 		case 99:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field MaxAttributesBytes", wireType)
@@ -17115,7 +17115,7 @@ func (m *PatchPreferences) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 90:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Judged", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Validated", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -17132,7 +17132,7 @@ func (m *PatchPreferences) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Judged = bool(v != 0)
+			m.Validated = bool(v != 0)
 		case 99:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field MaxAttributesBytes", wireType)
@@ -17273,7 +17273,7 @@ func (m *RotateSession) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 3:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -17300,10 +17300,10 @@ func (m *RotateSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -17413,7 +17413,7 @@ func (m *RotateSession) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 90:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Judged", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Validated", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -17430,7 +17430,7 @@ func (m *RotateSession) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Judged = bool(v != 0)
+			m.Validated = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -17484,7 +17484,7 @@ func (m *Reauthentication) UnmarshalVT(dAtA []byte) error {
 		switch fieldNum {
 		case 1:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Vouched", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Trusted", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -17501,7 +17501,7 @@ func (m *Reauthentication) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Vouched = bool(v != 0)
+			m.Trusted = bool(v != 0)
 		case 2:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field UserVersion", wireType)
@@ -17523,7 +17523,7 @@ func (m *Reauthentication) UnmarshalVT(dAtA []byte) error {
 			}
 		case 3:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Outside", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field External", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -17540,7 +17540,7 @@ func (m *Reauthentication) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Outside = bool(v != 0)
+			m.External = bool(v != 0)
 		case 50:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Roles", wireType)
@@ -17698,7 +17698,7 @@ func (m *RevokeSession) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 3:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -17725,10 +17725,10 @@ func (m *RevokeSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -17851,7 +17851,7 @@ func (m *RevokeSessions) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 2:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -17878,10 +17878,10 @@ func (m *RevokeSessions) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -18004,7 +18004,7 @@ func (m *RevokeUserSessions) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 3:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -18031,10 +18031,10 @@ func (m *RevokeUserSessions) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -18991,7 +18991,7 @@ func (m *PutUser) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 9:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -19018,16 +19018,16 @@ func (m *PutUser) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
 		case 20:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field EndPermanent", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field RevokePermanent", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -19044,7 +19044,7 @@ func (m *PutUser) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.EndPermanent = bool(v != 0)
+			m.RevokePermanent = bool(v != 0)
 		case 90:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Md5Login", wireType)
@@ -19134,7 +19134,7 @@ func (m *PutUser) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 93:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field ForgetAttempts", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field ResetAttempts", wireType)
 			}
 			var v uint32
 			for shift := uint(0); ; shift += 7 {
@@ -19151,7 +19151,7 @@ func (m *PutUser) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.ForgetAttempts = &v
+			m.ResetAttempts = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -19425,7 +19425,7 @@ func (m *DeleteUser) UnmarshalVT(dAtA []byte) error {
 			m.ExpectedVersion = &v
 		case 3:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -19452,10 +19452,10 @@ func (m *DeleteUser) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -19662,7 +19662,7 @@ func (m *PutPolicy) UnmarshalVT(dAtA []byte) error {
 			m.ExpectedVersion = &v
 		case 8:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -19689,10 +19689,10 @@ func (m *PutPolicy) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -20110,7 +20110,7 @@ func (m *PutLimits) UnmarshalVT(dAtA []byte) error {
 			m.ExpectedVersion = &v
 		case 4:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -20137,10 +20137,10 @@ func (m *PutLimits) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -20249,7 +20249,7 @@ func (m *DeletePolicy) UnmarshalVT(dAtA []byte) error {
 			m.ExpectedVersion = &v
 		case 3:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -20276,10 +20276,10 @@ func (m *DeletePolicy) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -20730,9 +20730,9 @@ func (m *Attempt) UnmarshalVT(dAtA []byte) error {
 			}
 		case 7:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field SiteUserRun", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field SubnetUserRun", wireType)
 			}
-			m.SiteUserRun = 0
+			m.SubnetUserRun = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -20742,16 +20742,16 @@ func (m *Attempt) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.SiteUserRun |= uint64(b&0x7F) << shift
+				m.SubnetUserRun |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
 			}
 		case 8:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field SiteRun", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field SubnetRun", wireType)
 			}
-			m.SiteRun = 0
+			m.SubnetRun = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -20761,7 +20761,7 @@ func (m *Attempt) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.SiteRun |= uint64(b&0x7F) << shift
+				m.SubnetRun |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -20788,7 +20788,7 @@ func (m *Attempt) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *GiveBackAttempt) UnmarshalVT(dAtA []byte) error {
+func (m *RefundAttempt) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -20811,10 +20811,10 @@ func (m *GiveBackAttempt) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: GiveBackAttempt: wiretype end group for non-group")
+			return fmt.Errorf("proto: RefundAttempt: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: GiveBackAttempt: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: RefundAttempt: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -20855,7 +20855,7 @@ func (m *GiveBackAttempt) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 2:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Right", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Correct", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -20872,7 +20872,7 @@ func (m *GiveBackAttempt) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Right = bool(v != 0)
+			m.Correct = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -20895,7 +20895,7 @@ func (m *GiveBackAttempt) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ForgetAttempts) UnmarshalVT(dAtA []byte) error {
+func (m *ResetAttempts) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -20918,10 +20918,10 @@ func (m *ForgetAttempts) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: ForgetAttempts: wiretype end group for non-group")
+			return fmt.Errorf("proto: ResetAttempts: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: ForgetAttempts: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: ResetAttempts: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -21011,7 +21011,7 @@ func (m *ForgetAttempts) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 4:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -21038,10 +21038,10 @@ func (m *ForgetAttempts) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -21421,7 +21421,7 @@ func (m *HoldSealKeys) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *AskSealKeys) UnmarshalVT(dAtA []byte) error {
+func (m *QuerySealKeys) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -21444,17 +21444,17 @@ func (m *AskSealKeys) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: AskSealKeys: wiretype end group for non-group")
+			return fmt.Errorf("proto: QuerySealKeys: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: AskSealKeys: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: QuerySealKeys: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Question", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field QueryId", wireType)
 			}
-			m.Question = 0
+			m.QueryId = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -21464,7 +21464,7 @@ func (m *AskSealKeys) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.Question |= uint64(b&0x7F) << shift
+				m.QueryId |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -21498,7 +21498,7 @@ func (m *AskSealKeys) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Keys = append(m.Keys, &MovedSealKey{})
+			m.Keys = append(m.Keys, &StoredSealKey{})
 			if err := m.Keys[len(m.Keys)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -21525,7 +21525,7 @@ func (m *AskSealKeys) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *AnswerSealKeys) UnmarshalVT(dAtA []byte) error {
+func (m *ReplySealKeys) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -21548,17 +21548,17 @@ func (m *AnswerSealKeys) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: AnswerSealKeys: wiretype end group for non-group")
+			return fmt.Errorf("proto: ReplySealKeys: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: AnswerSealKeys: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: ReplySealKeys: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Question", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field QueryId", wireType)
 			}
-			m.Question = 0
+			m.QueryId = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -21568,7 +21568,7 @@ func (m *AnswerSealKeys) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.Question |= uint64(b&0x7F) << shift
+				m.QueryId |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -21607,7 +21607,7 @@ func (m *AnswerSealKeys) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 3:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Opens", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field CanDecrypt", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -21624,7 +21624,7 @@ func (m *AnswerSealKeys) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Opens = bool(v != 0)
+			m.CanDecrypt = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -22137,9 +22137,9 @@ func (m *UseChallenge) UnmarshalVT(dAtA []byte) error {
 			}
 		case 3:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field EndMs", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field ExpiryMs", wireType)
 			}
-			m.EndMs = 0
+			m.ExpiryMs = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -22149,7 +22149,7 @@ func (m *UseChallenge) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.EndMs |= int64(b&0x7F) << shift
+				m.ExpiryMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -22422,7 +22422,7 @@ func (m *BeginImport) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Policies = append(m.Policies, &MovedPolicy{})
+			m.Policies = append(m.Policies, &StoredPolicy{})
 			if err := m.Policies[len(m.Policies)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -22456,7 +22456,7 @@ func (m *BeginImport) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.SealKeys = append(m.SealKeys, &MovedSealKey{})
+			m.SealKeys = append(m.SealKeys, &StoredSealKey{})
 			if err := m.SealKeys[len(m.SealKeys)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -22510,7 +22510,7 @@ func (m *BeginImport) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			if m.Limits == nil {
-				m.Limits = &MovedLimits{}
+				m.Limits = &StoredLimits{}
 			}
 			if err := m.Limits.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
@@ -22569,112 +22569,6 @@ func (m *BeginImport) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.History |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		default:
-			iNdEx = preIndex
-			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
-			if err != nil {
-				return err
-			}
-			if (skippy < 0) || (iNdEx+skippy) < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if (iNdEx + skippy) > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
-			iNdEx += skippy
-		}
-	}
-
-	if iNdEx > l {
-		return io.ErrUnexpectedEOF
-	}
-	return nil
-}
-func (m *MovedPolicy) UnmarshalVT(dAtA []byte) error {
-	l := len(dAtA)
-	iNdEx := 0
-	for iNdEx < l {
-		preIndex := iNdEx
-		var wire uint64
-		for shift := uint(0); ; shift += 7 {
-			if shift >= 64 {
-				return protohelpers.ErrIntOverflow
-			}
-			if iNdEx >= l {
-				return io.ErrUnexpectedEOF
-			}
-			b := dAtA[iNdEx]
-			iNdEx++
-			wire |= uint64(b&0x7F) << shift
-			if b < 0x80 {
-				break
-			}
-		}
-		fieldNum := int32(wire >> 3)
-		wireType := int(wire & 0x7)
-		if wireType == 4 {
-			return fmt.Errorf("proto: MovedPolicy: wiretype end group for non-group")
-		}
-		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedPolicy: illegal tag %d (wire type %d)", fieldNum, wire)
-		}
-		switch fieldNum {
-		case 1:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Policy", wireType)
-			}
-			var msglen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				msglen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if msglen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + msglen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			if m.Policy == nil {
-				m.Policy = &PutPolicy{}
-			}
-			if err := m.Policy.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-				return err
-			}
-			iNdEx = postIndex
-		case 2:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Version", wireType)
-			}
-			m.Version = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.Version |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -22764,9 +22658,9 @@ func (m *ImportRevisions) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 2:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Filling", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field ImportId", wireType)
 			}
-			m.Filling = 0
+			m.ImportId = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -22776,7 +22670,7 @@ func (m *ImportRevisions) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.Filling |= uint64(b&0x7F) << shift
+				m.ImportId |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -22810,7 +22704,7 @@ func (m *ImportRevisions) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Policies = append(m.Policies, &MovedRevisions{})
+			m.Policies = append(m.Policies, &StoredRevisions{})
 			if err := m.Policies[len(m.Policies)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -22837,7 +22731,7 @@ func (m *ImportRevisions) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *MovedRevisions) UnmarshalVT(dAtA []byte) error {
+func (m *ImportUsers) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -22860,10 +22754,771 @@ func (m *MovedRevisions) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: MovedRevisions: wiretype end group for non-group")
+			return fmt.Errorf("proto: ImportUsers: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedRevisions: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: ImportUsers: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		case 1:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Origin", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Origin = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 2:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Users", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Users = append(m.Users, &StoredUser{})
+			if err := m.Users[len(m.Users)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ImportId", wireType)
+			}
+			m.ImportId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ImportId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *ImportSessions) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: ImportSessions: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: ImportSessions: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		case 1:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Origin", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Origin = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 2:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Sessions", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Sessions = append(m.Sessions, &StoredSession{})
+			if err := m.Sessions[len(m.Sessions)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ImportId", wireType)
+			}
+			m.ImportId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ImportId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *FinishImport) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: FinishImport: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: FinishImport: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		case 1:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Origin", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Origin = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Users", wireType)
+			}
+			m.Users = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Users |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Sessions", wireType)
+			}
+			m.Sessions = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Sessions |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ImportId", wireType)
+			}
+			m.ImportId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ImportId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *CloseCluster) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: CloseCluster: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: CloseCluster: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *LeaveCluster) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: LeaveCluster: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: LeaveCluster: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		case 1:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CloseId", wireType)
+			}
+			m.CloseId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.CloseId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 2:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Target", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Target = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *OpenCluster) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: OpenCluster: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: OpenCluster: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		case 1:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CloseId", wireType)
+			}
+			m.CloseId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.CloseId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Force", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Force = bool(v != 0)
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *StoredPolicy) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: StoredPolicy: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: StoredPolicy: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		case 1:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Policy", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.Policy == nil {
+				m.Policy = &PutPolicy{}
+			}
+			if err := m.Policy.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Version", wireType)
+			}
+			m.Version = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Version |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *StoredRevisions) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: StoredRevisions: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: StoredRevisions: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -22927,7 +23582,7 @@ func (m *MovedRevisions) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Lifetimes = append(m.Lifetimes, &MovedLifetime{})
+			m.Lifetimes = append(m.Lifetimes, &StoredLifetime{})
 			if err := m.Lifetimes[len(m.Lifetimes)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -22954,7 +23609,7 @@ func (m *MovedRevisions) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *MovedLifetime) UnmarshalVT(dAtA []byte) error {
+func (m *StoredLifetime) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -22977,10 +23632,10 @@ func (m *MovedLifetime) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: MovedLifetime: wiretype end group for non-group")
+			return fmt.Errorf("proto: StoredLifetime: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedLifetime: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: StoredLifetime: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -23043,7 +23698,7 @@ func (m *MovedLifetime) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *MovedSealKey) UnmarshalVT(dAtA []byte) error {
+func (m *StoredSealKey) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -23066,10 +23721,10 @@ func (m *MovedSealKey) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: MovedSealKey: wiretype end group for non-group")
+			return fmt.Errorf("proto: StoredSealKey: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedSealKey: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: StoredSealKey: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -23238,7 +23893,7 @@ func (m *MovedSealKey) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *MovedLimits) UnmarshalVT(dAtA []byte) error {
+func (m *StoredLimits) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -23261,10 +23916,10 @@ func (m *MovedLimits) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: MovedLimits: wiretype end group for non-group")
+			return fmt.Errorf("proto: StoredLimits: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedLimits: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: StoredLimits: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -23346,7 +24001,7 @@ func (m *MovedLimits) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ImportUsers) UnmarshalVT(dAtA []byte) error {
+func (m *StoredUser) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -23369,146 +24024,10 @@ func (m *ImportUsers) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: ImportUsers: wiretype end group for non-group")
+			return fmt.Errorf("proto: StoredUser: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: ImportUsers: illegal tag %d (wire type %d)", fieldNum, wire)
-		}
-		switch fieldNum {
-		case 1:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Origin", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Origin = string(dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		case 2:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Users", wireType)
-			}
-			var msglen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				msglen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if msglen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + msglen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Users = append(m.Users, &MovedUser{})
-			if err := m.Users[len(m.Users)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-				return err
-			}
-			iNdEx = postIndex
-		case 3:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Filling", wireType)
-			}
-			m.Filling = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.Filling |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		default:
-			iNdEx = preIndex
-			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
-			if err != nil {
-				return err
-			}
-			if (skippy < 0) || (iNdEx+skippy) < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if (iNdEx + skippy) > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
-			iNdEx += skippy
-		}
-	}
-
-	if iNdEx > l {
-		return io.ErrUnexpectedEOF
-	}
-	return nil
-}
-func (m *MovedUser) UnmarshalVT(dAtA []byte) error {
-	l := len(dAtA)
-	iNdEx := 0
-	for iNdEx < l {
-		preIndex := iNdEx
-		var wire uint64
-		for shift := uint(0); ; shift += 7 {
-			if shift >= 64 {
-				return protohelpers.ErrIntOverflow
-			}
-			if iNdEx >= l {
-				return io.ErrUnexpectedEOF
-			}
-			b := dAtA[iNdEx]
-			iNdEx++
-			wire |= uint64(b&0x7F) << shift
-			if b < 0x80 {
-				break
-			}
-		}
-		fieldNum := int32(wire >> 3)
-		wireType := int(wire & 0x7)
-		if wireType == 4 {
-			return fmt.Errorf("proto: MovedUser: wiretype end group for non-group")
-		}
-		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedUser: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: StoredUser: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -23626,7 +24145,7 @@ func (m *MovedUser) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			if m.Account == nil {
-				m.Account = &MovedAccount{}
+				m.Account = &StoredAccount{}
 			}
 			if err := m.Account.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
@@ -23654,7 +24173,7 @@ func (m *MovedUser) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *MovedAccount) UnmarshalVT(dAtA []byte) error {
+func (m *StoredAccount) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -23677,10 +24196,10 @@ func (m *MovedAccount) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: MovedAccount: wiretype end group for non-group")
+			return fmt.Errorf("proto: StoredAccount: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedAccount: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: StoredAccount: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -23958,7 +24477,7 @@ func (m *MovedAccount) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			if m.Application == nil {
-				m.Application = &MovedApplication{}
+				m.Application = &StoredApplication{}
 			}
 			if err := m.Application.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
@@ -23986,7 +24505,7 @@ func (m *MovedAccount) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *MovedApplication) UnmarshalVT(dAtA []byte) error {
+func (m *StoredApplication) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -24009,10 +24528,10 @@ func (m *MovedApplication) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: MovedApplication: wiretype end group for non-group")
+			return fmt.Errorf("proto: StoredApplication: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedApplication: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: StoredApplication: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -24165,7 +24684,7 @@ func (m *MovedApplication) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ApplicationSettings) UnmarshalVT(dAtA []byte) error {
+func (m *StoredSession) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -24188,460 +24707,10 @@ func (m *ApplicationSettings) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: ApplicationSettings: wiretype end group for non-group")
+			return fmt.Errorf("proto: StoredSession: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: ApplicationSettings: illegal tag %d (wire type %d)", fieldNum, wire)
-		}
-		switch fieldNum {
-		case 1:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Policy", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Policy = string(dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		case 2:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field UserField", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.UserField = string(dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		case 3:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field People", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.People = string(dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		case 4:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field SessionPatterns", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.SessionPatterns = append(m.SessionPatterns, string(dAtA[iNdEx:postIndex]))
-			iNdEx = postIndex
-		case 5:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field MaxMemoryBytes", wireType)
-			}
-			m.MaxMemoryBytes = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.MaxMemoryBytes |= int64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 6:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Eviction", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Eviction = string(dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		case 7:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field ScriptsDisabled", wireType)
-			}
-			var v int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				v |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			m.ScriptsDisabled = bool(v != 0)
-		case 8:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Framework", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Framework = string(dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		case 9:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Profile", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Profile = string(dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		default:
-			iNdEx = preIndex
-			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
-			if err != nil {
-				return err
-			}
-			if (skippy < 0) || (iNdEx+skippy) < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if (iNdEx + skippy) > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
-			iNdEx += skippy
-		}
-	}
-
-	if iNdEx > l {
-		return io.ErrUnexpectedEOF
-	}
-	return nil
-}
-func (m *ImportSessions) UnmarshalVT(dAtA []byte) error {
-	l := len(dAtA)
-	iNdEx := 0
-	for iNdEx < l {
-		preIndex := iNdEx
-		var wire uint64
-		for shift := uint(0); ; shift += 7 {
-			if shift >= 64 {
-				return protohelpers.ErrIntOverflow
-			}
-			if iNdEx >= l {
-				return io.ErrUnexpectedEOF
-			}
-			b := dAtA[iNdEx]
-			iNdEx++
-			wire |= uint64(b&0x7F) << shift
-			if b < 0x80 {
-				break
-			}
-		}
-		fieldNum := int32(wire >> 3)
-		wireType := int(wire & 0x7)
-		if wireType == 4 {
-			return fmt.Errorf("proto: ImportSessions: wiretype end group for non-group")
-		}
-		if fieldNum <= 0 {
-			return fmt.Errorf("proto: ImportSessions: illegal tag %d (wire type %d)", fieldNum, wire)
-		}
-		switch fieldNum {
-		case 1:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Origin", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Origin = string(dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		case 2:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Sessions", wireType)
-			}
-			var msglen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				msglen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if msglen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + msglen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Sessions = append(m.Sessions, &MovedSession{})
-			if err := m.Sessions[len(m.Sessions)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-				return err
-			}
-			iNdEx = postIndex
-		case 3:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Filling", wireType)
-			}
-			m.Filling = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.Filling |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		default:
-			iNdEx = preIndex
-			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
-			if err != nil {
-				return err
-			}
-			if (skippy < 0) || (iNdEx+skippy) < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if (iNdEx + skippy) > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
-			iNdEx += skippy
-		}
-	}
-
-	if iNdEx > l {
-		return io.ErrUnexpectedEOF
-	}
-	return nil
-}
-func (m *MovedSession) UnmarshalVT(dAtA []byte) error {
-	l := len(dAtA)
-	iNdEx := 0
-	for iNdEx < l {
-		preIndex := iNdEx
-		var wire uint64
-		for shift := uint(0); ; shift += 7 {
-			if shift >= 64 {
-				return protohelpers.ErrIntOverflow
-			}
-			if iNdEx >= l {
-				return io.ErrUnexpectedEOF
-			}
-			b := dAtA[iNdEx]
-			iNdEx++
-			wire |= uint64(b&0x7F) << shift
-			if b < 0x80 {
-				break
-			}
-		}
-		fieldNum := int32(wire >> 3)
-		wireType := int(wire & 0x7)
-		if wireType == 4 {
-			return fmt.Errorf("proto: MovedSession: wiretype end group for non-group")
-		}
-		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedSession: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: StoredSession: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -25236,7 +25305,7 @@ func (m *MovedSession) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Retired = append(m.Retired, &MovedKey{})
+			m.Retired = append(m.Retired, &RetiredKey{})
 			if err := m.Retired[len(m.Retired)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -25303,7 +25372,7 @@ func (m *MovedSession) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			if m.Value == nil {
-				m.Value = &MovedValue{}
+				m.Value = &StoredValue{}
 			}
 			if err := m.Value.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
@@ -25473,7 +25542,7 @@ func (m *MovedSession) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			if m.Device == nil {
-				m.Device = &MovedDevice{}
+				m.Device = &StoredDevice{}
 			}
 			if err := m.Device.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
@@ -25501,7 +25570,7 @@ func (m *MovedSession) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *MovedDevice) UnmarshalVT(dAtA []byte) error {
+func (m *StoredDevice) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -25524,10 +25593,10 @@ func (m *MovedDevice) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: MovedDevice: wiretype end group for non-group")
+			return fmt.Errorf("proto: StoredDevice: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedDevice: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: StoredDevice: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -25600,9 +25669,9 @@ func (m *MovedDevice) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 3:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field KeyEndMs", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field KeyExpiryMs", wireType)
 			}
-			m.KeyEndMs = 0
+			m.KeyExpiryMs = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -25612,7 +25681,7 @@ func (m *MovedDevice) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.KeyEndMs |= int64(b&0x7F) << shift
+				m.KeyExpiryMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -25678,7 +25747,7 @@ func (m *MovedDevice) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *MovedValue) UnmarshalVT(dAtA []byte) error {
+func (m *StoredValue) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -25701,10 +25770,10 @@ func (m *MovedValue) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: MovedValue: wiretype end group for non-group")
+			return fmt.Errorf("proto: StoredValue: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedValue: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: StoredValue: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -25846,7 +25915,7 @@ func (m *MovedValue) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *MovedKey) UnmarshalVT(dAtA []byte) error {
+func (m *RetiredKey) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -25869,10 +25938,10 @@ func (m *MovedKey) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: MovedKey: wiretype end group for non-group")
+			return fmt.Errorf("proto: RetiredKey: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: MovedKey: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: RetiredKey: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -25984,7 +26053,7 @@ func (m *MovedKey) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *FinishImport) UnmarshalVT(dAtA []byte) error {
+func (m *StoredKey) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -26007,10 +26076,471 @@ func (m *FinishImport) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: FinishImport: wiretype end group for non-group")
+			return fmt.Errorf("proto: StoredKey: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: FinishImport: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: StoredKey: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		case 1:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Application", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Application = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Db", wireType)
+			}
+			m.Db = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Db |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 3:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Name", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Name = append(m.Name[:0], dAtA[iNdEx:postIndex]...)
+			if m.Name == nil {
+				m.Name = []byte{}
+			}
+			iNdEx = postIndex
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ExpireAt", wireType)
+			}
+			m.ExpireAt = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ExpireAt |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Type", wireType)
+			}
+			m.Type = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Type |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 6:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Elements", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Elements = append(m.Elements, make([]byte, postIndex-iNdEx))
+			copy(m.Elements[len(m.Elements)-1], dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Offset", wireType)
+			}
+			m.Offset = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Offset |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *Tombstone) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: Tombstone: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: Tombstone: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		case 1:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Name", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Name = append(m.Name[:0], dAtA[iNdEx:postIndex]...)
+			if m.Name == nil {
+				m.Name = []byte{}
+			}
+			iNdEx = postIndex
+		case 2:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field User", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.User = append(m.User[:0], dAtA[iNdEx:postIndex]...)
+			if m.User == nil {
+				m.User = []byte{}
+			}
+			iNdEx = postIndex
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Seq", wireType)
+			}
+			m.Seq = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Seq |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ExpireAt", wireType)
+			}
+			m.ExpireAt = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ExpireAt |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Ban", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Ban = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Reads", wireType)
+			}
+			m.Reads = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Reads |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field PairsReads", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.PairsReads = bool(v != 0)
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Superseded", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Superseded = bool(v != 0)
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *ImportKeys) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: ImportKeys: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: ImportKeys: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -26046,10 +26576,10 @@ func (m *FinishImport) UnmarshalVT(dAtA []byte) error {
 			m.Origin = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
 		case 2:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Users", wireType)
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Keys", wireType)
 			}
-			m.Users = 0
+			var msglen int
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -26059,16 +26589,31 @@ func (m *FinishImport) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.Users |= uint64(b&0x7F) << shift
+				msglen |= int(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
 			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Keys = append(m.Keys, &StoredKey{})
+			if err := m.Keys[len(m.Keys)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		case 3:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Sessions", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field ImportId", wireType)
 			}
-			m.Sessions = 0
+			m.ImportId = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -26078,16 +26623,16 @@ func (m *FinishImport) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.Sessions |= uint64(b&0x7F) << shift
+				m.ImportId |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
 			}
 		case 4:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Filling", wireType)
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Tombstones", wireType)
 			}
-			m.Filling = 0
+			var msglen int
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -26097,11 +26642,26 @@ func (m *FinishImport) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.Filling |= uint64(b&0x7F) << shift
+				msglen |= int(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
 			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Tombstones = append(m.Tombstones, &Tombstone{})
+			if err := m.Tombstones[len(m.Tombstones)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -26124,7 +26684,7 @@ func (m *FinishImport) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *CloseCluster) UnmarshalVT(dAtA []byte) error {
+func (m *ApplicationSettings) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -26147,85 +26707,15 @@ func (m *CloseCluster) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: CloseCluster: wiretype end group for non-group")
+			return fmt.Errorf("proto: ApplicationSettings: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: CloseCluster: illegal tag %d (wire type %d)", fieldNum, wire)
-		}
-		switch fieldNum {
-		default:
-			iNdEx = preIndex
-			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
-			if err != nil {
-				return err
-			}
-			if (skippy < 0) || (iNdEx+skippy) < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if (iNdEx + skippy) > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
-			iNdEx += skippy
-		}
-	}
-
-	if iNdEx > l {
-		return io.ErrUnexpectedEOF
-	}
-	return nil
-}
-func (m *LeaveCluster) UnmarshalVT(dAtA []byte) error {
-	l := len(dAtA)
-	iNdEx := 0
-	for iNdEx < l {
-		preIndex := iNdEx
-		var wire uint64
-		for shift := uint(0); ; shift += 7 {
-			if shift >= 64 {
-				return protohelpers.ErrIntOverflow
-			}
-			if iNdEx >= l {
-				return io.ErrUnexpectedEOF
-			}
-			b := dAtA[iNdEx]
-			iNdEx++
-			wire |= uint64(b&0x7F) << shift
-			if b < 0x80 {
-				break
-			}
-		}
-		fieldNum := int32(wire >> 3)
-		wireType := int(wire & 0x7)
-		if wireType == 4 {
-			return fmt.Errorf("proto: LeaveCluster: wiretype end group for non-group")
-		}
-		if fieldNum <= 0 {
-			return fmt.Errorf("proto: LeaveCluster: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: ApplicationSettings: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Closing", wireType)
-			}
-			m.Closing = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.Closing |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 2:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Target", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Policy", wireType)
 			}
 			var stringLen uint64
 			for shift := uint(0); ; shift += 7 {
@@ -26253,64 +26743,13 @@ func (m *LeaveCluster) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Target = string(dAtA[iNdEx:postIndex])
+			m.Policy = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
-		default:
-			iNdEx = preIndex
-			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
-			if err != nil {
-				return err
+		case 2:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UserField", wireType)
 			}
-			if (skippy < 0) || (iNdEx+skippy) < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if (iNdEx + skippy) > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
-			iNdEx += skippy
-		}
-	}
-
-	if iNdEx > l {
-		return io.ErrUnexpectedEOF
-	}
-	return nil
-}
-func (m *OpenCluster) UnmarshalVT(dAtA []byte) error {
-	l := len(dAtA)
-	iNdEx := 0
-	for iNdEx < l {
-		preIndex := iNdEx
-		var wire uint64
-		for shift := uint(0); ; shift += 7 {
-			if shift >= 64 {
-				return protohelpers.ErrIntOverflow
-			}
-			if iNdEx >= l {
-				return io.ErrUnexpectedEOF
-			}
-			b := dAtA[iNdEx]
-			iNdEx++
-			wire |= uint64(b&0x7F) << shift
-			if b < 0x80 {
-				break
-			}
-		}
-		fieldNum := int32(wire >> 3)
-		wireType := int(wire & 0x7)
-		if wireType == 4 {
-			return fmt.Errorf("proto: OpenCluster: wiretype end group for non-group")
-		}
-		if fieldNum <= 0 {
-			return fmt.Errorf("proto: OpenCluster: illegal tag %d (wire type %d)", fieldNum, wire)
-		}
-		switch fieldNum {
-		case 1:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Closing", wireType)
-			}
-			m.Closing = 0
+			var stringLen uint64
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -26320,14 +26759,142 @@ func (m *OpenCluster) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.Closing |= uint64(b&0x7F) << shift
+				stringLen |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
 			}
-		case 2:
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.UserField = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 3:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Realm", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Realm = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 4:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SessionPatterns", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.SessionPatterns = append(m.SessionPatterns, string(dAtA[iNdEx:postIndex]))
+			iNdEx = postIndex
+		case 5:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Force", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field MaxMemoryBytes", wireType)
+			}
+			m.MaxMemoryBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MaxMemoryBytes |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 6:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Eviction", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Eviction = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ScriptsDisabled", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -26344,7 +26911,71 @@ func (m *OpenCluster) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Force = bool(v != 0)
+			m.ScriptsDisabled = bool(v != 0)
+		case 8:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Framework", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Framework = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 9:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Profile", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Profile = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -26556,7 +27187,7 @@ func (m *PutApplication) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 9:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -26583,10 +27214,10 @@ func (m *PutApplication) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -26675,7 +27306,7 @@ func (m *DeleteApplication) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 2:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -26702,10 +27333,10 @@ func (m *DeleteApplication) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -26762,7 +27393,7 @@ func (m *Transact) UnmarshalVT(dAtA []byte) error {
 		switch fieldNum {
 		case 1:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -26789,10 +27420,10 @@ func (m *Transact) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -27744,242 +28375,6 @@ func (m *Classify) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *Tombstone) UnmarshalVT(dAtA []byte) error {
-	l := len(dAtA)
-	iNdEx := 0
-	for iNdEx < l {
-		preIndex := iNdEx
-		var wire uint64
-		for shift := uint(0); ; shift += 7 {
-			if shift >= 64 {
-				return protohelpers.ErrIntOverflow
-			}
-			if iNdEx >= l {
-				return io.ErrUnexpectedEOF
-			}
-			b := dAtA[iNdEx]
-			iNdEx++
-			wire |= uint64(b&0x7F) << shift
-			if b < 0x80 {
-				break
-			}
-		}
-		fieldNum := int32(wire >> 3)
-		wireType := int(wire & 0x7)
-		if wireType == 4 {
-			return fmt.Errorf("proto: Tombstone: wiretype end group for non-group")
-		}
-		if fieldNum <= 0 {
-			return fmt.Errorf("proto: Tombstone: illegal tag %d (wire type %d)", fieldNum, wire)
-		}
-		switch fieldNum {
-		case 1:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Name", wireType)
-			}
-			var byteLen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				byteLen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if byteLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + byteLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Name = append(m.Name[:0], dAtA[iNdEx:postIndex]...)
-			if m.Name == nil {
-				m.Name = []byte{}
-			}
-			iNdEx = postIndex
-		case 2:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field User", wireType)
-			}
-			var byteLen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				byteLen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if byteLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + byteLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.User = append(m.User[:0], dAtA[iNdEx:postIndex]...)
-			if m.User == nil {
-				m.User = []byte{}
-			}
-			iNdEx = postIndex
-		case 3:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Seq", wireType)
-			}
-			m.Seq = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.Seq |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 4:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field ExpireAt", wireType)
-			}
-			m.ExpireAt = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.ExpireAt |= int64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 5:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Ban", wireType)
-			}
-			var v int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				v |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			m.Ban = bool(v != 0)
-		case 6:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Reads", wireType)
-			}
-			m.Reads = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.Reads |= uint32(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 7:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field PairsReads", wireType)
-			}
-			var v int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				v |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			m.PairsReads = bool(v != 0)
-		case 8:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Superseded", wireType)
-			}
-			var v int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				v |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			m.Superseded = bool(v != 0)
-		default:
-			iNdEx = preIndex
-			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
-			if err != nil {
-				return err
-			}
-			if (skippy < 0) || (iNdEx+skippy) < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if (iNdEx + skippy) > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
-			iNdEx += skippy
-		}
-	}
-
-	if iNdEx > l {
-		return io.ErrUnexpectedEOF
-	}
-	return nil
-}
 func (m *Watch) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -28801,401 +29196,6 @@ func (m *Reply) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ImportKeys) UnmarshalVT(dAtA []byte) error {
-	l := len(dAtA)
-	iNdEx := 0
-	for iNdEx < l {
-		preIndex := iNdEx
-		var wire uint64
-		for shift := uint(0); ; shift += 7 {
-			if shift >= 64 {
-				return protohelpers.ErrIntOverflow
-			}
-			if iNdEx >= l {
-				return io.ErrUnexpectedEOF
-			}
-			b := dAtA[iNdEx]
-			iNdEx++
-			wire |= uint64(b&0x7F) << shift
-			if b < 0x80 {
-				break
-			}
-		}
-		fieldNum := int32(wire >> 3)
-		wireType := int(wire & 0x7)
-		if wireType == 4 {
-			return fmt.Errorf("proto: ImportKeys: wiretype end group for non-group")
-		}
-		if fieldNum <= 0 {
-			return fmt.Errorf("proto: ImportKeys: illegal tag %d (wire type %d)", fieldNum, wire)
-		}
-		switch fieldNum {
-		case 1:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Origin", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Origin = string(dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		case 2:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Keys", wireType)
-			}
-			var msglen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				msglen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if msglen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + msglen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Keys = append(m.Keys, &StoredKey{})
-			if err := m.Keys[len(m.Keys)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-				return err
-			}
-			iNdEx = postIndex
-		case 3:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Filling", wireType)
-			}
-			m.Filling = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.Filling |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 4:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Tombstones", wireType)
-			}
-			var msglen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				msglen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if msglen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + msglen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Tombstones = append(m.Tombstones, &Tombstone{})
-			if err := m.Tombstones[len(m.Tombstones)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-				return err
-			}
-			iNdEx = postIndex
-		default:
-			iNdEx = preIndex
-			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
-			if err != nil {
-				return err
-			}
-			if (skippy < 0) || (iNdEx+skippy) < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if (iNdEx + skippy) > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
-			iNdEx += skippy
-		}
-	}
-
-	if iNdEx > l {
-		return io.ErrUnexpectedEOF
-	}
-	return nil
-}
-func (m *StoredKey) UnmarshalVT(dAtA []byte) error {
-	l := len(dAtA)
-	iNdEx := 0
-	for iNdEx < l {
-		preIndex := iNdEx
-		var wire uint64
-		for shift := uint(0); ; shift += 7 {
-			if shift >= 64 {
-				return protohelpers.ErrIntOverflow
-			}
-			if iNdEx >= l {
-				return io.ErrUnexpectedEOF
-			}
-			b := dAtA[iNdEx]
-			iNdEx++
-			wire |= uint64(b&0x7F) << shift
-			if b < 0x80 {
-				break
-			}
-		}
-		fieldNum := int32(wire >> 3)
-		wireType := int(wire & 0x7)
-		if wireType == 4 {
-			return fmt.Errorf("proto: StoredKey: wiretype end group for non-group")
-		}
-		if fieldNum <= 0 {
-			return fmt.Errorf("proto: StoredKey: illegal tag %d (wire type %d)", fieldNum, wire)
-		}
-		switch fieldNum {
-		case 1:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Application", wireType)
-			}
-			var stringLen uint64
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				stringLen |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			intStringLen := int(stringLen)
-			if intStringLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + intStringLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Application = string(dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		case 2:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Db", wireType)
-			}
-			m.Db = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.Db |= uint32(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 3:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Name", wireType)
-			}
-			var byteLen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				byteLen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if byteLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + byteLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Name = append(m.Name[:0], dAtA[iNdEx:postIndex]...)
-			if m.Name == nil {
-				m.Name = []byte{}
-			}
-			iNdEx = postIndex
-		case 4:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field ExpireAt", wireType)
-			}
-			m.ExpireAt = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.ExpireAt |= int64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 5:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Type", wireType)
-			}
-			m.Type = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.Type |= uint32(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 6:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Elements", wireType)
-			}
-			var byteLen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				byteLen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if byteLen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + byteLen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.Elements = append(m.Elements, make([]byte, postIndex-iNdEx))
-			copy(m.Elements[len(m.Elements)-1], dAtA[iNdEx:postIndex])
-			iNdEx = postIndex
-		case 7:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Offset", wireType)
-			}
-			m.Offset = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.Offset |= uint64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		default:
-			iNdEx = preIndex
-			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
-			if err != nil {
-				return err
-			}
-			if (skippy < 0) || (iNdEx+skippy) < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if (iNdEx + skippy) > l {
-				return io.ErrUnexpectedEOF
-			}
-			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
-			iNdEx += skippy
-		}
-	}
-
-	if iNdEx > l {
-		return io.ErrUnexpectedEOF
-	}
-	return nil
-}
 func (m *SetFormatLevel) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -29348,7 +29348,7 @@ func (m *ReportBackup) UnmarshalVT(dAtA []byte) error {
 		switch fieldNum {
 		case 1:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Authority", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Caller", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -29375,10 +29375,10 @@ func (m *ReportBackup) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Authority == nil {
-				m.Authority = &Authority{}
+			if m.Caller == nil {
+				m.Caller = &Caller{}
 			}
-			if err := m.Authority.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Caller.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -29559,7 +29559,7 @@ func (m *LoginFailed) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *Refusal) UnmarshalVT(dAtA []byte) error {
+func (m *Rejection) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -29582,10 +29582,10 @@ func (m *Refusal) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: Refusal: wiretype end group for non-group")
+			return fmt.Errorf("proto: Rejection: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: Refusal: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: Rejection: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -29894,7 +29894,7 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 		switch fieldNum {
 		case 1:
 			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Refusal", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Rejection", wireType)
 			}
 			var msglen int
 			for shift := uint(0); ; shift += 7 {
@@ -29921,10 +29921,10 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			if m.Refusal == nil {
-				m.Refusal = &Refusal{}
+			if m.Rejection == nil {
+				m.Rejection = &Rejection{}
 			}
-			if err := m.Refusal.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+			if err := m.Rejection.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
@@ -30106,7 +30106,7 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 111:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Filling", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field ImportId", wireType)
 			}
 			var v uint64
 			for shift := uint(0); ; shift += 7 {
@@ -30123,10 +30123,10 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Payload = &Result_Filling{Filling: v}
+			m.Payload = &Result_ImportId{ImportId: v}
 		case 112:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Closing", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field CloseId", wireType)
 			}
 			var v uint64
 			for shift := uint(0); ; shift += 7 {
@@ -30143,7 +30143,7 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Payload = &Result_Closing{Closing: v}
+			m.Payload = &Result_CloseId{CloseId: v}
 		case 124:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Transact", wireType)
@@ -30368,9 +30368,9 @@ func (m *SessionState) UnmarshalVT(dAtA []byte) error {
 			}
 		case 6:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field AbsoluteEndMs", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field AbsoluteExpiryMs", wireType)
 			}
-			m.AbsoluteEndMs = 0
+			m.AbsoluteExpiryMs = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -30380,7 +30380,7 @@ func (m *SessionState) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.AbsoluteEndMs |= int64(b&0x7F) << shift
+				m.AbsoluteExpiryMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -31026,9 +31026,9 @@ func (m *SessionState) UnmarshalVT(dAtA []byte) error {
 			m.DeviceBound = bool(v != 0)
 		case 141:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field KeyEndMs", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field KeyExpiryMs", wireType)
 			}
-			m.KeyEndMs = 0
+			m.KeyExpiryMs = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -31038,7 +31038,7 @@ func (m *SessionState) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.KeyEndMs |= int64(b&0x7F) << shift
+				m.KeyExpiryMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -42,7 +42,7 @@ func (m *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, e
 		}
 	}
 	b := &savedState{cluster: m.log.ID(), keys: m.config.Keys, leave: func() { <-m.backups }}
-	report := &fsmpb.Command{Kind: &fsmpb.Command_ReportBackup{ReportBackup: &fsmpb.ReportBackup{Authority: by}}}
+	report := &fsmpb.Command{Kind: &fsmpb.Command_ReportBackup{ReportBackup: &fsmpb.ReportBackup{Caller: by}}}
 	if _, _, err := m.core.Submit(ctx, report); err != nil {
 		b.leave()
 		return nil, err

@@ -24,7 +24,7 @@ type Config struct {
 	Owner        string             // this node's id if sessions are node-local; otherwise ""
 
 	// Authorize admits the operator, also during a migration, and admins. It returns the caller as the log records it.
-	Authorize func(context.Context, session.Call) (*fsmpb.Authority, error)
+	Authorize func(context.Context, session.Call) (*fsmpb.Caller, error)
 	Members   func() []session.Member
 	Sealing   *sealing.Ring
 

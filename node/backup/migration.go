@@ -72,14 +72,14 @@ func (m *Manager) Move(ctx context.Context, c session.Call, s session.MoveStep) 
 		return m.closeCluster(ctx)
 	case session.MoveReopen:
 		closing := cmp.Or(s.Number, m.fsm.Moving().Closing) // one that comes late must not undo a later closing
-		open := &fsmpb.OpenCluster{Closing: closing, Force: s.Force}
+		open := &fsmpb.OpenCluster{CloseId: closing, Force: s.Force}
 		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: open}})
 	case session.MoveLeave:
-		leave := &fsmpb.LeaveCluster{Closing: s.Number, Target: s.Target}
+		leave := &fsmpb.LeaveCluster{CloseId: s.Number, Target: s.Target}
 		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_LeaveCluster{LeaveCluster: leave}})
 	case session.MoveFinish:
 		finish := &fsmpb.FinishImport{
-			Origin: s.Origin, Filling: s.Number, Users: uint64(max(0, s.Users)), Sessions: uint64(max(0, s.Sessions)),
+			Origin: s.Origin, ImportId: s.Number, Users: uint64(max(0, s.Users)), Sessions: uint64(max(0, s.Sessions)),
 		}
 		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: finish}})
 	}
@@ -95,7 +95,7 @@ func (m *Manager) closeCluster(ctx context.Context) (session.Moving, error) {
 		return session.Moving{}, err
 	}
 	closed := m.moving(m.core.WriteMeta(index))
-	closed.Number = result.GetClosing()
+	closed.Number = result.GetCloseId()
 	return closed, nil
 }
 

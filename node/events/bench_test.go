@@ -26,7 +26,7 @@ func BenchmarkLogins(b *testing.B) {
 				entry := comeAndGo(b, i, batch)
 				b.StartTimer()
 				applied, err := m.Apply(uint64(i+1), 1, entry)
-				if err != nil || applied.Batches[0].Results[0].Refusal != nil {
+				if err != nil || applied.Batches[0].Results[0].Rejection != nil {
 					b.Fatal(err, applied)
 				}
 				if kept {
@@ -40,18 +40,18 @@ func BenchmarkLogins(b *testing.B) {
 // comeAndGo is an entry in which n users log in and out.
 func comeAndGo(b *testing.B, first, n int) []byte {
 	b.Helper()
-	system := &fsmpb.Authority{System: true}
+	system := &fsmpb.Caller{System: true}
 	var commands []*fsmpb.Command
 	for i := first; i < first+n; i++ {
 		key, id := make([]byte, 32), make([]byte, 16)
 		binary.BigEndian.PutUint64(key, uint64(i))
 		binary.BigEndian.PutUint64(id, uint64(i))
 		commands = append(commands, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{
-			KeyHash: key, Id: id, User: fmt.Sprint("user-", i%1000), Vouched: true, Authority: system,
+			KeyHash: key, Id: id, User: fmt.Sprint("user-", i%1000), Trusted: true, Caller: system,
 			Address:   []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 192, 0, 2, byte(i)},
 			UserAgent: "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0",
 		}}}, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
-			KeyHash: key, Authority: system,
+			KeyHash: key, Caller: system,
 		}}})
 	}
 	entry := &fsmpb.Entry{

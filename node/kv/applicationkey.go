@@ -42,7 +42,7 @@ func (k *applicationKey) access(nowMS int64) fsm.Access {
 
 // command completes a Transact. The key was valid at AUTH, so a connection that outlives its rotation is no key reuse.
 func (k *applicationKey) command(t *fsmpb.Transact) *fsmpb.Command {
-	t.Authority = &fsmpb.Authority{KeyHash: k.hash[:], Address: k.address, Judged: true}
+	t.Caller = &fsmpb.Caller{KeyHash: k.hash[:], Address: k.address, Validated: true}
 	t.MaxValueBytes = uint32(k.service.config.ApplicationValueBytes)
 	return &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: t}}
 }

@@ -202,7 +202,7 @@ func (s *Service) submitReclassified(application string, batch []*fsmpb.Transact
 	defer cancel()
 	for ticket := uint64(0); len(batch) > 0; {
 		result, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
-			Authority: &fsmpb.Authority{System: true}, Application: application, Transactions: batch, Ticket: ticket,
+			Caller: &fsmpb.Caller{System: true}, Application: application, Transactions: batch, Ticket: ticket,
 		}}})
 		if err != nil {
 			return err

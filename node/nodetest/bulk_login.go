@@ -43,8 +43,8 @@ func person(i int) *fsmpb.CreateSession {
 	hash := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(i)))
 	address := binary.BigEndian.AppendUint32([]byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff}, 10<<24|uint32(i))
 	return &fsmpb.CreateSession{
-		KeyHash: hash[:], Id: hash[:bytesOfID], User: fmt.Sprintf("person-%d", i), Vouched: true, Address: address,
+		KeyHash: hash[:], Id: hash[:bytesOfID], User: fmt.Sprintf("person-%d", i), Trusted: true, Address: address,
 		UserAgent: "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0",
-		Authority: &fsmpb.Authority{System: true},
+		Caller:    &fsmpb.Caller{System: true},
 	}
 }

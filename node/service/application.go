@@ -120,7 +120,7 @@ func (s *Service) putApplication(
 		}
 	}
 	put.Name, put.Settings = a.Name, fsm.SettingsToProto(a)
-	put.Authority = p.authority(false, fsmpb.Role_ROLE_ADMIN)
+	put.Caller = p.authority(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: put}})
 	if err != nil {
 		return a, session.Meta{}, err
@@ -140,7 +140,7 @@ func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) err
 	}
 	policy, _ := session.Preset(session.PresetApplication)
 	put := fsm.PutWholePolicy(policy)
-	put.Mode, put.Authority = fsmpb.PutPolicy_MODE_CREATE, p.authority(false, fsmpb.Role_ROLE_ADMIN)
+	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.authority(false, fsmpb.Role_ROLE_ADMIN)
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if session.CodeOf(err) == session.CodeExists {
 		return nil
@@ -208,7 +208,7 @@ func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name st
 	for _, permanent := range []bool{true, false} {
 		if _, err := s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
 			RevokeUserSessions: &fsmpb.RevokeUserSessions{
-				User: folded, Permanent: permanent, Authority: p.authority(false, fsmpb.Role_ROLE_ADMIN),
+				User: folded, Permanent: permanent, Caller: p.authority(false, fsmpb.Role_ROLE_ADMIN),
 			},
 		}}); err != nil {
 			return session.Revoked{}, err
@@ -221,7 +221,7 @@ func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name st
 // come after the list.
 func (s *Service) deleteEmptied(ctx context.Context, p *principal, name string) (ended session.Revoked, err error) {
 	remove := &fsmpb.Command{Kind: &fsmpb.Command_DeleteApplication{DeleteApplication: &fsmpb.DeleteApplication{
-		Name: name, Authority: p.authority(false, fsmpb.Role_ROLE_ADMIN),
+		Name: name, Caller: p.authority(false, fsmpb.Role_ROLE_ADMIN),
 	}}}
 	for range deleteDraws {
 		ids, _, err := s.selectIDs(

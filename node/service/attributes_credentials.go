@@ -14,9 +14,9 @@ import (
 func (s *Service) sealsCredentials(create *fsmpb.CreateSession, terms fsm.LoginTerms) bool {
 	method := session.MethodPassword
 	switch {
-	case create.Vouched:
+	case create.Trusted:
 		method = session.MethodService
-	case create.Outside != nil:
+	case create.External != nil:
 		method = session.MethodDirectory
 	}
 	return !s.config.PlainCredentials && session.SealsCredentials(terms.Policy, []session.Method{method})

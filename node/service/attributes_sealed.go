@@ -61,7 +61,7 @@ func (s *Service) carryOver(
 	create *fsmpb.CreateSession,
 	first firstAttributes,
 ) (firstAttributes, error) {
-	create.CarriesDigest = nil
+	create.CarriedDigest = nil
 	if !takesAlong(create) || s.sealing.Held() == 0 && s.config.PlainCredentials {
 		return first, nil
 	}
@@ -77,7 +77,7 @@ func (s *Service) carryOver(
 		return first, nil
 	}
 	digest := fsm.CarriedDigest(old.Attributes)
-	create.CarriesDigest = digest[:]
+	create.CarriedDigest = digest[:]
 	if _, own := first.sealed[session.CredentialsAttribute]; !own && !old.AttributesLocal {
 		first.carried = attributes(old.Attributes)[session.CredentialsAttribute]
 	}

@@ -105,19 +105,19 @@ func (p *principal) extends() bool {
 }
 
 // authority is what goes into the log with a command.
-func (p *principal) authority(orOwner bool, anyOf ...fsmpb.Role) *fsmpb.Authority {
+func (p *principal) authority(orOwner bool, anyOf ...fsmpb.Role) *fsmpb.Caller {
 	if p.call.Operator {
-		return &fsmpb.Authority{System: true}
+		return &fsmpb.Caller{System: true}
 	}
 	if p.verified != nil {
-		return &fsmpb.Authority{Verified: p.verified, Address: addressBytes(p.call.Address), AnyOf: anyOf, OrOwner: orOwner}
+		return &fsmpb.Caller{Verified: p.verified, Address: addressBytes(p.call.Address), AnyOf: anyOf, OrOwner: orOwner}
 	}
-	return &fsmpb.Authority{
-		KeyHash: p.hash[:],
-		Address: addressBytes(p.call.Address),
-		AnyOf:   anyOf,
-		OrOwner: orOwner,
-		Judged:  !p.spent.own,
+	return &fsmpb.Caller{
+		KeyHash:   p.hash[:],
+		Address:   addressBytes(p.call.Address),
+		AnyOf:     anyOf,
+		OrOwner:   orOwner,
+		Validated: !p.spent.own,
 	}
 }
 
@@ -167,7 +167,7 @@ func (s *Service) target(ctx context.Context, c session.Call) (*target, error) {
 func (t *target) maySeeSealed() bool { return !t.byService || t.principal.serves() }
 
 // authority of the service that presents the key; nil when the bearer itself asks.
-func (t *target) authority() *fsmpb.Authority {
+func (t *target) authority() *fsmpb.Caller {
 	if !t.byService {
 		return nil
 	}

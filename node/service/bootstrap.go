@@ -58,7 +58,7 @@ func (s *Service) seedOnce(ctx context.Context) error {
 			continue
 		}
 		put := fsm.PutWholePolicy(p)
-		put.Mode, put.Authority = fsmpb.PutPolicy_MODE_CREATE, &fsmpb.Authority{System: true}
+		put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, &fsmpb.Caller{System: true}
 		if err := s.seedWith(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}}); err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ func (s *Service) seedAdmin(ctx context.Context) error {
 	}
 	return s.seedWith(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
 		Name: firstAdmin, Mode: fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN, PasswordHash: &hash,
-		Authority: &fsmpb.Authority{System: true},
+		Caller: &fsmpb.Caller{System: true},
 	}}})
 }
 

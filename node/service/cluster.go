@@ -152,9 +152,9 @@ func (s *Service) Ready(local bool) error {
 }
 
 // backupAuthority admits an operator even while the cluster is closed for a move.
-func (s *Service) backupAuthority(ctx context.Context, c session.Call) (*fsmpb.Authority, error) {
+func (s *Service) backupAuthority(ctx context.Context, c session.Call) (*fsmpb.Caller, error) {
 	if c.Operator {
-		return &fsmpb.Authority{System: true}, s.mayChangeCluster(ctx, c)
+		return &fsmpb.Caller{System: true}, s.mayChangeCluster(ctx, c)
 	}
 	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {

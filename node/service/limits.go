@@ -35,7 +35,7 @@ func (s *Service) PatchLimits(
 	}
 	put := &fsmpb.PutLimits{
 		MaxSessions:     countTo(ch.MaxSessions),
-		ExpectedVersion: ch.IfMatch, Authority: p.authority(false, fsmpb.Role_ROLE_ADMIN),
+		ExpectedVersion: ch.IfMatch, Caller: p.authority(false, fsmpb.Role_ROLE_ADMIN),
 	}
 	if ch.OnLimit != nil {
 		put.OnLimit = onLimitTo(*ch.OnLimit)

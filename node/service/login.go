@@ -34,7 +34,7 @@ func (s *Service) logIn(ctx context.Context, c session.Call, l session.Login) (s
 		create.SubjectHash, create.SidHash = orNone(i.SubjectHash()), orNone(i.SIDHash())
 	}
 	if !l.Ends.IsZero() {
-		create.Ends = l.Ends[:]
+		create.RevokeId = l.Ends[:]
 	}
 	if l.IdleTimeout != nil {
 		create.IdleMs = ptr(l.IdleTimeout.Milliseconds())
@@ -46,13 +46,13 @@ func (s *Service) logIn(ctx context.Context, c session.Call, l session.Login) (s
 	first := firstAttributes{open: l.Attributes, reserved: l.Reserved, sealed: l.Sealed, sealing: len(l.Sealed) > 0}
 	brings := len(l.Attributes)+len(l.Sealed) > 0 || l.Identity != nil // what a service may, whatever the user may
 	if create.Replaces, err = s.replaced(ctx, c, l); err == nil && !l.Vouched && brings {
-		create.Authority, first.deadCaller, err = s.attributesWriter(ctx, c, l.User)
+		create.Caller, first.deadCaller, err = s.attributesWriter(ctx, c, l.User)
 	}
 	if err != nil {
 		s.releaseAttempt(ctx, create.Attempt)
 		return session.Issued{}, err
 	}
-	create.ReplacesJudged = len(create.Replaces) > 0 && !spent.called(c)
+	create.ReplacesValidated = len(create.Replaces) > 0 && !spent.called(c)
 	create.Address = addressBytes(l.ClientAddress)
 	create.Idempotency = idempotency(proof.subject, asked)
 	issued, err := s.create(ctx, create, first)
@@ -96,7 +96,7 @@ func (s *Service) vouch(ctx context.Context, c session.Call, create *fsmpb.Creat
 	if err != nil {
 		return proof{}, err
 	}
-	create.Vouched, create.Authority = true, p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	create.Trusted, create.Caller = true, p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 	return proof{subject: "service " + p.record.User, service: p.record.User}, nil
 }
 
@@ -158,7 +158,7 @@ func (s *Service) attributesWriter(
 	ctx context.Context,
 	c session.Call,
 	user string,
-) (a *fsmpb.Authority, dead bool, err error) {
+) (a *fsmpb.Caller, dead bool, err error) {
 	if c.Key.IsZero() && !c.Operator {
 		return nil, false, nil
 	}

@@ -160,7 +160,7 @@ func (s *Service) judgeChallenge(ctx context.Context, text string) (auth.Challen
 func (s *Service) useChallenge(ctx context.Context, c auth.Challenge, attempt *fsmpb.Attempt) error {
 	hash := sha256.Sum256([]byte(c.Text))
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_UseChallenge{UseChallenge: &fsmpb.UseChallenge{
-		Hash: hash[:16], HourMs: c.Hour.UnixMilli(), EndMs: c.ExpiresAt.UnixMilli(),
+		Hash: hash[:16], HourMs: c.Hour.UnixMilli(), ExpiryMs: c.ExpiresAt.UnixMilli(),
 	}}})
 	switch {
 	case errors.Is(err, session.ErrChallengeExpired()):

@@ -39,7 +39,7 @@ func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*
 	return &principal{
 		call: c, point: core.ReadPoint{Index: s.log.Applied(), TimeMS: s.core.NowMS()},
 		record:   fsm.Record{User: given.User, Roles: roles},
-		verified: &fsmpb.VerifiedUser{User: given.User, UserVersion: checked.account.Version, Outside: checked.Outside},
+		verified: &fsmpb.VerifiedUser{User: given.User, UserVersion: checked.account.Version, External: checked.Outside},
 	}, nil
 }
 

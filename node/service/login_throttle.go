@@ -177,18 +177,18 @@ func (s *Service) takeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Atte
 // releaseAttempt uncounts the attempt of a password that nobody has looked at, or of a right one with which nothing
 // could be done. It may fail: then the attempt comes back with time.
 func (s *Service) releaseAttempt(ctx context.Context, attempt *fsmpb.Attempt) {
-	s.uncount(ctx, &fsmpb.GiveBackAttempt{Attempt: attempt})
+	s.uncount(ctx, &fsmpb.RefundAttempt{Attempt: attempt})
 }
 
 // passwordWasRight is releaseAttempt for a right password that has served its purpose: the network that it came from is
 // known from then on.
 func (s *Service) passwordWasRight(ctx context.Context, attempt *fsmpb.Attempt) {
-	s.uncount(ctx, &fsmpb.GiveBackAttempt{Attempt: attempt, Right: true})
+	s.uncount(ctx, &fsmpb.RefundAttempt{Attempt: attempt, Correct: true})
 }
 
-func (s *Service) uncount(ctx context.Context, c *fsmpb.GiveBackAttempt) {
+func (s *Service) uncount(ctx context.Context, c *fsmpb.RefundAttempt) {
 	if c.Attempt != nil {
-		_, _, _ = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_GiveBackAttempt{GiveBackAttempt: c}})
+		_, _, _ = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: c}})
 	}
 }
 

@@ -35,7 +35,7 @@ func (s *Service) verify(
 	}
 	create.UserVersion, create.Attempt = checked.account.Version, checked.attempt
 	if checked.Outside {
-		create.Outside = &fsmpb.OutsideLogin{Roles: grantedRoles(checked.Verdict)}
+		create.External = &fsmpb.ExternalLogin{Roles: grantedRoles(checked.Verdict)}
 		grantPolicy(checked.Policies, create)
 	}
 	return proof{subject: "user " + l.User, checked: checked}, nil
@@ -55,7 +55,7 @@ func grantPolicy(granted []string, create *fsmpb.CreateSession) {
 	if create.Policy == "" && len(granted) > 0 {
 		create.Policy = granted[0]
 	}
-	create.Outside.GrantsPolicy = slices.Contains(
+	create.External.GrantsPolicy = slices.Contains(
 		granted,
 		create.Policy,
 	) // otherwise the account may allow it: apply knows

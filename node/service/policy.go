@@ -98,7 +98,7 @@ func (s *Service) changePolicy(
 	} else {
 		put = fsm.PutWholePolicy(whole)
 	}
-	put.ExpectedVersion, put.Authority = ch.IfMatch, p.authority(false, fsmpb.Role_ROLE_ADMIN)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.authority(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if err != nil {
 		return session.PolicyResult{}, err
@@ -173,6 +173,6 @@ func (s *Service) DeletePolicy(ctx context.Context, c session.Call, name string)
 		return session.Meta{}, err
 	}
 	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeletePolicy{DeletePolicy: &fsmpb.DeletePolicy{
-		Name: name, Authority: p.authority(false, fsmpb.Role_ROLE_ADMIN),
+		Name: name, Caller: p.authority(false, fsmpb.Role_ROLE_ADMIN),
 	}}})
 }

@@ -126,16 +126,16 @@ func (s *Service) addressPatch(
 	command *fsmpb.PatchAttributes,
 ) (openSealed bool, err error) {
 	to, err := s.addressed(ctx, c)
-	command.KeyHash, command.Address, command.Authority, command.Judged = to.keyHash, to.address, to.authority, to.judged
+	command.KeyHash, command.Address, command.Caller, command.Validated = to.keyHash, to.address, to.authority, to.judged
 	return to.openSealed, err
 }
 
 // addressee is the session that a write is about, as commands name it.
 type addressee struct {
 	keyHash, address []byte
-	authority        *fsmpb.Authority // nil = the bearer itself
-	judged           bool             // the key was good when it was presented, as far as this node could know
-	openSealed       bool             // the caller may see its sealed attributes
+	authority        *fsmpb.Caller // nil = the bearer itself
+	judged           bool          // the key was good when it was presented, as far as this node could know
+	openSealed       bool          // the caller may see its sealed attributes
 }
 
 // addressed finds out about which session a write is, and on whose authority. Apply judges both.
@@ -197,7 +197,7 @@ func (s *Service) Logout(ctx context.Context, c session.Call) (session.Meta, err
 		if err != nil {
 			return session.Meta{}, err
 		}
-		key, revoke.Authority = c.Subject.Key, p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+		key, revoke.Caller = c.Subject.Key, p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 	}
 	if key.IsZero() {
 		return session.Meta{}, session.ErrKeyMissing()

@@ -31,7 +31,7 @@ func (s *Service) Alter(ctx context.Context, c session.Call, a session.Alteratio
 	if err != nil {
 		return session.Checked{}, err
 	}
-	command.KeyHash, command.Address, command.Authority, command.Judged = to.keyHash, to.address, to.authority, to.judged
+	command.KeyHash, command.Address, command.Caller, command.Validated = to.keyHash, to.address, to.authority, to.judged
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_AlterSession{AlterSession: command}})
 	if err != nil {
 		return session.Checked{}, err

@@ -31,7 +31,7 @@ func (s *Service) Delegate(ctx context.Context, c session.Call, d session.Delega
 	}
 	parent, hash := t.presented.Key.Hash(), key.Hash()
 	delegate := &fsmpb.DelegateSession{
-		KeyHash: parent[:], Address: addressBytes(t.presented.Address), Authority: t.authority(), Judged: true,
+		KeyHash: parent[:], Address: addressBytes(t.presented.Address), Caller: t.authority(), Validated: true,
 		NewKeyHash: hash[:], Id: id[:], Label: d.Label, UserAgent: d.UserAgent,
 	}
 	if delegate.UserAgent == "" {
@@ -68,22 +68,22 @@ func (s *Service) EndIdentity(ctx context.Context, c session.Call, e session.Ide
 		return session.Revoked{}, err
 	}
 	subject, sid := e.SubjectHash(), e.SIDHash()
-	end := &fsmpb.EndIdentity{
-		Authority:   p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN),
+	end := &fsmpb.RevokeIdentity{
+		Caller:      p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN),
 		SubjectHash: orNone(subject), SidHash: orNone(sid), TokenHash: orNone(e.Token),
 	}
 	if e.Token != (session.IdentityHash{}) {
-		end.TokenEndMs = e.TokenEnd.UnixMilli()
+		end.TokenExpiryMs = e.TokenEnd.UnixMilli()
 	}
 	for _, people := range e.People {
 		of := session.Application{People: people}
 		if person := of.Person(e.Subject); person != "" {
-			end.Persons = append(end.Persons, person)
+			end.RealmUsers = append(end.RealmUsers, person)
 		}
 	}
 	var done session.Revoked
 	for {
-		result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_EndIdentity{EndIdentity: end}})
+		result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{RevokeIdentity: end}})
 		if err != nil {
 			return session.Revoked{}, session.ErrPartlyRevoked(err, done.Count)
 		}

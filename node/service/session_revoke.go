@@ -129,7 +129,7 @@ func (s *Service) selectIDs(
 // revocation ends many sessions by several commands at once.
 type revocation struct {
 	service   *Service
-	authority *fsmpb.Authority
+	authority *fsmpb.Caller
 
 	places chan struct{}
 	work   sync.WaitGroup
@@ -164,7 +164,7 @@ func (r *revocation) end(ctx context.Context, part []session.ID) {
 		ids[i] = part[i][:]
 	}
 	result, index, err := r.service.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSessions{
-		RevokeSessions: &fsmpb.RevokeSessions{Ids: ids, Authority: r.authority},
+		RevokeSessions: &fsmpb.RevokeSessions{Ids: ids, Caller: r.authority},
 	}})
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -195,7 +195,7 @@ func (s *Service) RevokeSession(ctx context.Context, c session.Call, id session.
 		return session.Meta{}, err
 	}
 	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
-		Id: id[:], Authority: p.authority(true, fsmpb.Role_ROLE_ADMIN),
+		Id: id[:], Caller: p.authority(true, fsmpb.Role_ROLE_ADMIN),
 	}}})
 }
 
@@ -224,7 +224,7 @@ func (s *Service) RevokeUserSessions(
 	}
 	revoke := &fsmpb.RevokeUserSessions{
 		User:      name,
-		Authority: p.authority(true, fsmpb.Role_ROLE_ADMIN),
+		Caller:    p.authority(true, fsmpb.Role_ROLE_ADMIN),
 		Permanent: which.Permanent,
 	}
 	if which.ExceptCurrent {

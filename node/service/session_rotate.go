@@ -38,7 +38,7 @@ func (s *Service) Reauthenticate(ctx context.Context, c session.Call, p session.
 		if !t.byService {
 			return session.Issued{}, session.ErrVouchNotByBearer()
 		}
-		return s.rotate(ctx, t, &fsmpb.Reauthentication{Vouched: true})
+		return s.rotate(ctx, t, &fsmpb.Reauthentication{Trusted: true})
 	}
 	checked, err := s.checkPassword(
 		ctx,
@@ -49,7 +49,7 @@ func (s *Service) Reauthenticate(ctx context.Context, c session.Call, p session.
 	}
 	defer s.passwordWasRight(ctx, checked.attempt)
 	return s.rotate(ctx, t, &fsmpb.Reauthentication{
-		UserVersion: checked.account.Version, Outside: checked.Outside, Roles: grantedRoles(checked.Verdict),
+		UserVersion: checked.account.Version, External: checked.Outside, Roles: grantedRoles(checked.Verdict),
 	})
 }
 
@@ -69,8 +69,8 @@ func (s *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthenti
 	result, index, err := s.core.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_RotateSession{RotateSession: &fsmpb.RotateSession{
-			KeyHash: hash[:], Address: addressBytes(t.presented.Address), Authority: t.authority(),
-			SuccessorHash: next[:], SealedSuccessor: sealed, Reauthentication: proof, Judged: true,
+			KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.authority(),
+			SuccessorHash: next[:], SealedSuccessor: sealed, Reauthentication: proof, Validated: true,
 		}}},
 	)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 func (t *target) touchCommand(tickle bool) *fsmpb.Command {
 	hash := t.presented.Key.Hash()
 	return &fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{
-		KeyHash: hash[:], Address: addressBytes(t.presented.Address), Authority: t.authority(), Tickle: tickle, Judged: true,
+		KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.authority(), Tickle: tickle, Validated: true,
 		UsedMs: t.principal.point.TimeMS,
 	}}}
 }
@@ -67,11 +67,11 @@ func recordFrom(s *fsmpb.SessionState, before fsm.Record) fsm.Record {
 	r := before
 	copy(r.ID[:], s.Id)
 	r.Number, r.Seq, r.User, r.Policy = s.Number, s.Seq, s.User, s.Policy
-	r.CreatedMS, r.LastUseMS, r.AbsoluteEndMS, r.DeadlineMS = s.CreatedMs, s.LastUseMs, s.AbsoluteEndMs, s.DeadlineMs
+	r.CreatedMS, r.LastUseMS, r.AbsoluteEndMS, r.DeadlineMS = s.CreatedMs, s.LastUseMs, s.AbsoluteExpiryMs, s.DeadlineMs
 	r.IdleMS, r.WindowMS = s.IdleMs, s.WindowMs
 	r.InactivityMS, r.LastActivityMS, r.NoTickle = s.InactivityMs, s.LastActivityMs, s.NoTickle
 	r.AttributesLocal = s.AttributesLocal
-	r.DeviceBound, r.KeyEndMS = s.DeviceBound, s.KeyEndMs
+	r.DeviceBound, r.KeyEndMS = s.DeviceBound, s.KeyExpiryMs
 	r.Permanent, r.BindAddress = s.Permanent, bindingFrom(s.BindAddress)
 	r.AttributesVersion, r.Address, r.UserAgent = s.AttributesVersion, addressFrom(s.Address), s.UserAgent
 	r.Roles = make([]session.Role, len(s.Roles))

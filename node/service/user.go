@@ -35,7 +35,7 @@ func (s *Service) UpdateUser(
 		Mode:            fsmpb.PutUser_MODE_UPDATE,
 		Disabled:        ch.Disabled,
 		ExpectedVersion: ch.IfMatch,
-		EndPermanent:    ch.EndPermanent,
+		RevokePermanent: ch.EndPermanent,
 	}
 	return s.putUser(ctx, c, name, ch, put)
 }
@@ -60,7 +60,7 @@ func (s *Service) putUser(
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	put.Authority = p.authority(true, fsmpb.Role_ROLE_ADMIN)
+	put.Caller = p.authority(true, fsmpb.Role_ROLE_ADMIN)
 	if err := s.fillVerifier(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
@@ -70,7 +70,7 @@ func (s *Service) putUser(
 			return session.UserResult{}, session.AsError("hash password", err)
 		}
 		put.PasswordHash = &hash
-		put.ForgetAttempts = ptr(uint32(s.attemptHash(folded)))
+		put.ResetAttempts = ptr(uint32(s.attemptHash(folded)))
 		if p.record.User == folded {
 			put.ExceptId = slices.Clone(p.record.ID[:])
 		}
@@ -224,7 +224,7 @@ func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (
 		return session.Meta{}, err
 	}
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{
-		Name: folded, Authority: p.authority(false, fsmpb.Role_ROLE_ADMIN),
+		Name: folded, Caller: p.authority(false, fsmpb.Role_ROLE_ADMIN),
 	}}})
 	if err != nil {
 		return session.Meta{}, err
@@ -244,24 +244,24 @@ func (s *Service) Unlock(ctx context.Context, c session.Call, w session.WrongPas
 	if err != nil {
 		return session.Unlocked{}, err
 	}
-	forget.Authority = p.authority(false, fsmpb.Role_ROLE_ADMIN)
-	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ForgetAttempts{ForgetAttempts: forget}})
+	forget.Caller = p.authority(false, fsmpb.Role_ROLE_ADMIN)
+	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: forget}})
 	if err != nil {
 		return session.Unlocked{}, err
 	}
 	return session.Unlocked{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
 }
 
-func (s *Service) forgetAttempts(w session.WrongPasswords) (*fsmpb.ForgetAttempts, error) {
+func (s *Service) forgetAttempts(w session.WrongPasswords) (*fsmpb.ResetAttempts, error) {
 	if (w.User == "") != w.ClientAddress.IsValid() {
 		return nil, session.Invalid("user", "name either a user or a client_ip")
 	}
 	if w.User == "" {
-		return &fsmpb.ForgetAttempts{Address: addressBytes(w.ClientAddress)}, nil
+		return &fsmpb.ResetAttempts{Address: addressBytes(w.ClientAddress)}, nil
 	}
 	name, err := session.FoldUserName(w.User)
 	if err != nil {
 		return nil, err
 	}
-	return &fsmpb.ForgetAttempts{User: name, UserHash: uint32(s.attemptHash(name))}, nil
+	return &fsmpb.ResetAttempts{User: name, UserHash: uint32(s.attemptHash(name))}, nil
 }

@@ -52,7 +52,7 @@ func (s *Service) PatchPreferences(
 	result, index, err := s.core.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_PatchPreferences{PatchPreferences: &fsmpb.PatchPreferences{
-			KeyHash: hash[:], Address: addressBytes(c.Address), Changes: changes(patch), Judged: true,
+			KeyHash: hash[:], Address: addressBytes(c.Address), Changes: changes(patch), Validated: true,
 			MaxAttributesBytes: s.attributeQuota(),
 		}}},
 	)

@@ -31,7 +31,7 @@ func TestLimitsAreExactOverSeveralServers(t *testing.T) {
 			switch {
 			case err != nil:
 				t.Errorf("log-in %d: %v", i, err)
-			case result.Refusal == nil:
+			case result.Rejection == nil:
 				made.Add(1)
 			case session.CodeOf(fsm.Refused(result)) == session.CodeSessionLimit:
 				refused.Add(1)
@@ -73,7 +73,7 @@ func TestLostAnswersAreResolvedByReading(t *testing.T) {
 						t.Context(),
 						policy(named("p", i)),
 					) // already_exists if it were in the log twice
-					if err != nil || result.Refusal != nil {
+					if err != nil || result.Rejection != nil {
 						t.Errorf("policy %d: %v, %v", i, result, err)
 					}
 				})

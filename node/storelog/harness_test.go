@@ -70,7 +70,7 @@ func policy(name string) *fsmpb.Command { return timed(name, time.Hour, 0) }
 func timed(name string, lifetime time.Duration, most uint32) *fsmpb.Command {
 	idle, absolute, window, grace := int64(0), lifetime.Milliseconds(), int64(-1), int64(0)
 	return &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: &fsmpb.PutPolicy{
-		Name: name, Mode: fsmpb.PutPolicy_MODE_CREATE, Authority: &fsmpb.Authority{System: true},
+		Name: name, Mode: fsmpb.PutPolicy_MODE_CREATE, Caller: &fsmpb.Caller{System: true},
 		IdleMs: &idle, AbsoluteMs: &absolute, TouchWindowMs: &window,
 		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, MaxSessions: &most, RotateGraceMs: &grace,
 	}}}
@@ -82,14 +82,14 @@ func login(user, policy string) *fsmpb.Command {
 	_, _ = rand.Read(hash)
 	_, _ = rand.Read(id)
 	return &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{
-		KeyHash: hash, Id: id, User: user, Vouched: true, Policy: policy, Authority: &fsmpb.Authority{System: true},
+		KeyHash: hash, Id: id, User: user, Trusted: true, Policy: policy, Caller: &fsmpb.Caller{System: true},
 	}}}
 }
 
 func (s *server) submit(t *testing.T, c *fsmpb.Command) uint64 {
 	t.Helper()
 	result, index, err := s.Submit(t.Context(), c)
-	if err != nil || result.Refusal != nil {
+	if err != nil || result.Rejection != nil {
 		t.Fatalf("submit: %v, %v", result, err)
 	}
 	return index

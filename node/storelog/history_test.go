@@ -103,7 +103,7 @@ func TestReadsAndWritesAreLinearizable(t *testing.T) {
 					most := uint32(client*1000 + n + 1)
 					value = int(most)
 					_, _, err = s.Submit(t.Context(), &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: &fsmpb.PutLimits{
-						MaxSessions: &most, Authority: &fsmpb.Authority{System: true},
+						MaxSessions: &most, Caller: &fsmpb.Caller{System: true},
 					}}})
 				} else if _, _, err = s.Confirm(t.Context()); err == nil {
 					read = s.machine.Limits().MaxSessions

@@ -67,7 +67,7 @@ func (c *Core) submitChunks(ctx context.Context, owner, encoded []byte) (*fsmpb.
 func commandOwner(c *fsmpb.Command) []byte {
 	m := c.ProtoReflect()
 	kind := m.Get(m.WhichOneof(m.Descriptor().Oneofs().ByName("kind"))).Message().Interface()
-	if authorized, ok := kind.(interface{ GetAuthority() *fsmpb.Authority }); ok {
+	if authorized, ok := kind.(interface{ GetAuthority() *fsmpb.Caller }); ok {
 		return authorized.GetAuthority().GetKeyHash()
 	}
 	return nil

@@ -1,13 +1,13 @@
-package fsm
+package mem
 
 import (
 	"encoding/binary"
 	"math/bits"
 )
 
-// hasher maps keys to the positions of hash tables. Its seed makes positions unpredictable for whoever picks user names
+// Hasher maps keys to the positions of hash tables. Its seed makes positions unpredictable for whoever picks user names
 // or addresses; nothing that is written or replicated depends on it.
-type hasher uint64
+type Hasher uint64
 
 // Odd constants from the digits of the golden ratio and of sqrt(2).
 const (
@@ -20,13 +20,13 @@ func mix(a, b uint64) uint64 {
 	return hi ^ lo
 }
 
-// random hashes what is random already: key hashes and ids. Eight bytes suffice.
-func (h hasher) random(b []byte) uint64 {
+// Random hashes what is random already: key hashes and ids. Eight bytes suffice.
+func (h Hasher) Random(b []byte) uint64 {
 	return mix(binary.LittleEndian.Uint64(b)^uint64(h), hashMul1)
 }
 
-// bytes hashes what a client may choose.
-func (h hasher) bytes(b []byte) uint64 {
+// Bytes hashes what a client may choose.
+func (h Hasher) Bytes(b []byte) uint64 {
 	sum := mix(uint64(h)^hashMul2, uint64(len(b))^hashMul1)
 	for len(b) >= 8 {
 		sum = mix(binary.LittleEndian.Uint64(b)^uint64(h)^hashMul1, sum^hashMul2)

@@ -1,4 +1,4 @@
-package fsm
+package mem
 
 const (
 	tableShards   = 256
@@ -10,11 +10,11 @@ const (
 	tableShrink   = 2 // to half full
 )
 
-// table maps hashes to slots: open addressing with linear probing, in shards, so that growth rehashes one 256th of it
+// Table maps hashes to slots: open addressing with linear probing, in shards, so that growth rehashes one 256th of it
 // and stalls nobody. An entry keeps 32 bits of its hash, so that probing and growing look at no record.
-type table struct {
+type Table struct {
 	shards [tableShards]tableShard
-	n      int
+	Len    int
 }
 
 type tableShard struct {
@@ -22,13 +22,13 @@ type tableShard struct {
 	n       int
 }
 
-func (t *table) shard(hash uint64) *tableShard { return &t.shards[hash>>56] }
+func (t *Table) shard(hash uint64) *tableShard { return &t.shards[hash>>56] }
 
 // home spreads the low half of the hash over a size that is no power of two.
 func (s *tableShard) home(tag uint32) int { return int(uint64(tag) * uint64(len(s.entries)) >> 32) }
 
-// find returns the first slot under hash that match accepts, or 0.
-func (t *table) find(hash uint64, match func(slot uint32) bool) uint32 {
+// Find returns the first slot under hash that match accepts, or 0.
+func (t *Table) Find(hash uint64, match func(slot uint32) bool) uint32 {
 	s := t.shard(hash)
 	if len(s.entries) == 0 {
 		return 0
@@ -48,15 +48,15 @@ func (t *table) find(hash uint64, match func(slot uint32) bool) uint32 {
 	}
 }
 
-// insert adds a slot that is not there yet.
-func (t *table) insert(hash uint64, slot uint32) {
+// Insert adds a slot that is not there yet.
+func (t *Table) Insert(hash uint64, slot uint32) {
 	s := t.shard(hash)
 	if (s.n+1)*tableLoadDen > len(s.entries)*tableLoadNum {
 		s.grow()
 	}
 	s.place(uint64(uint32(hash))<<32 | uint64(slot))
 	s.n++
-	t.n++
+	t.Len++
 }
 
 func (s *tableShard) place(entry uint64) {
@@ -93,14 +93,14 @@ func (s *tableShard) locate(hash uint64, slot uint32) int {
 	return i
 }
 
-// replace puts another slot of the same key in the place of one that is there.
-func (t *table) replace(hash uint64, slot, by uint32) {
+// Replace puts another slot of the same key in the place of one that is there.
+func (t *Table) Replace(hash uint64, slot, by uint32) {
 	s := t.shard(hash)
 	s.entries[s.locate(hash, slot)] = uint64(uint32(hash))<<32 | uint64(by)
 }
 
-// remove takes out a slot that is there, and closes the gap, so that no tombstones gather.
-func (t *table) remove(hash uint64, slot uint32) {
+// Remove takes out a slot that is there, and closes the gap, so that no tombstones gather.
+func (t *Table) Remove(hash uint64, slot uint32) {
 	s := t.shard(hash)
 	gap := s.locate(hash, slot)
 	size := len(s.entries)
@@ -121,7 +121,7 @@ func (t *table) remove(hash uint64, slot uint32) {
 	}
 	s.entries[gap] = 0
 	s.n--
-	t.n--
+	t.Len--
 	if s.n*tableSparse < size && size > tableMinSize {
 		s.resize(s.n * tableShrink)
 	}

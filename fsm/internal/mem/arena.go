@@ -1,12 +1,12 @@
-package fsm
+package mem
 
 import (
 	"encoding/binary"
 	"slices"
 )
 
-// blobRef names a blob of an arena: class in the upper 5 bits, index in the lower 27. 0 = no blob, or an empty one.
-type blobRef uint32
+// Ref names a blob of an arena: class in the upper 5 bits, index in the lower 27. 0 = no blob, or an empty one.
+type Ref uint32
 
 const (
 	blobIndexBits  = 27
@@ -24,8 +24,8 @@ var blobSizes = [...]int{
 // pins no slab.
 const largeClass = len(blobSizes)
 
-// blobSize returns the bytes that a blob of a length occupies, or a little more.
-func blobSize(length int) int64 {
+// BlobSize returns the bytes that a blob of a length occupies, or a little more.
+func BlobSize(length int) int64 {
 	const page = 8 << 10 // of Go's allocator
 	if class := classOf(length); class != largeClass {
 		return int64(blobSizes[class])
@@ -38,26 +38,26 @@ func classOf(length int) int {
 	return class
 }
 
-// arena keeps the byte strings of variable length: names, password hashes, user agents, attributes. Blobs never change
+// Arena keeps the byte strings of variable length: names, password hashes, user agents, attributes. Blobs never change
 // once written, so a snapshot needs only the directories of slabs; a blob freed while a snapshot may still read it is
 // used again after that snapshot's end only. The same goes for the memory of a slab whose last blob was freed.
-type arena struct {
+type Arena struct {
 	classes   [len(blobSizes)]blobClass
 	large     [][]byte
 	freeLarge []uint32        // indexes of large
-	bytes     int64           // occupied, headers and slack included
+	Bytes     int64           // occupied, headers and slack included
 	deferred  []*deferredRefs // freed while a snapshot ran, oldest first
 
 	// A snapshot must not pin blobs that are younger than it is, or a slow backup would hold all that clients write
 	// meanwhile.
-	oldest, newest uint64             // running snapshots; 0 = none
-	born           map[blobRef]uint64 // the newest snapshot at the time of put, if one ran
+	oldest, newest uint64         // running snapshots; 0 = none
+	born           map[Ref]uint64 // the newest snapshot at the time of put, if one ran
 	young          []youngBlob
 }
 
 // youngBlob is a freed blob that the snapshots after born, up to freed, may read.
 type youngBlob struct {
-	ref         blobRef
+	ref         Ref
 	born, freed uint64
 }
 
@@ -76,7 +76,7 @@ type freeCells struct {
 type deferredRefs struct {
 	newest uint64 // the newest snapshot that may read them
 	n      int
-	refs   [deferredPage]blobRef
+	refs   [deferredPage]Ref
 }
 
 // slabLen is the number of blobs in a slab, a power of two: slabs of 16 to 272 KiB.
@@ -92,7 +92,7 @@ func slabLen(class int) uint32 {
 	return 16
 }
 
-func (a *arena) cell(class int, index uint32) []byte {
+func (a *Arena) cell(class int, index uint32) []byte {
 	return slabCell(a.classes[class].slabs, class, index)
 }
 
@@ -102,12 +102,12 @@ func slabCell(slabs [][]byte, class int, index uint32) []byte {
 	return slabs[index/n][at : at+size : at+size]
 }
 
-// put stores a copy of b, at most maxValueBlob long.
-func (a *arena) put(b []byte) blobRef {
+// Put stores a copy of b.
+func (a *Arena) Put(b []byte) Ref {
 	if len(b) == 0 {
 		return 0
 	}
-	a.bytes += blobSize(len(b))
+	a.Bytes += BlobSize(len(b))
 	class := classOf(len(b))
 	if class == largeClass {
 		return a.putLarge(slices.Clone(b))
@@ -116,14 +116,14 @@ func (a *arena) put(b []byte) blobRef {
 	cell := a.cell(class, index)
 	binary.LittleEndian.PutUint16(cell, uint16(len(cell)-blobHeader-len(b)))
 	copy(cell[blobHeader:], b)
-	ref := blobRef(uint32(class)<<blobIndexBits | index)
+	ref := Ref(uint32(class)<<blobIndexBits | index)
 	if a.newest != 0 {
 		a.born[ref] = a.newest
 	}
 	return ref
 }
 
-func (a *arena) putLarge(b []byte) blobRef {
+func (a *Arena) putLarge(b []byte) Ref {
 	index := uint32(len(a.large))
 	if last := len(a.freeLarge) - 1; last >= 0 {
 		index, a.freeLarge = a.freeLarge[last], a.freeLarge[:last]
@@ -131,10 +131,10 @@ func (a *arena) putLarge(b []byte) blobRef {
 	} else {
 		a.large = append(a.large, b)
 	}
-	return blobRef(uint32(largeClass)<<blobIndexBits | index)
+	return Ref(uint32(largeClass)<<blobIndexBits | index)
 }
 
-func (a *arena) take(class int) uint32 {
+func (a *Arena) take(class int) uint32 {
 	c, n := &a.classes[class], slabLen(class)
 	slab, fresh := c.places.take(uint16(n))
 	if int(slab) == len(c.slabs) {
@@ -156,8 +156,8 @@ func (a *arena) take(class int) uint32 {
 	return a.take(class) // index 0 of class 0 would be ref 0: it stays taken in each class
 }
 
-// get returns a blob's bytes: valid until it is freed, never to be written.
-func (a *arena) get(ref blobRef) []byte {
+// Get returns a blob's bytes: valid until it is freed, never to be written.
+func (a *Arena) Get(ref Ref) []byte {
 	if ref == 0 {
 		return nil
 	}
@@ -172,20 +172,20 @@ func blobBytes(cell []byte) []byte {
 	return cell[blobHeader : blobHeader+n : blobHeader+n]
 }
 
-func (r blobRef) class() int    { return int(r >> blobIndexBits) }
-func (r blobRef) index() uint32 { return uint32(r) & (1<<blobIndexBits - 1) }
+func (r Ref) class() int    { return int(r >> blobIndexBits) }
+func (r Ref) index() uint32 { return uint32(r) & (1<<blobIndexBits - 1) }
 
-// drop frees a blob; shared is the newest running snapshot, 0 when there is none.
-func (a *arena) drop(ref blobRef, shared uint64) {
+// Drop frees a blob; shared is the newest running snapshot, 0 when there is none.
+func (a *Arena) Drop(ref Ref, shared uint64) {
 	if ref == 0 {
 		return
 	}
 	if ref.class() == largeClass { // snapshots have their own copy of the directory
-		a.bytes -= blobSize(len(a.large[ref.index()]))
+		a.Bytes -= BlobSize(len(a.large[ref.index()]))
 		a.large[ref.index()], a.freeLarge = nil, append(a.freeLarge, ref.index())
 		return
 	}
-	a.bytes -= int64(blobSizes[ref.class()])
+	a.Bytes -= int64(blobSizes[ref.class()])
 	born := a.born[ref]
 	delete(a.born, ref)
 	if born >= shared {
@@ -207,7 +207,7 @@ func (a *arena) drop(ref blobRef, shared uint64) {
 	page.n++
 }
 
-func (a *arena) recycle(ref blobRef) {
+func (a *Arena) recycle(ref Ref) {
 	c, n := &a.classes[ref.class()], slabLen(ref.class())
 	slab, cell := ref.index()/n, ref.index()%n
 	binary.LittleEndian.PutUint16(a.cell(ref.class(), ref.index()), c.cells[slab].first)
@@ -217,13 +217,13 @@ func (a *arena) recycle(ref blobRef) {
 	}
 }
 
-// setSnapshots records the running snapshots, and recycles the young blobs that none of them reads.
-func (a *arena) setSnapshots(oldest, newest uint64) {
+// SetSnapshots records the running snapshots, and recycles the young blobs that none of them reads.
+func (a *Arena) SetSnapshots(oldest, newest uint64) {
 	if oldest == a.oldest && newest == a.newest {
 		return
 	}
 	if a.newest == 0 || newest == 0 {
-		a.born = map[blobRef]uint64{}
+		a.born = map[Ref]uint64{}
 	}
 	a.oldest, a.newest = oldest, newest
 	pinned := a.young
@@ -237,9 +237,9 @@ func (a *arena) setSnapshots(oldest, newest uint64) {
 	}
 }
 
-// reclaim recycles some of the blobs that no snapshot reads any more; oldest is the oldest running one, 0 when there is
+// Reclaim recycles some of the blobs that no snapshot reads any more; oldest is the oldest running one, 0 when there is
 // none.
-func (a *arena) reclaim(oldest uint64) {
+func (a *Arena) Reclaim(oldest uint64) {
 	for effort := deferredEffort; effort > 0 && len(a.deferred) > 0; {
 		page := a.deferred[0]
 		if oldest != 0 && page.newest >= oldest {
@@ -255,22 +255,23 @@ func (a *arena) reclaim(oldest uint64) {
 	}
 }
 
-// freeze returns the blobs as they are now.
-func (a *arena) freeze() frozenArena {
-	f := frozenArena{large: slices.Clone(a.large)}
+// Freeze returns the blobs as they are now.
+func (a *Arena) Freeze() FrozenArena {
+	f := FrozenArena{large: slices.Clone(a.large)}
 	for i := range a.classes {
 		f.slabs[i] = a.classes[i].slabs
 	}
 	return f
 }
 
-// frozenArena reads the blobs that existed at its making.
-type frozenArena struct {
+// FrozenArena reads the blobs that existed at its making.
+type FrozenArena struct {
 	slabs [len(blobSizes)][][]byte
 	large [][]byte
 }
 
-func (f *frozenArena) get(ref blobRef) []byte {
+// Get is Arena.Get at the time of the freeze.
+func (f *FrozenArena) Get(ref Ref) []byte {
 	if ref == 0 {
 		return nil
 	}

@@ -1,20 +1,20 @@
-package fsm
+package mem
 
 import (
 	"slices"
 	"sync"
 )
 
-// sharing knows which snapshots of a state are running. Snapshots end on their own goroutines; the state asks once per
+// Snapshots knows which snapshots of a state are running. Snapshots end on their own goroutines; the state asks once per
 // entry, so that a snapshot counts as running for the whole of an entry.
-type sharing struct {
+type Snapshots struct {
 	mu      sync.Mutex
 	last    uint64
 	running []uint64 // ascending
 }
 
-// begin registers a new snapshot.
-func (s *sharing) begin() uint64 {
+// Begin registers a new snapshot.
+func (s *Snapshots) Begin() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last++
@@ -22,8 +22,8 @@ func (s *sharing) begin() uint64 {
 	return s.last
 }
 
-// end forgets a snapshot; a second time it does nothing.
-func (s *sharing) end(generation uint64) {
+// End forgets a snapshot; a second time it does nothing.
+func (s *Snapshots) End(generation uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i, found := slices.BinarySearch(s.running, generation); found {
@@ -31,8 +31,8 @@ func (s *sharing) end(generation uint64) {
 	}
 }
 
-// bounds returns the oldest and the newest running snapshot, 0 and 0 when there is none.
-func (s *sharing) bounds() (oldest, newest uint64) {
+// Bounds returns the oldest and the newest running snapshot, 0 and 0 when there is none.
+func (s *Snapshots) Bounds() (oldest, newest uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.running) == 0 {

@@ -1,4 +1,4 @@
-package fsm
+package mem
 
 // places deals out the places of blocks of equal length. Whoever uses it keeps the blocks, and is told when one needs
 // memory and when it needs none any more. One empty block keeps its memory, so that a record that comes and goes costs

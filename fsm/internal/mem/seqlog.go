@@ -1,4 +1,4 @@
-package fsm
+package mem
 
 import (
 	"slices"
@@ -7,10 +7,10 @@ import (
 
 const seqRun = 512
 
-// seqLog keeps the recorded sessions in the order of their creation. Sequence numbers only grow, so it is a sorted list
+// SeqLog keeps the recorded sessions in the order of their creation. Sequence numbers only grow, so it is a sorted list
 // of runs that is appended to at its end; a run that empties goes, and sparse neighbours merge: 8 bytes a session, at
 // worst 32.
-type seqLog struct {
+type SeqLog struct {
 	runs []seqRange
 }
 
@@ -25,8 +25,8 @@ type seqRunData struct {
 	slots  [seqRun]uint32
 }
 
-// append adds a session whose number is greater than all before.
-func (l *seqLog) append(seq uint64, slot uint32) {
+// Append adds a session whose number is greater than all before.
+func (l *SeqLog) Append(seq uint64, slot uint32) {
 	last := len(l.runs) - 1
 	if last < 0 || l.runs[last].run.n == seqRun || seq-l.runs[last].base > 1<<32-1 {
 		l.runs = append(l.runs, seqRange{base: seq, run: &seqRunData{}})
@@ -38,45 +38,46 @@ func (l *seqLog) append(seq uint64, slot uint32) {
 	r.run.n++
 }
 
-// seqCursor is a position in the log: valid while nothing changes.
-type seqCursor struct{ run, at int }
+// SeqCursor is a position in the log: valid while nothing changes.
+type SeqCursor struct{ run, at int }
 
-// seek returns the position of the first session with at least this number.
-func (l *seqLog) seek(seq uint64) seqCursor {
+// Seek returns the position of the first session with at least this number.
+func (l *SeqLog) Seek(seq uint64) SeqCursor {
 	i := sort.Search(len(l.runs), func(i int) bool { return l.runs[i].base > seq }) - 1
 	if i < 0 {
-		return seqCursor{}
+		return SeqCursor{}
 	}
 	r := l.runs[i]
 	if seq-r.base > 1<<32-1 {
-		return seqCursor{run: i + 1}
+		return SeqCursor{run: i + 1}
 	}
 	at, _ := slices.BinarySearch(r.run.deltas[:r.run.n], uint32(seq-r.base))
-	return l.normal(seqCursor{run: i, at: at})
+	return l.normal(SeqCursor{run: i, at: at})
 }
 
-func (l *seqLog) normal(c seqCursor) seqCursor {
+func (l *SeqLog) normal(c SeqCursor) SeqCursor {
 	if c.run < len(l.runs) && c.at == l.runs[c.run].run.n {
-		return seqCursor{run: c.run + 1}
+		return SeqCursor{run: c.run + 1}
 	}
 	return c
 }
 
-func (l *seqLog) next(c seqCursor) seqCursor { return l.normal(seqCursor{run: c.run, at: c.at + 1}) }
+// Next returns the position after c, which must not be the end.
+func (l *SeqLog) Next(c SeqCursor) SeqCursor { return l.normal(SeqCursor{run: c.run, at: c.at + 1}) }
 
-// prev returns the position before another one, which may be the end.
-func (l *seqLog) prev(c seqCursor) seqCursor {
+// Prev returns the position before another one, which may be the end.
+func (l *SeqLog) Prev(c SeqCursor) SeqCursor {
 	if c.at > 0 {
-		return seqCursor{run: c.run, at: c.at - 1}
+		return SeqCursor{run: c.run, at: c.at - 1}
 	}
 	if c.run > 0 {
-		return seqCursor{run: c.run - 1, at: l.runs[c.run-1].run.n - 1}
+		return SeqCursor{run: c.run - 1, at: l.runs[c.run-1].run.n - 1}
 	}
-	return seqCursor{run: -1}
+	return SeqCursor{run: -1}
 }
 
-// get returns the session at a position; false before the first and behind the last.
-func (l *seqLog) get(c seqCursor) (seq uint64, slot uint32, ok bool) {
+// Get returns the session at a position; false before the first and behind the last.
+func (l *SeqLog) Get(c SeqCursor) (seq uint64, slot uint32, ok bool) {
 	if c.run < 0 || c.run >= len(l.runs) {
 		return 0, 0, false
 	}
@@ -84,18 +85,18 @@ func (l *seqLog) get(c seqCursor) (seq uint64, slot uint32, ok bool) {
 	return r.base + uint64(r.run.deltas[c.at]), r.run.slots[c.at], true
 }
 
-// find returns the slot of a recorded session, or 0.
-func (l *seqLog) find(seq uint64) uint32 {
-	at, slot, ok := l.get(l.seek(seq))
+// Find returns the slot of a recorded session, or 0.
+func (l *SeqLog) Find(seq uint64) uint32 {
+	at, slot, ok := l.Get(l.Seek(seq))
 	if !ok || at != seq {
 		return 0
 	}
 	return slot
 }
 
-// remove takes out a session that is there.
-func (l *seqLog) remove(seq uint64) {
-	c := l.seek(seq)
+// Remove takes out a session that is there.
+func (l *SeqLog) Remove(seq uint64) {
+	c := l.Seek(seq)
 	r := l.runs[c.run].run
 	copy(r.deltas[c.at:r.n], r.deltas[c.at+1:r.n])
 	copy(r.slots[c.at:r.n], r.slots[c.at+1:r.n])
@@ -112,7 +113,7 @@ func (l *seqLog) remove(seq uint64) {
 }
 
 // mergeNext moves the next run into run i when both fit with room to spare.
-func (l *seqLog) mergeNext(i int) {
+func (l *SeqLog) mergeNext(i int) {
 	if i+1 >= len(l.runs) {
 		return
 	}

@@ -1,17 +1,17 @@
-package fsm
+package mem
 
 import "math/bits"
 
-// records is a chunked array whose places are used again. Chunks without a record give their memory back.
-type records[T any] struct {
-	chunked[T]
+// Pool is a chunked array whose places are used again. Chunks without a record give their memory back.
+type Pool[T any] struct {
+	Array[T]
 	places places
 	taken  []uint16     // a bit for each place of a chunk
 	none   *[chunkLen]T // stands for all chunks without memory: free places are zero, also to a snapshot
 }
 
-// take hands out a free place, whose record is zero.
-func (r *records[T]) take(shared uint64) uint32 {
+// Take hands out a free place, whose record is zero.
+func (r *Pool[T]) Take(shared uint64) uint32 {
 	if len(r.chunks) == 0 {
 		r.places.take(chunkLen) // of index 0, for ever
 		r.none = new([chunkLen]T)
@@ -27,12 +27,12 @@ func (r *records[T]) take(shared uint64) uint32 {
 	at := uint32(bits.TrailingZeros16(^r.taken[chunk]))
 	r.taken[chunk] |= 1 << at
 	i := chunk<<chunkBits | at
-	r.n = max(r.n, i+1)
+	r.Len = max(r.Len, i+1)
 	return i
 }
 
-// give takes back a place whose record is zero again. It reports whether its chunk has no record left, and no memory.
-func (r *records[T]) give(i uint32) (gone bool) {
+// Release takes back a place whose record is zero again. It reports whether its chunk has no record left, and no memory.
+func (r *Pool[T]) Release(i uint32) (gone bool) {
 	chunk := i >> chunkBits
 	r.taken[chunk] &^= 1 << (i % chunkLen)
 	if gone = r.places.give(chunk, chunkLen); gone {
@@ -41,8 +41,8 @@ func (r *records[T]) give(i uint32) (gone bool) {
 	return gone
 }
 
-// accompany makes room for what stands beside a record.
-func (c *chunked[T]) accompany(i uint32) {
+// Ensure makes room for what stands beside a record.
+func (c *Array[T]) Ensure(i uint32) {
 	chunk := int(i >> chunkBits)
 	for len(c.chunks) <= chunk {
 		c.chunks = append(c.chunks, nil)
@@ -52,5 +52,5 @@ func (c *chunked[T]) accompany(i uint32) {
 	}
 }
 
-// leave forgets what stands beside the records of a chunk.
-func (c *chunked[T]) leave(i uint32) { c.chunks[i>>chunkBits] = nil }
+// Discard forgets what stands beside the records of a chunk.
+func (c *Array[T]) Discard(i uint32) { c.chunks[i>>chunkBits] = nil }

@@ -1,0 +1,71 @@
+package mem
+
+import "slices"
+
+const (
+	chunkBits = 4
+	// chunkLen is a trade: a write to a chunk that a running snapshot shares copies the chunk, so that long chunks stall
+	// applies (1,000 touches copy up to 1,000 chunks, of 2 KiB where they hold sessions), while short ones lengthen the
+	// directory that a snapshot copies: 1 MB for a million sessions and their users.
+	chunkLen = 1 << chunkBits
+)
+
+// Array is an array that grows without moving and is frozen by copying its directory. Index 0 is never used,
+// so that 0 can stand for "none".
+//
+// Arrays that a snapshot reads are written through Mut only. Arrays that it does not read may be written through At.
+type Array[T any] struct {
+	chunks []*[chunkLen]T
+	gens   []uint64 // per chunk: the newest snapshot that does not share it
+	Len    uint32   // indexes handed out, index 0 included
+}
+
+// At returns a place for reading. The pointer is valid until the next Mut.
+func (c *Array[T]) At(i uint32) *T { return &c.chunks[i>>chunkBits][i%chunkLen] }
+
+// Mut returns a place for writing. shared is the newest running snapshot, 0 when there is none.
+func (c *Array[T]) Mut(i uint32, shared uint64) *T {
+	chunk := i >> chunkBits
+	if c.gens[chunk] < shared {
+		own := *c.chunks[chunk]
+		c.chunks[chunk] = &own
+		c.gens[chunk] = shared
+	}
+	return &c.chunks[chunk][i%chunkLen]
+}
+
+// Grow hands out the next index.
+func (c *Array[T]) Grow(shared uint64) uint32 {
+	if c.Len == 0 {
+		c.Len = 1
+	}
+	i := c.Len
+	if int(i>>chunkBits) == len(c.chunks) {
+		c.chunks = append(c.chunks, new([chunkLen]T))
+		c.gens = append(c.gens, shared)
+	}
+	c.Len++
+	return i
+}
+
+// Freeze returns the array as it is now. From here on every write must name a newer snapshot as shared.
+func (c *Array[T]) Freeze() Frozen[T] { return Frozen[T]{chunks: slices.Clone(c.chunks), Len: c.Len} }
+
+// Frozen is a chunked array that never changes.
+type Frozen[T any] struct {
+	chunks []*[chunkLen]T
+	Len    uint32
+}
+
+// At returns a record for reading; i must be below Len.
+func (f Frozen[T]) At(i uint32) *T { return &f.chunks[i>>chunkBits][i%chunkLen] }
+
+// Copied counts the chunks that were allocated or copied while shared was the newest snapshot.
+func (c *Array[T]) Copied(shared uint64) (chunks int) {
+	for _, generation := range c.gens {
+		if generation == shared {
+			chunks++
+		}
+	}
+	return chunks
+}

@@ -1,0 +1,305 @@
+package mem
+
+import (
+	"bytes"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func TestTableFollowsAMap(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(1, 2))
+	var table Table
+	// by hash: few of them in few shards, so that probes run into one another and around the end
+	want := map[uint64]uint32{}
+	hashes := make([]uint64, 3000)
+	for i := range hashes {
+		hashes[i] = random.Uint64N(3)<<56 | random.Uint64N(64)<<26 | uint64(i)
+	}
+	for slot := uint32(1); slot < 60_000; slot++ {
+		hash := hashes[random.IntN(len(hashes))]
+		old, there := want[hash]
+		switch {
+		case !there:
+			table.Insert(hash, slot)
+			want[hash] = slot
+		case random.IntN(3) == 0:
+			table.Replace(hash, old, slot)
+			want[hash] = slot
+		default:
+			table.Remove(hash, old)
+			delete(want, hash)
+		}
+		probe := hashes[random.IntN(len(hashes))]
+		got := table.Find(probe, func(s uint32) bool { return s == want[probe] })
+		if got != want[probe] || table.Len != len(want) {
+			t.Fatalf("step %d: found %d of %d, want %d of %d", slot, got, table.Len, want[probe], len(want))
+		}
+	}
+}
+
+func TestSeqLogFollowsASortedList(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(3, 4))
+	var log SeqLog
+	var want []uint64
+	last, jumps := uint64(0), 0
+	check := func() {
+		t.Helper()
+		var got []uint64
+		for c := log.Seek(0); ; c = log.Next(c) {
+			seq, slot, ok := log.Get(c)
+			if !ok {
+				break
+			}
+			if slot != uint32(seq)|1 {
+				t.Fatalf("%d has slot %d", seq, slot)
+			}
+			got = append(got, seq)
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("%d in the log, want %d", len(got), len(want))
+		}
+		if most := len(want)/(seqRun/8) + 2 + jumps; len(log.runs) > most {
+			t.Fatalf("%d runs for %d sessions: they do not merge", len(log.runs), len(want))
+		}
+	}
+	for round := range 40 {
+		for range random.IntN(2000) {
+			last += 1 + random.Uint64N(3)
+			if random.IntN(5000) == 0 {
+				last += 1 << 33 // beyond what one run can span
+				jumps++
+			}
+			log.Append(last, uint32(last)|1)
+			want = append(want, last)
+		}
+		for n := random.IntN(len(want) + 1); n > 0; n-- {
+			i := random.IntN(len(want))
+			if round%3 == 0 {
+				i = min(i, 5) // rather the oldest
+			}
+			log.Remove(want[i])
+			want = slices.Delete(want, i, i+1)
+		}
+		check()
+		probe := random.Uint64N(last + 2)
+		seq, _, ok := log.Get(log.Seek(probe))
+		if i, _ := slices.BinarySearch(want, probe); ok != (i < len(want)) || ok && seq != want[i] {
+			t.Fatalf("seek %d found %d %v", probe, seq, ok)
+		}
+		if _, there := slices.BinarySearch(want, probe); (log.Find(probe) != 0) != there {
+			t.Fatalf("find %d: got %v, want %v", probe, !there, there)
+		}
+	}
+}
+
+func TestArenaKeepsBlobsWhileASnapshotMayReadThem(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(5, 6))
+	type snapshot struct {
+		generation uint64
+		frozen     FrozenArena
+		blobs      map[Ref][]byte
+	}
+	var a Arena
+	var sharing Snapshots
+	var running []snapshot
+	now := map[Ref][]byte{}
+	for step := range 6000 {
+		oldest, newest := sharing.Bounds()
+		a.Reclaim(oldest)
+		for range random.IntN(8) {
+			b := bytes.Repeat([]byte{byte(step)}, random.IntN(1+(1<<20)>>random.IntN(14)))
+			if ref := a.Put(b); ref != 0 {
+				if _, used := now[ref]; used {
+					t.Fatalf("step %d: blob %d was given out twice", step, ref)
+				}
+				now[ref] = b
+			}
+		}
+		for ref, b := range now {
+			if random.IntN(3) == 0 {
+				break
+			}
+			if !bytes.Equal(a.Get(ref), b) {
+				t.Fatalf("step %d: a blob has changed", step)
+			}
+			a.Drop(ref, newest)
+			delete(now, ref)
+		}
+		switch {
+		case random.IntN(20) == 0 && len(running) < 3:
+			copied := map[Ref][]byte{}
+			for ref, b := range now {
+				copied[ref] = b
+			}
+			running = append(running, snapshot{sharing.Begin(), a.Freeze(), copied})
+		case random.IntN(20) == 0 && len(running) > 0:
+			i := random.IntN(len(running))
+			for ref, b := range running[i].blobs {
+				if !bytes.Equal(running[i].frozen.Get(ref), b) {
+					t.Fatalf("step %d: a snapshot's blob has changed", step)
+				}
+			}
+			sharing.End(running[i].generation)
+			running = slices.Delete(running, i, i+1)
+		}
+	}
+	for _, s := range running {
+		sharing.End(s.generation)
+	}
+	for len(a.deferred) > 0 {
+		a.Reclaim(0)
+	}
+	occupied := int64(0)
+	for _, b := range now {
+		occupied += BlobSize(len(b))
+	}
+	if a.Bytes != occupied {
+		t.Fatalf("%d bytes are counted, %d are occupied", a.Bytes, occupied)
+	}
+}
+
+// TestRecordsFollowAMap: places are never given out twice, snapshots keep what they saw, and empty chunks go.
+func TestRecordsFollowAMap(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(7, 8))
+	var r Pool[uint64]
+	var beside Array[uint64]
+	want := map[uint32]uint64{}
+	shared := uint64(0)
+	var frozenThen Frozen[uint64]
+	var then map[uint32]uint64
+	for step := uint64(1); step < 60_000; step++ {
+		if step%1000 == 0 {
+			shared++
+			for i, v := range then {
+				if *frozenThen.At(i) != v {
+					t.Fatalf("step %d: a snapshot's record has changed", step)
+				}
+			}
+			frozenThen, then = r.Freeze(), maps.Clone(want)
+		}
+		// It grows to thousands and shrinks to few, again and again.
+		if grows := step/10_000%2 == 0; random.IntN(10) < 7 == grows || len(want) == 0 {
+			i := r.Take(shared)
+			beside.Ensure(i)
+			if _, used := want[i]; used || i == 0 || *r.At(i) != 0 || *beside.At(i) != 0 {
+				t.Fatalf("step %d: place %d is not free", step, i)
+			}
+			*r.Mut(i, shared), *beside.At(i) = step, step
+			want[i] = step
+			continue
+		}
+		for i, v := range want {
+			if *r.At(i) != v || *beside.At(i) != v {
+				t.Fatalf("step %d: the record at %d has changed", step, i)
+			}
+			*r.Mut(i, shared), *beside.At(i) = 0, 0
+			if r.Release(i) {
+				beside.Discard(i)
+			}
+			delete(want, i)
+			break
+		}
+	}
+	for i := range want {
+		*r.Mut(i, shared) = 0
+		r.Release(i)
+	}
+	kept := 0
+	for _, chunk := range r.chunks {
+		if chunk != r.none {
+			kept++
+		}
+	}
+	if len(r.chunks) < 100 || kept > 2 { // that of index 0, and one to spare
+		t.Errorf("%d of %d chunks have memory, and none has a record", kept, len(r.chunks))
+	}
+}
+
+// TestABlobThatComesAndGoesCostsNoMemoryEachTime: an application writes one large value again and again.
+// It runs alone, because it counts allocations.
+func TestABlobThatComesAndGoesCostsNoMemoryEachTime(t *testing.T) {
+	var a Arena
+	large := make([]byte, blobSizes[largeClass-1]-blobHeader)
+	var kept []Ref
+	for range 100 {
+		kept = append(kept, a.Put(large))
+	}
+	for _, ref := range kept {
+		a.Drop(ref, 0)
+	}
+	class := kept[0].class()
+	withMemory := func() (n int) {
+		for _, slab := range a.classes[class].slabs {
+			if slab != nil {
+				n++
+			}
+		}
+		return n
+	}
+	if withMemory() > 2 { // that of index 0, and one to spare
+		t.Errorf("%d slabs have memory, and none has a blob", withMemory())
+	}
+	if n := testing.AllocsPerRun(100, func() { a.Drop(a.Put(large), 0) }); n != 0 {
+		t.Errorf("%v allocations for a blob that comes and goes", n)
+	}
+}
+
+func TestATableShrinks(t *testing.T) {
+	t.Parallel()
+	var table Table
+	random := rand.New(rand.NewPCG(3, 3))
+	hashes := make([]uint64, 100_000)
+	for i := range hashes {
+		hashes[i] = random.Uint64()
+		table.Insert(hashes[i], uint32(i+1))
+	}
+	const rest = 1000
+	for i, hash := range hashes[rest:] {
+		table.Remove(hash, uint32(i+1+rest))
+	}
+	size := 0
+	for _, shard := range table.shards {
+		size += len(shard.entries)
+	}
+	if most := tableShards*tableMinSize + rest*tableSparse; size > most {
+		t.Errorf("%d places for %d entries, want %d at most", size, rest, most)
+	}
+	if !slices.ContainsFunc(hashes[:rest], func(hash uint64) bool {
+		return table.Find(hash, func(uint32) bool { return true }) == 0
+	}) {
+		return
+	}
+	t.Error("an entry was lost")
+}
+
+func TestArena_SnapshotsPinOnlyBlobsThatTheyRead(t *testing.T) {
+	t.Parallel()
+	var a Arena
+	value := func(n uint64) []byte { return bytes.Repeat([]byte{byte(n)}, 10_000) }
+	first := a.Put(value(0))
+	slow, ref := a.Freeze(), first
+	overwrite := func(newest, n uint64) {
+		a.SetSnapshots(1, newest)
+		a.Reclaim(1)
+		a.Drop(ref, newest)
+		ref = a.Put(value(n))
+	}
+	for generation := uint64(2); generation < 100; generation++ {
+		overwrite(1, generation)
+		short, frozen := a.Freeze(), ref
+		overwrite(generation, 200)
+		overwrite(generation, 201)
+		if !bytes.Equal(short.Get(frozen), value(generation)) || !bytes.Equal(slow.Get(first), value(0)) {
+			t.Fatalf("a blob changed during snapshot %d", generation)
+		}
+	}
+	if got := len(a.classes[ref.class()].slabs); got != 1 {
+		t.Errorf("one value occupies %d slabs, want 1", got)
+	}
+}
