@@ -1,10 +1,10 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -96,54 +96,14 @@ func (m *Machine) Activity(nowMS int64) []session.ActivityStep {
 	return out
 }
 
-// append adds the activity to the snapshot's first record, behind the leases.
-func (a activity) append(out []byte) []byte {
-	if len(a.steps) == 0 {
-		return out
-	}
-	out = appendUints(appendShort(out, nil), uint64(a.last))
-	out = append(out, byte(len(a.steps)))
-	for i := range a.steps {
-		out = a.steps[i].append(out)
-	}
-	return out
+func (s activityStep) encode() *fsmpb.ActivityStep {
+	return &fsmpb.ActivityStep{Logins: s.logins, Rejected: s.refused, Sessions: s.sessions, Removals: s.ends[:]}
 }
 
-// append writes only those causes of which there are ends: most steps have few.
-func (s *activityStep) append(out []byte) []byte {
-	for _, n := range [...]uint32{s.logins, s.refused, s.sessions} {
-		out = binary.LittleEndian.AppendUint32(out, n)
-	}
-	some := len(out)
-	out = append(out, 0)
-	for cause, n := range s.ends {
-		if n > 0 {
-			out[some]++
-			out = binary.LittleEndian.AppendUint32(append(out, byte(cause)), n)
-		}
-	}
-	return out
-}
-
-// activity takes what append has written, and reports whether any log can have made it.
-func (b *builder) activity(f *fields) bool {
-	a := &b.s.activity
-	a.last = int64(f.uint())
-	n := int(f.byte())
-	if n == 0 || n > session.ActivitySteps || a.last != b.s.clock/activityStepMS {
-		return false
-	}
-	a.steps = make([]activityStep, n)
-	for i := range a.steps {
-		step := &a.steps[i]
-		step.logins, step.refused, step.sessions = uint32(f.fixed(4)), uint32(f.fixed(4)), uint32(f.fixed(4))
-		for range f.byte() {
-			cause := int(f.byte())
-			if cause == 0 || cause >= len(step.ends) || step.ends[cause] != 0 {
-				return false
-			}
-			step.ends[cause] = uint32(f.fixed(4))
-		}
-	}
-	return !f.bad && len(f.b) == 0
+// restoreActivity appends a step and reports whether it is valid. The last step is that of the clock.
+func (s *state) restoreActivity(m *fsmpb.ActivityStep) bool {
+	step := activityStep{logins: m.Logins, refused: m.Rejected, sessions: m.Sessions}
+	copy(step.ends[:], m.Removals)
+	s.activity = activity{last: s.clock / activityStepMS, steps: append(s.activity.steps, step)}
+	return len(m.Removals) == len(step.ends) && len(s.activity.steps) <= session.ActivitySteps
 }

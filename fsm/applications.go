@@ -162,15 +162,6 @@ func (s *state) storeApplication(a *application) {
 	s.users.applications[a.user] = a
 }
 
-// encode gives nothing for none.
-func (a *application) encode() []byte {
-	if a == nil {
-		return nil
-	}
-	out, _ := a.moved().MarshalVT() // fails only for a wrong buffer size
-	return out
-}
-
 // SettingsToProto returns what an admin chooses of an application.
 func SettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
 	return &fsmpb.ApplicationSettings{
@@ -228,27 +219,4 @@ func (m *Machine) Applications() []session.Application {
 		slices.SortFunc(out, func(a, b session.Application) int { return strings.Compare(a.Name, b.Name) })
 		return out
 	})
-}
-
-// maxApplicationBytes bounds what encode writes.
-const maxApplicationBytes = 1024 + session.MaxProfileBytes + session.MaxPatterns*(3+session.MaxPatternBytes)
-
-// restoreApplication makes an account that of an application again; false when no log can have made it.
-func (s *state) restoreApplication(slot uint32, blob []byte) bool {
-	var m fsmpb.StoredApplication
-	if m.UnmarshalVT(blob) != nil || !settingsAreValid(m.Settings) {
-		return false
-	}
-	a, ok := s.parseMovedApplication(string(s.userName(slot)), &m)
-	if a.user = slot; !ok || !s.users.recs.At(slot).stored() {
-		return false
-	}
-	s.storeApplication(a)
-	return true
-}
-
-// canBeApplication judges an application that comes from elsewhere.
-func (s *state) canBeApplication(a *application) bool {
-	_, p := s.policies.find(a.Policy)
-	return p != nil && session.ValidateApplication(a.Application) == nil && a.CreatedAt.UnixMilli() <= MaxClockMS
 }

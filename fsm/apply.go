@@ -60,13 +60,7 @@ func (m *Machine) begin(index uint64, clock int64) {
 		s.arena.SetSnapshots(oldest, newest)
 		s.arena.Reclaim(oldest)
 		s.staging.expire(s.clock)
-		s.forgetOutdated()
-		s.forgetDryAttempts(&s.attempts)
-		s.forgetDryAttempts(&s.knownNetworks)
-		s.forgetChallenges()
-		s.sessions.tombstones.forget(s)
-		s.sessions.bans.forget(s)
-		s.sessions.logouts.forget(s)
+		s.expireTables()
 		s.endedByCommands, s.emptied, s.sealQuestions, s.sealAnswers = nil, false, nil, nil
 		if s.open() {
 			s.endGraces()
@@ -224,7 +218,9 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 	case *fsmpb.Command_PutSealKey:
 		s.putSealKey(k.PutSealKey, r)
 	case *fsmpb.Command_HoldSealKeys:
-		s.holdSealKeys(k.HoldSealKeys, r)
+		if !s.putSealHolder(k.HoldSealKeys) {
+			refuse(r, errMalformed())
+		}
 	case *fsmpb.Command_QuerySealKeys:
 		s.askSealKeys(k.QuerySealKeys, r)
 	case *fsmpb.Command_ReplySealKeys:

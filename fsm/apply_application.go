@@ -115,14 +115,9 @@ func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application,
 
 // makeApplicationKey makes the permanent session whose key opens an application's space. Limits do not count it.
 func (s *state) makeApplicationKey(a *application, key *fsmpb.CreateSession) {
-	index, p := s.policies.find(keyPolicy(key))
-	u := s.mutUser(a.user)
-	u.lastNumber++
-	rec := sessionRec{
-		seq: s.sessions.lastSeq + 1, number: u.lastNumber, lastUseMS: s.clock, createdMS: p.creationTime(s.clock),
-		attributesVersion: s.index, user: a.user, policy: index, roles: roleService, methods: methodService,
-		flags: sessionPermanent,
-	}
+	index, _ := s.policies.find(keyPolicy(key))
+	rec := s.newSession(a.user, index)
+	rec.roles, rec.methods, rec.flags = roleService, methodService, sessionPermanent
 	rec.key, _ = keyHash(key.KeyHash)
 	rec.id, _ = sessionID(key.Id)
 	slot := s.placeSession(rec)

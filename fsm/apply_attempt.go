@@ -167,7 +167,7 @@ func (s *state) giveBackAttempt(c *fsmpb.RefundAttempt, r *fsmpb.Result) {
 	}
 }
 
-// forgetAttemptsOf applies a ForgetAttempts.
+// forgetAttemptsOf applies a ResetAttempts.
 func (s *state) forgetAttemptsOf(c *fsmpb.ResetAttempts, r *fsmpb.Result) {
 	byUser := c.User != ""
 	if byUser == (len(c.Address) != 0) || byUser && !validUserName(c.User) || !validAddress(c.Address) ||
@@ -211,7 +211,7 @@ func (s *state) validAttempt(a *fsmpb.Attempt) bool {
 	_, ok := newAttemptKeys(a.Address, a.UserHash)
 	known := len(a.Address) != 0
 	share := func(run, siteRun uint64, ms int64) bool {
-		return run <= s.attempts.serial && siteRun <= s.attempts.serial && ms >= 0 &&
+		return run <= s.attemptSerial && siteRun <= s.attemptSerial && ms >= 0 &&
 			ms <= session.MaxAttemptWindow.Milliseconds() &&
 			(run != 0) == (ms != 0) &&
 			(siteRun == 0 || run != 0 && known)

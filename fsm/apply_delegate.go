@@ -71,21 +71,16 @@ func (s *state) mayDelegate(c *fsmpb.DelegateSession, parent uint32) *session.Er
 // beginProgram records a program's session. Everything has been judged.
 func (s *state) beginProgram(c *fsmpb.DelegateSession, parent uint32, key session.KeyHash, id session.ID) uint32 {
 	of := *s.sessions.recs.At(parent)
-	u := s.mutUser(of.user)
-	u.lastNumber++
-	p := s.policies.byIndex[of.policy]
-	rec := sessionRec{
-		key: key, id: id, seq: s.sessions.lastSeq + 1, number: u.lastNumber, lastUseMS: s.clock,
-		createdMS: p.creationTime(s.clock), attributesVersion: s.index, user: of.user, policy: of.policy,
-		roles: s.rolesOf(&of), methods: methodDelegation, agent: s.arena.Put([]byte(c.UserAgent)),
-		flags: sessionRelated | of.flags&(sessionPermanent|sessionBound|sessionOwned),
-	}
+	rec := s.newSession(of.user, of.policy)
+	rec.key, rec.id, rec.agent = key, id, s.arena.Put([]byte(c.UserAgent))
+	rec.roles, rec.methods = s.rolesOf(&of), methodDelegation
+	rec.flags = sessionRelated | of.flags&(sessionPermanent|sessionBound|sessionOwned)
 	copy(rec.address[:], c.Address)
 	x := extras{node: s.extrasOf(&of).node}
 	if !of.permanent() {
 		rec.flags |= sessionOwnIdle // 0 = none
 		if own, _ := ownIdle(c.GetIdleMs()); own != 0 {
-			x.idleMS, x.windowMS = own.Milliseconds(), p.OwnTouchWindow(own).Milliseconds()
+			x.idleMS, x.windowMS = own.Milliseconds(), s.policies.byIndex[of.policy].ownWindowMS(c.GetIdleMs())
 		}
 	}
 	related := relations{parent: of.id, label: c.Label}

@@ -2,10 +2,11 @@ package fsm
 
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// MaxIdentityEnds is how many sessions one EndIdentity ends, and then those that end with the last of them.
+// MaxIdentityEnds is how many sessions one RevokeIdentity ends, and then those that end with the last of them.
 const MaxIdentityEnds = 512
 
 // endIdentity ends sessions of somebody whom an identity provider has logged out. The token that says so is used up by
@@ -39,7 +40,7 @@ func (s *state) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 		count += s.endPerson(name)
 	}
 	if c.TokenExpiryMs != 0 && !more {
-		s.sessions.logouts.put(s, timedName{name: tokenName(token), endMS: c.TokenExpiryMs})
+		s.logouts.Put(ttlmap.Entry[struct{}]{Key: paddedKey(token), ExpiryMS: c.TokenExpiryMs}, session.MaxLogoutTokens)
 	}
 	setCount(r, count)
 	r.More = more
@@ -56,21 +57,14 @@ func (s *state) endPerson(name string) (killed uint64) {
 	return killed
 }
 
-// tokenName is the hash of a token as the key of a table.
-func tokenName(token session.IdentityHash) (name session.KeyHash) {
-	copy(name[:], token[:])
-	return name
-}
-
 // mayLogOut judges a token, which counts once and not for ever.
 func (s *state) mayLogOut(token session.IdentityHash, endMS int64) *session.Error {
-	logouts := &s.sessions.logouts
 	switch {
 	case endMS <= s.clock || endMS > s.clock+session.MaxLogoutTokenLifetime.Milliseconds():
 		return errInvalid("token")
-	case logouts.find(s, tokenName(token)) != 0:
+	case s.logouts.Get(paddedKey(token), s.clock) != nil:
 		return session.ErrLogoutRepeated()
-	case logouts.byName.Len >= session.MaxLogoutTokens:
+	case s.logouts.Len() >= session.MaxLogoutTokens:
 		return errLimit("tokens")
 	}
 	return nil
@@ -96,4 +90,9 @@ func (s *state) endIdentified(hash session.IdentityHash) (count uint64, more boo
 		count += uint64(before - s.sessions.n)
 	}
 	return count, s.withIdentity(hash) != 0
+}
+
+func paddedKey(hash [16]byte) (key ttlmap.Key) {
+	copy(key[:], hash[:])
+	return key
 }

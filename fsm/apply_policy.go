@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"errors"
-	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
@@ -63,98 +62,6 @@ func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) {
 	}
 	setVersion(r, p.Version)
 	s.reportPolicy(before, &p, p.Version)
-}
-
-// parsePolicy lays the command's fields over base; field names what is wrong.
-func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, field string) {
-	merge := c.Mode == fsmpb.PutPolicy_MODE_MERGE
-	switch {
-	case c.Mode < fsmpb.PutPolicy_MODE_CREATE || c.Mode > fsmpb.PutPolicy_MODE_MERGE:
-		return p, "mode"
-	case !merge && (c.IdleMs == nil || c.AbsoluteMs == nil || c.TouchWindowMs == nil || c.AttributesWrite == 0 ||
-		c.RotateGraceMs == nil):
-		return p, "policy"
-	}
-	p = base
-	p.Name = c.Name
-	for _, timer := range []struct {
-		name  string
-		ms    *int64
-		least int64
-		to    *time.Duration
-		auto  time.Duration
-	}{
-		{"idle_timeout_s", c.IdleMs, 0, &p.IdleTimeout, 0},
-		{"absolute_lifetime_s", c.AbsoluteMs, 0, &p.AbsoluteLifetime, 0},
-		{"touch_window_s", c.TouchWindowMs, -1, &p.TouchWindow, session.TouchWindowAuto},
-		{"inactivity_timeout_s", c.InactivityMs, 0, &p.InactivityTimeout, 0},
-		{"rotate_grace_s", c.RotateGraceMs, 0, &p.RotateGrace, 0},
-	} {
-		if timer.ms == nil {
-			continue
-		}
-		if *timer.ms < timer.least || *timer.ms > session.MaxTimeout.Milliseconds() {
-			return p, timer.name
-		}
-		*timer.to = time.Duration(*timer.ms) * time.Millisecond
-		if *timer.ms < 0 {
-			*timer.to = timer.auto
-		}
-	}
-	switch c.AttributesWrite {
-	case fsmpb.AttributesWriter_ATTRIBUTES_WRITER_UNSPECIFIED:
-	case fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE:
-		p.AttributesWrite = session.WriteByService
-	case fsmpb.AttributesWriter_ATTRIBUTES_WRITER_BEARER:
-		p.AttributesWrite = session.WriteByBearer
-	default:
-		return p, "attributes_write"
-	}
-	if field := parseRules(c, &p); field != "" {
-		return p, field
-	}
-	parsePolicyLimits(c, &p.PolicyLimits)
-	return p, invalidField(p.Validate())
-}
-
-// parseRules lays what is no timer over p; field names what is wrong.
-func parseRules(c *fsmpb.PutPolicy, p *session.Policy) (field string) {
-	if c.NoTickle != nil {
-		p.NoTickle = *c.NoTickle
-	}
-	if c.PermanentAllowed != nil {
-		p.PermanentAllowed = *c.PermanentAllowed
-	}
-	if c.LongerIdleAllowed != nil {
-		p.LongerIdleAllowed = *c.LongerIdleAllowed
-	}
-	switch c.BindAddress {
-	case fsmpb.AddressBinding_ADDRESS_BINDING_UNSPECIFIED:
-		if p.BindAddress == "" {
-			p.BindAddress = session.BindOff
-		}
-	case fsmpb.AddressBinding_ADDRESS_BINDING_OFF:
-		p.BindAddress = session.BindOff
-	case fsmpb.AddressBinding_ADDRESS_BINDING_LOG:
-		p.BindAddress = session.BindLog
-	case fsmpb.AddressBinding_ADDRESS_BINDING_STRICT:
-		p.BindAddress = session.BindStrict
-	default:
-		return "bind_address"
-	}
-	if c.DeviceBound > fsmpb.DeviceBinding_DEVICE_BINDING_REQUIRE || c.DeviceBound < 0 {
-		return "device_bound"
-	}
-	if c.DeviceBound != fsmpb.DeviceBinding_DEVICE_BINDING_UNSPECIFIED || p.DeviceBound == "" {
-		p.DeviceBound = deviceBindings[max(0, c.DeviceBound-1)]
-	}
-	if c.AttributesLocal != nil || p.Attributes == "" {
-		p.Attributes = attributesPlace(c.GetAttributesLocal())
-	}
-	if p.KeyFormat == "" || c.KeyFormat != fsmpb.KeyFormat_KEY_FORMAT_UNSPECIFIED {
-		p.KeyFormat = keyFormat(c.KeyFormat)
-	}
-	return ""
 }
 
 // invalidField names the field that a rule of the domain is broken by.

@@ -1,12 +1,12 @@
 package fsm
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"slices"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -37,6 +37,12 @@ type login struct {
 func (l *login) byAdmin() bool { return l.roles&roleAdmin != 0 && l.flags&sessionPermanent == 0 }
 
 type idempotencyKey struct{ scope, body [32]byte }
+
+// idempotentLogin records which session a request created, so that a repeat creates no second one.
+type idempotentLogin struct {
+	body [32]byte
+	seq  uint64
+}
 
 func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	var l login
@@ -115,7 +121,7 @@ func (l *login) parse(c *fsmpb.CreateSession) bool {
 	l.key, key = keyHash(c.KeyHash)
 	l.id, id = sessionID(c.Id)
 	if !key || !id || !validUserName(c.User) || !validAddress(c.Address) || len(c.Policy) > session.MaxPolicyNameBytes ||
-		keyFormat(c.KeyFormat) == "" {
+		keyFormats.decode(c.KeyFormat) == "" {
 		return false
 	}
 	if c.Trusted && (c.Caller == nil || c.UserVersion != 0 || c.External != nil) || c.WritesLocal && !c.AttributesLocal {
@@ -137,9 +143,11 @@ func (l *login) parse(c *fsmpb.CreateSession) bool {
 	if n := len(c.CarriedDigest); n != 0 && n != sha256.Size || !validExcept(c.RevokeId) {
 		return false
 	}
-	if !l.parseRelations(c) {
+	var invalid string
+	if l.related, invalid = parseRelations(c); invalid != "" {
 		return false
 	}
+	l.flags |= sessionRelated * bit(l.related != relations{})
 	copy(l.address[:], c.Address)
 	if c.NodeOnly {
 		l.flags |= sessionOwned
@@ -152,21 +160,6 @@ func (l *login) parse(c *fsmpb.CreateSession) bool {
 		len(c.Idempotency.ScopeHash) == 32 &&
 		len(c.Idempotency.BodyHash) == copy(l.idem.body[:], c.Idempotency.BodyHash) &&
 		len(c.Idempotency.BodyHash) == 32
-}
-
-// parseRelations judges what the user calls the session, and whom an identity provider knows the user as.
-func (l *login) parseRelations(c *fsmpb.CreateSession) (ok bool) {
-	l.related.label = c.Label
-	if l.related.subject, ok = identityHash(c.SubjectHash); !ok {
-		return false
-	}
-	if l.related.sid, ok = identityHash(c.SidHash); !ok || len(c.SidHash) > 0 && len(c.SubjectHash) == 0 {
-		return false
-	}
-	if l.related != (relations{}) {
-		l.flags |= sessionRelated
-	}
-	return session.ValidateLabel(c.Label) == nil
 }
 
 // admit judges whether the user may be logged in: by the one who vouches, or by the password that was verified.
@@ -291,11 +284,11 @@ func (c caller) mayHaveIdle(own time.Duration, p *session.Policy) bool {
 // repeat answers a repeated request with the session made first, under the new key. It returns false when a session has
 // to be made: the request is new, or its session has ended.
 func (s *state) repeat(l *login, address []byte, r *fsmpb.Result) bool {
-	at := s.findScope(l.idem.scope)
-	if at == 0 || s.idem.recs.At(at).outdated(s.clock) {
+	first := s.idem.Get(l.idem.scope, s.clock)
+	if first == nil {
 		return false
 	}
-	rec := s.idem.recs.At(at)
+	rec := first.Value
 	slot := s.sessions.order.Find(rec.seq)
 	if rec.body != l.idem.body || slot != 0 && s.sessions.recs.At(slot).user != l.user {
 		refuse(r, session.ErrRequestMismatch())
@@ -328,14 +321,10 @@ func (s *state) logIn(c *fsmpb.CreateSession, l *login) uint32 {
 	if l.user == 0 {
 		l.user = s.addUser(c.User)
 	}
-	u := s.mutUser(l.user)
-	u.lastNumber++
-	rec := sessionRec{
-		key: l.key, id: l.id, address: l.address, seq: s.sessions.lastSeq + 1, number: u.lastNumber, lastUseMS: s.clock,
-		createdMS:         s.policies.byIndex[l.policy].creationTime(s.clock),
-		attributesVersion: s.index, user: l.user, policy: l.policy, roles: l.roles, methods: l.method,
-		attributes: s.arena.Put(l.blob), agent: s.arena.Put([]byte(c.UserAgent)), flags: l.flags,
-	}
+	rec := s.newSession(l.user, l.policy)
+	rec.key, rec.id, rec.address = l.key, l.id, l.address
+	rec.roles, rec.methods, rec.flags = l.roles, l.method, l.flags
+	rec.attributes, rec.agent = s.arena.Put(l.blob), s.arena.Put([]byte(c.UserAgent))
 	if l.flags&sessionOwned != 0 {
 		l.own.node = s.nodeNumber(s.origin)
 	}
@@ -356,11 +345,13 @@ func (s *state) logIn(c *fsmpb.CreateSession, l *login) uint32 {
 
 // rememberLogin lets repetitions find the session. A record whose session has ended keeps its age.
 func (s *state) rememberLogin(key *idempotencyKey, seq uint64) {
-	if at := s.findScope(key.scope); at != 0 && !s.idem.recs.At(at).outdated(s.clock) {
-		s.idem.recs.Mut(at, s.shared).seq = seq
+	if s.idem.Get(key.scope, s.clock) != nil {
+		s.idem.Update(key.scope).Value.seq = seq
 		return
 	}
-	s.remember(key.scope, key.body, seq)
+	s.idem.Put(ttlmap.Entry[idempotentLogin]{
+		Key: key.scope, Value: idempotentLogin{key.body, seq}, ExpiryMS: s.clock + session.IdempotencyLifetime.Milliseconds(),
+	}, session.MaxIdempotencyRecords)
 }
 
 // findReplaced finds the session in whose place the log-in comes. Permanent sessions are API keys beside the user's
@@ -403,17 +394,16 @@ func (s *state) carryOver(c *fsmpb.CreateSession, l *login, old uint32) ([]byte,
 		return l.blob, nil
 	}
 	all, first := s.arena.Get(rec.attributes), c.Attributes
-	before := s.inTheClear(all)
+	keep := func(_ string, value []byte) bool { return inTheOpen(value) }
 	from, to := s.policies.byIndex[rec.policy], s.policies.byIndex[l.policy]
 	switch carries := CarriesAttributes(from.AttributesWrite, to.AttributesWrite); {
 	case carries && len(c.CarriedDigest) > 0 && [sha256.Size]byte(c.CarriedDigest) != digestOfCarried(all):
 		return nil, errOutdated(OutdatedCarried) // or a patch that has been acknowledged would be lost
 	case !carries || from.Attributes == session.AttributesLocal || to.Attributes == session.AttributesLocal:
-		before = onlyReserved(before)
+		keep = func(name string, value []byte) bool { return inTheOpen(value) && isReserved(name) }
 	default:
 		first = slices.Concat(c.Carried, c.Attributes)
 	}
-	// A copy: the old session ends, and its blob with it, before the new one is made.
-	blob, err := s.firstAttributes(bytes.Clone(before), first, attributeQuota(c.MaxAttributesBytes))
+	blob, err := s.firstAttributes(filterAttributes(all, keep), first, attributeQuota(c.MaxAttributesBytes))
 	return blob, about("attributes", err)
 }

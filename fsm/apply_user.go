@@ -159,7 +159,7 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) {
 
 // parseUser judges the parts of a PutUser. The list of policies depends on the state, nothing else.
 func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
-	roles, known := roleBits(c.Roles.GetRoles())
+	roles, known := roleSets.bits(c.Roles.GetRoles())
 	switch {
 	case !validUserName(c.Name) || !validExcept(c.ExceptId) || !known || c.GetResetAttempts() >= attemptByUser,
 		!possibleVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" && c.NewName == "",

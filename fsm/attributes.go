@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 	"strings"
 
@@ -13,9 +14,6 @@ import (
 // the value's, the name, the value.
 const attributeHeader = 4
 
-// maxBlobBytes is the length of the longest blob: attributes at their limit.
-const maxBlobBytes = session.MaxAttributesBytes + session.MaxAttributes*attributeHeader
-
 func appendAttribute(blob []byte, name string, value []byte) []byte {
 	n := len(value)
 	blob = append(blob, byte(len(name)), byte(n), byte(n>>8), byte(n>>16))
@@ -26,14 +24,31 @@ func appendAttribute(blob []byte, name string, value []byte) []byte {
 // cutAttribute returns the first attribute of a blob that is not empty, and the rest. The slices share the blob's
 // memory.
 func cutAttribute(blob []byte) (name, value, rest []byte) {
-	n, v := attributeLengths(blob)
+	n, v := int(blob[0]), int(blob[1])|int(blob[2])<<8|int(blob[3])<<16
 	at := attributeHeader + n
 	return blob[attributeHeader:at:at], blob[at : at+v : at+v], blob[at+v:]
 }
 
-// attributeLengths reads the header of a blob's first attribute.
-func attributeLengths(blob []byte) (name, value int) {
-	return int(blob[0]), int(blob[1]) | int(blob[2])<<8 | int(blob[3])<<16
+// eachAttribute iterates over the names and values of a blob. They alias it.
+func eachAttribute(blob []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, value []byte) bool) {
+		for rest := blob; len(rest) > 0; {
+			var name, value []byte
+			if name, value, rest = cutAttribute(rest); !yield(name, value) {
+				return
+			}
+		}
+	}
+}
+
+// filterAttributes returns a new blob with the attributes that keep accepts.
+func filterAttributes(blob []byte, keep func(name string, value []byte) bool) (out []byte) {
+	for name, value := range eachAttribute(blob) {
+		if keep(string(name), value) {
+			out = appendAttribute(out, string(name), value)
+		}
+	}
+	return out
 }
 
 // attributeQuota is the most bytes that attributes may have after a command. Each node says how it is set.
@@ -42,31 +57,6 @@ func attributeQuota(bytes uint32) int {
 		return session.DefaultAttributesBytes
 	}
 	return int(min(bytes, session.MaxAttributesBytes))
-}
-
-// validAttributes tells whether bytes from a snapshot are a blob of attributes within the limits.
-func (s *state) validAttributes(blob []byte) bool { return validBlob(blob, s.mayStore) }
-
-func validBlob(blob []byte, mayStore func(value []byte) bool) bool {
-	var last []byte
-	count, total := 0, 0
-	for len(blob) > 0 {
-		if len(blob) < attributeHeader {
-			return false
-		}
-		if n, v := attributeLengths(blob); len(blob) < attributeHeader+n+v {
-			return false
-		}
-		var name, value []byte
-		name, value, blob = cutAttribute(blob)
-		if len(name) == 0 || len(name) > session.MaxAttributeNameBytes || len(value) > session.MaxAttributeBytes ||
-			bytes.Compare(name, last) <= 0 ||
-			!mayStore(value) {
-			return false
-		}
-		last, count, total = name, count+1, total+len(name)+len(value)
-	}
-	return count <= session.MaxAttributes && total <= session.MaxAttributesBytes
 }
 
 // checkChanges orders changes by name and judges each by itself.
@@ -129,9 +119,7 @@ func mergeAttributes(blob []byte, changes []*fsmpb.AttributeChange, most int) (o
 
 // attributeBytes is how many bytes the names and values of a blob have.
 func attributeBytes(blob []byte) (n int) {
-	for len(blob) > 0 {
-		var name, value []byte
-		name, value, blob = cutAttribute(blob)
+	for name, value := range eachAttribute(blob) {
 		n += len(name) + len(value)
 	}
 	return n
@@ -154,15 +142,16 @@ func (s *state) firstAttributes(before []byte, attributes []*fsmpb.Attribute, mo
 }
 
 // attributesOf copies a blob out.
-func attributesOf(blob []byte) []Attribute {
-	if len(blob) == 0 {
-		return nil
-	}
-	var out []Attribute
-	for own := bytes.Clone(blob); len(own) > 0; {
-		var name, value []byte
-		name, value, own = cutAttribute(own)
+func attributesOf(blob []byte) (out []Attribute) {
+	for name, value := range eachAttribute(bytes.Clone(blob)) {
 		out = append(out, Attribute{Name: string(name), Value: value})
+	}
+	return out
+}
+
+func encodeAttributes(list []Attribute) (out []*fsmpb.Attribute) {
+	for _, a := range list {
+		out = append(out, &fsmpb.Attribute{Name: a.Name, Value: a.Value})
 	}
 	return out
 }

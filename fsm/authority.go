@@ -30,38 +30,13 @@ func (s *state) useOfAuthority() {
 // may not.
 func (c caller) mayActForOthers() bool { return c.system || c.roles&(roleService|roleAdmin) != 0 }
 
-func roleBit(r fsmpb.Role) uint8 {
-	switch r {
-	case fsmpb.Role_ROLE_USER:
-		return roleUser
-	case fsmpb.Role_ROLE_SERVICE:
-		return roleService
-	case fsmpb.Role_ROLE_ADMIN:
-		return roleAdmin
-	}
-	return 0
-}
-
-// roleBits folds a list of roles; false when one of them is unknown.
-func roleBits(roles []fsmpb.Role) (uint8, bool) {
-	var bits uint8
-	for _, r := range roles {
-		b := roleBit(r)
-		if b == 0 {
-			return 0, false
-		}
-		bits |= b
-	}
-	return bits, true
-}
-
 // judge judges a command's authority at the entry's clock. owner is the slot of the user that the command acts on, 0
 // when there is none: with or_owner that user needs no role.
 func (s *state) judge(a *fsmpb.Caller, owner uint32) (caller, *session.Error) {
 	if a == nil {
 		return caller{}, session.ErrUnauthenticated()
 	}
-	anyOf, known := roleBits(a.AnyOf)
+	anyOf, known := roleSets.bits(a.AnyOf)
 	if !known || !validAddress(a.Address) || kinds(a) != 1 {
 		return caller{}, errMalformed()
 	}

@@ -105,7 +105,7 @@ func throughFile(t *testing.T, m *fsm.Machine) *fsm.Machine {
 // wantRestored compares a cluster that is filled with the one that the backup was taken from.
 func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Content, o backup.Options) {
 	t.Helper()
-	into, want, have := got.Moving(), exportOf(t, from, 5), exportOf(t, got, 5)
+	into, want, have := got.Moving(), exportOf(from), exportOf(got)
 	later := int64(0)
 	if o.Extend {
 		later = into.AtMS - from.ClockMS()
@@ -155,14 +155,17 @@ func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Content, o bac
 	if !slices.EqualFunc(have.users, want.users, func(a, b *fsmpb.StoredUser) bool { return proto.Equal(a, b) }) {
 		t.Fatalf("%+v: restored\n%v, want\n%v", o, have.users, want.users)
 	}
-	if !slices.Equal(have.cluster.Policies, want.cluster.Policies) || have.cluster.Limits != want.cluster.Limits {
+	if !equalMessages(have.cluster.Policies, want.cluster.Policies) ||
+		!proto.Equal(have.cluster.Limits, want.cluster.Limits) {
 		t.Fatalf("%+v: restored\n%+v, want\n%+v", o, have.cluster, want.cluster)
 	}
-	for i := range want.cluster.Revisions {
-		want.cluster.Revisions[i].UntilMS += later
+	for _, p := range want.revisions {
+		for _, l := range p.Lifetimes {
+			l.UntilMs += later
+		}
 	}
-	if !slices.Equal(have.cluster.Revisions, want.cluster.Revisions) {
-		t.Fatalf("%+v: earlier forms of policies are\n%+v, want\n%+v", o, have.cluster.Revisions, want.cluster.Revisions)
+	if !equalMessages(have.revisions, want.revisions) {
+		t.Fatalf("%+v: earlier forms of policies are\n%+v, want\n%+v", o, have.revisions, want.revisions)
 	}
 }
 

@@ -19,13 +19,7 @@ func CarriedDigest(all []Attribute) [sha256.Size]byte {
 }
 
 func digestOfCarried(blob []byte) [sha256.Size]byte {
-	var carried []byte
-	for len(blob) > 0 {
-		var name, value []byte
-		name, value, blob = cutAttribute(blob)
-		if !inTheOpen(value) || string(name) == session.CredentialsAttribute {
-			carried = appendAttribute(carried, string(name), value)
-		}
-	}
-	return sha256.Sum256(carried)
+	return sha256.Sum256(filterAttributes(blob, func(name string, value []byte) bool {
+		return !inTheOpen(value) || name == session.CredentialsAttribute
+	}))
 }

@@ -2,19 +2,18 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
 	// MaxChallengeSecretBytes bounds the sealed secret of an hour.
 	MaxChallengeSecretBytes = 128
-	// challengeDrops bounds how many used challenges one entry forgets: twice what an entry can add.
-	challengeDrops = 2048
 
 	challengeHourMS = int64(time.Hour / time.Millisecond)
 	challengeLifeMS = int64(session.ChallengeLifetime / time.Millisecond)
@@ -29,34 +28,21 @@ type challengeSecret struct {
 // endMS is when none of the hour's challenges can be valid any more.
 func (c challengeSecret) endMS() int64 { return c.hourMS + challengeHourMS + challengeLifeMS }
 
-// usedChallenge is one that was used up.
-type usedChallenge struct {
-	hash   [16]byte
-	serial uint64 // order of their uses; 0 = free
-	endMS  int64
-}
-
-// challenges are the secrets of at most two hours, and what was used up of them in a queue, oldest use first.
-type challenges struct {
-	secrets []challengeSecret // in the order of their hours; copied whole when it changes
-
-	used       mem.Array[usedChallenge]
-	next       mem.Array[uint32] // the queue, and the list of free slots
-	free       uint32
-	head, tail uint32
-	byHash     mem.Table
-	serial     uint64
-	n          int
+func (s *state) parseChallengeSecret(c *fsmpb.PutChallengeSecret) (challengeSecret, *session.Error) {
+	secret := challengeSecret{hourMS: c.HourMs, sealed: bytes.Clone(c.Secret)}
+	switch {
+	case !validHour(c.HourMs) || len(c.Secret) == 0 || len(c.Secret) > MaxChallengeSecretBytes:
+		return secret, errMalformed()
+	case c.HourMs > s.clock || secret.endMS() <= s.clock:
+		return secret, errChanged("hour")
+	}
+	return secret, nil
 }
 
 func (s *state) putChallengeSecret(c *fsmpb.PutChallengeSecret, r *fsmpb.Result) {
-	if !validHour(c.HourMs) || len(c.Secret) == 0 || len(c.Secret) > MaxChallengeSecretBytes {
-		refuse(r, errMalformed())
-		return
-	}
-	secret := challengeSecret{hourMS: c.HourMs, sealed: bytes.Clone(c.Secret)}
-	if c.HourMs > s.clock || secret.endMS() <= s.clock {
-		refuse(r, errChanged("hour"))
+	secret, err := s.parseChallengeSecret(c)
+	if err != nil {
+		refuse(r, err)
 		return
 	}
 	if before, known := s.challengeSecret(c.HourMs); known && !underAnotherKey(before, secret.sealed) {
@@ -79,22 +65,15 @@ func underAnotherKey(before, after []byte) bool {
 // addChallengeSecret puts a secret in its hour's place, in the order of hours. Those of the past have been forgotten:
 // there are at most two.
 func (s *state) addChallengeSecret(secret challengeSecret) {
-	secrets := slices.DeleteFunc(
-		slices.Clone(s.challenges.secrets),
-		func(c challengeSecret) bool { return c.hourMS == secret.hourMS },
-	)
-	secrets = append(secrets, secret)
-	slices.SortFunc(
-		secrets,
-		func(a, b challengeSecret) int { return int(a.hourMS/challengeHourMS - b.hourMS/challengeHourMS) },
-	)
-	s.challenges.secrets = secrets
+	others := slices.DeleteFunc(s.challengeSecrets, func(c challengeSecret) bool { return c.hourMS == secret.hourMS })
+	s.challengeSecrets = append(others, secret)
+	slices.SortFunc(s.challengeSecrets, func(a, b challengeSecret) int { return cmp.Compare(a.hourMS, b.hourMS) })
 }
 
-func validHour(ms int64) bool { return ms >= 0 && ms <= MaxClockMS && ms%challengeHourMS == 0 }
+func validHour(ms int64) bool { return validTime(ms) && ms%challengeHourMS == 0 }
 
 func (s *state) challengeSecret(hourMS int64) ([]byte, bool) {
-	for _, c := range s.challenges.secrets {
+	for _, c := range s.challengeSecrets {
 		if c.hourMS == hourMS {
 			return c.sealed, true
 		}
@@ -103,82 +82,22 @@ func (s *state) challengeSecret(hourMS int64) ([]byte, bool) {
 }
 
 func (s *state) useChallenge(c *fsmpb.UseChallenge, r *fsmpb.Result) {
-	var hash [16]byte
-	if len(c.Hash) != len(hash) || !validHour(c.HourMs) || c.ExpiryMs <= c.HourMs ||
+	if len(c.Hash) != 16 || !validHour(c.HourMs) || c.ExpiryMs <= c.HourMs ||
 		c.ExpiryMs > c.HourMs+challengeHourMS+challengeLifeMS {
 		refuse(r, errMalformed())
 		return
 	}
-	copy(hash[:], c.Hash)
+	key := paddedKey([16]byte(c.Hash))
 	_, known := s.challengeSecret(c.HourMs)
 	switch {
 	case s.clock >= c.ExpiryMs:
 		refuse(r, session.ErrChallengeExpired())
-	case !known || s.findUsed(hash) != 0:
+	case !known || s.usedChallenges.Has(key):
 		refuse(r, session.ErrWrongCredentials())
-	case s.challenges.n >= session.MaxUsedChallenges:
+	case s.usedChallenges.Len() >= session.MaxUsedChallenges:
 		refuse(r, errLimit("challenges"))
 	default:
-		s.challenges.serial++
-		s.placeUsed(usedChallenge{hash: hash, serial: s.challenges.serial, endMS: c.ExpiryMs})
-	}
-}
-
-func (s *state) findUsed(hash [16]byte) uint32 {
-	return s.challenges.byHash.Find(
-		s.hasher.Random(hash[:]),
-		func(slot uint32) bool { return s.challenges.used.At(slot).hash == hash },
-	)
-}
-
-func (s *state) placeUsed(u usedChallenge) {
-	c := &s.challenges
-	slot := c.free
-	if slot != 0 {
-		c.free = *c.next.At(slot)
-	} else {
-		slot = c.used.Grow(s.shared)
-		c.next.Grow(0)
-	}
-	*c.used.Mut(slot, s.shared) = u
-	*c.next.At(slot) = 0
-	if c.tail == 0 {
-		c.head = slot
-	} else {
-		*c.next.At(c.tail) = slot
-	}
-	c.tail = slot
-	c.n++
-	c.byHash.Insert(s.hasher.Random(u.hash[:]), slot)
-}
-
-func (s *state) dropOldestUsed() {
-	c := &s.challenges
-	slot := c.head
-	hash := c.used.At(slot).hash
-	c.byHash.Remove(s.hasher.Random(hash[:]), slot)
-	c.head = *c.next.At(slot)
-	if c.head == 0 {
-		c.tail = 0
-	}
-	*c.used.Mut(slot, s.shared) = usedChallenge{}
-	*c.next.At(slot) = c.free
-	c.free = slot
-	c.n--
-}
-
-// forgetChallenges removes secrets whose challenges are over, and uses of challenges that are. One whose use was
-// remembered before stays as long as that: the queue is in the order of uses, whose ends differ by a lifetime at most.
-func (s *state) forgetChallenges() {
-	c := &s.challenges
-	for len(c.secrets) > 0 && c.secrets[0].endMS() <= s.clock {
-		c.secrets = slices.Clone(c.secrets[1:])
-	}
-	for range challengeDrops {
-		if c.head == 0 || c.used.At(c.head).endMS > s.clock {
-			return
-		}
-		s.dropOldestUsed()
+		s.usedChallenges.Put(ttlmap.Entry[struct{}]{Key: key, ExpiryMS: c.ExpiryMs}, session.MaxUsedChallenges)
 	}
 }
 

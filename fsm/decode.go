@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/keyspace"
@@ -42,7 +43,7 @@ func decodeEntry(data []byte, level uint32) (*fsmpb.Entry, int, error) {
 		)
 	case l == 0 || l > level:
 		return nil, 0, fmt.Errorf("entry has format level %d, the cluster is at %d", l, level)
-	case entry.ClockMs < 0 || entry.ClockMs > MaxClockMS:
+	case !validTime(entry.ClockMs):
 		return nil, 0, fmt.Errorf("entry has the clock %d, outside of 0 to %d", entry.ClockMs, int64(MaxClockMS))
 	case entry.MaxRemovals > MaxEndsOfEntry:
 		return nil, 0, fmt.Errorf(
@@ -59,7 +60,7 @@ func decodeEntry(data []byte, level uint32) (*fsmpb.Entry, int, error) {
 			return nil, 0, errUnknownField("batch")
 		}
 		if !utf8.ValidString(b.OriginNode) {
-			return nil, 0, errBrokenText()
+			return nil, 0, errInvalidUTF8
 		}
 		if commands += len(b.Commands); commands > MaxEntryCommands {
 			return nil, 0, fmt.Errorf("entry has more than %d commands", MaxEntryCommands)
@@ -68,15 +69,14 @@ func decodeEntry(data []byte, level uint32) (*fsmpb.Entry, int, error) {
 			if err := checkCommand(c); err != nil {
 				return nil, 0, err
 			}
-			if !textIsValid(c) {
-				return nil, 0, errBrokenText()
-			}
 		}
 	}
 	return entry, commands, nil
 }
 
-func errBrokenText() error { return errors.New("entry is no protobuf entry: a text is not UTF-8") }
+func validTime(ms int64) bool { return ms >= 0 && ms <= MaxClockMS }
+
+var errInvalidUTF8 = errors.New("entry is no protobuf entry: a string is not UTF-8")
 
 func errUnknownField(where string) error {
 	return fmt.Errorf("%s holds a field that this release does not know: install a newer release on this node", where)
@@ -84,202 +84,94 @@ func errUnknownField(where string) error {
 
 func hasUnknown(m proto.Message) bool { return len(m.ProtoReflect().GetUnknown()) > 0 }
 
-// checkCommand refuses a command that another release may understand and this one does not.
+// checkCommand rejects a command that a newer release may understand and this one does not.
 func checkCommand(c *fsmpb.Command) error {
 	if c.Kind == nil {
 		if c.Ignorable {
 			return nil // whatever else it holds
 		}
-		return fmt.Errorf("command is of a kind that this release does not know: install a newer release on this node")
+		return errors.New("command is of a kind that this release does not know: install a newer release on this node")
 	}
-	if hasUnknown(c) || kindHasUnknown(c) {
-		return errUnknownField("command")
-	}
-	if set, ok := c.Kind.(*fsmpb.Command_SetFormatLevel); ok && set.SetFormatLevel.GetLevel() > SupportedFormatLevel {
+	if level := c.GetSetFormatLevel().GetLevel(); level > SupportedFormatLevel {
 		return fmt.Errorf(
 			"cluster moves to format level %d, this release supports %d: install a newer release on this node",
-			set.SetFormatLevel.Level,
-			SupportedFormatLevel,
+			level, SupportedFormatLevel,
 		)
+	}
+	if passesFastCheck(c) {
+		return nil
+	}
+	return checkMessage(c.ProtoReflect())
+}
+
+// checkMessage rejects unknown fields, unknown Redis commands and invalid UTF-8 at any depth. The vtprotobuf decoder
+// accepts all three.
+func checkMessage(m protoreflect.Message) (err error) {
+	if len(m.GetUnknown()) > 0 {
+		return errUnknownField("command")
+	}
+	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		if !f.IsList() {
+			err = checkValue(f, v)
+			return err == nil
+		}
+		for i := 0; i < v.List().Len() && err == nil; i++ {
+			err = checkValue(f, v.List().Get(i))
+		}
+		return err == nil
+	})
+	if op, ok := m.Interface().(*fsmpb.Operation); ok && err == nil && !knownOperation(op.Name) {
+		return errUnknownField("command")
+	}
+	return err
+}
+
+func checkValue(f protoreflect.FieldDescriptor, v protoreflect.Value) error {
+	switch {
+	case f.Kind() == protoreflect.MessageKind:
+		return checkMessage(v.Message())
+	case f.Kind() == protoreflect.StringKind && !utf8.ValidString(v.String()):
+		return errInvalidUTF8
 	}
 	return nil
 }
 
-// kindHasUnknown looks into every message of a command. It names them one by one, because walking by reflection takes
-// longer than applying; a test walks by reflection and finds what is missing here.
-func kindHasUnknown(c *fsmpb.Command) bool {
+func knownOperation(name string) bool {
+	return keyspace.Lookup(name) != nil ||
+		slices.Contains([]string{"", OpWatch, OpTouch, OpDeleteSessions, opReclassify}, name)
+}
+
+// passesFastCheck reports whether c is a usual login, touch or Redis write that checkMessage would accept. For these,
+// reflection takes longer than applying them. Tests corrupt every field to find what is missing here.
+func passesFastCheck(c *fsmpb.Command) bool {
 	switch k := c.Kind.(type) {
 	case *fsmpb.Command_CreateSession:
 		m := k.CreateSession
-		if hasUnknown(m) || authorityHasUnknown(m.Caller) || m.Idempotency != nil && hasUnknown(m.Idempotency) ||
-			m.Attempt != nil && hasUnknown(m.Attempt) || m.External != nil && (hasUnknown(m.External) ||
-			rolesHaveUnknown(m.External.Roles)) {
-			return true
-		}
-		return anyHasUnknown(m.Attributes) || anyHasUnknown(m.Carried)
+		return clean(c) && clean(m, m.User, m.Policy, m.UserAgent, m.Label) && cleanCaller(m.Caller) &&
+			(m.Idempotency == nil || clean(m.Idempotency)) && (m.Attempt == nil || clean(m.Attempt)) &&
+			m.External == nil && len(m.Carried) == 0 &&
+			every(m.Attributes, func(a *fsmpb.Attribute) bool { return clean(a, a.Name) })
 	case *fsmpb.Command_TouchSession:
-		return hasUnknown(k.TouchSession) || authorityHasUnknown(k.TouchSession.Caller)
-	case *fsmpb.Command_PatchAttributes:
-		return hasUnknown(k.PatchAttributes) || authorityHasUnknown(k.PatchAttributes.Caller) ||
-			changesHaveUnknown(k.PatchAttributes.Changes)
-	case *fsmpb.Command_AlterSession:
-		return hasUnknown(k.AlterSession) || authorityHasUnknown(k.AlterSession.Caller) ||
-			changesHaveUnknown(k.AlterSession.Changes)
-	case *fsmpb.Command_PatchPreferences:
-		return hasUnknown(k.PatchPreferences) || changesHaveUnknown(k.PatchPreferences.Changes)
-	case *fsmpb.Command_RotateSession:
-		m := k.RotateSession
-		return hasUnknown(m) || authorityHasUnknown(m.Caller) || m.Reauthentication != nil &&
-			(hasUnknown(m.Reauthentication) || rolesHaveUnknown(m.Reauthentication.Roles))
-	case *fsmpb.Command_RevokeSession:
-		return hasUnknown(k.RevokeSession) || authorityHasUnknown(k.RevokeSession.Caller)
-	case *fsmpb.Command_RevokeSessions:
-		return hasUnknown(k.RevokeSessions) || authorityHasUnknown(k.RevokeSessions.Caller)
-	case *fsmpb.Command_RevokeUserSessions:
-		return hasUnknown(k.RevokeUserSessions) || authorityHasUnknown(k.RevokeUserSessions.Caller)
-	case *fsmpb.Command_PutUser:
-		m := k.PutUser
-		return hasUnknown(m) || authorityHasUnknown(m.Caller) ||
-			m.Roles != nil && hasUnknown(m.Roles) || m.Policies != nil && hasUnknown(m.Policies)
-	case *fsmpb.Command_UpgradePassword:
-		return hasUnknown(k.UpgradePassword)
-	case *fsmpb.Command_DeleteUser:
-		return hasUnknown(k.DeleteUser) || authorityHasUnknown(k.DeleteUser.Caller)
-	case *fsmpb.Command_PutPolicy:
-		return hasUnknown(k.PutPolicy) || authorityHasUnknown(k.PutPolicy.Caller)
-	case *fsmpb.Command_DeletePolicy:
-		return hasUnknown(k.DeletePolicy) || authorityHasUnknown(k.DeletePolicy.Caller)
-	case *fsmpb.Command_TakeAttempt:
-		m := k.TakeAttempt
-		return hasUnknown(m) || m.PerUser != nil && hasUnknown(m.PerUser) || m.PerAddress != nil && hasUnknown(m.PerAddress)
-	case *fsmpb.Command_RefundAttempt:
-		return hasUnknown(k.RefundAttempt) || k.RefundAttempt.Attempt != nil && hasUnknown(k.RefundAttempt.Attempt)
-	case *fsmpb.Command_ResetAttempts:
-		return hasUnknown(k.ResetAttempts) || authorityHasUnknown(k.ResetAttempts.Caller)
-	case *fsmpb.Command_PutSealKey:
-		return hasUnknown(k.PutSealKey)
-	case *fsmpb.Command_HoldSealKeys:
-		return hasUnknown(k.HoldSealKeys)
-	case *fsmpb.Command_QuerySealKeys:
-		return hasUnknown(k.QuerySealKeys) || anyHasUnknown(k.QuerySealKeys.Keys)
-	case *fsmpb.Command_ReplySealKeys:
-		return hasUnknown(k.ReplySealKeys)
-	case *fsmpb.Command_ReplaceSealed:
-		for _, change := range k.ReplaceSealed.Changes {
-			if hasUnknown(change) {
-				return true
-			}
-		}
-		return hasUnknown(k.ReplaceSealed)
-	case *fsmpb.Command_PutLimits:
-		return hasUnknown(k.PutLimits) || authorityHasUnknown(k.PutLimits.Caller)
-	case *fsmpb.Command_SetFormatLevel:
-		return hasUnknown(k.SetFormatLevel)
-	case *fsmpb.Command_NoOp:
-		return hasUnknown(k.NoOp)
-	case *fsmpb.Command_ReportBackup:
-		return hasUnknown(k.ReportBackup) || authorityHasUnknown(k.ReportBackup.Caller)
-	case *fsmpb.Command_LoginFailed:
-		return hasUnknown(k.LoginFailed)
-	case *fsmpb.Command_PutChallengeSecret:
-		return hasUnknown(k.PutChallengeSecret)
-	case *fsmpb.Command_UseChallenge:
-		return hasUnknown(k.UseChallenge)
-	case *fsmpb.Command_BeginImport:
-		return importHasUnknown(k.BeginImport)
-	case *fsmpb.Command_ImportRevisions:
-		return hasUnknown(k.ImportRevisions) || slices.ContainsFunc(k.ImportRevisions.Policies, movedRevisionsHasUnknown)
-	case *fsmpb.Command_ImportUsers:
-		return hasUnknown(k.ImportUsers) || slices.ContainsFunc(k.ImportUsers.Users, movedUserHasUnknown)
-	case *fsmpb.Command_ImportSessions:
-		return hasUnknown(k.ImportSessions) || slices.ContainsFunc(k.ImportSessions.Sessions, movedSessionHasUnknown)
-	case *fsmpb.Command_FinishImport:
-		return hasUnknown(k.FinishImport)
-	case *fsmpb.Command_CloseCluster:
-		return hasUnknown(k.CloseCluster)
-	case *fsmpb.Command_LeaveCluster:
-		return hasUnknown(k.LeaveCluster)
-	case *fsmpb.Command_OpenCluster:
-		return hasUnknown(k.OpenCluster)
-	case *fsmpb.Command_PutApplication:
-		m := k.PutApplication
-		return hasUnknown(m) || hasUnknown(m.Settings) || authorityHasUnknown(m.Caller) || m.Key != nil &&
-			kindHasUnknown(&fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: m.Key}})
-	case *fsmpb.Command_DeleteApplication:
-		return hasUnknown(k.DeleteApplication) || authorityHasUnknown(k.DeleteApplication.Caller)
+		return clean(c) && clean(k.TouchSession) && cleanCaller(k.TouchSession.Caller)
 	case *fsmpb.Command_Transact:
-		return hasUnknown(k.Transact) || authorityHasUnknown(k.Transact.Caller) || anyHasUnknown(k.Transact.Incidents) ||
-			slices.ContainsFunc(k.Transact.Transactions, transactionHasUnknown)
-	case *fsmpb.Command_ImportKeys:
-		return hasUnknown(k.ImportKeys) || anyHasUnknown(k.ImportKeys.Keys) || anyHasUnknown(k.ImportKeys.Tombstones)
-	case *fsmpb.Command_Classify:
-		return hasUnknown(k.Classify)
-	case *fsmpb.Command_DelegateSession:
-		return hasUnknown(k.DelegateSession) || authorityHasUnknown(k.DelegateSession.Caller)
-	case *fsmpb.Command_RevokeIdentity:
-		return hasUnknown(k.RevokeIdentity) || authorityHasUnknown(k.RevokeIdentity.Caller)
-	case *fsmpb.Command_BindDevice:
-		return hasUnknown(k.BindDevice)
-	case *fsmpb.Command_RotateByDevice:
-		return hasUnknown(k.RotateByDevice)
-	case *fsmpb.Command_Chunk:
-		return hasUnknown(k.Chunk)
-	case *fsmpb.Command_ReportMemory:
-		return hasUnknown(k.ReportMemory)
-	case *fsmpb.Command_HoldLease:
-		return hasUnknown(k.HoldLease)
-	}
-	return true
-}
-
-// transactionHasUnknown includes Redis commands that a newer release has added.
-func transactionHasUnknown(m *fsmpb.Transaction) bool {
-	return hasUnknown(m) || anyHasUnknown(m.Watches) || slices.ContainsFunc(m.Operations, func(op *fsmpb.Operation) bool {
-		return hasUnknown(op) || anyHasUnknown(op.Hints) ||
-			keyspace.Lookup(op.Name) == nil && utf8.ValidString(op.Name) &&
-				!slices.Contains([]string{"", OpWatch, OpTouch, OpDeleteSessions, opReclassify}, op.Name)
-	})
-}
-
-func movedRevisionsHasUnknown(m *fsmpb.StoredRevisions) bool {
-	return hasUnknown(m) || anyHasUnknown(m.Lifetimes)
-}
-
-func importHasUnknown(m *fsmpb.BeginImport) bool {
-	for _, p := range m.Policies {
-		if hasUnknown(p) || p.Policy != nil && (hasUnknown(p.Policy) || authorityHasUnknown(p.Policy.Caller)) {
-			return true
-		}
-	}
-	return hasUnknown(m) || anyHasUnknown(m.SealKeys) || m.Limits != nil && hasUnknown(m.Limits)
-}
-
-func movedUserHasUnknown(m *fsmpb.StoredUser) bool {
-	return hasUnknown(m) || anyHasUnknown(m.Preferences) || m.Account != nil && (hasUnknown(m.Account) ||
-		hasUnknown(m.Account.Application) || hasUnknown(m.Account.Application.GetSettings()))
-}
-
-func movedSessionHasUnknown(m *fsmpb.StoredSession) bool {
-	return hasUnknown(m) || anyHasUnknown(m.Attributes) || anyHasUnknown(m.Retired) ||
-		m.Value != nil && hasUnknown(m.Value) ||
-		m.Device != nil && hasUnknown(m.Device)
-}
-
-func anyHasUnknown[M proto.Message](messages []M) bool {
-	return slices.ContainsFunc(messages, func(m M) bool { return hasUnknown(m) })
-}
-
-func changesHaveUnknown(changes []*fsmpb.AttributeChange) bool {
-	for _, c := range changes {
-		if hasUnknown(c) {
-			return true
-		}
+		m := k.Transact
+		return clean(c) && clean(m, m.Application) && cleanCaller(m.Caller) && len(m.Incidents) == 0 &&
+			every(m.Transactions, cleanTransaction)
 	}
 	return false
 }
 
-func rolesHaveUnknown(l *fsmpb.RoleList) bool { return l != nil && hasUnknown(l) }
+// clean reports whether a message has no unknown fields of its own, and the given strings are UTF-8.
+func clean(m proto.Message, fields ...string) bool {
+	return !hasUnknown(m) && every(fields, utf8.ValidString)
+}
 
-func authorityHasUnknown(a *fsmpb.Caller) bool {
-	return a != nil && (hasUnknown(a) || a.Verified != nil && hasUnknown(a.Verified))
+func cleanCaller(c *fsmpb.Caller) bool { return c == nil || c.Verified == nil && clean(c) }
+
+func cleanTransaction(tx *fsmpb.Transaction) bool {
+	return clean(tx) && every(tx.Watches, func(w *fsmpb.Watch) bool { return clean(w) }) &&
+		every(tx.Operations, func(op *fsmpb.Operation) bool {
+			return clean(op, op.Name) && knownOperation(op.Name) &&
+				every(op.Hints, func(h *fsmpb.OwnerHint) bool { return clean(h, h.Owner) })
+		})
 }

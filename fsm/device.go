@@ -8,9 +8,6 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// deviceBindings are the values of a policy's device_bound, in the order of their numbers in the log.
-var deviceBindings = [...]session.DeviceBinding{session.DeviceOff, session.DeviceOffer, session.DeviceRequire}
-
 // deviceExtras are what a session has that is bound to a device, or must be soon.
 type deviceExtras struct {
 	keyEndMS int64   // from then on the present key opens nothing
@@ -19,10 +16,7 @@ type deviceExtras struct {
 	reported bool    // a key was presented after its time, since the device last proved itself
 }
 
-const (
-	deviceExtrasBytes = 3 * 8
-	maxDeviceKeysSize = session.DeviceSecretBytes + session.MaxDeviceKeyBytes
-)
+const deviceExtrasBytes = 3 * 8
 
 func (r *sessionRec) ofDevice() bool { return r.flags&sessionOfDevice != 0 }
 
@@ -36,36 +30,6 @@ func parseDeviceExtras(b []byte) (x deviceExtras) {
 
 func (x deviceExtras) append(out []byte) []byte {
 	return appendUints(out, uint64(x.keyEndMS), uint64(x.keyMS), uint64(bit(x.reported))<<32|uint64(x.keys))
-}
-
-// appendInstants appends what a snapshot has of x beside the keys.
-func (x deviceExtras) appendInstants(out []byte) []byte {
-	return append(appendUints(out, uint64(x.keyEndMS), uint64(x.keyMS)), bit(x.reported))
-}
-
-// device takes what appendInstants wrote, and the keys.
-func (f *fields) device(r *sessionRec, clock int64) (x deviceExtras, keys []byte) {
-	if !r.ofDevice() {
-		return x, nil
-	}
-	x.keyEndMS, x.keyMS = f.instant(), int64(f.uint())
-	reported := f.byte()
-	x.reported = reported == 1
-	keys = f.bytes(maxDeviceKeysSize)
-	f.bad = f.bad || reported > 1 || !x.possible(r, keys, clock)
-	return x, keys
-}
-
-// possible reports whether a log can have made x, with these keys.
-func (x deviceExtras) possible(r *sessionRec, keys []byte, clock int64) bool {
-	if r.permanent() || r.ofApplication() || x.keyEndMS <= 0 {
-		return false
-	}
-	if len(keys) == 0 {
-		return x.keyMS == 0 && !x.reported && x.keyEndMS <= clock+session.DeviceRegistrationTime.Milliseconds()
-	}
-	return len(keys) > session.DeviceSecretBytes && len(keys) <= maxDeviceKeysSize && possibleKeyMS(x.keyMS) &&
-		x.keyEndMS <= clock+maxKeyMS
 }
 
 var (
@@ -261,25 +225,4 @@ func (m *Machine) SpentKeyReported(id session.ID) bool {
 		}
 		return s.extrasOf(s.sessions.recs.At(slot)).device.reported
 	})
-}
-
-func (s *state) movedDevice(x deviceExtras) *fsmpb.StoredDevice {
-	out := &fsmpb.StoredDevice{KeyExpiryMs: x.keyEndMS, KeyMs: x.keyMS, Reported: x.reported}
-	if x.keys != 0 {
-		keys := append([]byte{}, s.arena.Get(x.keys)...)
-		out.Secret, out.PublicKey = keys[:session.DeviceSecretBytes], keys[session.DeviceSecretBytes:]
-	}
-	return out
-}
-
-// parseMovedDevice judges the device of a session that comes from another home.
-func (s *state) parseMovedDevice(m *fsmpb.StoredSession, n *importedSession) bool {
-	d := m.Device
-	if len(d.PublicKey) > 0 && len(d.Secret) != session.DeviceSecretBytes || len(d.PublicKey) == 0 && len(d.Secret) > 0 {
-		return false
-	}
-	n.device = append(append([]byte{}, d.Secret...), d.PublicKey...)
-	n.own.device = deviceExtras{keyEndMS: d.KeyExpiryMs, keyMS: d.KeyMs, reported: d.Reported}
-	n.rec.flags |= sessionOfDevice
-	return n.own.device.possible(&n.rec, n.device, s.clock)
 }

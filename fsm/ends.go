@@ -19,9 +19,6 @@ const (
 	sessionRelated                   // it has relations: see extras
 	sessionOfDevice                  // it is bound to a device, or must be soon: see extras
 
-	allSessionFlags = sessionPermanent | sessionOwnIdle | sessionTickled | sessionBound | sessionOwned |
-		sessionOfApplication | sessionRelated | sessionOfDevice
-
 	flagsWithExtras = sessionOwnIdle | sessionTickled | sessionOwned | sessionOfApplication | sessionRelated |
 		sessionOfDevice
 )
@@ -47,10 +44,7 @@ type extras struct {
 	device deviceExtras // with sessionOfDevice
 }
 
-const (
-	extrasBytes = 5 * 8 // device extras follow in sessions that have some
-	timerBytes  = 3 * 8 // of them: the timers
-)
+const extrasBytes = 5 * 8 // device extras follow in sessions that have some
 
 func (s *state) extrasOf(r *sessionRec) extras { return parseExtras(s.arena.Get(r.extras)) }
 
@@ -348,4 +342,21 @@ func (s *state) bound(slot uint32, address []byte) bool {
 	r := s.sessions.recs.At(slot)
 	return s.binding(r) != session.BindStrict || r.address == ([16]byte{}) ||
 		len(address) == len(r.address) && sameClient(r.address, [16]byte(address))
+}
+
+// orZero spells "never" as it is spelled outside of this package.
+func orZero(instant int64) int64 {
+	if instant == forever {
+		return 0
+	}
+	return instant
+}
+
+// shownEnds are the ends that a session's user is told: nothing outlives its parent.
+func (s *state) shownEnds(r *sessionRec) ends {
+	e := s.endsOf(r)
+	if r.ofProgram() {
+		e.absolute = s.deadline(s.sessions.recs.At(s.parentOf(r)))
+	}
+	return e
 }

@@ -362,3 +362,47 @@ func (s *state) reportApplication(before *session.Application, a *application, v
 	}
 	s.events.add(e)
 }
+
+// Cause says why a session ended. Each has a name below, and a line in docs/audit.md.
+type Cause uint8
+
+const (
+	CauseIdle     Cause = iota + 1 // unused for longer than its idle timeout and window
+	CauseAbsolute                  // at the end of its absolute lifetime
+	CauseUser                      // its user was disabled, deleted, given a new password, or had its sessions revoked
+	CauseLogout                    // whoever presents its key logged out
+	CauseRevoked                   // named by its id, by its user or an admin
+	// nothing but tickles for longer than the policy's inactivity timeout, the time to answer, and window
+	CauseInactive
+	CauseReused   // a rotated key was used after its grace
+	CauseReplaced // by a log-in that presented its key, or by one under a policy with one session a user
+	CauseEvicted  // to make room for a new session under a limit
+	CauseParent   // with the session that had made it for a program
+	CauseProvider // its user's identity provider has logged the user out
+	CauseUnbound  // its policy has device_bound: require, and no device was bound to it in time
+)
+
+var causeNames = [...]string{
+	CauseIdle: "idle", CauseAbsolute: "absolute", CauseUser: "user", CauseLogout: "logout", CauseRevoked: "revoked",
+	CauseInactive: "inactive",
+	CauseReused:   "reused_key", CauseReplaced: "replaced", CauseEvicted: "evicted",
+	CauseParent: "parent", CauseProvider: "identity_provider",
+	CauseUnbound: "unbound",
+}
+
+// Causes are all that there are.
+func Causes() []Cause {
+	all := make([]Cause, 0, len(causeNames)-1)
+	for c := range causeNames[1:] {
+		all = append(all, Cause(c+1))
+	}
+	return all
+}
+
+// String names the cause as metrics and events spell it.
+func (c Cause) String() string {
+	if c == 0 || int(c) >= len(causeNames) {
+		return "unknown"
+	}
+	return causeNames[c]
+}

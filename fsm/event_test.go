@@ -31,15 +31,15 @@ var commandEvents = map[string][]fsm.EventKind{
 	"put_policy":           {fsm.EventPolicyCreated, fsm.EventPolicyChanged},
 	"delete_policy":        {fsm.EventPolicyDeleted},
 	"put_limits":           {fsm.EventLimitsChanged},
-	"forget_attempts":      {fsm.EventUnlocked},
+	"reset_attempts":       {fsm.EventUnlocked},
 	"set_format_level":     {fsm.EventFormatLevel},
 	"report_backup":        {fsm.EventBackupStarted},
 	"no_op":                nil, // it does nothing
 	"login_failed":         {fsm.EventLoginFailed},
 	"put_seal_key":         nil, // how a node keeps values; no user, session or policy changes
 	"hold_seal_keys":       nil,
-	"ask_seal_keys":        nil,
-	"answer_seal_keys":     nil,
+	"query_seal_keys":      nil,
+	"reply_seal_keys":      nil,
 	"replace_sealed":       nil, // the same values, sealed anew
 	"take_attempt":         nil, // a try: what came of it, a log-in or a failed one, is reported by another command
 	"put_challenge_secret": nil, // what the next log-ins by challenge are signed with
@@ -66,13 +66,13 @@ var commandEvents = map[string][]fsm.EventKind{
 	"classify":           {fsm.EventApplicationChanged},
 	"import_keys":        nil, // plain keys are no sessions
 	"delegate_session":   {fsm.EventLogin},
-	"end_identity":       {fsm.EventSessionEnded, fsm.EventUserSessionsRevoked},
+	"revoke_identity":    {fsm.EventSessionEnded, fsm.EventUserSessionsRevoked},
 	"bind_device":        {fsm.EventDeviceBound},
 	"rotate_by_device":   nil, // it happens every few minutes
 	"chunk":              nil, // the last one reports the events of its command
 	"report_memory":      nil, // node configuration
 	"hold_lease":         nil, // which node does the cluster's work
-	"give_back_attempt":  nil, // the log-in it belongs to has failed for another reason than the password
+	"refund_attempt":     nil, // the log-in it belongs to has failed for another reason than the password
 }
 
 // TestEveryCommandHasItsEvents applies the golden history, which holds every command: each reports what the table says,

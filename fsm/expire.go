@@ -35,7 +35,7 @@ func (s *state) nextDeadline() (at int64, ok bool) {
 			at, ok = grace.ms, true
 		}
 	}
-	if secrets := s.challenges.secrets; len(secrets) > 0 && (!ok || secrets[0].endMS() < at) {
+	if secrets := s.challengeSecrets; len(secrets) > 0 && (!ok || secrets[0].endMS() < at) {
 		at, ok = secrets[0].endMS(), true
 	}
 	return at, ok

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"testing"
 
@@ -19,32 +18,22 @@ import (
 
 // exported is all that a machine gives to a move.
 type exported struct {
-	cluster  fsm.ExportedCluster
-	users    []*fsmpb.StoredUser // in the order of their names
-	sessions []fsm.ExportedSession
+	cluster   *fsmpb.BeginImport
+	revisions []*fsmpb.StoredRevisions
+	users     []*fsmpb.StoredUser // in the order of their names
+	sessions  []fsm.ExportedSession
 }
 
-// exportOf reads in pages of n.
-func exportOf(t testing.TB, m *fsm.Machine, n int) (e exported) {
-	t.Helper()
-	e.cluster = m.ExportCluster()
-	for cursor, more := "", true; more; more = cursor != "" {
-		page, next, err := m.ExportUsers(cursor, n)
-		if err != nil || len(page) > n {
-			t.Fatalf("%d users, %v", len(page), err)
-		}
-		e.users, cursor = append(e.users, page...), next
+func exportOf(m *fsm.Machine) exported {
+	byName := func(a, b *fsmpb.StoredUser) int { return cmp.Compare(a.Name, b.Name) }
+	return exported{
+		cluster: m.ExportCluster(), revisions: m.ExportRevisions(),
+		users: slices.SortedFunc(m.ExportUsers(), byName), sessions: slices.Collect(m.ExportSessions()),
 	}
-	slices.SortFunc(e.users, func(a, b *fsmpb.StoredUser) int { return cmp.Compare(a.Name, b.Name) })
-	for after, done := uint64(0), false; !done; {
-		var page []fsm.ExportedSession
-		before := after
-		if page, after, done = m.ExportSessions(after, n); len(page) > n || !done && after <= before {
-			t.Fatalf("%d sessions, from %d to %d", len(page), before, after)
-		}
-		e.sessions = append(e.sessions, page...)
-	}
-	return e
+}
+
+func equalMessages[M proto.Message](a, b []M) bool {
+	return slices.EqualFunc(a, b, func(x, y M) bool { return proto.Equal(x, y) })
 }
 
 // moves tells whether a session is moved, as the model sees it.
@@ -59,9 +48,9 @@ func (m *model) moves(s *modelSession) bool {
 	return !s.revoked && !s.user.disabled && at < s.deadline() && (s.parent == nil || m.moves(s.parent))
 }
 
-func compareExports(t *testing.T, h *history, got *fsm.Machine, want *model) {
+func compareExports(t *testing.T, got *fsm.Machine, want *model) {
 	t.Helper()
-	e := exportOf(t, got, 1+h.IntN(5))
+	e := exportOf(got)
 	moved := want.of(want.moves)
 	if len(e.sessions) != len(moved) || len(e.users) != len(want.users) {
 		t.Fatalf(
@@ -75,9 +64,8 @@ func compareExports(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	for i, s := range moved {
 		x := e.sessions[i]
 		w := fsm.ExportedSession{
-			StoredSession: x.StoredSession, Seq: s.seq, DeadlineMS: zeroIfNever(s.shownDeadline()), IdleMS: s.idle(),
-			InactivityMS: s.inactivity(), WindowMS: s.window(),
-			AbsoluteEndMS: zeroIfNever(s.shownAbsoluteEnd()), PolicyVersion: s.policy.version,
+			StoredSession: x.StoredSession, DeadlineMS: zeroIfNever(s.shownDeadline()),
+			AbsoluteEndMS: zeroIfNever(s.shownAbsoluteEnd()),
 		}
 		if x != w {
 			t.Fatalf("exported %+v, want %+v", x, w)
@@ -91,8 +79,8 @@ func compareExports(t *testing.T, h *history, got *fsm.Machine, want *model) {
 			t.Fatalf("exported\n%v, want\n%v", u, w)
 		}
 	}
-	if c := e.cluster; c.Floor != want.floor || c.Version != want.version || c.LastSeal != want.lastSealKey ||
-		len(c.Seals) != len(want.sealKeys) ||
+	if c := e.cluster; c.Floor != want.floor || c.Version != want.version || c.LastSealKey != want.lastSealKey ||
+		len(c.SealKeys) != len(want.sealKeys) ||
 		len(c.Policies) != len(want.policies) ||
 		c.Limits.Version != want.version2 {
 		t.Fatalf("exported %+v", c)
@@ -168,16 +156,11 @@ func fill(l *log, from *fsm.Machine, o backup.Options) *backup.Content {
 	return c
 }
 
-// wantSameExport compares what two clusters would be moved as. Sequence numbers are each cluster's own.
+// wantSameExport compares what two clusters would be moved as.
 func wantSameExport(t *testing.T, got, want exported) {
 	t.Helper()
-	for _, c := range []*fsm.ExportedCluster{&got.cluster, &want.cluster} {
-		for i := range c.Seals {
-			c.Seals[i].Uses = 0 // those of what is dead are not moved
-		}
-	}
-	if !reflect.DeepEqual(got.cluster, want.cluster) {
-		t.Fatalf("the cluster is exported as\n%+v, want\n%+v", got.cluster, want.cluster)
+	if !proto.Equal(got.cluster, want.cluster) || !equalMessages(got.revisions, want.revisions) {
+		t.Fatalf("the cluster is exported as\n%v %v, want\n%v %v", got.cluster, got.revisions, want.cluster, want.revisions)
 	}
 	if !slices.EqualFunc(got.users, want.users, func(a, b *fsmpb.StoredUser) bool { return proto.Equal(a, b) }) {
 		t.Fatalf("users are exported as\n%v, want\n%v", got.users, want.users)
@@ -190,7 +173,7 @@ func wantSameExport(t *testing.T, got, want exported) {
 		if !proto.Equal(g.StoredSession, w.StoredSession) {
 			t.Fatalf("a session is exported as\n%v, want\n%v", g.StoredSession, w.StoredSession)
 		}
-		if g.StoredSession, g.Seq = w.StoredSession, w.Seq; g != w {
+		if g.StoredSession = w.StoredSession; g != w {
 			t.Fatalf("a session is exported as %+v, want %+v", g, w)
 		}
 	}
@@ -218,18 +201,18 @@ func TestAMovedClusterGoesOnAsBefore(t *testing.T) {
 			if now = first.m.Moving(); now.Phase != fsm.PhaseClosed {
 				t.Fatalf("not closed: %+v", now)
 			}
-			want := exportOf(t, first.m, 5)
+			want := exportOf(first.m)
 			first.clock += int64(h.IntN(20_000))
 			first.apply()
 			before.apply(first.index, first.clock, nil)
-			wantSameExport(t, exportOf(t, first.m, 3), want)
+			wantSameExport(t, exportOf(first.m), want)
 
 			second := newLog(t, o)
 			second.clock = first.m.Moving().AtMS
 			fill(second, first.m, backup.Options{Restart: true, Origin: "first"})
-			wantSameExport(t, exportOf(t, second.m, 4), want)
+			wantSameExport(t, exportOf(second.m), want)
 			second.m = restored(t, snapshotOf(t, second.m), o)
-			wantSameExport(t, exportOf(t, second.m, 4), want)
+			wantSameExport(t, exportOf(second.m), want)
 			now = second.m.Moving()
 			second.must(finishImport("first", uint64(now.Accounts), uint64(now.Sessions)))
 			before.banRevoked()
@@ -242,7 +225,7 @@ func TestAMovedClusterGoesOnAsBefore(t *testing.T) {
 			})
 			after.clock, after.history, after.moving = second.m.ClockMS(), firstFilling+1, fsm.Moving{
 				Origin:   "first",
-				SealLast: want.cluster.LastSeal,
+				SealLast: want.cluster.LastSealKey,
 			}
 			after.index = second.index
 			for n := 0; second.m.Stats().ShellUsers > shellsOf(after); n++ {

@@ -115,8 +115,8 @@ func FuzzRestore(f *testing.F) {
 // atTheBound tells whether a snapshot holds a counter at the bound of what a restore accepts: the next change would
 // pass it.
 func atTheBound(data []byte) bool {
-	for i := 0; i+8 <= len(data); i++ {
-		if n := binary.LittleEndian.Uint64(data[i:]); n <= 1<<62 && n > 1<<62-1<<20 {
+	for i := range data {
+		if n, _ := binary.Uvarint(data[i:]); n <= 1<<62 && n > 1<<62-1<<20 {
 			return true
 		}
 	}
@@ -135,7 +135,7 @@ func mended(data []byte) []byte {
 		if n > len(out) || end+4 > len(out) {
 			break
 		}
-		if out[at] == 17 && n >= 4 {
+		if out[at] == 255 && n >= 4 {
 			binary.LittleEndian.PutUint32(out[end-4:], sum)
 		}
 		binary.LittleEndian.PutUint32(out[end:], crc32.Checksum(out[at:end], table))

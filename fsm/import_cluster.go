@@ -1,20 +1,12 @@
 package fsm
 
 import (
-	"math"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/session"
 )
-
-// importedCluster is a BeginImport whose parts have been judged.
-type importedCluster struct {
-	policies []*policy
-	seals    []SealKey // with their ids here
-	limits   session.ClusterLimits
-}
 
 func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
 	if c.Origin == "" || len(c.Origin) > MaxOriginBytes {
@@ -25,7 +17,7 @@ func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
 		refuse(r, err)
 		return
 	}
-	in, err := s.parseImport(c)
+	in, err := s.decodeCluster(c, s.importBounds())
 	if err != nil {
 		refuse(r, err)
 		return
@@ -39,12 +31,12 @@ func (m *Machine) MayBeFilled(c *fsmpb.BeginImport) error {
 	return reading(m, func(s *state) error {
 		err := s.mayBeFilled(c)
 		if err == nil {
-			_, err = s.parseImport(c)
+			_, err = s.decodeCluster(c, s.importBounds())
 		}
 		if err != nil {
 			return err
 		}
-		return nil
+		return nil // not a typed nil
 	})
 }
 
@@ -74,87 +66,6 @@ func (s *state) mayBeFilled(c *fsmpb.BeginImport) *session.Error {
 	return nil
 }
 
-// parseImport judges all that a BeginImport brings.
-func (s *state) parseImport(c *fsmpb.BeginImport) (in importedCluster, err *session.Error) {
-	if c.Version > maxMoved || c.Floor > maxMoved {
-		return in, errRecord("version")
-	}
-	if in.policies, err = s.parseMovedPolicies(c); err != nil {
-		return in, err
-	}
-	if in.seals, err = s.parseMovedSeals(c); err != nil {
-		return in, err
-	}
-	l := c.Limits
-	in.limits = session.ClusterLimits{
-		MaxSessions: int(l.GetMaxSessions()),
-		OnLimit:     session.OnLimitRefuse,
-		Version:     l.GetVersion(),
-	}
-	if on := l.GetOnLimit(); on != fsmpb.OnLimit_ON_LIMIT_UNSPECIFIED {
-		in.limits.OnLimit = onLimitFrom(uint64(on) - 1)
-	}
-	if in.limits.Validate() != nil || in.limits.Version > c.Version {
-		return in, errRecord("limits")
-	}
-	return in, nil
-}
-
-func (s *state) parseMovedPolicies(c *fsmpb.BeginImport) (policies []*policy, err *session.Error) {
-	if len(c.Policies) > session.MaxPolicies {
-		return nil, errLimit("policies")
-	}
-	for _, m := range c.Policies {
-		put := m.GetPolicy()
-		if put.GetMode() != fsmpb.PutPolicy_MODE_PUT || put.Caller != nil || put.ExpectedVersion != nil ||
-			m.Version > c.Version {
-			return nil, errRecord("policies")
-		}
-		p, field := parsePolicy(put, session.Policy{})
-		if field != "" {
-			return nil, errRecord(field)
-		}
-		if p.Version = m.Version; find(policies, p.Name) != nil {
-			return nil, errRecord("policies")
-		}
-		policies = append(policies, newPolicy(p, &s.sessions))
-	}
-	if find(policies, session.DefaultPolicyName) == nil {
-		return nil, errRecord("policies")
-	}
-	return policies, nil
-}
-
-func find(policies []*policy, name string) *policy {
-	if i := slices.IndexFunc(policies, func(p *policy) bool { return p.Name == name }); i >= 0 {
-		return policies[i]
-	}
-	return nil
-}
-
-// parseMovedSeals gives the seal keys that there will be: the moved ones, and of those that nodes have made as many as
-// there is room for.
-func (s *state) parseMovedSeals(c *fsmpb.BeginImport) (keys []SealKey, err *session.Error) {
-	if len(c.SealKeys) > session.MaxSealKeys || uint64(s.seals.last)+uint64(c.LastSealKey) > math.MaxUint32 {
-		return nil, errLimit("seal_keys")
-	}
-	keys = s.sealsOfNodes()
-	keys = keys[max(0, len(keys)+len(c.SealKeys)-session.MaxSealKeys):]
-	last := uint32(0)
-	for _, m := range c.SealKeys {
-		if m.Id <= last || m.Id > c.LastSealKey {
-			return nil, errRecord("seal_keys")
-		}
-		k, ok := movedSealKey(m)
-		if !ok {
-			return nil, errRecord("seal_keys")
-		}
-		last, k.ID = m.Id, s.seals.last+m.Id
-		keys = append(keys, k)
-	}
-	return keys, nil
-}
-
 // sealsOfNodes are the seal keys without those that a filling, which begins anew now, has brought. Nothing is sealed
 // with any of them.
 func (s *state) sealsOfNodes() (keys []SealKey) {
@@ -168,7 +79,7 @@ func (s *state) sealsOfNodes() (keys []SealKey) {
 }
 
 // startImport empties the state, at once, whatever it holds, and puts what was judged into it.
-func (s *state) startImport(c *fsmpb.BeginImport, in importedCluster) {
+func (s *state) startImport(c *fsmpb.BeginImport, in decodedCluster) {
 	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
 	s.history++
 	s.moving = moving{
@@ -177,13 +88,7 @@ func (s *state) startImport(c *fsmpb.BeginImport, in importedCluster) {
 	}
 	s.reportMove(EventImportBegun)
 	s.empty()
-	for _, p := range in.policies {
-		s.policies.add(p)
-	}
-	s.seals.keys, s.seals.last = in.seals, s.moving.sealLast
-	s.limits = in.limits
-	s.users.floor = max(s.users.floor, c.Floor)
-	s.version = max(s.version, c.Version)
+	s.insertCluster(c, in)
 	s.reportImported(policiesBefore, limitsBefore)
 }
 
@@ -196,9 +101,7 @@ func (s *state) empty() {
 	for _, ban := range s.pendingBans() {
 		s.putTombstone(ban)
 	}
-	last, bans := s.sessions.lastSeq, s.sessions.bans
-	s.sessions = newSessions()
-	s.sessions.lastSeq, s.sessions.bans = last, bans
+	s.initSessions()
 	s.users = users{serial: s.users.serial, floor: s.users.floor, purgeTurn: s.users.purgeTurn}
 	s.initUsers()
 	s.policies = policies{}

@@ -23,17 +23,18 @@ func (s *state) countIncident(a *application, kind session.IncidentKind, detail 
 	if table.Len >= session.MaxIncidents-len(kinds) && table.Get(k.hash) == nil {
 		k = a.decodeKey(incidentDatabase, string(kind)+" "+session.OtherIncidents)
 	}
-	old := fields{b: []byte(stringOf(table.Get(k.hash)))}
-	value := keyspace.String(appendUints(nil, old.fixed(8)+uint64(n), uint64(s.clock)))
+	old := []byte(stringOf(table.Get(k.hash)))
+	value := keyspace.String(appendUints(nil, readUint(old, 0)+uint64(n), uint64(s.clock)))
 	s.putItem(a, incidentDatabase, &kvstore.Item{Hash: k.hash, Name: k.name, Entry: keyspace.Entry{Value: value}})
 }
 
 func (a *application) incidents() (all []session.Incident) {
 	for it := range a.tables[incidentDatabase].All() {
 		kind, detail, _ := strings.Cut(it.Name, " ")
-		f := fields{b: []byte(stringOf(it))}
+		value := []byte(stringOf(it))
 		all = append(all, session.Incident{
-			Kind: session.IncidentKind(kind), Detail: detail, Count: int64(f.uint()), LastAt: time.UnixMilli(f.instant()).UTC(),
+			Kind: session.IncidentKind(kind), Detail: detail, Count: int64(readUint(value, 0)),
+			LastAt: time.UnixMilli(int64(readUint(value, 1))).UTC(),
 		})
 	}
 	slices.SortFunc(all, func(a, b session.Incident) int {

@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"encoding/binary"
+	"cmp"
 	"slices"
 
 	"github.com/google/btree"
@@ -25,11 +25,8 @@ type retiredKey struct {
 }
 
 const (
-	keyHistoryHead     = 8      // authMS
-	retiredHead        = 32 + 8 // hash, graceMS; the sealed successor follows while there is a grace
-	maxKeyHistoryBytes = keyHistoryHead + session.MaxRetiredKeys*(retiredHead+session.SealedKeyBytes)
-	gracesPerEntry     = 512 // how many sessions' graces one entry ends: that they are over is judged, this only forgets
-	gracesDegree       = 32
+	gracesPerEntry = 512 // how many sessions' graces one entry ends: that they are over is judged, this only forgets
+	gracesDegree   = 32
 )
 
 func (p *keyHistory) encode() []byte {
@@ -47,38 +44,17 @@ func (p *keyHistory) encode() []byte {
 	return out
 }
 
-// decodeKeyHistory reads what encode wrote; false when it cannot have.
-func decodeKeyHistory(blob []byte) (p keyHistory, ok bool) {
-	if len(blob) == 0 {
-		return p, true
-	}
-	f := fields{b: blob}
-	p.authMS = f.instant()
-	for len(f.b) > 0 {
-		p.retired = append(p.retired, f.retiredKey())
-	}
-	return p, !f.bad && len(p.retired) <= session.MaxRetiredKeys && (p.authMS != 0 || len(p.retired) > 0)
-}
-
-func (f *fields) retiredKey() (k retiredKey) {
-	copy(k.hash[:], f.take(len(k.hash)))
-	if k.graceMS = f.instant(); k.graceMS != 0 {
-		copy(k.sealed[:], f.take(len(k.sealed)))
-	}
-	return k
-}
-
-// possible tells whether a log can have made this history, at the clock.
-func (p *keyHistory) possible(clock int64) bool {
-	last := int64(0)
-	for i := range p.retired {
-		grace := p.retired[i].graceMS
-		if grace < last || grace > clock+session.MaxRotateGrace.Milliseconds() {
-			return false
+func decodeKeyHistory(blob []byte) (p keyHistory) {
+	p.authMS = int64(readUint(blob, 0))
+	for blob = blob[min(8, len(blob)):]; len(blob) > 0; {
+		var k retiredKey
+		blob = blob[copy(k.hash[:], blob):]
+		if k.graceMS, blob = int64(readUint(blob, 0)), blob[8:]; k.graceMS != 0 {
+			blob = blob[copy(k.sealed[:], blob):]
 		}
-		last = grace
+		p.retired = append(p.retired, k)
 	}
-	return p.authMS <= clock
+	return p
 }
 
 // firstGrace is when the first grace ends; 0 = there is none.
@@ -127,14 +103,16 @@ func (p *keyHistory) find(h session.KeyHash) int {
 }
 
 func (s *state) keyHistoryOf(slot uint32) keyHistory {
-	p, _ := decodeKeyHistory(s.arena.Get(s.sessions.recs.At(slot).keyHistory))
-	return p
+	return decodeKeyHistory(s.arena.Get(s.sessions.recs.At(slot).keyHistory))
 }
 
 // setKeyHistory stores a session's key history. What it retires and forgets is indexed by the caller.
 func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
 	s.unqueueGrace(slot)
 	rec := s.mutSession(slot)
+	if p.authMS == rec.createdMS { // as decodeSession has it, so that restored replicas account the same bytes
+		p.authMS = 0
+	}
 	s.arena.Drop(rec.keyHistory, s.shared)
 	rec.keyHistory = s.arena.Put(p.encode())
 	s.queueGrace(slot, p)
@@ -206,21 +184,10 @@ func (s *state) dropKeyHistory(slot uint32) {
 	s.setKeyHistory(slot, &keyHistory{})
 }
 
-// authMS is when the session's user last proved who it is: for a program's, in its parent.
-func (s *state) authMS(slot uint32) int64 {
-	if rec := s.sessions.recs.At(slot); rec.ofProgram() {
-		return s.ownAuthMS(s.parentOf(rec))
+// authMS returns when the user of a session last authenticated. A delegated session has its parent's time.
+func (s *state) authMS(r *sessionRec) int64 {
+	if r.ofProgram() {
+		r = s.sessions.recs.At(s.parentOf(r))
 	}
-	return s.ownAuthMS(slot)
-}
-
-// ownAuthMS is authMS as the session itself remembers it.
-func (s *state) ownAuthMS(slot uint32) int64 {
-	rec := s.sessions.recs.At(slot)
-	if blob := s.arena.Get(rec.keyHistory); len(blob) > 0 {
-		if ms := int64(binary.LittleEndian.Uint64(blob)); ms != 0 {
-			return ms
-		}
-	}
-	return rec.createdMS
+	return cmp.Or(int64(readUint(s.arena.Get(r.keyHistory), 0)), r.createdMS)
 }

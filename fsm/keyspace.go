@@ -131,7 +131,7 @@ func (o *overlay) run(tx *fsmpb.Transaction) (out Outcome) {
 }
 
 // Fingerprint abbreviates the hash of a session key for fsmpb.LoadedSession.
-func Fingerprint(hash session.KeyHash) uint64 { return (&fields{b: hash[:]}).fixed(8) }
+func Fingerprint(hash session.KeyHash) uint64 { return readUint(hash[:], 0) }
 
 // execute runs one operation. The reply is meaningless if o.err is set afterwards.
 func (o *overlay) execute(op *fsmpb.Operation) keyspace.Reply {

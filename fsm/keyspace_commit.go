@@ -54,7 +54,7 @@ func (o *overlay) removeOld(c *cell) {
 		}
 	}
 	if c.observesTombstone() {
-		s.updateTombstone(c.hash, (*timedName).countRead)
+		s.updateTombstone(c.hash, (*tombstone).countRead)
 	}
 	switch {
 	case c.session == nil || c.session.kept:
@@ -69,7 +69,7 @@ func (o *overlay) removeOld(c *cell) {
 func (o *overlay) store(c *cell) {
 	s := o.s
 	if c.endsRequest {
-		s.updateTombstone(c.hash, (*timedName).countSave)
+		s.updateTombstone(c.hash, (*tombstone).countSave)
 	}
 	if c.suppressed {
 		s.countIncident(o.app, session.IncidentStaleWrite, c.name, 1)

@@ -74,27 +74,6 @@ func (t frozenTable) records(it *kvstore.Item, yield func(*fsmpb.StoredKey) bool
 // isNameless reports whether the keys of a database have only a hash.
 func isNameless(db int) bool { return db == watchDatabase || db == reservationDatabase }
 
-func (s *Snapshot) writeKeys(b *blockWriter) {
-	for r := range s.Keys() {
-		data, _ := r.MarshalVT() // fails only for a wrong buffer size
-		if !b.record(blockKeys, func(out []byte) []byte { return appendLong(out, data) }) {
-			return
-		}
-	}
-}
-
-func (b *builder) key(f *fields) bool {
-	var r fsmpb.StoredKey
-	if r.UnmarshalVT(f.long(maxBlock)) != nil {
-		return false
-	}
-	k, ok := b.s.parseKey(&r, importedKey{})
-	if ok = ok && !k.duplicate; ok {
-		b.s.putItem(k.app, k.db, k.item)
-	}
-	return ok
-}
-
 // importedKey is a key with the elements of all its records so far.
 type importedKey struct {
 	app       *application
@@ -145,32 +124,4 @@ func elementCount(v keyspace.Value) uint64 {
 		return 2 * uint64(c.Len())
 	}
 	return uint64(c.Len())
-}
-
-func (s *state) importKeys(c *fsmpb.ImportKeys, r *fsmpb.Result) {
-	if !s.isFilledBy(c.ImportId, c.Origin, r) {
-		return
-	}
-	keys := make([]importedKey, 1, 1+len(c.Keys))
-	for i, record := range c.Keys {
-		k, ok := s.parseKey(record, keys[i])
-		if !ok {
-			refuse(r, errRecord("keys"))
-			return
-		}
-		keys = append(keys, k)
-	}
-	if slices.ContainsFunc(c.Tombstones, func(m *fsmpb.Tombstone) bool { _, ok := parseTombstone(m); return !ok }) {
-		refuse(r, errRecord("tombstones"))
-		return
-	}
-	for _, m := range c.Tombstones {
-		if t, _ := parseTombstone(m); s.tableOf(t).find(s, t.name) == 0 {
-			t.number = 0 // sessions get new sequence numbers
-			s.putTombstone(t)
-		}
-	}
-	for _, k := range keys[1:] {
-		s.putItem(k.app, k.db, k.item)
-	}
 }

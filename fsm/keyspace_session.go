@@ -99,7 +99,7 @@ func (o *overlay) loadSession(c *cell) {
 		return
 	case !s.alive(slot):
 		if s.leavesTombstone(r, s.causeOfDeath(r)) { // as its removal will
-			c.tombstone = new(s.newTombstone(r))
+			c.tombstone = new(s.newTombstone(r).Value)
 		}
 		if s.leavesBan(r, s.causeOfDeath(r)) {
 			c.revokedOwner = string(s.userName(r.user))
@@ -188,13 +188,9 @@ func (o *overlay) createSession(c *cell) {
 	if user == 0 {
 		user = s.addUser(owner)
 	}
-	u, t := s.mutUser(user), o.ttlOf(c, p)
-	u.lastNumber++
-	r := sessionRec{
-		key: c.hash, seq: s.sessions.lastSeq + 1, number: u.lastNumber, lastUseMS: t.usedAt,
-		createdMS: p.creationTime(s.clock), user: user, policy: index,
-		roles: roleUser, methods: methodService, flags: sessionOfApplication,
-	}
+	r, t := s.newSession(user, index), o.ttlOf(c, p)
+	r.key, r.lastUseMS, r.attributesVersion = c.hash, t.usedAt, 0
+	r.roles, r.methods, r.flags = roleUser, methodService, sessionOfApplication
 	for r.id == (session.ID{}) || s.findID(r.id) != 0 {
 		copy(r.id[:], appendUints(nil, o.random().Uint64(), o.random().Uint64()))
 	}
@@ -207,7 +203,7 @@ func (o *overlay) createSession(c *cell) {
 	if s.events != nil {
 		s.reportSession(EventLogin, slot, func(e *Event) { e.Method = "application" })
 	}
-	s.updateTombstone(c.hash, func(t *timedName) { t.noteLogin(c.owner) })
+	s.updateTombstone(c.hash, func(t *tombstone) { t.noteLogin(c.owner) })
 	o.reportReturn(slot, c.owner)
 }
 

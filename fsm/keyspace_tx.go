@@ -77,9 +77,9 @@ type cell struct {
 	read         bool           // the client has learned the content, or that there is none
 	usedAt       int64          // of OpTouch
 	unreadable   bool
-	endsRequest  bool   // see timedName.countSave
+	endsRequest  bool   // see tombstone.countSave
 	revokedOwner string // of a revoked session that awaits removal
-	tombstone    *timedName
+	tombstone    *tombstone
 	suppressed   bool   // the tombstone has suppressed a write
 	blob         []byte // the encoded value, during commit
 }

@@ -23,7 +23,7 @@ func (d database) watch(key string) keyspace.Reply {
 	return keyspace.Array(keyspace.Int(int64(tokenNumber(string(token)))), keyspace.Int(int(bit(c.Value != nil))))
 }
 
-func tokenNumber(token string) uint64 { return (&fields{b: []byte(token)}).fixed(8) }
+func tokenNumber(token string) uint64 { return readUint([]byte(token), 0) }
 
 func (o *overlay) isWatched(c *cell) bool {
 	return c.db < keyspace.Databases && o.app.tables[watchDatabase].Get(c.hash) != nil

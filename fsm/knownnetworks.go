@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -26,18 +27,8 @@ func (s *state) rememberUserOf(a *fsmpb.Attempt) {
 // rememberFrom keeps k for session.KnownNetworkLifetime. The one that was used least lately makes room for a new one
 // when there are too many.
 func (s *state) rememberFrom(k attemptKey) {
-	known := &s.knownNetworks
-	known.serial++
-	rec := attemptRec{attemptKey: k, serial: known.serial, dryMS: s.clock + session.KnownNetworkLifetime.Milliseconds()}
-	if slot := s.findAttempts(known, k); slot != 0 {
-		known.unlink(slot)
-		known.link(slot, rec, s.shared)
-		return
-	}
-	if known.n >= session.MaxKnownNetworks {
-		s.dropOldestAttempts(known)
-	}
-	s.placeAttempts(known, rec)
+	expiry := s.clock + session.KnownNetworkLifetime.Milliseconds()
+	s.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.encode(), ExpiryMS: expiry}, session.MaxKnownNetworks)
 }
 
 // passwordWasRight gives the attempt of a log-in back and remembers from where it came. Where a service vouches for the
@@ -68,6 +59,5 @@ func (m *Machine) KnownNetwork(address netip.Addr) bool {
 }
 
 func (s *state) knownNetwork(k attemptKey) bool {
-	slot := s.findAttempts(&s.knownNetworks, k)
-	return slot != 0 && s.knownNetworks.recs.At(slot).dryMS > s.clock
+	return s.knownNetworks.Get(k.encode(), s.clock) != nil
 }

@@ -74,29 +74,14 @@ func (l *lease) possible() bool {
 		len(l.note) <= maxLeaseNoteBytes
 }
 
-// appendLeases adds them to the snapshot's first record. Where there are none, it is as if nobody had heard of leases.
-func appendLeases(out []byte, leases []lease) []byte {
-	for _, l := range leases {
-		out = appendUints(appendShort(appendShort(out, []byte(l.name)), []byte(l.node)), uint64(l.endMS))
-		out = appendShort(out, []byte(l.note))
-	}
-	return out
+func (l *lease) encode() *fsmpb.StoredLease {
+	return &fsmpb.StoredLease{Name: l.name, Node: l.node, ExpiryMs: l.endMS, Note: []byte(l.note)}
 }
 
-// leases takes them from the rest of the first record, and reports whether any log can have made them.
-func (b *builder) leases(f *fields) bool {
-	for len(f.b) > 0 && !f.bad {
-		name := string(f.bytes(maxLeaseNameBytes))
-		if name == "" && !f.bad { // what follows is no lease
-			return b.activity(f)
-		}
-		l := lease{name: name, node: string(f.bytes(maxNodeBytes)), endMS: f.instant()}
-		l.note = string(f.bytes(maxLeaseNoteBytes))
-		at, known := b.s.findLease(l.name)
-		if f.bad || known || at != len(b.s.leases) || at == maxLeases || !l.possible() || l.endMS > b.s.clock+maxLeaseMS {
-			return false
-		}
-		b.s.leases = append(b.s.leases, l)
-	}
-	return !f.bad
+// restoreLease reports whether m is valid and follows the leases that are restored so far.
+func (s *state) restoreLease(m *fsmpb.StoredLease) bool {
+	l := lease{name: m.Name, node: m.Node, endMS: m.ExpiryMs, note: string(m.Note)}
+	at, _ := s.findLease(l.name)
+	s.leases = append(s.leases, l)
+	return l.possible() && at == len(s.leases)-1 && at < maxLeases && l.endMS >= 0 && l.endMS <= s.clock+maxLeaseMS
 }

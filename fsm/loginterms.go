@@ -45,7 +45,7 @@ func (s *state) judgeTerms(c *fsmpb.CreateSession, l *login) *session.Error {
 	p := s.policies.byIndex[l.policy]
 	local := p.Attributes == session.AttributesLocal
 	switch {
-	case keyFormat(c.KeyFormat) != p.KeyFormat:
+	case keyFormats.decode(c.KeyFormat) != p.KeyFormat:
 		return errOutdated(OutdatedPolicy)
 	case c.AttributesLocal != local:
 		return errOutdated(OutdatedPolicy)
@@ -56,17 +56,6 @@ func (s *state) judgeTerms(c *fsmpb.CreateSession, l *login) *session.Error {
 }
 
 func isReserved(name string) bool { return strings.HasPrefix(name, session.ReservedAttributePrefix) }
-
-// onlyReserved leaves the attributes of a blob that are not reserved out.
-func onlyReserved(blob []byte) (out []byte) {
-	for len(blob) > 0 {
-		var name, value []byte
-		if name, value, blob = cutAttribute(blob); isReserved(string(name)) {
-			out = appendAttribute(out, string(name), value)
-		}
-	}
-	return out
-}
 
 func attributesPlace(local bool) session.AttributesPlace {
 	if local {

@@ -39,20 +39,6 @@ func (n NodeMemory) Replaces(smallest NodeMemory, departed string) bool {
 
 func (n NodeMemory) valid() bool { return validNode(n.Node) && n.Bytes > 0 && n.Bytes <= maxNodeMemory }
 
-func (n NodeMemory) write(b *blockWriter) {
-	if n.Node != "" {
-		b.record(blockMemory, func(out []byte) []byte {
-			return appendUints(appendShort(out, []byte(n.Node)), uint64(n.Bytes))
-		})
-	}
-}
-
-func (b *builder) memory(f *fields) bool {
-	first := b.s.smallest.Node == ""
-	b.s.smallest = NodeMemory{Node: string(f.bytes(maxNodeBytes)), Bytes: int64(f.uint())}
-	return first && b.s.smallest.valid()
-}
-
 func (s *state) reportMemory(c *fsmpb.ReportMemory, r *fsmpb.Result) {
 	switch reported := (NodeMemory{Node: s.origin, Bytes: c.Bytes}); {
 	case !reported.valid():

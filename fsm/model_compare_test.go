@@ -214,7 +214,7 @@ func compareReads(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	for _, s := range want.sessions {
 		retired += len(s.retired)
 	}
-	compareExports(t, h, got, want)
+	compareExports(t, got, want)
 	compareSeals(t, got, want)
 	compareChallenges(t, got, want)
 	compareLeases(t, got, want)
@@ -299,6 +299,9 @@ func compareSession(t *testing.T, m *model, s *modelSession, r fsm.Record, ok bo
 	}
 	if r.Visitor != s.isVisitor() || (r.Application != "") != (s.value != nil) {
 		t.Fatalf("read %+v, want %+v", r, s)
+	}
+	if decoded := asResult(fsm.RecordOf(&want)); !proto.Equal(decoded, want.GetSession()) {
+		t.Fatalf("RecordOf gives\n%v, want\n%v", decoded, want.GetSession())
 	}
 	if !proto.Equal(asResult(r), want.GetSession()) {
 		t.Fatalf("read\n%v, want\n%v", asResult(r), want.GetSession())

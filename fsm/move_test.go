@@ -2,11 +2,11 @@ package fsm_test
 
 import (
 	"bytes"
-	"fmt"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -56,19 +56,9 @@ func wantRefusal(l *log, c *fsmpb.Command, code session.Code, field string) {
 	if r := l.do(c); codeOf(r) != code || fieldOf(r) != field {
 		l.t.Errorf("%.200s: got %v %q, want %v %q", c, codeOf(r), fieldOf(r), code, field)
 	}
-	if !bytes.Equal(afterIndex(snapshotOf(l.t, l.m)), afterIndex(before)) {
+	if !bytes.Equal(withoutIndex(l.t, snapshotOf(l.t, l.m)), withoutIndex(l.t, before)) {
 		l.t.Errorf("%.200s: the state has changed", c)
 	}
-}
-
-// afterIndex cuts the first block's index and all checksums over it off a snapshot, whatever the length of its first
-// record.
-func afterIndex(snapshot []byte) []byte {
-	const header, blockHead, index, trailer = 12, 5, 8, 93
-	meta := int(snapshot[header+1]) | int(snapshot[header+2])<<8
-	cut := bytes.Clone(snapshot[header+blockHead+index : len(snapshot)-trailer])
-	clear(cut[meta-index : meta-index+4])
-	return cut
 }
 
 // TestAClosedClusterChangesNothing: every command but those of a move is refused in every phase that is not open, and
@@ -107,7 +97,7 @@ func TestAClosedClusterChangesNothing(t *testing.T) {
 		if clock := l.m.ClockMS(); clock != l.clock {
 			t.Errorf("%s: the clock stands at %d, want %d", name, clock, l.clock)
 		}
-		if page, _, _ := l.m.ExportSessions(0, 10); len(page) != 1 {
+		if page := exportOf(l.m).sessions; len(page) != 1 {
 			t.Errorf("%s: %d sessions are exported, want 1: it lived at the time", name, len(page))
 		}
 	}
@@ -225,42 +215,28 @@ func TestAMovedClusterTakesItsSessionsBack(t *testing.T) {
 	l.must(create(vouched(1, "bob")))
 }
 
-// TestAnExportGoesInPages: each call does a bounded work, whatever is asked for.
-func TestAnExportGoesInPages(t *testing.T) {
+func TestExport_ReturnsCopies(t *testing.T) {
 	t.Parallel()
-	l := filling(t, fsm.Options{})
-	for n := range 6 {
-		var sessions []*fsmpb.StoredSession
-		var users []*fsmpb.StoredUser
-		for i := range 250 {
-			sessions = append(sessions, moved(1+n*250+i))
-			users = append(users, &fsmpb.StoredUser{Name: fmt.Sprintf("user-%d-%d", n, i)})
-		}
-		l.must(sessionsOf(sessions...))
-		l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: users}))
+	l := restored(t, sample(t), fsm.Options{})
+	before, e := snapshotOf(t, l), exportOf(l)
+	messages := []proto.Message{e.cluster}
+	for _, u := range e.users {
+		messages = append(messages, u)
 	}
-	for _, n := range []int{1 << 20, 100} {
-		e := exportOf(t, l.m, n)
-		if len(e.sessions) != 1500 || len(e.users) != 1501 {
-			t.Errorf("in pages of %d: %d sessions and %d users", n, len(e.sessions), len(e.users))
-		}
+	for _, s := range e.sessions {
+		messages = append(messages, s.StoredSession)
 	}
-	page, next, err := l.m.ExportUsers("", 1<<20)
-	sessions, _, done := l.m.ExportSessions(0, 1<<20)
-	if err != nil || len(page) != fsm.MaxScan || next == "" || len(sessions) != fsm.MaxScan || done {
-		t.Errorf("one page has %d users and %d sessions, %v", len(page), len(sessions), err)
+	for _, m := range messages {
+		walk(m.ProtoReflect(), func(m protoreflect.Message) {
+			for f, v := range m.Range {
+				if f.Kind() == protoreflect.BytesKind {
+					clear(v.Bytes())
+				}
+			}
+		})
 	}
-	for _, cursor := range []string{"x", "0", "-1", "99999999999999"} {
-		if _, _, err := l.m.ExportUsers(cursor, 10); err == nil {
-			t.Errorf("%q passes for a cursor", cursor)
-		}
-	}
-	// What is given out is a copy.
-	page[0].Name, sessions[0].KeyHash[0] = "changed", sessions[0].KeyHash[0]+1
-	retry, _, _ := l.m.ExportSessions(0, 1)
-	if users, _, _ := l.m.ExportUsers("", 1); users[0].Name == "changed" ||
-		bytes.Equal(retry[0].KeyHash, sessions[0].KeyHash) {
-		t.Error("an export changes the state")
+	if len(e.users) == 0 || len(e.sessions) == 0 || !bytes.Equal(snapshotOf(t, l), before) {
+		t.Errorf("changing %d exported users and %d sessions changed the state", len(e.users), len(e.sessions))
 	}
 }
 

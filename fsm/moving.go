@@ -33,10 +33,6 @@ func (p Phase) String() string {
 // MaxOriginBytes bounds the name of what a cluster was filled from, and of the cluster that its sessions were moved to.
 const MaxOriginBytes = 64
 
-// maxMoved bounds versions and numbers that come from another home. It is far above what any has counted to, and leaves
-// what follows room below the bound of a snapshot's.
-const maxMoved = 1 << 60
-
 // Moving tells about the move of a cluster's sessions.
 type Moving struct {
 	Phase      Phase
@@ -227,4 +223,32 @@ func (s *state) reportMove(kind EventKind) {
 	s.events.add(
 		Event{Kind: kind, Origin: s.moving.origin, Users: uint64(s.users.accounts.Len()), Count: uint64(s.sessions.n)},
 	)
+}
+
+func (m *moving) encode() *fsmpb.MigrationState {
+	return &fsmpb.MigrationState{
+		Phase: uint32(m.phase), CloseId: m.closing, Origin: m.origin, Target: m.target, SinceMs: m.atMS,
+		SealOffset: m.sealOffset, SealLast: m.sealLast,
+	}
+}
+
+func (s *state) restoreMigration(m *fsmpb.MigrationState) bool {
+	if m == nil || m.Phase > uint32(PhaseMoved) {
+		return false
+	}
+	s.moving = moving{
+		phase: Phase(m.Phase), closing: m.CloseId, origin: m.Origin, target: m.Target, atMS: m.SinceMs,
+		sealOffset: m.SealOffset, sealLast: m.SealLast,
+	}
+	switch {
+	case m.SinceMs < 0 || m.SinceMs > s.clock || m.CloseId > snapshotBounds.counter,
+		max(len(m.Origin), len(m.Target)) > MaxOriginBytes || (s.moving.phase == PhaseMoved) != (m.Target != ""),
+		m.SealOffset > m.SealLast || m.SealLast > s.seals.last || m.Origin == "" && m.SealLast > 0:
+		return false
+	case s.open():
+		return m.SinceMs == 0
+	case s.moving.phase == PhaseFilling:
+		return m.Origin != ""
+	}
+	return m.CloseId > 0
 }

@@ -183,18 +183,11 @@ func (ps *policies) remove(i uint8) {
 	ps.n--
 }
 
-// sorted returns the indexes of all policies in the order of their names.
-func (ps *policies) sorted() []uint8 {
-	var indexes []uint8
-	for i, p := range ps.byIndex[:ps.top] {
-		if p != nil {
-			indexes = append(indexes, uint8(i))
-		}
-	}
-	slices.SortFunc(indexes, func(a, b uint8) int {
-		return strings.Compare(ps.byIndex[a].Name, ps.byIndex[b].Name)
-	})
-	return indexes
+// sorted returns all policies in the order of their names.
+func (ps *policies) sorted() []*policy {
+	all := slices.DeleteFunc(slices.Clone(ps.all()), func(p *policy) bool { return p == nil })
+	slices.SortFunc(all, func(a, b *policy) int { return strings.Compare(a.Name, b.Name) })
+	return all
 }
 
 // due is a session and its end.

@@ -48,9 +48,6 @@ func (s *state) checkOpen(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeC
 	return s.checkChanges(changes)
 }
 
-// validPreferences tells whether bytes from a snapshot are a user's preferences.
-func validPreferences(blob []byte) bool { return validBlob(blob, inTheOpen) }
-
 // inTheOpen tells values that are not sealed.
 func inTheOpen(value []byte) bool { return len(value) == 0 || value[0] != sealMark }
 

@@ -157,8 +157,8 @@ func (m *Machine) Limits() session.ClusterLimits {
 func (m *Machine) Policies() []session.Policy { return reading(m, (*state).storedPolicies) }
 
 func (s *state) storedPolicies() (out []session.Policy) {
-	for _, i := range s.policies.sorted() {
-		if p := s.policies.byIndex[i]; p.Version != 0 {
+	for _, p := range s.policies.sorted() {
+		if p.Version != 0 {
 			out = append(out, p.Policy)
 		}
 	}

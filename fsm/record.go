@@ -3,6 +3,7 @@ package fsm
 import (
 	"net/netip"
 
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -13,7 +14,6 @@ type Record struct {
 	Seq           uint64 // order of creation in the cluster, never used twice: the cursor of lists
 	Number        uint64 // order of creation for this user
 	User          string
-	UserVersion   uint64
 	Roles         []session.Role // in force for the session, sorted
 	Rotate        bool           // it should be rotated: the user has other roles, or the presented key a successor
 	AuthMS        int64          // when the user last proved who it is
@@ -55,66 +55,90 @@ type Attribute struct {
 	Value []byte
 }
 
-// UserRecord is a copy of a user's record.
-type UserRecord struct {
-	// Sessions counts those not ended, and not another node's. While ends lag behind the clock, due ones are among them.
-	session.User
-	PasswordHash string // "" = none
-	Verifier     []byte // the sealed MD5 of the password; empty = none
-	// Shell marks a user known only through sessions that others vouched for, or one deleted whose sessions are
-	// still being ended. It is no account: it has no password, and goes with its last session.
-	Shell bool
-}
+// record copies a session out.
+func (s *state) record(slot uint32) Record { return s.recordOf(slot, "") }
 
-// Cause says why a session ended. Each has a name below, and a line in docs/audit.md.
-type Cause uint8
-
-const (
-	CauseIdle     Cause = iota + 1 // unused for longer than its idle timeout and window
-	CauseAbsolute                  // at the end of its absolute lifetime
-	CauseUser                      // its user was disabled, deleted, given a new password, or had its sessions revoked
-	CauseLogout                    // whoever presents its key logged out
-	CauseRevoked                   // named by its id, by its user or an admin
-	// nothing but tickles for longer than the policy's inactivity timeout, the time to answer, and window
-	CauseInactive
-	CauseReused   // a rotated key was used after its grace
-	CauseReplaced // by a log-in that presented its key, or by one under a policy with one session a user
-	CauseEvicted  // to make room for a new session under a limit
-	CauseParent   // with the session that had made it for a program
-	CauseProvider // its user's identity provider has logged the user out
-	CauseUnbound  // its policy has device_bound: require, and no device was bound to it in time
-)
-
-var causeNames = [...]string{
-	CauseIdle: "idle", CauseAbsolute: "absolute", CauseUser: "user", CauseLogout: "logout", CauseRevoked: "revoked",
-	CauseInactive: "inactive",
-	CauseReused:   "reused_key", CauseReplaced: "replaced", CauseEvicted: "evicted",
-	CauseParent: "parent", CauseProvider: "identity_provider",
-	CauseUnbound: "unbound",
-}
-
-// Causes are all that there are.
-func Causes() []Cause {
-	all := make([]Cause, 0, len(causeNames)-1)
-	for c := range causeNames[1:] {
-		all = append(all, Cause(c+1))
+// recordOf is record for a caller that may already have the user's name, which saves an allocation.
+func (s *state) recordOf(slot uint32, user string) Record {
+	r := s.sessions.recs.At(slot)
+	p, e, related := s.policies.byIndex[r.policy], s.shownEnds(r), s.relationsOf(r)
+	if user == "" {
+		user = string(s.userName(r.user))
 	}
-	return all
-}
-
-// String names the cause as metrics and events spell it.
-func (c Cause) String() string {
-	if c == 0 || int(c) >= len(causeNames) {
-		return "unknown"
+	out := Record{
+		ID: r.id, Seq: r.seq, Number: r.number, User: user, Policy: p.Name,
+		Roles: roleSets.domain[s.rolesOf(r)], Methods: methodSets.domain[r.methods], AuthMS: s.authMS(r),
+		Rotate:    r.roles != s.rolesDue(r) && !r.ofDevice(), // a device rotates its session by itself
+		CreatedMS: r.createdMS, LastUseMS: r.lastUseMS, LastActivityMS: r.lastActivity(s.extrasOf(r)),
+		AbsoluteEndMS: orZero(e.absolute), DeadlineMS: orZero(e.first()),
+		IdleMS: s.idleMS(r), WindowMS: s.windowMS(r), InactivityMS: s.inactivityMS(r), NoTickle: p.NoTickle,
+		Permanent: r.permanent(), BindAddress: s.binding(r), DeviceBound: s.deviceBound(slot), KeyEndMS: s.keyEnd(slot),
+		AttributesWrite: p.AttributesWrite, AttributesLocal: p.Attributes == session.AttributesLocal,
+		Attributes: attributesOf(s.arena.Get(r.attributes)), AttributesVersion: r.attributesVersion,
+		Address: addressOf(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
+		Label: related.label, Parent: related.parent, ApplicationKey: s.users.applications[r.user] != nil,
 	}
-	return causeNames[c]
+	if a := s.applicationOf(r); a != nil {
+		out.Application = a.Name
+		if out.Visitor = out.User == a.visitors; out.Visitor {
+			out.User = ""
+		}
+	}
+	return out
 }
 
-// Ended is a session that the machine removed in an entry, without a command that names it by its id or its user.
-type Ended struct {
-	ID         session.ID
-	Number     uint64
-	User       string
-	Cause      Cause
-	DeadlineMS int64 // 0 = never
+// sessionPayload is the payload of a result in one allocation.
+type sessionPayload struct {
+	payload fsmpb.Result_Session
+	state   fsmpb.SessionState
+	id      session.ID
+	address [16]byte
+}
+
+// sessionResult returns a session as a command's result. user is as in recordOf.
+func (s *state) sessionResult(slot uint32, user string, out *fsmpb.Result) {
+	if s.shown = slot; !s.awaited {
+		return
+	}
+	r := s.recordOf(slot, user)
+	p := &sessionPayload{id: r.ID, address: r.Address.As16(), state: fsmpb.SessionState{
+		Seq: r.Seq, Number: r.Number, User: r.User, Policy: r.Policy,
+		Roles: roleSets.encode(r.Roles), Methods: methodSets.encode(r.Methods), AuthMs: r.AuthMS, Rotate: r.Rotate,
+		CreatedMs: r.CreatedMS, LastUseMs: r.LastUseMS, LastActivityMs: r.LastActivityMS,
+		AbsoluteExpiryMs: r.AbsoluteEndMS, DeadlineMs: r.DeadlineMS,
+		IdleMs: r.IdleMS, WindowMs: r.WindowMS, InactivityMs: r.InactivityMS, NoTickle: r.NoTickle,
+		Permanent: r.Permanent, BindAddress: addressBindings.encode(&r.BindAddress),
+		DeviceBound: r.DeviceBound, KeyExpiryMs: r.KeyEndMS,
+		AttributesWrite: attributesWriters.encode(&r.AttributesWrite), AttributesLocal: r.AttributesLocal,
+		Attributes: encodeAttributes(r.Attributes), AttributesVersion: r.AttributesVersion,
+		UserAgent: r.UserAgent, Label: r.Label, Parent: bytesOrNone(r.Parent),
+	}}
+	if p.state.Id = p.id[:]; r.Address.IsValid() {
+		p.state.Address = p.address[:]
+	}
+	p.payload.Session = &p.state
+	out.Payload = &p.payload
+}
+
+// RecordOf returns the session in a result, which must have one. Results do not carry ApplicationKey, and are never
+// about the session keys of applications.
+func RecordOf(result *fsmpb.Result) Record {
+	m := result.GetSession()
+	r := Record{
+		Seq: m.Seq, Number: m.Number, User: m.User, Policy: m.Policy,
+		Roles: roleSets.decode(m.Roles), Methods: methodSets.decode(m.Methods), AuthMS: m.AuthMs, Rotate: m.Rotate,
+		CreatedMS: m.CreatedMs, LastUseMS: m.LastUseMs, LastActivityMS: m.LastActivityMs,
+		AbsoluteEndMS: m.AbsoluteExpiryMs, DeadlineMS: m.DeadlineMs,
+		IdleMS: m.IdleMs, WindowMS: m.WindowMs, InactivityMS: m.InactivityMs, NoTickle: m.NoTickle,
+		Permanent: m.Permanent, BindAddress: addressBindings.decode(m.BindAddress),
+		DeviceBound: m.DeviceBound, KeyEndMS: m.KeyExpiryMs,
+		AttributesWrite: attributesWriters.decode(m.AttributesWrite), AttributesLocal: m.AttributesLocal,
+		AttributesVersion: m.AttributesVersion, Address: addressOf(m.Address), UserAgent: m.UserAgent, Label: m.Label,
+	}
+	copy(r.ID[:], m.Id)
+	copy(r.Parent[:], m.Parent)
+	for _, a := range m.Attributes {
+		r.Attributes = append(r.Attributes, Attribute{Name: a.Name, Value: a.Value})
+	}
+	return r
 }

@@ -17,10 +17,29 @@ type relations struct {
 	label        string // what its user calls the session; "" = nothing
 }
 
-const (
-	relationsHead     = session.IDBytes + 2*len(session.IdentityHash{})
-	maxRelationsBytes = relationsHead + session.MaxLabelBytes
-)
+const relationsHead = session.IDBytes + 2*len(session.IdentityHash{})
+
+// hasRelations is a login or a stored session.
+type hasRelations interface {
+	GetLabel() string
+	GetSubjectHash() []byte
+	GetSidHash() []byte
+}
+
+// parseRelations validates all relations but the parent. field names the invalid one.
+func parseRelations(m hasRelations) (x relations, field string) {
+	var ok bool
+	if x.subject, ok = identityHash(m.GetSubjectHash()); !ok {
+		return x, "subject_hash"
+	}
+	if x.sid, ok = identityHash(m.GetSidHash()); !ok || len(m.GetSidHash()) > 0 && len(m.GetSubjectHash()) == 0 {
+		return x, "sid_hash"
+	}
+	if x.label = m.GetLabel(); session.ValidateLabel(x.label) != nil {
+		return x, "label"
+	}
+	return x, ""
+}
 
 // encode returns nil for a session that has none.
 func (x *relations) encode() []byte {
@@ -32,26 +51,18 @@ func (x *relations) encode() []byte {
 	return append(out, x.label...)
 }
 
-// parseRelations reads what encode wrote; false when it cannot have.
-func parseRelations(b []byte) (x relations, ok bool) {
-	if len(b) == 0 {
-		return x, true
-	}
-	f := fields{b: b}
-	copy(x.parent[:], f.take(len(x.parent)))
-	copy(x.subject[:], f.take(len(x.subject)))
-	copy(x.sid[:], f.take(len(x.sid)))
-	x.label = string(f.b)
-	return x, !f.bad && x != (relations{}) && session.ValidateLabel(x.label) == nil &&
-		(x.sid == (session.IdentityHash{}) || x.subject != (session.IdentityHash{}))
+func decodeRelations(b []byte) (x relations) {
+	b = b[copy(x.parent[:], b):]
+	b = b[copy(x.subject[:], b):]
+	x.label = string(b[copy(x.sid[:], b):])
+	return x
 }
 
 func (s *state) relationsOf(r *sessionRec) relations {
 	if r.flags&sessionRelated == 0 {
 		return relations{}
 	}
-	x, _ := parseRelations(s.arena.Get(s.extrasOf(r).related))
-	return x
+	return decodeRelations(s.arena.Get(s.extrasOf(r).related))
 }
 
 // ofProgram reports whether a session was made for a program, by another session of its user: its parent.

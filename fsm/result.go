@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // Applied is the outcome of one entry. It is the caller's.
@@ -28,4 +29,13 @@ type AppliedBatch struct {
 	Incarnation uint64
 	Number      uint64
 	Results     []*fsmpb.Result
+}
+
+// Ended is a session that the machine removed in an entry, without a command that names it by its id or its user.
+type Ended struct {
+	ID         session.ID
+	Number     uint64
+	User       string
+	Cause      Cause
+	DeadlineMS int64 // 0 = never
 }

@@ -1,9 +1,6 @@
 package fsm
 
-import (
-	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/session"
-)
+import "github.com/hydrastore/hydrastore/fsm/fsmpb"
 
 // The ways in which a session's user proved who it is, as bits.
 const (
@@ -11,9 +8,6 @@ const (
 	methodService
 	methodDirectory
 	methodDelegation // it has not: the session is a program's. No other method goes with it
-
-	provedMethods = methodPassword | methodService | methodDirectory
-	allMethods    = provedMethods | methodDelegation
 )
 
 // covered returns the roles whose rights some roles include: a service may do what a user may, an admin everything.
@@ -79,7 +73,7 @@ func (s *state) gains(r *sessionRec) bool {
 
 // outsideRoles reads what an authenticator outside gives to a session; false when it names a role that there is not.
 func outsideRoles(l *fsmpb.RoleList) (uint8, bool) {
-	roles, known := roleBits(l.GetRoles())
+	roles, known := roleSets.bits(l.GetRoles())
 	if roles == 0 {
 		roles = roleUser
 	}
@@ -91,51 +85,4 @@ func methodVerified(outside bool) uint8 {
 		return methodDirectory
 	}
 	return methodPassword
-}
-
-// methodBits folds a list of methods; false when one of them is unknown.
-func methodBits(methods []fsmpb.Method) (bits uint8, known bool) {
-	for _, m := range methods {
-		switch m {
-		case fsmpb.Method_METHOD_PASSWORD:
-			bits |= methodPassword
-		case fsmpb.Method_METHOD_SERVICE:
-			bits |= methodService
-		case fsmpb.Method_METHOD_DIRECTORY:
-			bits |= methodDirectory
-		case fsmpb.Method_METHOD_DELEGATION:
-			bits |= methodDelegation
-		default:
-			return 0, false
-		}
-	}
-	return bits, bits == methodDelegation || bits&methodDelegation == 0
-}
-
-// methodSets holds the sorted methods of every combination of bits, so that no read makes one.
-type methodSets struct {
-	domain [allMethods + 1][]session.Method
-	proto  [allMethods + 1][]fsmpb.Method
-}
-
-func newMethodSets() (sets methodSets) {
-	for bits := range uint8(len(sets.domain)) {
-		for _, m := range []struct {
-			bit    uint8
-			domain session.Method
-			proto  fsmpb.Method
-		}{
-			// In the order of the methods' names.
-			{methodDelegation, session.MethodDelegation, fsmpb.Method_METHOD_DELEGATION},
-			{methodDirectory, session.MethodDirectory, fsmpb.Method_METHOD_DIRECTORY},
-			{methodPassword, session.MethodPassword, fsmpb.Method_METHOD_PASSWORD},
-			{methodService, session.MethodService, fsmpb.Method_METHOD_SERVICE},
-		} {
-			if bits&m.bit != 0 {
-				sets.domain[bits] = append(sets.domain[bits], m.domain)
-				sets.proto[bits] = append(sets.proto[bits], m.proto)
-			}
-		}
-	}
-	return sets
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -451,30 +452,22 @@ func TestImpossibleKeyHistoriesAreRefused(t *testing.T) {
 		l.must(rotate(rotation(i, i+1)))
 	}
 	data := snapshotOf(t, l.m)
-	key := func(n int) []byte { return bytesOf(keyOf(n)) }
+	with := func(change func(retired []*fsmpb.RetiredKey)) []byte {
+		return forge(t, data, block.Sessions, func(s *fsmpb.SnapshotSession) { change(s.Session.Retired) })
+	}
 	for name, damage := range map[string][]byte{
-		"twice the same retired key": bytes.Replace(data, key(2), key(1), 1),
-		"its own key is retired":     bytes.Replace(data, key(2), key(4), 1),
-		"an endless grace": bytes.Replace(data, append(key(3), bytesOfMS(start+rotateGrace)...), append(key(3),
-			bytesOfMS(start+3600_001)...), 1),
-		"graces that fall": bytes.Replace(data, append(key(1), bytesOfMS(start+rotateGrace)...), append(key(1),
-			bytesOfMS(start+rotateGrace+1)...), 1),
+		"twice the same retired key": with(func(k []*fsmpb.RetiredKey) { k[1].Hash = k[0].Hash }),
+		"its own key is retired":     with(func(k []*fsmpb.RetiredKey) { k[1].Hash = bytesOf(keyOf(4)) }),
+		"an endless grace":           with(func(k []*fsmpb.RetiredKey) { k[2].GraceMs = start + 3600_001 }),
+		"graces that fall":           with(func(k []*fsmpb.RetiredKey) { k[0].GraceMs++ }),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if bytes.Equal(damage, data) {
 				t.Fatal("nothing is damaged")
 			}
-			wantRefused(t, l.m, mended(damage))
+			wantRefused(t, l.m, damage)
 		})
 	}
-}
-
-func bytesOfMS(ms int64) []byte {
-	out := make([]byte, 8)
-	for i := range out {
-		out[i] = byte(ms >> (8 * i))
-	}
-	return out
 }
 
 // What a rotation keeps goes with the session.

@@ -18,8 +18,6 @@ const (
 	// SealSaltBytes and SealCheckBytes are the lengths in a SealKey.
 	SealSaltBytes  = 16
 	SealCheckBytes = 16
-
-	maxHolderBytes = 128
 )
 
 // SealHeader begins a value that is sealed with key id; nonce and ciphertext follow.
@@ -63,37 +61,20 @@ func (s *seals) find(id uint32) int {
 
 // countSealed adds the sealed values of a blob to their keys' uses, or with -1 takes them out.
 func (s *state) countSealed(blob []byte, n int) {
-	if len(s.seals.keys) == 0 {
-		return
-	}
-	for len(blob) > 0 {
-		var value []byte
-		if _, value, blob = cutAttribute(blob); len(value) > 0 && value[0] == sealMark {
-			if id, _, ok := CutSealed(value); ok {
-				s.seals.keys[s.seals.find(id)].Uses += n
-			}
-		}
+	for _, value := range eachAttribute(blob) {
+		s.countSealedValue(value, n)
 	}
 }
 
-// inTheClear leaves sealed values out of a blob.
-func (s *state) inTheClear(blob []byte) []byte {
-	if len(s.seals.keys) == 0 {
-		return blob
+func (s *state) countSealedValue(value []byte, n int) {
+	if id, _, ok := CutSealed(value); ok {
+		s.seals.keys[s.seals.find(id)].Uses += n
 	}
-	var out []byte
-	for len(blob) > 0 {
-		var name, value []byte
-		if name, value, blob = cutAttribute(blob); len(value) == 0 || value[0] != sealMark {
-			out = appendAttribute(out, string(name), value)
-		}
-	}
-	return out
 }
 
 // mayStore tells whether a value may become an attribute: it is not sealed, or well formed and with a known key.
 func (s *state) mayStore(value []byte) bool {
-	if len(value) == 0 || value[0] != sealMark {
+	if inTheOpen(value) {
 		return true
 	}
 	id, _, ok := CutSealed(value)
@@ -144,19 +125,18 @@ func sealKeyOf(c *fsmpb.PutSealKey) (k SealKey, ok bool) {
 	return k, true
 }
 
-// holdSealKeys records what a node holds. When there are too many nodes the one that has said nothing for longest makes
-// room: it is one that was removed.
-func (s *state) holdSealKeys(c *fsmpb.HoldSealKeys, r *fsmpb.Result) {
-	if c.Node == "" || len(c.Node) > maxHolderBytes || len(c.Ids) > session.MaxSealKeys || !ascending(c.Ids) {
-		refuse(r, errMalformed())
-		return
+// putSealHolder records which keys a node holds, and reports whether c is valid. If there are too many nodes, it evicts
+// the one with the oldest report, which has left the cluster.
+func (s *state) putSealHolder(c *fsmpb.HoldSealKeys) bool {
+	if !validNode(c.Node) || len(c.Ids) > session.MaxSealKeys || !ascending(c.Ids) {
+		return false
 	}
-	holders := slices.DeleteFunc(slices.Clone(s.seals.holders), func(h SealHolder) bool { return h.Node == c.Node })
-	if len(holders) >= session.MaxSealHolders {
-		holders = holders[1:]
+	s.seals.holders = slices.DeleteFunc(slices.Clone(s.seals.holders), func(h SealHolder) bool { return h.Node == c.Node })
+	if len(s.seals.holders) >= session.MaxSealHolders {
+		s.seals.holders = s.seals.holders[1:]
 	}
-	holders = append(holders, SealHolder{Node: c.Node, IDs: slices.Clone(c.Ids)})
-	s.seals.holders = holders
+	s.seals.holders = append(s.seals.holders, SealHolder{Node: c.Node, IDs: slices.Clone(c.Ids)})
+	return true
 }
 
 func ascending(ids []uint32) bool {
@@ -215,9 +195,7 @@ func (s *state) revalidate(blob []byte, changes []*fsmpb.SealedChange) ([]*fsmpb
 		return nil, err
 	}
 	present := make(map[string]string, len(changes))
-	for len(blob) > 0 {
-		var name, value []byte
-		name, value, blob = cutAttribute(blob)
+	for name, value := range eachAttribute(blob) {
 		present[string(name)] = string(value)
 	}
 	return slices.DeleteFunc(all, func(c *fsmpb.AttributeChange) bool {

@@ -23,7 +23,7 @@ type SealAnswer struct {
 // Command asks the question.
 func (q SealQuestion) Command() *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_QuerySealKeys{
-		QuerySealKeys: &fsmpb.QuerySealKeys{QueryId: q.ID, Keys: movedSealKeys(q.Keys)},
+		QuerySealKeys: &fsmpb.QuerySealKeys{QueryId: q.ID, Keys: encodeSealKeys(q.Keys)},
 	}}
 }
 
@@ -41,7 +41,7 @@ func (s *state) askSealKeys(c *fsmpb.QuerySealKeys, r *fsmpb.Result) {
 		return
 	}
 	for _, m := range c.Keys {
-		k, ok := movedSealKey(m)
+		k, ok := decodeSealKey(m)
 		if !ok {
 			refuse(r, errMalformed())
 			return
@@ -55,8 +55,7 @@ func (s *state) answerSealKeys(c *fsmpb.ReplySealKeys) {
 	s.sealAnswers = append(s.sealAnswers, SealAnswer{Question: c.QueryId, Node: c.Node, Opens: c.CanDecrypt})
 }
 
-// movedSealKeys are keys in the form in which they pass from one cluster to another.
-func movedSealKeys(keys []SealKey) (out []*fsmpb.StoredSealKey) {
+func encodeSealKeys(keys []SealKey) (out []*fsmpb.StoredSealKey) {
 	for _, k := range keys {
 		out = append(out, &fsmpb.StoredSealKey{
 			Id: k.ID, Salt: k.Salt[:], MemoryKib: k.MemoryKiB, Iterations: k.Iterations, Parallelism: uint32(k.Parallelism),
@@ -66,8 +65,8 @@ func movedSealKeys(keys []SealKey) (out []*fsmpb.StoredSealKey) {
 	return out
 }
 
-// movedSealKey reads that form, but for the id; false when there is no such key.
-func movedSealKey(m *fsmpb.StoredSealKey) (SealKey, bool) {
+// decodeSealKey validates a key. It ignores the id.
+func decodeSealKey(m *fsmpb.StoredSealKey) (SealKey, bool) {
 	return sealKeyOf(&fsmpb.PutSealKey{
 		Salt: m.Salt, MemoryKib: m.MemoryKib, Iterations: m.Iterations, Parallelism: m.Parallelism, Check: m.Check,
 	})

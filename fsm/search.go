@@ -74,7 +74,7 @@ func (m *Machine) Search(prefix string, newest bool) func(
 // walkUsers goes through the sessions of few users in the order of the list. False: they are not few.
 func (l *listing) walkUsers(permanent bool) bool {
 	links, sessions := &l.s.users.links, &l.s.sessions
-	var found []place
+	var found []uint32
 	var seen int
 	for _, user := range l.users.slots {
 		if seen++; user >= links.Len { // the cluster is filled anew
@@ -85,20 +85,20 @@ func (l *listing) walkUsers(permanent bool) bool {
 			if seen++; seen > fewSessions {
 				return false
 			}
-			if seq := sessions.recs.At(slot).seq; l.ahead(seq) {
-				found = append(found, place{seq, slot})
+			if l.ahead(sessions.recs.At(slot).seq) {
+				found = append(found, slot)
 			}
 			if slot = sessions.next(slot, ofUser); slot == head {
 				break
 			}
 		}
 	}
-	slices.SortFunc(found, func(a, b place) int { return cmp.Compare(a.order, b.order) })
+	slices.SortFunc(found, func(a, b uint32) int { return cmp.Compare(sessions.recs.At(a).seq, sessions.recs.At(b).seq) })
 	if l.newest {
 		slices.Reverse(found)
 	}
-	for _, p := range found {
-		if !l.visit(p.slot) {
+	for _, slot := range found {
+		if !l.visit(slot) {
 			return true
 		}
 	}

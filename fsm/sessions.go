@@ -1,9 +1,12 @@
 package fsm
 
 import (
+	"iter"
+
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -52,10 +55,8 @@ type sessions struct {
 	nodes            nodes // that own sessions
 	spaces           []*space
 	spacePlaces      map[spaceKey]uint32
-	tombstones, bans timedNames
 	programs         map[uint32][]uint32 // the sessions of programs that a session has, in the order of creation
 	identities       *btree.BTreeG[identified]
-	logouts          timedNames // tokens that have logged somebody out
 	graces           *btree.BTreeG[graceEnd]
 	lastSeq          uint64
 	n                int
@@ -64,10 +65,22 @@ type sessions struct {
 	permanentRevoked int // the same, and permanent
 }
 
-func newSessions() sessions {
-	return sessions{
-		graces: newGraces(), identities: newIdentities(),
-		spacePlaces: map[spaceKey]uint32{}, tombstones: newTimedNames(), bans: newTimedNames(), logouts: newTimedNames(),
+// initSessions discards all sessions, tombstones and used logout tokens. Sequence numbers continue.
+func (s *state) initSessions() {
+	s.sessions = sessions{
+		lastSeq: s.sessions.lastSeq, graces: newGraces(), identities: newIdentities(), spacePlaces: map[spaceKey]uint32{},
+	}
+	s.tombstones = ttlmap.New[tombstone](ttlmap.ByExpiry, s.hasher, &s.shared)
+	s.logouts = ttlmap.New[struct{}](ttlmap.ByExpiry, s.hasher, &s.shared)
+}
+
+// newSession returns a record that is created and used now. It takes the user's next session number.
+func (s *state) newSession(user uint32, policy uint8) sessionRec {
+	u := s.mutUser(user)
+	u.lastNumber++
+	return sessionRec{
+		seq: s.sessions.lastSeq + 1, number: u.lastNumber, user: user, policy: policy, attributesVersion: s.index,
+		createdMS: s.policies.byIndex[policy].creationTime(s.clock), lastUseMS: s.clock,
 	}
 }
 
@@ -203,4 +216,17 @@ func (s *state) rekey(slot uint32, key session.KeyHash) {
 	s.sessions.byKey.Remove(s.hasher.Random(rec.key[:]), slot)
 	rec.key = key
 	s.sessions.byKey.Insert(s.hasher.Random(key[:]), slot)
+}
+
+// sessionsInOrder iterates over all stored sessions in the order of their creation. The caller may remove them.
+func (s *state) sessionsInOrder() iter.Seq2[uint32, *sessionRec] {
+	return func(yield func(uint32, *sessionRec) bool) {
+		for next := uint64(1); ; {
+			seq, slot, ok := s.sessions.order.Get(s.sessions.order.Seek(next))
+			if !ok || !yield(slot, s.sessions.recs.At(slot)) {
+				return
+			}
+			next = seq + 1
+		}
+	}
 }

@@ -396,20 +396,12 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 			l.apply()
 			before := snapshotOf(t, l.m)
 			l.wantCode(c.command, c.want)
-			// Only the index may differ: it stands right behind the two headers.
-			if after := snapshotOf(t, l.m); !bytes.Equal(withoutIndex(after), withoutIndex(before)) {
+			// Only the index may differ.
+			if after := snapshotOf(t, l.m); !bytes.Equal(withoutIndex(t, after), withoutIndex(t, before)) {
 				t.Fatal("the state has changed")
 			}
 		})
 	}
-}
-
-// withoutIndex cuts the first block's index and checksum and the trailer off a snapshot.
-func withoutIndex(snapshot []byte) []byte {
-	const header, blockHead, index = 12, 5, 8
-	cut := bytes.Clone(snapshot[header+blockHead+index : len(snapshot)-93])
-	clear(cut[metaBytes-index : metaBytes-index+4])
-	return cut
 }
 
 // The tokens of identity providers are long. A node's settings say how much of that the cluster keeps.

@@ -10,16 +10,11 @@ import (
 // Each session that it lists has its EventSessionEnded in the log behind the snapshot. Those whose time is over, but
 // that have not been removed yet, are among them.
 func (s *Snapshot) Living(after uint32, n int) (found []Event, last uint32, done bool) {
-	var policies [session.MaxPolicies]string
-	for _, p := range s.policies {
-		policies[p.index] = p.Name
-	}
 	last = after
 	for ; n > 0 && last+1 < s.sessions.Len; n-- {
 		last++
 		if r := s.sessions.At(last); r.seq != 0 {
 			if e, living := s.describe(r); living {
-				e.Policy = policies[r.policy]
 				found = append(found, e)
 			}
 		}
@@ -31,16 +26,15 @@ func (s *Snapshot) Living(after uint32, n int) (found []Event, last uint32, done
 // applications, of which no event tells.
 func (s *Snapshot) describe(r *sessionRec) (e Event, living bool) {
 	u := s.users.At(r.user)
-	if u.disabled() || u.revoked != 0 && parseRevocations(s.arena.Get(u.revoked)).of(r.permanent()).holds(r.seq) {
+	if u.disabled() || u.revoked != 0 && parseRevocations(s.encoder.blob(u.revoked)).of(r.permanent()).holds(r.seq) {
 		return e, false
 	}
 	e = Event{
-		User: string(s.arena.Get(u.name)), Session: r.id, Number: r.number, Address: addressOf(r.address[:]),
-		UserAgent: string(s.arena.Get(r.agent)), Permanent: r.permanent(),
+		User: string(s.encoder.blob(u.name)), Session: r.id, Number: r.number, Address: addressOf(r.address[:]),
+		UserAgent: string(s.encoder.blob(r.agent)), Permanent: r.permanent(), Policy: s.encoder.policies[r.policy],
 	}
 	if r.ofApplication() {
-		of := s.spaces[parseExtras(s.arena.Get(r.extras)).space].of.user
-		e.Application = string(s.arena.Get(s.users.At(of).name))
+		e.Application = s.encoder.userName(s.encoder.spaces[parseExtras(s.encoder.blob(r.extras)).space].of.user)
 	}
 	return e, e.Application == "" || e.User != e.Application+session.PeopleMark
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -191,11 +192,7 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 }
 
 // trailerBytes is the length of a snapshot's last block.
-const trailerBytes = 5 + 14*8 + 4 + 4
-
-// metaBytes is the length of a snapshot's first record, of a cluster that was never filled and has existed for less
-// than a step of its activity.
-const metaBytes = 21*8 + 2 + 2 + (2 + 8 + 1 + 13)
+const trailerBytes = 5 + 4 + 4
 
 // Two snapshots of the same shape: a block of one in the other passes every checksum but the trailer's.
 func TestABlockOfAnotherSnapshotIsRefused(t *testing.T) {
@@ -206,9 +203,10 @@ func TestABlockOfAnotherSnapshotIsRefused(t *testing.T) {
 	l.clock += 5000
 	l.must(touch(1))
 	two := snapshotOf(t, l.m)
-	const metaEnd = 12 + 5 + metaBytes + 4
-	wantRefused(t, l.m, append(bytes.Clone(two[:metaEnd]), one[metaEnd:]...))
-	if err := l.m.Restore(bytes.NewReader(append(bytes.Clone(one[:metaEnd]), one[metaEnd:]...))); err != nil {
+	headerEnd := func(data []byte) uint32 { return 12 + 5 + binary.LittleEndian.Uint32(data[13:]) + 4 }
+	wantRefused(t, l.m, append(bytes.Clone(two[:headerEnd(two)]), one[headerEnd(one):]...))
+	if err := l.m.Restore(bytes.NewReader(append(bytes.Clone(one[:headerEnd(one)]),
+		one[headerEnd(one):]...))); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -294,12 +292,7 @@ func TestALapseOfTheFutureIsRefused(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	l.apply()
 	data := snapshotOf(t, l.m)
-	none := append(bytes.Repeat([]byte{0xff}, 8), make([]byte, 8)...)
-	at := bytes.Index(data, append(bytes.Clone(none), none...))
-	if at < 0 {
-		t.Fatal("the snapshot does not say that its policy has no lapse")
-	}
-	for _, timer := range []int{at, at + len(none)} {
+	for _, inactivity := range []bool{false, true} {
 		for _, c := range []struct {
 			lapsed, span int64
 			possible     bool
@@ -307,10 +300,13 @@ func TestALapseOfTheFutureIsRefused(t *testing.T) {
 			{start - 1000, 1000, true}, {start - 999, 1000, false}, {start + 1, 1000, false}, {start - 1000, 0, false}, {-1,
 				1000, false}, {-2, 1000, false},
 		} {
-			forged := bytes.Clone(data)
-			binary.LittleEndian.PutUint64(forged[timer:], uint64(c.lapsed))
-			binary.LittleEndian.PutUint64(forged[timer+8:], uint64(c.span))
-			if forged = mended(forged); !c.possible {
+			forged := forge(t, data, block.Header, func(h *fsmpb.SnapshotHeader) {
+				p := h.PolicyStates[0]
+				if p.Idle = (&fsmpb.Lapse{UntilMs: c.lapsed, SpanMs: c.span}); inactivity {
+					p.Idle, p.Inactivity = nil, p.Idle
+				}
+			})
+			if !c.possible {
 				wantRefused(t, l.m, forged)
 			} else if err := fsm.New(fsm.Options{}).Restore(bytes.NewReader(forged)); err != nil {
 				t.Errorf("lapsed %d, span %d: %v", c.lapsed-start, c.span, err)
@@ -325,36 +321,82 @@ func TestVersionsAndNumbersOfTheFutureAreRefused(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
-	policy := l.index
 	l.must(putUser(account("ann", "$hash")))
-	user := l.index
 	l.must(putLimits(&fsmpb.PutLimits{MaxSessions: ptr(uint32(77)), Caller: system()}))
 	limits := l.index
 	l.must(create(vouched(1, "bob")))
 	l.must(create(vouched(2, "bob")))
 	data := snapshotOf(t, l.m)
-	numbered := func(seq, number uint64) []byte { return uints(seq, number, uint64(start)) }
+	header := func(change func(*fsmpb.SnapshotHeader)) []byte { return forge(t, data, block.Header, change) }
+	sessions := func(change func(*fsmpb.SnapshotSession)) []byte { return forge(t, data, block.Sessions, change) }
 	for name, damage := range map[string][]byte{
-		"a policy's version": bytes.Replace(data, append([]byte("default"), uints(policy)...),
-			append([]byte("default"), uints(limits+1)...), 1),
-		"a user's version":    bytes.Replace(data, uints(1, user, 0), uints(1, limits+1, 0), 1),
-		"the limits' version": bytes.Replace(data, uints(77, 0, limits), uints(77, 0, limits+1), 1),
-		"a number twice":      bytes.Replace(data, numbered(2, 2), numbered(2, 1), 1),
-		"numbers against the order": bytes.Replace(bytes.Replace(data, numbered(1, 1), numbered(1, 2), 1), numbered(2, 2),
-			numbered(2, 1), 1),
+		"a policy's version":  header(func(h *fsmpb.SnapshotHeader) { h.Cluster.Policies[0].Version = limits + 1 }),
+		"the limits' version": header(func(h *fsmpb.SnapshotHeader) { h.Cluster.Limits.Version++ }),
+		"a user's version": forge(t, data, block.Users, func(u *fsmpb.SnapshotUser) {
+			if u.User.Account != nil {
+				u.User.Account.Version = limits + 1
+			}
+		}),
+		"a number twice":            sessions(func(s *fsmpb.SnapshotSession) { s.Session.Number = 1 }),
+		"numbers against the order": sessions(func(s *fsmpb.SnapshotSession) { s.Session.Number = 3 - s.Seq }),
+		"a future sequence number":  sessions(func(s *fsmpb.SnapshotSession) { s.Seq++ }),
+		"invalid UTF-8":             sessions(func(s *fsmpb.SnapshotSession) { s.Session.UserAgent = "a\xffn" }),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if bytes.Equal(damage, data) {
 				t.Fatal("nothing is damaged")
 			}
-			wantRefused(t, l.m, mended(damage))
+			wantRefused(t, l.m, damage)
 		})
 	}
 }
 
-func uints(values ...uint64) (out []byte) {
-	for _, v := range values {
-		out = binary.LittleEndian.AppendUint64(out, v)
+// rawRecord is an encoded record.
+type rawRecord []byte
+
+func (r rawRecord) SizeVT() int                                  { return len(r) }
+func (r rawRecord) MarshalToSizedBufferVT(b []byte) (int, error) { return copy(b, r), nil }
+
+// forge changes each record of one kind in a snapshot, and keeps the checksums valid.
+func forge[M any, P interface {
+	*M
+	block.Record
+	UnmarshalVT([]byte) error
+}](t testing.TB, snapshot []byte, kind block.Kind, change func(P)) []byte {
+	t.Helper()
+	var out bytes.Buffer
+	w := block.NewWriter(&out)
+	err := block.Read(bytes.NewReader(snapshot), func(k block.Kind, record []byte) error {
+		if k != kind {
+			w.Write(k, rawRecord(record))
+			return nil
+		}
+		m := P(new(M))
+		err := m.UnmarshalVT(record)
+		change(m)
+		w.Write(k, m)
+		return err
+	})
+	if _, closed := w.Close(); err != nil || closed != nil {
+		t.Fatal(err, closed)
 	}
-	return out
+	return out.Bytes()
+}
+
+func withoutIndex(t testing.TB, snapshot []byte) []byte {
+	return forge(t, snapshot, block.Header, func(h *fsmpb.SnapshotHeader) { h.Index = 0 })
+}
+
+func TestRestore_AcceptsGrowthBeyondImportBounds(t *testing.T) {
+	t.Parallel()
+	l := filling(t, fsm.Options{})
+	l.must(importRevisions(&fsmpb.ImportRevisions{Origin: "home", Policies: []*fsmpb.StoredRevisions{
+		{Policy: "default", Lifetimes: []*fsmpb.StoredLifetime{{UntilMs: start + 60_000, LifetimeMs: 1000}}},
+	}}))
+	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "bob", LastNumber: 1 << 60}}}))
+	l.apply(finishImport("home", 0, 0), create(vouched(1, "bob")))
+	r, _ := restored(t, snapshotOf(t, l.m), fsm.Options{}).SessionByKey(keyOf(1))
+	if r.Number != 1<<60+1 || r.CreatedMS != start+60_001 {
+		t.Errorf("got number %d, created at %d", r.Number, r.CreatedMS)
+	}
 }

@@ -123,8 +123,6 @@ func decodeChunks(parts [][]byte) (*fsmpb.Command, error) {
 		return nil, fmt.Errorf("decode chunks: %w", err)
 	case c.GetChunk() != nil:
 		return nil, errors.New("decode chunks: they contain another chunk")
-	case !textIsValid(c):
-		return nil, errBrokenText()
 	}
 	return c, checkCommand(c)
 }
@@ -151,26 +149,21 @@ func ErrStagingBusy() *session.Error {
 	}
 }
 
-// write adds one record for each chunk to a snapshot.
-func (g *staging) write(b *blockWriter) {
+// encode returns one record for each staged chunk. The records share the chunks' data.
+func (g *staging) encode() (all []*fsmpb.StagedChunk) {
 	for _, s := range *g {
 		offset := 0
 		for _, part := range s.parts {
-			b.record(blockChunks, func(out []byte) []byte {
-				out = appendUints(appendShort(out, []byte(s.node)), uint64(s.expiryMS), s.id, uint64(offset), uint64(s.total))
-				return appendLong(appendShort(out, []byte(s.owner)), part)
-			})
+			all = append(all, &fsmpb.StagedChunk{Node: s.node, ExpiryMs: s.expiryMS, Chunk: &fsmpb.Chunk{
+				Id: s.id, Offset: uint32(offset), Total: uint32(s.total), Owner: []byte(s.owner), Data: part,
+			}})
 			offset += len(part)
 		}
 	}
+	return all
 }
 
-func (b *builder) chunk(f *fields) bool {
-	node, expiryMS, id, offset, total := string(f.bytes(maxNodeBytes)), f.instant(), f.fixed(8), f.uint(), f.uint()
-	c := &fsmpb.Chunk{
-		Id: id, Offset: uint32(offset), Total: uint32(total),
-		Owner: f.bytes(maxChunkOwnerBytes), Data: slices.Clone(f.long(MaxChunkBytes)),
-	}
-	return validNode(node) && max(offset, total) <= MaxCommandBytes && validChunk(c) && !lastChunk(c) &&
-		expiryMS <= b.s.clock+stagingTimeoutMS && b.s.staging.add(node, c, expiryMS)
+func (s *state) restoreChunk(m *fsmpb.StagedChunk) bool {
+	return m.Chunk != nil && validChunk(m.Chunk) && !lastChunk(m.Chunk) && validNode(m.Node) &&
+		m.ExpiryMs <= s.clock+stagingTimeoutMS && s.staging.add(m.Node, m.Chunk, m.ExpiryMs)
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -17,20 +18,21 @@ type state struct {
 	sessions sessions
 	users    users
 	policies policies
-	idem     idempotency
-	attempts attempts
-	// knownNetworks are those from which somebody has logged in, alone and once more with each such user. Each stands as a
-	// counter that is dry when it is forgotten.
-	knownNetworks attempts
-	seals         seals
-	challenges    challenges
-	arena         mem.Arena
+	seals    seals
+	arena    mem.Arena
+
+	idem             *ttlmap.Map[idempotentLogin] // by scope
+	attempts         *ttlmap.Map[uint64]          // see countAttempt
+	attemptSerial    uint64                       // counts the calls of countAttempt
+	knownNetworks    *ttlmap.Map[struct{}]        // the networks of password logins, alone and paired with each user
+	usedChallenges   *ttlmap.Map[struct{}]
+	challengeSecrets []challengeSecret // of at most two hours, ascending
+	tombstones, bans *ttlmap.Map[tombstone]
+	logouts          *ttlmap.Map[struct{}] // used logout tokens
 
 	sharing   mem.Snapshots
 	shared    uint64 // the newest snapshot that ran when the present entry began
 	hasher    mem.Hasher
-	roles     roleSets
-	methods   methodSets
 	by        authorized
 	events    *recorder // nil = nobody asks
 	removed   func(session.ID, Cause)
@@ -65,15 +67,29 @@ func newState(seed uint64) *state {
 }
 
 func emptyState(seed uint64) *state {
-	s := &state{
-		hasher:  mem.Hasher(seed),
-		roles:   newRoleSets(),
-		methods: newMethodSets(),
-		limits:  session.ClusterLimits{OnLimit: session.OnLimitRefuse},
-	}
-	s.sessions = newSessions()
+	s := &state{hasher: mem.Hasher(seed), limits: session.ClusterLimits{OnLimit: session.OnLimitRefuse}}
+	s.idem = ttlmap.New[idempotentLogin](ttlmap.ByInsertion, s.hasher, &s.shared)
+	s.attempts = ttlmap.New[uint64](ttlmap.ByInsertion, s.hasher, &s.shared)
+	s.knownNetworks = ttlmap.New[struct{}](ttlmap.ByInsertion, s.hasher, &s.shared)
+	s.usedChallenges = ttlmap.New[struct{}](ttlmap.ByInsertion, s.hasher, &s.shared)
+	s.bans = ttlmap.New[tombstone](ttlmap.ByExpiry, s.hasher, &s.shared)
+	s.initSessions()
 	s.initUsers()
 	return s
+}
+
+// expireTables frees the memory of expired entries. Lookups do not depend on it.
+func (s *state) expireTables() {
+	s.idem.Expire(s.clock)
+	s.attempts.Expire(s.clock)
+	s.knownNetworks.Expire(s.clock)
+	s.usedChallenges.Expire(s.clock)
+	s.tombstones.Expire(s.clock)
+	s.bans.Expire(s.clock)
+	s.logouts.Expire(s.clock)
+	for len(s.challengeSecrets) > 0 && s.challengeSecrets[0].endMS() <= s.clock {
+		s.challengeSecrets = s.challengeSecrets[1:]
+	}
 }
 
 // nextVersion gives the version of a changed user or policy: the index of the entry, or more when earlier changes have

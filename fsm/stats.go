@@ -23,13 +23,10 @@ type Stats struct {
 func (m *Machine) Stats() Stats {
 	return reading(m, func(s *state) Stats {
 		return Stats{
-			Sessions: s.sessions.n - s.ownedByOthers(
-				m.self(),
-				0,
-			), Users: s.users.accounts.Len(), ShellUsers: s.users.shells, Addresses: s.sessions.byAddress.Len,
-			Policies: s.policies.n, BlobBytes: s.arena.Bytes, IdempotencyRecords: s.idem.n, AttemptCounters: s.attempts.n,
-			KnownNetworks:  s.knownNetworks.n,
-			UsedChallenges: s.challenges.n, PendingPurges: s.users.purges,
+			Sessions: s.sessions.n - s.ownedByOthers(m.self(), 0), Users: s.users.accounts.Len(), ShellUsers: s.users.shells,
+			Addresses: s.sessions.byAddress.Len, Policies: s.policies.n, BlobBytes: s.arena.Bytes,
+			IdempotencyRecords: s.idem.Len(), AttemptCounters: s.attempts.Len(), KnownNetworks: s.knownNetworks.Len(),
+			UsedChallenges: s.usedChallenges.Len(), PendingPurges: s.users.purges,
 			RetiredKeys: s.sessions.byRetired.Len, GraceSessions: s.sessions.graces.Len(),
 		}
 	})
@@ -45,9 +42,10 @@ func (s *state) limitUsed() (greatest float64) {
 			greatest = max(greatest, float64(of.count())/float64(most))
 		}
 	}
-	for _, i := range s.policies.sorted() {
-		p := s.policies.byIndex[i]
-		use(p.MaxSessions, p.OnLimit, policySessions{s: s, policy: i, countPermanent: p.PermanentCounted})
+	for i, p := range s.policies.all() {
+		if p != nil {
+			use(p.MaxSessions, p.OnLimit, policySessions{s: s, policy: uint8(i), countPermanent: p.PermanentCounted})
+		}
 	}
 	use(s.limits.MaxSessions, s.limits.OnLimit, allSessions{s: s})
 	return greatest

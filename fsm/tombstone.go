@@ -1,14 +1,14 @@
 package fsm
 
 import (
+	"crypto/sha256"
 	"crypto/subtle"
-	"iter"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -17,6 +17,24 @@ import (
 // next login under the same key, the application can lift a tombstone by reading the key.
 //
 // A revocation also leaves a ban on the pair of key and user. Nothing lifts it, and it lasts for the session's TTL.
+type tombstone struct {
+	person     personHash // the user of the session
+	number     uint64     // the sequence number of the session
+	isBan      bool
+	reads      uint8 // of the key by the application since the logout, less those that countSave has paired
+	pairsReads bool
+	superseded bool // another user has logged in under the key
+}
+
+type tombstoneEntry = ttlmap.Entry[tombstone]
+
+// personHash stands for a user, who may have no record any more.
+type personHash [16]byte
+
+func hashPerson(user []byte) personHash {
+	sum := sha256.Sum256(user)
+	return personHash(sum[:])
+}
 
 // returnWindow is how soon after a revocation a new session of the user raises EventLoginAfterRevoke.
 const returnWindow = 5 * time.Minute
@@ -32,10 +50,10 @@ func (s *state) leavesBan(r *sessionRec, cause Cause) bool {
 		(cause == CauseUser || cause == CauseRevoked || cause == CauseProvider || s.revoked(s.users.recs.At(r.user), r))
 }
 
-func (s *state) newTombstone(r *sessionRec) timedName {
-	return timedName{
-		name: r.key, person: hashPerson(s.userName(r.user)), number: r.seq,
-		endMS: s.clock + session.TombstoneLifetime.Milliseconds(),
+func (s *state) newTombstone(r *sessionRec) tombstoneEntry {
+	return tombstoneEntry{
+		Key: r.key, Value: tombstone{person: hashPerson(s.userName(r.user)), number: r.seq},
+		ExpiryMS: s.clock + session.TombstoneLifetime.Milliseconds(),
 	}
 }
 
@@ -45,10 +63,14 @@ func banName(key session.KeyHash, user personHash) session.KeyHash {
 	return key
 }
 
-func (s *state) newBan(r *sessionRec) timedName {
-	t := s.newTombstone(r)
+func (s *state) newBan(r *sessionRec) tombstoneEntry {
 	ttl := min(s.deadline(r)-r.lastUseMS, session.MaxTimeout.Milliseconds())
-	return timedName{name: banName(r.key, t.person), endMS: max(t.endMS, s.clock+ttl), isBan: true}
+	return s.banFor(r.key, r.user, max(ttl, session.TombstoneLifetime.Milliseconds()))
+}
+
+func (s *state) banFor(key session.KeyHash, user uint32, ttlMS int64) tombstoneEntry {
+	name := banName(key, hashPerson(s.userName(user)))
+	return tombstoneEntry{Key: name, Value: tombstone{isBan: true}, ExpiryMS: s.clock + ttlMS}
 }
 
 // recordEnd stores the tombstone and the ban that a removal calls for.
@@ -58,17 +80,16 @@ func (s *state) recordEnd(r *sessionRec, cause Cause) {
 	}
 	if s.leavesBan(r, cause) {
 		s.putTombstone(s.newBan(r))
-		user := banName(session.KeyHash{}, hashPerson(s.userName(r.user)))
-		s.putTombstone(timedName{name: user, endMS: s.clock + returnWindow.Milliseconds(), isBan: true})
+		s.putTombstone(s.banFor(session.KeyHash{}, r.user, returnWindow.Milliseconds()))
 	}
 }
 
 // tableOf keeps bans apart, so that long bans and short tombstones do not displace each other.
-func (s *state) tableOf(t timedName) *timedNames {
-	if t.isBan {
-		return &s.sessions.bans
+func (s *state) tableOf(t tombstoneEntry) *ttlmap.Map[tombstone] {
+	if t.Value.isBan {
+		return s.bans
 	}
-	return &s.sessions.tombstones
+	return s.tombstones
 }
 
 // maxTombstones bounds each table, with about 128 bytes a record, to an eighth of the applications' memory.
@@ -79,37 +100,28 @@ func (s *state) maxTombstones() int {
 	return session.MaxTombstones
 }
 
-func (s *state) putTombstone(t timedName) {
-	all := s.tableOf(t)
-	if all.byName.Len >= s.maxTombstones() && all.recorded(s, t.name) == 0 {
-		all.dropFirst(s)
-	}
-	all.put(s, t)
-}
+func (s *state) putTombstone(t tombstoneEntry) { s.tableOf(t).Put(t, s.maxTombstones()) }
 
 // tombstone returns a copy of a key's tombstone, or nil.
-func (s *state) tombstone(key session.KeyHash) *timedName {
-	if slot := s.sessions.tombstones.find(s, key); slot != 0 {
-		return new(*s.sessions.tombstones.recs.At(slot))
+func (s *state) tombstone(key session.KeyHash) *tombstone {
+	if t := s.tombstones.Get(key, s.clock); t != nil {
+		return new(t.Value)
 	}
 	return nil
 }
 
-func (s *state) updateTombstone(key session.KeyHash, update func(*timedName)) {
-	if slot := s.sessions.tombstones.find(s, key); slot != 0 {
-		update(s.sessions.tombstones.recs.Mut(slot, s.shared))
+func (s *state) updateTombstone(key session.KeyHash, update func(*tombstone)) {
+	if s.tombstones.Get(key, s.clock) != nil {
+		update(&s.tombstones.Update(key).Value)
 	}
 }
 
-func (s *state) findBan(key session.KeyHash, user string) (slot uint32) {
-	if user == "" || s.sessions.bans.byName.Len == 0 {
-		return 0
-	}
-	return s.sessions.bans.find(s, banName(key, hashPerson([]byte(user))))
+func (s *state) hasBan(key session.KeyHash, user string) bool {
+	return user != "" && s.bans.Len() > 0 && s.bans.Get(banName(key, hashPerson([]byte(user))), s.clock) != nil
 }
 
 func (o *overlay) isBanned(c *cell, user string) bool {
-	return user != "" && c.revokedOwner == user || o.s.findBan(c.hash, user) != 0
+	return user != "" && c.revokedOwner == user || o.s.hasBan(c.hash, user)
 }
 
 // hintFor returns the running operation's next hint for a key, or nil. MSET can name a key twice.
@@ -137,7 +149,7 @@ func (o *overlay) suppresses(c *cell, hint *fsmpb.OwnerHint) bool {
 		return true
 	case t == nil:
 		return false
-	case hint.Unreadable && c.owner == "" && o.s.sessions.bans.find(o.s, banName(c.hash, t.person)) != 0:
+	case hint.Unreadable && c.owner == "" && o.s.bans.Get(banName(c.hash, t.person), o.s.clock) != nil:
 		return true
 	case hint.Unreadable || hint.Partial: // it may be anonymous, unless the library would have taken another id for that
 		return c.session == nil && freshIDs
@@ -156,23 +168,23 @@ func (c *cell) observesTombstone() bool {
 	return c.read && c.tombstone != nil && (c.tombstone.reads == 0 || c.tombstone.pairsReads)
 }
 
-func (t *timedName) countRead() { t.reads = min(t.reads, math.MaxUint8-1) + 1 }
+func (t *tombstone) countRead() { t.reads = min(t.reads, math.MaxUint8-1) + 1 }
 
 // countSave notes that a request has saved the anonymous session that it read, so it will not log in. Once all reads
 // since the logout are paired with such saves, a write of the user can only be stale.
-func (t *timedName) countSave() { t.pairsReads, t.reads = true, max(t.reads, 1)-1 }
+func (t *tombstone) countSave() { t.pairsReads, t.reads = true, max(t.reads, 1)-1 }
 
 // noteLogin records a new session of a user. If the tombstone is another user's, a stale write would hand that user's
 // session to the new one, so the tombstone is in force again.
-func (t *timedName) noteLogin(user string) {
+func (t *tombstone) noteLogin(user string) {
 	t.superseded, t.pairsReads = t.person != hashPerson([]byte(user)), false
 }
 
 // reportReturn raises an event for the first session of a user who was just revoked.
 func (o *overlay) reportReturn(slot uint32, user string) {
 	s := o.s
-	if revoked := s.findBan(session.KeyHash{}, user); revoked != 0 {
-		s.sessions.bans.drop(s, revoked)
+	if s.hasBan(session.KeyHash{}, user) {
+		s.bans.Delete(banName(session.KeyHash{}, hashPerson([]byte(user))))
 		s.countIncident(o.app, session.IncidentLoginAfterRevoke, "", 1)
 		if s.events != nil {
 			s.reportSession(EventLoginAfterRevoke, slot, func(*Event) {})
@@ -180,30 +192,13 @@ func (o *overlay) reportReturn(slot uint32, user string) {
 	}
 }
 
-// applicationSessions iterates over the sessions of applications in the order of their creation. The caller may remove
-// them.
-func (s *state) applicationSessions() iter.Seq2[uint32, *sessionRec] {
-	return func(yield func(uint32, *sessionRec) bool) {
-		for next := uint64(1); ; {
-			seq, slot, ok := s.sessions.order.Get(s.sessions.order.Seek(next))
-			if !ok {
-				return
-			}
-			if r := s.sessions.recs.At(slot); r.ofApplication() && !yield(slot, r) {
-				return
-			}
-			next = seq + 1
-		}
-	}
-}
-
 // pendingBans returns the bans of sessions that are revoked and await removal.
-func (s *state) pendingBans() (bans []timedName) {
+func (s *state) pendingBans() (bans []tombstoneEntry) {
 	if s.sessions.revoked == 0 {
 		return nil
 	}
-	for slot, r := range s.applicationSessions() {
-		if !s.alive(slot) && s.leavesBan(r, s.causeOfDeath(r)) {
+	for slot, r := range s.sessionsInOrder() {
+		if r.ofApplication() && !s.alive(slot) && s.leavesBan(r, s.causeOfDeath(r)) {
 			bans = append(bans, s.newBan(r))
 		}
 	}
@@ -212,67 +207,30 @@ func (s *state) pendingBans() (bans []timedName) {
 
 // removeBanned ends the sessions that a restore has brought back although this cluster had revoked them.
 func (s *state) removeBanned() {
-	if s.sessions.bans.byName.Len == 0 {
+	if s.bans.Len() == 0 {
 		return
 	}
-	for slot, r := range s.applicationSessions() {
-		if s.findBan(r.key, string(s.userName(r.user))) != 0 {
+	for slot, r := range s.sessionsInOrder() {
+		if r.ofApplication() && s.hasBan(r.key, string(s.userName(r.user))) {
 			s.endByCommand(slot, CauseRevoked)
 		}
 	}
 }
 
-// ExportTombstones returns the tombstones and bans for ImportKeys. It must not run concurrently with Apply.
-func (m *Machine) ExportTombstones() (all []*fsmpb.Tombstone) {
-	s := m.state
-	for _, table := range []*timedNames{&s.sessions.tombstones, &s.sessions.bans} {
-		table.ends.Ascend(func(e nameEnd) bool {
-			all = append(all, table.recs.At(e.slot).proto())
-			return true
-		})
-	}
-	for _, ban := range s.pendingBans() {
-		all = append(all, ban.proto())
-	}
-	return all
-}
-
-func (t *timedName) proto() *fsmpb.Tombstone {
+func encodeTombstone(e *tombstoneEntry) *fsmpb.Tombstone {
+	t := e.Value
 	return &fsmpb.Tombstone{
-		Name: slices.Clone(t.name[:]), User: slices.Clone(t.person[:]), Seq: t.number, ExpireAt: t.endMS, Ban: t.isBan,
+		Name: slices.Clone(e.Key[:]), User: t.person[:], Seq: t.number, ExpireAt: e.ExpiryMS, Ban: t.isBan,
 		Reads: uint32(t.reads), PairsReads: t.pairsReads, Superseded: t.superseded,
 	}
 }
 
-func parseTombstone(m *fsmpb.Tombstone) (t timedName, ok bool) {
-	t = timedName{
-		number: m.Seq, endMS: m.ExpireAt, isBan: m.Ban, reads: uint8(m.Reads), pairsReads: m.PairsReads,
+func decodeTombstone(m *fsmpb.Tombstone) (e tombstoneEntry, ok bool) {
+	if len(m.Name) != len(e.Key) || len(m.User) != len(personHash{}) || m.Reads > math.MaxUint8 || m.ExpireAt < 0 {
+		return e, false
+	}
+	return tombstoneEntry{Key: ttlmap.Key(m.Name), ExpiryMS: m.ExpireAt, Value: tombstone{
+		person: personHash(m.User), number: m.Seq, isBan: m.Ban, reads: uint8(m.Reads), pairsReads: m.PairsReads,
 		superseded: m.Superseded,
-	}
-	t.name, ok = keyHash(m.Name)
-	copy(t.person[:], m.User)
-	return t, ok && len(m.User) == len(t.person) && m.Reads <= math.MaxUint8 && m.ExpireAt >= 0
-}
-
-func (s *Snapshot) writeTombstones(b *blockWriter) {
-	for _, table := range []mem.Frozen[timedName]{s.tombstones, s.bans} {
-		for _, p := range inOrder(table, func(t *timedName) uint64 { return t.serial }) {
-			data, _ := table.At(p.slot).proto().MarshalVT() // fails only for a wrong buffer size
-			if !b.record(blockTombstones, func(out []byte) []byte { return appendShort(out, data) }) {
-				return
-			}
-		}
-	}
-}
-
-func (b *builder) tombstone(f *fields) bool {
-	var m fsmpb.Tombstone
-	if m.UnmarshalVT(f.bytes(math.MaxUint8)) != nil {
-		return false
-	}
-	t, ok := parseTombstone(&m)
-	if ok = ok && t.number <= b.lastSeq && b.s.tableOf(t).recorded(b.s, t.name) == 0; ok {
-		b.s.tableOf(t).put(b.s, t)
-	}
-	return ok
+	}}, true
 }

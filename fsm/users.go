@@ -2,10 +2,12 @@ package fsm
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -191,4 +193,34 @@ func (s *state) dropIfForgotten(slot uint32) {
 	if u.recs.Release(slot) {
 		u.links.Discard(slot)
 	}
+}
+
+// userRecord copies a user out.
+func (s *state) userRecord(slot uint32) UserRecord {
+	u, roots, tree := s.users.recs.At(slot), s.users.links.At(slot).roots, s.sessions.tree(ofUser)
+	out := UserRecord{
+		User: session.User{
+			Name:  string(s.arena.Get(u.name)),
+			Roles: roleSets.domain[u.roles], Disabled: u.disabled(), HasPassword: u.password != 0, MD5Login: u.md5(),
+			Sessions:  int(tree.size(roots[0]) + tree.size(roots[1])),
+			CreatedAt: time.UnixMilli(u.createdMS).UTC(), Version: u.version,
+		},
+		PasswordHash: string(s.arena.Get(u.password)), Verifier: bytes.Clone(s.arena.Get(u.verifier)),
+		Shell: !u.stored(),
+	}
+	for _, index := range s.arena.Get(u.policies) {
+		out.Policies = append(out.Policies, s.policies.byIndex[index].Name)
+	}
+	return out
+}
+
+// UserRecord is a copy of a user's record.
+type UserRecord struct {
+	// Sessions counts those not ended, and not another node's. While ends lag behind the clock, due ones are among them.
+	session.User
+	PasswordHash string // "" = none
+	Verifier     []byte // the sealed MD5 of the password; empty = none
+	// Shell marks a user known only through sessions that others vouched for, or one deleted whose sessions are
+	// still being ended. It is no account: it has no password, and goes with its last session.
+	Shell bool
 }

@@ -58,17 +58,10 @@ func (s *state) setVerifier(u *userRec, sealed []byte) {
 	if u.verifier == 0 && len(sealed) == 0 {
 		return
 	}
-	s.countVerifier(s.arena.Get(u.verifier), -1)
+	s.countSealedValue(s.arena.Get(u.verifier), -1)
 	s.arena.Drop(u.verifier, s.shared)
 	u.verifier = s.arena.Put(sealed)
-	s.countVerifier(sealed, 1)
-}
-
-// countVerifier adds a verifier to its key's uses, or with -1 takes it out.
-func (s *state) countVerifier(sealed []byte, n int) {
-	if id, _, ok := CutSealed(sealed); ok {
-		s.seals.keys[s.seals.find(id)].Uses += n
-	}
+	s.countSealedValue(sealed, 1)
 }
 
 // replaceVerifier puts a newly sealed verifier in the place of the one that still stands.

@@ -216,7 +216,11 @@ func TestAsMuchPolicyHistoryAsAClusterCanHave(t *testing.T) {
 	if err := r.Restore(m, encryption.Keyring{}); err != nil {
 		t.Fatal(err)
 	}
-	if got := len(m.ExportCluster().Revisions); got != most*session.MaxPolicies {
+	got := 0
+	for _, p := range m.ExportRevisions() {
+		got += len(p.Lifetimes)
+	}
+	if got != most*session.MaxPolicies {
 		t.Errorf("%d earlier lifetimes are there, want %d", got, most*session.MaxPolicies)
 	}
 }

@@ -48,15 +48,14 @@ func regainReasons(restored fsm.UserRecord, current *fsm.Machine) (reasons []str
 }
 
 func (c *Content) regainedKeys(current *fsm.Machine) (all []session.RegainedAccess) {
-	for after, done := uint64(0), len(c.from.Applications()) == 0; !done; {
-		var page []fsm.ExportedSession
-		page, after, done = c.from.ExportSessions(after, fsm.MaxImport)
-		for _, s := range page {
-			if c.isApplicationKey(s) && current.ApplicationOf(session.KeyHash(s.KeyHash)) == nil {
-				all = append(all, session.RegainedAccess{
-					User: s.User, SessionID: session.ID(s.Id).String(), Reasons: []string{session.RegainApplicationKey},
-				})
-			}
+	if len(c.from.Applications()) == 0 {
+		return nil
+	}
+	for s := range c.from.ExportSessions() {
+		if c.isApplicationKey(s) && current.ApplicationOf(session.KeyHash(s.KeyHash)) == nil {
+			all = append(all, session.RegainedAccess{
+				User: s.User, SessionID: session.ID(s.Id).String(), Reasons: []string{session.RegainApplicationKey},
+			})
 		}
 	}
 	return all

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -41,7 +42,6 @@ type Content struct {
 	TimedOut           int // sessions left out, because they have timed out since the backup
 
 	from    *fsm.Machine
-	cluster fsm.ExportedCluster
 	options Options
 	into    fsm.Moving
 	laterMS int64 // is added to all instants of sessions
@@ -49,40 +49,28 @@ type Content struct {
 
 // NewContent reads from a machine that nobody changes.
 func NewContent(from *fsm.Machine, o Options) *Content {
-	return &Content{from: from, cluster: from.ExportCluster(), options: o}
+	return &Content{from: from, options: o}
 }
 
 // Seals gives the keys with which the values are sealed that Fill sends.
-func (c *Content) Seals() (keys []fsm.SealKey, err error) {
-	inUse := func(k fsm.SealKey) bool { return k.Uses > 0 }
-	if c.options.DropSessions {
-		needed := map[uint32]bool{}
-		for cursor, more := "", true; more; more = cursor != "" {
-			page, next, err := c.from.ExportUsers(cursor, fsm.MaxImport)
-			if err != nil {
-				return nil, err
-			}
-			for _, u := range page {
-				if id, _, sealed := fsm.CutSealed(u.GetAccount().GetMd5Verifier()); sealed {
-					needed[id] = true
-				}
-			}
-			cursor = next
-		}
-		inUse = func(k fsm.SealKey) bool { return needed[k.ID] }
+func (c *Content) Seals() []fsm.SealKey {
+	keys, _ := c.from.SealKeys()
+	if !c.options.DropSessions {
+		return slices.DeleteFunc(keys, func(k fsm.SealKey) bool { return k.Uses == 0 })
 	}
-	for _, k := range c.cluster.Seals {
-		if inUse(k) {
-			keys = append(keys, k)
+	needed := map[uint32]bool{}
+	for u := range c.from.ExportUsers() {
+		if id, _, sealed := fsm.CutSealed(u.GetAccount().GetMd5Verifier()); sealed {
+			needed[id] = true
 		}
 	}
-	return keys, nil
+	return slices.DeleteFunc(keys, func(k fsm.SealKey) bool { return !needed[k.ID] })
 }
 
 // Begin is the command that begins. It holds for the present history of the cluster alone: see fsm.Machine.History.
 func (c *Content) Begin(history uint64) *fsmpb.Command {
-	begin := c.cluster.BeginImport(c.options.Origin)
-	begin.Restart, begin.History = c.options.Restart, history
+	begin := c.from.ExportCluster()
+	begin.Origin, begin.Restart, begin.History = c.options.Origin, c.options.Restart, history
 	return &fsmpb.Command{Kind: &fsmpb.Command_BeginImport{BeginImport: begin}}
 }
 
@@ -93,130 +81,103 @@ func (c *Content) Fill(into fsm.Moving, maxBytes int, send func(*fsmpb.Command) 
 	if c.into = into; c.options.Extend {
 		c.laterMS = max(0, into.AtMS-c.from.ClockMS())
 	}
-	maxBytes -= commandBytes + len(c.options.Origin)
-	history := newParcel(maxBytes, func(some []*fsmpb.StoredRevisions) error {
-		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportRevisions{ImportRevisions: &fsmpb.ImportRevisions{
-			Origin: c.options.Origin, ImportId: into.Filling, Policies: some,
-		}}})
+	origin, id := c.options.Origin, into.Filling
+	out := &sender{maxBytes: maxBytes - commandBytes - len(origin), send: send}
+	sendAll(out, c.revisions, func(batch []*fsmpb.StoredRevisions) *fsmpb.Command {
+		m := &fsmpb.ImportRevisions{Origin: origin, ImportId: id, Policies: batch}
+		return &fsmpb.Command{Kind: &fsmpb.Command_ImportRevisions{ImportRevisions: m}}
 	})
-	for _, p := range c.cluster.PolicyHistory(c.laterMS) {
-		if err := history.add(p); err != nil {
-			return err
-		}
-	}
-	if err := history.flush(); err != nil {
-		return err
-	}
-	if err := c.fillUsers(maxBytes, send); err != nil {
-		return err
-	}
-	if err := c.fillSessions(maxBytes, send); err != nil {
-		return err
-	}
-	if err := c.fillKeys(maxBytes, send); err != nil {
-		return err
-	}
-	return c.fillTombstones(maxBytes, send)
+	sendAll(out, c.users, func(batch []*fsmpb.StoredUser) *fsmpb.Command {
+		m := &fsmpb.ImportUsers{Origin: origin, ImportId: id, Users: batch}
+		return &fsmpb.Command{Kind: &fsmpb.Command_ImportUsers{ImportUsers: m}}
+	})
+	sendAll(out, c.sessions, func(batch []*fsmpb.StoredSession) *fsmpb.Command {
+		m := &fsmpb.ImportSessions{Origin: origin, ImportId: id, Sessions: batch}
+		return &fsmpb.Command{Kind: &fsmpb.Command_ImportSessions{ImportSessions: m}}
+	})
+	sendAll(out, c.keys, func(batch []*fsmpb.StoredKey) *fsmpb.Command {
+		m := &fsmpb.ImportKeys{Origin: origin, ImportId: id, Keys: batch}
+		return &fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: m}}
+	})
+	sendAll(out, c.tombstones, func(batch []*fsmpb.Tombstone) *fsmpb.Command {
+		m := &fsmpb.ImportKeys{Origin: origin, ImportId: id, Tombstones: batch}
+		return &fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: m}}
+	})
+	return out.err
 }
 
-func (c *Content) fillTombstones(maxBytes int, send func(*fsmpb.Command) error) error {
-	tombstones := newParcel(maxBytes, func(some []*fsmpb.Tombstone) error {
-		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
-			Origin: c.options.Origin, ImportId: c.into.Filling, Tombstones: some,
-		}}})
-	})
-	for _, t := range c.from.ExportTombstones() {
-		t.ExpireAt += c.laterMS
-		if err := tombstones.add(t); err != nil {
-			return err
+func (c *Content) revisions(yield func(*fsmpb.StoredRevisions) bool) {
+	for _, p := range c.from.ExportRevisions() {
+		for _, l := range p.Lifetimes {
+			l.UntilMs += c.laterMS
+		}
+		if !yield(p) {
+			return
 		}
 	}
-	return tombstones.flush()
 }
 
-// fillKeys omits what belongs to the connections of the old cluster. Scripts and the notification setting stay, because
+func (c *Content) users(yield func(*fsmpb.StoredUser) bool) {
+	for u := range c.from.ExportUsers() {
+		if u.Account != nil {
+			c.Accounts++
+			u.Account.Md5Verifier = c.resealed(u.Account.Md5Verifier)
+		}
+		if !yield(u) {
+			return
+		}
+	}
+}
+
+func (c *Content) sessions(yield func(*fsmpb.StoredSession) bool) {
+	for s := range c.from.ExportSessions() {
+		if c.options.DropSessions {
+			if !c.isApplicationKey(s) {
+				continue
+			}
+			s.Attributes = nil // Seals does not cover them
+		}
+		if s.DeadlineMS != 0 && s.DeadlineMS+c.laterMS <= c.into.AtMS {
+			c.TimedOut++
+			continue
+		}
+		c.Sessions++
+		c.extend(s.StoredSession)
+		if s.Node != "" && c.options.Owner != nil {
+			s.Node = c.options.Owner(s.Node)
+		}
+		for _, a := range s.Attributes {
+			a.Value = c.resealed(a.Value)
+		}
+		if !yield(s.StoredSession) {
+			return
+		}
+	}
+}
+
+// keys omits what belongs to the connections of the old cluster. Scripts and the notification setting stay, because
 // applications send them only when they start.
-func (c *Content) fillKeys(maxBytes int, send func(*fsmpb.Command) error) error {
-	keys := newParcel(maxBytes, func(some []*fsmpb.StoredKey) error {
-		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
-			Origin: c.options.Origin, ImportId: c.into.Filling, Keys: some,
-		}}})
-	})
+func (c *Content) keys(yield func(*fsmpb.StoredKey) bool) {
 	snapshot := c.from.Snapshot()
 	defer snapshot.Release()
 	for k := range snapshot.Keys() {
 		if k.ExpireAt != 0 && k.ExpireAt < fsm.MaxClockMS {
 			k.ExpireAt += c.laterMS
 		}
-		if k.Db < keyspace.Databases && !c.options.DropSessions || k.Db == fsm.ScriptDatabase ||
-			k.Db == keyspace.SystemDatabase && string(k.Name) == keyspace.NotifySetting {
-			if err := keys.add(k); err != nil {
-				return err
-			}
+		keep := k.Db < keyspace.Databases && !c.options.DropSessions || k.Db == fsm.ScriptDatabase ||
+			k.Db == keyspace.SystemDatabase && string(k.Name) == keyspace.NotifySetting
+		if keep && !yield(k) {
+			return
 		}
 	}
-	return keys.flush()
 }
 
-func (c *Content) fillUsers(maxBytes int, send func(*fsmpb.Command) error) error {
-	users := newParcel(maxBytes, func(some []*fsmpb.StoredUser) error {
-		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportUsers{ImportUsers: &fsmpb.ImportUsers{
-			Origin: c.options.Origin, ImportId: c.into.Filling, Users: some,
-		}}})
-	})
-	for cursor, more := "", true; more; more = cursor != "" {
-		page, next, err := c.from.ExportUsers(cursor, fsm.MaxImport)
-		if err != nil {
-			return err
-		}
-		for _, u := range page {
-			if u.Account != nil {
-				c.Accounts++
-				u.Account.Md5Verifier = c.resealed(u.Account.Md5Verifier)
-			}
-			if err := users.add(u); err != nil {
-				return err
-			}
-		}
-		cursor = next
-	}
-	return users.flush()
-}
-
-func (c *Content) fillSessions(maxBytes int, send func(*fsmpb.Command) error) error {
-	sessions := newParcel(maxBytes, func(some []*fsmpb.StoredSession) error {
-		return send(&fsmpb.Command{Kind: &fsmpb.Command_ImportSessions{ImportSessions: &fsmpb.ImportSessions{
-			Origin: c.options.Origin, ImportId: c.into.Filling, Sessions: some,
-		}}})
-	})
-	for after, done := uint64(0), false; !done; {
-		var page []fsm.ExportedSession
-		page, after, done = c.from.ExportSessions(after, fsm.MaxImport)
-		for _, s := range page {
-			if c.options.DropSessions {
-				if !c.isApplicationKey(s) {
-					continue
-				}
-				s.Attributes = nil // Seals does not cover them
-			}
-			if s.DeadlineMS != 0 && s.DeadlineMS+c.laterMS <= c.into.AtMS {
-				c.TimedOut++
-				continue
-			}
-			c.Sessions++
-			c.extend(s.StoredSession)
-			if s.Node != "" && c.options.Owner != nil {
-				s.Node = c.options.Owner(s.Node)
-			}
-			for _, a := range s.Attributes {
-				a.Value = c.resealed(a.Value)
-			}
-			if err := sessions.add(s.StoredSession); err != nil {
-				return err
-			}
+func (c *Content) tombstones(yield func(*fsmpb.Tombstone) bool) {
+	for _, t := range c.from.ExportTombstones() {
+		if t.ExpireAt += c.laterMS; !yield(t) {
+			return
 		}
 	}
-	return sessions.flush()
 }
 
 // Finish is the command that ends the filling. The cluster refuses it if it does not hold what Fill has sent.
@@ -250,34 +211,32 @@ func (c *Content) resealed(value []byte) []byte {
 	return slices.Concat(fsm.SealHeader(key+c.into.SealOffset), sealed)
 }
 
-// parcel gathers records until a command is full.
-type parcel[R interface{ SizeVT() int }] struct {
-	most    int // bytes
-	send    func([]R) error
-	records []R
-	bytes   int
+// sender sends commands until the first error.
+type sender struct {
+	maxBytes int // of the records in one command
+	send     func(*fsmpb.Command) error
+	err      error
 }
 
-func newParcel[R interface{ SizeVT() int }](most int, send func([]R) error) *parcel[R] {
-	return &parcel[R]{most: most, send: send}
-}
-
-func (p *parcel[R]) add(r R) error {
-	size := r.SizeVT() + recordBytes
-	if len(p.records) == fsm.MaxImport || p.bytes+size > p.most {
-		if err := p.flush(); err != nil {
-			return err
+// sendAll sends records in as few commands as possible.
+func sendAll[R interface{ SizeVT() int }](s *sender, records iter.Seq[R], command func([]R) *fsmpb.Command) {
+	var batch []R
+	var bytes int
+	flush := func() {
+		if len(batch) > 0 && s.err == nil {
+			s.err = s.send(command(batch))
 		}
+		batch, bytes = nil, 0
 	}
-	p.records, p.bytes = append(p.records, r), p.bytes+size
-	return nil
-}
-
-func (p *parcel[R]) flush() error {
-	if len(p.records) == 0 {
-		return nil
+	for r := range records {
+		size := r.SizeVT() + recordBytes
+		if len(batch) == fsm.MaxImport || bytes+size > s.maxBytes {
+			flush()
+		}
+		if s.err != nil {
+			return
+		}
+		batch, bytes = append(batch, r), bytes+size
 	}
-	some := p.records
-	p.records, p.bytes = nil, 0
-	return p.send(some)
+	flush()
 }

@@ -59,7 +59,7 @@ func TestThePageKnowsEverything(t *testing.T) {
 	for _, name := range kinds {
 		want("event", name)
 	}
-	causes := constants(t, "../../fsm/record.go", "Cause")
+	causes := constants(t, "../../fsm/event.go", "Cause")
 	names := map[string]bool{}
 	for c := range fsm.Cause(len(causes)) {
 		name := (c + 1).String()

@@ -134,9 +134,7 @@ func (m *Manager) Restore(
 		Origin: r.origin, Restart: restart, DropSessions: o.Sessions == session.DropSessions, Extend: o.Extend,
 		Owner: m.ownerAfterRestore,
 	})
-	if r.seals, err = r.content.Seals(); err != nil {
-		return session.Restored{}, session.Invalid("body", "%v", err)
-	}
+	r.seals = r.content.Seals()
 	if err := r.run(ctx); err != nil {
 		return session.Restored{}, err
 	}

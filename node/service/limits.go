@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -33,13 +34,8 @@ func (s *Service) PatchLimits(
 	if err := ch.Over(s.fsm.Limits()).Validate(); err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
-	put := &fsmpb.PutLimits{
-		MaxSessions:     countTo(ch.MaxSessions),
-		ExpectedVersion: ch.IfMatch, Caller: p.authority(false, fsmpb.Role_ROLE_ADMIN),
-	}
-	if ch.OnLimit != nil {
-		put.OnLimit = onLimitTo(*ch.OnLimit)
-	}
+	put := fsm.MergeLimits(ch.MaxSessions, ch.OnLimit)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.authority(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
 	if err != nil {
 		return session.ClusterLimitsResult{}, err

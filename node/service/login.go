@@ -204,7 +204,7 @@ func (s *Service) create(
 	if result.Repeated {
 		s.local.drop(id) // it is not the one that was made
 	}
-	r := recordFrom(result.GetSession(), fsm.Record{})
+	r := fsm.RecordOf(result)
 	issued, err := s.issued(key, r, index)
 	if err != nil {
 		return session.Issued{}, err
@@ -245,7 +245,7 @@ func (s *Service) createOnTerms(
 		hash := key.Hash()
 		create.KeyHash, create.KeyFormat = hash[:], 0
 		if known.KeyFormat != session.KeyNative {
-			create.KeyFormat = keyFormatTo(known.KeyFormat)
+			create.KeyFormat = fsm.KeyFormatToProto(known.KeyFormat)
 		}
 		result, index, err = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: create}})
 		switch {

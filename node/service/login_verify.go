@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/session"
@@ -46,7 +47,7 @@ func grantedRoles(v auth.Verdict) *fsmpb.RoleList {
 	if !v.Outside || len(v.Roles) == 0 {
 		return nil
 	}
-	return rolesTo(v.Roles)
+	return fsm.RolesToProto(v.Roles)
 }
 
 // grantPolicy lets the user have one of the policies that its groups give: the one that it asks for, or the first.

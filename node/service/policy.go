@@ -94,7 +94,7 @@ func (s *Service) changePolicy(
 	}
 	var put *fsmpb.PutPolicy
 	if mode == fsmpb.PutPolicy_MODE_MERGE {
-		put = mergePolicy(base.Name, ch)
+		put = fsm.MergePolicy(base.Name, ch)
 	} else {
 		put = fsm.PutWholePolicy(whole)
 	}
@@ -107,56 +107,6 @@ func (s *Service) changePolicy(
 		return session.PolicyResult{}, session.ErrOutcomeUnknown() // written, but what it looks like now is not known
 	}
 	return s.policyNow(base.Name, s.core.WriteMeta(index))
-}
-
-// mergePolicy writes the fields that ch names.
-func mergePolicy(name string, ch session.PolicyChange) *fsmpb.PutPolicy {
-	put := &fsmpb.PutPolicy{Name: name, Mode: fsmpb.PutPolicy_MODE_MERGE}
-	if ch.IdleTimeout != nil {
-		put.IdleMs = ptr(ch.IdleTimeout.Milliseconds())
-	}
-	if ch.AbsoluteLifetime != nil {
-		put.AbsoluteMs = ptr(ch.AbsoluteLifetime.Milliseconds())
-	}
-	if ch.TouchWindow != nil {
-		put.TouchWindowMs = ptr(windowMS(ch.TouchWindow.Milliseconds(), *ch.TouchWindow == session.TouchWindowAuto))
-	}
-	if ch.Attributes != nil {
-		put.AttributesLocal = ptr(*ch.Attributes == session.AttributesLocal)
-	}
-	if ch.AttributesWrite != nil {
-		put.AttributesWrite = writerTo(*ch.AttributesWrite)
-	}
-	if ch.InactivityTimeout != nil {
-		put.InactivityMs = ptr(ch.InactivityTimeout.Milliseconds())
-	}
-	if ch.BindAddress != nil {
-		put.BindAddress = bindingTo(*ch.BindAddress)
-	}
-	put.NoTickle, put.PermanentAllowed, put.LongerIdleAllowed = ch.NoTickle, ch.PermanentAllowed, ch.LongerIdleAllowed
-	if ch.RotateGrace != nil {
-		put.RotateGraceMs = ptr(ch.RotateGrace.Milliseconds())
-	}
-	if ch.KeyFormat != nil {
-		put.KeyFormat = keyFormatTo(*ch.KeyFormat)
-	}
-	if ch.DeviceBound != nil {
-		put.DeviceBound = deviceBindingTo(*ch.DeviceBound)
-	}
-	put.MaxSessionsPerUser, put.MaxSessionsPerAddress = countTo(ch.MaxSessionsPerUser), countTo(ch.MaxSessionsPerAddress)
-	put.MaxSessions, put.SingleSession, put.PermanentCounted = countTo(ch.MaxSessions),
-		ch.SingleSession, ch.PermanentCounted
-	if ch.OnLimit != nil {
-		put.OnLimit = onLimitTo(*ch.OnLimit)
-	}
-	return put
-}
-
-func windowMS(ms int64, auto bool) int64 {
-	if auto {
-		return -1
-	}
-	return ms
 }
 
 func ptr[T any](v T) *T { return &v }

@@ -115,7 +115,7 @@ func (s *Service) patch(ctx context.Context, c session.Call, command *fsmpb.Patc
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return s.shown(recordFrom(result.GetSession(), fsm.Record{}), s.core.WriteMeta(index), openSealed)
+	return s.shown(fsm.RecordOf(result), s.core.WriteMeta(index), openSealed)
 }
 
 // addressPatch says whose attributes a patch changes and on whose authority, and tells whether the caller may see

@@ -36,7 +36,7 @@ func (s *Service) Alter(ctx context.Context, c session.Call, a session.Alteratio
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return s.shown(recordFrom(result.GetSession(), fsm.Record{}), s.core.WriteMeta(index), to.openSealed)
+	return s.shown(fsm.RecordOf(result), s.core.WriteMeta(index), to.openSealed)
 }
 
 // newReserved gives reserved attributes the names that they have in the log.

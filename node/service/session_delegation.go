@@ -47,7 +47,7 @@ func (s *Service) Delegate(ctx context.Context, c session.Call, d session.Delega
 	if err != nil {
 		return session.Issued{}, err
 	}
-	r := recordFrom(result.GetSession(), fsm.Record{})
+	r := fsm.RecordOf(result)
 	return session.Issued{
 		Key:        key.WithNumber(r.Number),
 		Session:    view(r, s.core.NowMS()),

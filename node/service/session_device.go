@@ -120,7 +120,7 @@ func (s *Service) issueToDevice(ctx context.Context, key session.Key, c *fsmpb.C
 	if err != nil {
 		return session.Issued{}, err
 	}
-	r := recordFrom(result.GetSession(), fsm.Record{})
+	r := fsm.RecordOf(result)
 	issued, err := s.issued(key, r, index)
 	if err != nil {
 		return session.Issued{}, err

@@ -81,7 +81,7 @@ func (s *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthenti
 			return session.Issued{}, session.ErrInternal("rotate key", err)
 		}
 	}
-	r := recordFrom(result.GetSession(), fsm.Record{})
+	r := fsm.RecordOf(result)
 	issued, err := s.issued(successor, r, index)
 	if err != nil {
 		return session.Issued{}, err

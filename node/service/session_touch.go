@@ -40,7 +40,9 @@ func (s *Service) useTarget(ctx context.Context, t *target, tickle bool) (fsm.Re
 		if err != nil {
 			return fsm.Record{}, 0, err
 		}
-		return recordFrom(result.GetSession(), *t.record), index, nil
+		r := fsm.RecordOf(result)
+		r.ApplicationKey = t.record.ApplicationKey
+		return r, index, nil
 	case core.TouchAsync:
 		s.core.CountTouch(core.TouchAsync)
 		s.core.SubmitTouch(t.record.ID, t.touchCommand(tickle))
@@ -58,35 +60,6 @@ func covered(r fsm.Record, nowMS int64, tickle bool) fsm.Record {
 	r.LastUseMS = max(r.LastUseMS, nowMS)
 	if !tickle || r.InactivityMS == 0 {
 		r.LastActivityMS = max(r.LastActivityMS, nowMS)
-	}
-	return r
-}
-
-// recordFrom turns the state in a result into a record.
-func recordFrom(s *fsmpb.SessionState, before fsm.Record) fsm.Record {
-	r := before
-	copy(r.ID[:], s.Id)
-	r.Number, r.Seq, r.User, r.Policy = s.Number, s.Seq, s.User, s.Policy
-	r.CreatedMS, r.LastUseMS, r.AbsoluteEndMS, r.DeadlineMS = s.CreatedMs, s.LastUseMs, s.AbsoluteExpiryMs, s.DeadlineMs
-	r.IdleMS, r.WindowMS = s.IdleMs, s.WindowMs
-	r.InactivityMS, r.LastActivityMS, r.NoTickle = s.InactivityMs, s.LastActivityMs, s.NoTickle
-	r.AttributesLocal = s.AttributesLocal
-	r.DeviceBound, r.KeyEndMS = s.DeviceBound, s.KeyExpiryMs
-	r.Permanent, r.BindAddress = s.Permanent, bindingFrom(s.BindAddress)
-	r.AttributesVersion, r.Address, r.UserAgent = s.AttributesVersion, addressFrom(s.Address), s.UserAgent
-	r.Roles = make([]session.Role, len(s.Roles))
-	for i, role := range s.Roles {
-		r.Roles[i] = roleFrom(role)
-	}
-	r.Rotate, r.AuthMS, r.Label = s.Rotate, s.AuthMs, s.Label
-	copy(r.Parent[:], s.Parent)
-	r.Methods = make([]session.Method, len(s.Methods))
-	for i, m := range s.Methods {
-		r.Methods[i] = methodFrom(m)
-	}
-	r.Attributes = make([]fsm.Attribute, len(s.Attributes))
-	for i, a := range s.Attributes {
-		r.Attributes[i] = fsm.Attribute{Name: a.Name, Value: a.Value}
 	}
 	return r
 }

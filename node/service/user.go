@@ -131,7 +131,7 @@ func fillUser(ch session.UserChange, put *fsmpb.PutUser) error {
 		if err != nil {
 			return err
 		}
-		put.Roles = rolesTo(roles)
+		put.Roles = fsm.RolesToProto(roles)
 	}
 	if ch.Policies != nil {
 		policies, err := session.NormalPolicyNames(*ch.Policies)

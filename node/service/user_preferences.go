@@ -59,5 +59,5 @@ func (s *Service) PatchPreferences(
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return s.shown(recordFrom(result.GetSession(), fsm.Record{}), s.core.WriteMeta(index), t.maySeeSealed())
+	return s.shown(fsm.RecordOf(result), s.core.WriteMeta(index), t.maySeeSealed())
 }

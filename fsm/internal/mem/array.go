@@ -1,6 +1,10 @@
 package mem
 
-import "slices"
+import (
+	"cmp"
+	"iter"
+	"slices"
+)
 
 const (
 	chunkBits = 4
@@ -68,4 +72,26 @@ func (c *Array[T]) Copied(shared uint64) (chunks int) {
 		}
 	}
 	return chunks
+}
+
+// Sorted iterates in ascending order over the records whose rank is not 0. It needs 16 bytes of memory per slot.
+func (f Frozen[T]) Sorted(rank func(*T) uint64) iter.Seq[*T] {
+	type ranked struct {
+		rank uint64
+		slot uint32
+	}
+	return func(yield func(*T) bool) {
+		all := make([]ranked, 0, f.Len) // growing would cost concurrent applies more than the unused capacity
+		for i := uint32(1); i < f.Len; i++ {
+			if r := rank(f.At(i)); r != 0 {
+				all = append(all, ranked{r, i})
+			}
+		}
+		slices.SortFunc(all, func(a, b ranked) int { return cmp.Compare(a.rank, b.rank) })
+		for _, r := range all {
+			if !yield(f.At(r.slot)) {
+				return
+			}
+		}
+	}
 }

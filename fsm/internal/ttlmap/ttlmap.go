@@ -1,0 +1,164 @@
+// Package ttlmap is a bounded map whose entries expire. Its behaviour depends only on the sequence of calls, so all
+// replicas expire and evict alike. Concurrency is as in package mem.
+package ttlmap
+
+import (
+	"iter"
+
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+)
+
+// Key identifies an entry. Shorter keys are padded with zeros.
+type Key = [32]byte
+
+// Entry is a key with its value. V should hold no pointers.
+type Entry[V any] struct {
+	Value    V
+	Key      Key
+	ExpiryMS int64  // exclusive
+	serial   uint64 // the order of the Put calls; 0 = a free slot
+}
+
+// Order is the order in which a Map removes entries.
+type Order uint8
+
+const (
+	// ByInsertion removes the entry that was put first. An expired entry waits for those before it.
+	ByInsertion Order = iota
+	// ByExpiry removes the entry that expires first, and breaks ties by insertion.
+	ByExpiry
+)
+
+// maxExpiries bounds the work of one Expire. It exceeds what a usual log entry adds.
+const maxExpiries = 4096
+
+// Map holds entries until Expire or an eviction removes them. Pointers to entries are valid until the next write.
+type Map[V any] struct {
+	order     Order
+	hasher    mem.Hasher
+	shared    *uint64
+	entries   mem.Pool[Entry[V]]
+	byKey     mem.Table
+	heap      []uint32          // of slots; binary, in the order of removal
+	positions mem.Array[uint32] // of each slot in heap
+	serial    uint64
+}
+
+// New returns an empty map. Each write reads the generation of the newest running snapshot from shared.
+func New[V any](order Order, hasher mem.Hasher, shared *uint64) *Map[V] {
+	return &Map[V]{order: order, hasher: hasher, shared: shared}
+}
+
+// Len returns the number of entries, including expired ones.
+func (m *Map[V]) Len() int { return len(m.heap) }
+
+func (m *Map[V]) find(key Key) (slot uint32) {
+	if len(m.heap) == 0 {
+		return 0
+	}
+	return m.byKey.Find(m.hasher.Bytes(key[:]), func(slot uint32) bool { return m.entries.At(slot).Key == key })
+}
+
+// Has reports whether a key has an entry, even an expired one.
+func (m *Map[V]) Has(key Key) bool { return m.find(key) != 0 }
+
+// Get returns an entry for reading, or nil if it is missing or has expired.
+func (m *Map[V]) Get(key Key, nowMS int64) *Entry[V] {
+	if slot := m.find(key); slot != 0 && m.entries.At(slot).ExpiryMS > nowMS {
+		return m.entries.At(slot)
+	}
+	return nil
+}
+
+// Update returns an entry for writing, even an expired one, or nil. The entry keeps its position. The caller must not
+// change Key, nor ExpiryMS in a map that is ordered ByExpiry.
+func (m *Map[V]) Update(key Key) *Entry[V] {
+	if slot := m.find(key); slot != 0 {
+		return m.entries.Mut(slot, *m.shared)
+	}
+	return nil
+}
+
+// Put inserts or replaces an entry. If the key is new and there are maxLen entries or more, it evicts the first one.
+func (m *Map[V]) Put(e Entry[V], maxLen int) {
+	if slot := m.find(e.Key); slot != 0 {
+		m.remove(slot)
+	} else if len(m.heap) >= max(maxLen, 1) {
+		m.remove(m.heap[0])
+	}
+	slot := m.entries.Take(*m.shared)
+	m.positions.Ensure(slot)
+	m.serial++
+	e.serial = m.serial
+	*m.entries.Mut(slot, *m.shared) = e
+	m.byKey.Insert(m.hasher.Bytes(e.Key[:]), slot)
+	m.heap = append(m.heap, 0)
+	m.sift(len(m.heap)-1, slot)
+}
+
+// Delete removes a key's entry, if it has one.
+func (m *Map[V]) Delete(key Key) {
+	if slot := m.find(key); slot != 0 {
+		m.remove(slot)
+	}
+}
+
+// DeleteFunc removes the entries that match. It visits all entries, in an order that differs between replicas.
+func (m *Map[V]) DeleteFunc(match func(*Entry[V]) bool) {
+	for slot := uint32(1); slot < m.entries.Len; slot++ {
+		if e := m.entries.At(slot); e.serial != 0 && match(e) {
+			m.remove(slot)
+		}
+	}
+}
+
+// Expire removes a bounded number of expired entries from the front.
+func (m *Map[V]) Expire(nowMS int64) {
+	for n := 0; n < maxExpiries && len(m.heap) > 0 && m.entries.At(m.heap[0]).ExpiryMS <= nowMS; n++ {
+		m.remove(m.heap[0])
+	}
+}
+
+// Freeze returns the current entries in the order of their insertion. Putting them into an empty map restores this one.
+// Later writes must see a newer generation in shared.
+func (m *Map[V]) Freeze() iter.Seq[*Entry[V]] {
+	return m.entries.Freeze().Sorted(func(e *Entry[V]) uint64 { return e.serial })
+}
+
+func (m *Map[V]) remove(slot uint32) {
+	position, last := int(*m.positions.At(slot)), m.heap[len(m.heap)-1]
+	if m.heap = m.heap[:len(m.heap)-1]; last != slot {
+		m.sift(position, last)
+	}
+	e := m.entries.Mut(slot, *m.shared)
+	m.byKey.Remove(m.hasher.Bytes(e.Key[:]), slot)
+	if *e = (Entry[V]{}); m.entries.Release(slot) {
+		m.positions.Discard(slot)
+	}
+}
+
+func (m *Map[V]) before(a, b uint32) bool {
+	x, y := m.entries.At(a), m.entries.At(b)
+	if m.order == ByExpiry && x.ExpiryMS != y.ExpiryMS {
+		return x.ExpiryMS < y.ExpiryMS
+	}
+	return x.serial < y.serial
+}
+
+// sift moves a hole in the heap up or down to where slot belongs, and stores slot there.
+func (m *Map[V]) sift(hole int, slot uint32) {
+	place := func(slot uint32) { m.heap[hole], *m.positions.At(slot) = slot, uint32(hole) }
+	for ; hole > 0 && m.before(slot, m.heap[(hole-1)/2]); hole = (hole - 1) / 2 {
+		place(m.heap[(hole-1)/2])
+	}
+	for child := 2*hole + 1; child < len(m.heap); hole, child = child, 2*child+1 {
+		if child+1 < len(m.heap) && m.before(m.heap[child+1], m.heap[child]) {
+			child++
+		}
+		if !m.before(m.heap[child], slot) {
+			break
+		}
+		place(m.heap[child])
+	}
+	place(slot)
+}

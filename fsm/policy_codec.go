@@ -1,0 +1,232 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// MergePolicy returns the command that changes the fields that ch names, without a caller or an expected version.
+func MergePolicy(name string, ch session.PolicyChange) *fsmpb.PutPolicy {
+	put := &fsmpb.PutPolicy{
+		Name: name, Mode: fsmpb.PutPolicy_MODE_MERGE,
+		IdleMs: encodeDuration(ch.IdleTimeout), AbsoluteMs: encodeDuration(ch.AbsoluteLifetime),
+		TouchWindowMs: encodeDuration(ch.TouchWindow), InactivityMs: encodeDuration(ch.InactivityTimeout),
+		RotateGraceMs: encodeDuration(ch.RotateGrace), AttributesWrite: attributesWriters.encode(ch.AttributesWrite),
+		BindAddress: addressBindings.encode(ch.BindAddress), DeviceBound: deviceBindings.encode(ch.DeviceBound),
+		KeyFormat: keyFormats.encode(ch.KeyFormat), OnLimit: onLimits.encode(ch.OnLimit),
+		NoTickle: ch.NoTickle, PermanentAllowed: ch.PermanentAllowed, LongerIdleAllowed: ch.LongerIdleAllowed,
+		MaxSessionsPerUser: encodeCount(ch.MaxSessionsPerUser), MaxSessionsPerAddress: encodeCount(ch.MaxSessionsPerAddress),
+		MaxSessions: encodeCount(ch.MaxSessions), SingleSession: ch.SingleSession, PermanentCounted: ch.PermanentCounted,
+	}
+	if ch.TouchWindow != nil && *ch.TouchWindow == session.TouchWindowAuto {
+		*put.TouchWindowMs = -1
+	}
+	if ch.Attributes != nil {
+		put.AttributesLocal = new(*ch.Attributes == session.AttributesLocal)
+	}
+	return put
+}
+
+// PutWholePolicy returns the command that creates or replaces a policy, without a caller or an expected version.
+func PutWholePolicy(p session.Policy) *fsmpb.PutPolicy {
+	put := MergePolicy(p.Name, session.PolicyChange{
+		IdleTimeout: &p.IdleTimeout, AbsoluteLifetime: &p.AbsoluteLifetime, TouchWindow: &p.TouchWindow,
+		InactivityTimeout: &p.InactivityTimeout, RotateGrace: &p.RotateGrace, KeyFormat: &p.KeyFormat,
+		Attributes: &p.Attributes, AttributesWrite: &p.AttributesWrite, BindAddress: &p.BindAddress,
+		DeviceBound: &p.DeviceBound, NoTickle: &p.NoTickle, PermanentAllowed: &p.PermanentAllowed,
+		LongerIdleAllowed: &p.LongerIdleAllowed,
+		LimitsChange: session.LimitsChange{
+			MaxSessionsPerUser: &p.MaxSessionsPerUser, MaxSessionsPerAddress: &p.MaxSessionsPerAddress,
+			MaxSessions: &p.MaxSessions, OnLimit: &p.OnLimit, SingleSession: &p.SingleSession,
+			PermanentCounted: &p.PermanentCounted,
+		},
+	})
+	put.Mode = fsmpb.PutPolicy_MODE_PUT
+	return put
+}
+
+// MergeLimits returns the command that changes the cluster's limits. nil leaves a field unchanged.
+func MergeLimits(maxSessions *int, onLimit *session.OnLimit) *fsmpb.PutLimits {
+	return &fsmpb.PutLimits{MaxSessions: encodeCount(maxSessions), OnLimit: onLimits.encode(onLimit)}
+}
+
+func encodeDuration(d *time.Duration) *int64 {
+	if d == nil {
+		return nil
+	}
+	return new(d.Milliseconds())
+}
+
+func encodeCount(n *int) *uint32 {
+	if n == nil {
+		return nil
+	}
+	return new(uint32(*n))
+}
+
+// parsePolicy lays the command's fields over base; field names what is wrong.
+func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, field string) {
+	merge := c.Mode == fsmpb.PutPolicy_MODE_MERGE
+	switch {
+	case c.Mode < fsmpb.PutPolicy_MODE_CREATE || c.Mode > fsmpb.PutPolicy_MODE_MERGE:
+		return p, "mode"
+	case !merge && (c.IdleMs == nil || c.AbsoluteMs == nil || c.TouchWindowMs == nil || c.AttributesWrite == 0 ||
+		c.RotateGraceMs == nil):
+		return p, "policy"
+	}
+	p = base
+	p.Name = c.Name
+	for _, timer := range []struct {
+		name  string
+		ms    *int64
+		least int64
+		to    *time.Duration
+		auto  time.Duration
+	}{
+		{"idle_timeout_s", c.IdleMs, 0, &p.IdleTimeout, 0},
+		{"absolute_lifetime_s", c.AbsoluteMs, 0, &p.AbsoluteLifetime, 0},
+		{"touch_window_s", c.TouchWindowMs, -1, &p.TouchWindow, session.TouchWindowAuto},
+		{"inactivity_timeout_s", c.InactivityMs, 0, &p.InactivityTimeout, 0},
+		{"rotate_grace_s", c.RotateGraceMs, 0, &p.RotateGrace, 0},
+	} {
+		if timer.ms == nil {
+			continue
+		}
+		if *timer.ms < timer.least || *timer.ms > session.MaxTimeout.Milliseconds() {
+			return p, timer.name
+		}
+		*timer.to = time.Duration(*timer.ms) * time.Millisecond
+		if *timer.ms < 0 {
+			*timer.to = timer.auto
+		}
+	}
+	switch {
+	case !attributesWriters.merge(&p.AttributesWrite, c.AttributesWrite):
+		return p, "attributes_write"
+	case !addressBindings.merge(&p.BindAddress, c.BindAddress):
+		return p, "bind_address"
+	case !deviceBindings.merge(&p.DeviceBound, c.DeviceBound):
+		return p, "device_bound"
+	}
+	keyFormats.merge(&p.KeyFormat, c.KeyFormat) // Validate rejects unknown values of these two
+	onLimits.merge(&p.OnLimit, c.OnLimit)
+	if c.AttributesLocal != nil || p.Attributes == "" {
+		p.Attributes = attributesPlace(c.GetAttributesLocal())
+	}
+	mergeFlag(&p.NoTickle, c.NoTickle)
+	mergeFlag(&p.PermanentAllowed, c.PermanentAllowed)
+	mergeFlag(&p.LongerIdleAllowed, c.LongerIdleAllowed)
+	mergeFlag(&p.SingleSession, c.SingleSession)
+	mergeFlag(&p.PermanentCounted, c.PermanentCounted)
+	mergeCount(&p.MaxSessionsPerUser, c.MaxSessionsPerUser)
+	mergeCount(&p.MaxSessionsPerAddress, c.MaxSessionsPerAddress)
+	mergeCount(&p.MaxSessions, c.MaxSessions)
+	return p, invalidField(p.Validate())
+}
+
+func mergeFlag(to, from *bool) {
+	if from != nil {
+		*to = *from
+	}
+}
+
+func mergeCount(to *int, from *uint32) {
+	if from != nil {
+		*to = int(*from)
+	}
+}
+
+// decodePolicies validates the policies of an import or a snapshot.
+func (s *state) decodePolicies(c *fsmpb.BeginImport) (policies []*policy, err *session.Error) {
+	if len(c.Policies) > session.MaxPolicies {
+		return nil, errLimit("policies")
+	}
+	names := map[string]bool{}
+	for _, m := range c.Policies {
+		put := m.GetPolicy()
+		if put.GetMode() != fsmpb.PutPolicy_MODE_PUT || put.Caller != nil || put.ExpectedVersion != nil ||
+			m.Version > c.Version || names[put.Name] {
+			return nil, errRecord("policies")
+		}
+		p, field := parsePolicy(put, session.Policy{Version: m.Version})
+		if field != "" {
+			return nil, errRecord(field)
+		}
+		policies, names[p.Name] = append(policies, newPolicy(p, &s.sessions)), true
+	}
+	if !names[session.DefaultPolicyName] {
+		return nil, errRecord("policies")
+	}
+	return policies, nil
+}
+
+func (p *policy) encodeRevisions() *fsmpb.StoredRevisions {
+	m := &fsmpb.StoredRevisions{Policy: p.Name}
+	for _, step := range p.steps {
+		m.Lifetimes = append(m.Lifetimes, &fsmpb.StoredLifetime{UntilMs: step.throughMS, LifetimeMs: step.lifetime})
+	}
+	return m
+}
+
+// maxStoredLifetimes bounds the lifetimes of one policy in a record, which may include some that have no effect.
+const maxStoredLifetimes = 4 * maxLifetimeSteps
+
+// decodeRevisions validates a policy's earlier lifetimes and returns their steps.
+func (s *state) decodeRevisions(m *fsmpb.StoredRevisions, b bounds) (p *policy, steps []lifetimeStep, err *session.Error) {
+	if _, p = s.policies.find(m.GetPolicy()); p == nil {
+		return nil, nil, errRecord("revisions")
+	}
+	if len(m.Lifetimes) > maxStoredLifetimes {
+		return nil, nil, errLimit("revisions")
+	}
+	var history []lifetimeStep
+	for _, l := range m.Lifetimes {
+		switch {
+		case l.UntilMs < 0 || l.LifetimeMs < 0 || l.LifetimeMs > session.MaxTimeout.Milliseconds():
+			return nil, nil, errRecord("revisions")
+		case l.UntilMs > b.createdMS:
+			return nil, nil, errRecord("until_ms")
+		case l.LifetimeMs > 0:
+			history = append(history, lifetimeStep{throughMS: l.UntilMs, lifetime: l.LifetimeMs})
+		}
+	}
+	if steps = stepsOf(history, p.lifetime); len(steps) > maxLifetimeSteps {
+		return nil, nil, errLimit("revisions")
+	}
+	return p, steps, nil
+}
+
+// stepsOf gives the steps by which every session has the least of the lifetimes that hold for it.
+func stepsOf(history []lifetimeStep, lifetime int64) (steps []lifetimeStep) {
+	slices.SortFunc(history, func(a, b lifetimeStep) int {
+		return cmp.Or(cmp.Compare(b.throughMS, a.throughMS), cmp.Compare(a.lifetime, b.lifetime))
+	})
+	for _, step := range history { // from the latest: what holds for later sessions holds for earlier ones
+		if step.lifetime < lifetime {
+			steps, lifetime = append(steps, step), step.lifetime
+		}
+	}
+	slices.Reverse(steps)
+	return steps
+}
+
+func (t *timer) encodeLapse() *fsmpb.Lapse {
+	if t.lapsed == noLapse {
+		return nil
+	}
+	return &fsmpb.Lapse{UntilMs: t.lapsed, SpanMs: t.lapsedSpan}
+}
+
+// restoreLapse reports whether m is valid. The sessions that it covers must have expired, or it would end active ones.
+func (t *timer) restoreLapse(m *fsmpb.Lapse, clock int64) bool {
+	if m == nil {
+		return true
+	}
+	t.lapsed, t.lapsedSpan = m.UntilMs, m.SpanMs
+	maxSpan := 2*session.MaxTimeout + session.PromptPeriod
+	return m.SpanMs > 0 && m.SpanMs <= maxSpan.Milliseconds() && m.UntilMs >= 0 && m.UntilMs <= clock-m.SpanMs
+}

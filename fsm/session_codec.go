@@ -1,0 +1,319 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// encodeSession overwrites m, so that a snapshot can use one message for all sessions.
+func (e *encoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fsmpb.StoredSession {
+	x := parseExtras(e.blob(r.extras))
+	related, history := decodeRelations(e.blob(x.related)), decodeKeyHistory(e.blob(r.keyHistory))
+	*m = fsmpb.StoredSession{
+		KeyHash: r.key[:], Id: r.id[:], User: e.userName(r.user), Policy: e.policies[r.policy], Number: r.number,
+		CreatedMs: r.createdMS, LastUseMs: r.lastUseMS, LastActivityMs: r.lastActivity(x),
+		AuthMs: cmp.Or(history.authMS, r.createdMS), Permanent: r.permanent(), BindAddress: r.flags&sessionBound != 0,
+		Roles: roleSets.proto[r.roles], Methods: methodSets.proto[r.methods],
+		Address: bytesOrNone(r.address), UserAgent: string(e.blob(r.agent)),
+		Attributes: encodeAttributes(attributesOf(e.blob(r.attributes))), AttributesVersion: r.attributesVersion,
+		Label: related.label, Parent: bytesOrNone(related.parent),
+		SubjectHash: bytesOrNone(related.subject), SidHash: bytesOrNone(related.sid),
+	}
+	if r.ownIdle() {
+		m.IdleMs, m.WindowMs = new(x.idleMS), x.windowMS
+	}
+	if r.flags&sessionOwned != 0 {
+		m.Node = e.owners[x.node].id
+	}
+	if r.ofApplication() {
+		in := e.spaces[x.space]
+		m.Value = &fsmpb.StoredValue{
+			Application: e.userName(in.of.user), Database: uint32(in.database), Prefix: in.prefix, Value: e.blob(x.value),
+		}
+	}
+	if r.ofDevice() {
+		m.Device = &fsmpb.StoredDevice{KeyExpiryMs: x.device.keyEndMS, KeyMs: x.device.keyMS, Reported: x.device.reported}
+		if keys := e.blob(x.device.keys); len(keys) > 0 {
+			m.Device.Secret, m.Device.PublicKey = keys[:session.DeviceSecretBytes], keys[session.DeviceSecretBytes:]
+		}
+	}
+	for _, k := range history.retired {
+		retired := &fsmpb.RetiredKey{Hash: k.hash[:], GraceMs: k.graceMS}
+		if m.Retired = append(m.Retired, retired); k.graceMS != 0 {
+			retired.Sealed = k.sealed[:]
+		}
+	}
+	return m
+}
+
+// decodedSession is a valid stored session that is not inserted yet.
+type decodedSession struct {
+	rec         sessionRec // without the sequence number and references
+	extras      extras     // without references
+	related     relations
+	history     keyHistory
+	agent, node string
+	attributes  []byte
+	deviceKeys  []byte
+	space       spaceKey // of an application's session
+	value       []byte
+}
+
+// decodeSession validates a session by itself. sessionBatch.check validates it against other sessions.
+func (s *state) decodeSession(m *fsmpb.StoredSession, b bounds) (n decodedSession, err *session.Error) {
+	if field := cmp.Or(n.decodeIdentity(s, m, b), n.decodeTimers(m, s.clock, b), n.decodeKeys(m, s.clock)); field != "" {
+		return n, errRecord(field)
+	}
+	if n.attributes, err = s.firstAttributes(nil, m.Attributes, session.MaxAttributesBytes); err != nil {
+		return n, about("attributes", err)
+	}
+	if n.agent = m.UserAgent; len(n.agent) > session.MaxUserAgentBytes {
+		return n, errLimit("user_agent")
+	}
+	if field := cmp.Or(n.decodeLinks(m), n.decodeValue(s, m), n.decodeDevice(m.Device, s.clock)); field != "" {
+		return n, errRecord(field)
+	}
+	return n, nil
+}
+
+// decodeIdentity returns the name of an invalid field, or "". So do the methods that follow.
+func (n *decodedSession) decodeIdentity(s *state, m *fsmpb.StoredSession, b bounds) (field string) {
+	rec := &n.rec
+	var ok bool
+	if rec.key, ok = keyHash(m.KeyHash); !ok {
+		return "key_hash"
+	}
+	if rec.id, ok = sessionID(m.Id); !ok {
+		return "id"
+	}
+	if rec.user = s.findUser(m.User); rec.user == 0 {
+		return "user"
+	}
+	if rec.number = m.Number; m.Number == 0 || m.Number > s.users.recs.At(rec.user).lastNumber {
+		return "number"
+	}
+	var p *policy
+	if rec.policy, p = s.policies.find(m.Policy); p == nil {
+		return "policy"
+	}
+	if rec.roles, ok = roleSets.bits(m.Roles); !ok || rec.roles == 0 {
+		return "roles"
+	}
+	if rec.methods, ok = methodSets.bits(m.Methods); !ok || rec.methods == 0 || rec.methods > methodDelegation {
+		return "methods"
+	}
+	if copy(rec.address[:], m.Address); !validAddress(m.Address) {
+		return "address"
+	}
+	if rec.attributesVersion = m.AttributesVersion; m.AttributesVersion > b.counter {
+		return "attributes_version"
+	}
+	return ""
+}
+
+func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b bounds) (field string) {
+	rec, idle := &n.rec, m.GetIdleMs()
+	_, validIdle := ownIdle(idle)
+	validIdle = validIdle || m.Value != nil && idle <= session.MaxTimeout.Milliseconds() // TTLs have no minimum
+	switch {
+	case m.CreatedMs < 0 || m.CreatedMs > b.createdMS:
+		return "created_ms"
+	case m.LastUseMs < 0 || m.LastUseMs > clock:
+		return "last_use_ms"
+	case m.LastActivityMs < 0 || m.LastActivityMs > m.LastUseMs, m.Permanent && m.LastActivityMs != m.LastUseMs:
+		return "last_activity_ms"
+	case m.BindAddress && rec.address == ([16]byte{}):
+		return "bind_address"
+	case !validIdle, m.Permanent && m.IdleMs != nil, m.WindowMs < 0 || m.WindowMs > idle:
+		return "idle_ms"
+	}
+	rec.createdMS, rec.lastUseMS, n.extras.idleMS, n.extras.windowMS = m.CreatedMs, m.LastUseMs, idle, m.WindowMs
+	rec.flags |= sessionPermanent*bit(m.Permanent) | sessionBound*bit(m.BindAddress) | sessionOwnIdle*bit(m.IdleMs != nil)
+	if m.LastActivityMs < m.LastUseMs {
+		rec.flags |= sessionTickled
+		n.extras.activityMS = m.LastActivityMs
+	}
+	return ""
+}
+
+func (n *decodedSession) decodeKeys(m *fsmpb.StoredSession, clock int64) (field string) {
+	if m.AuthMs != m.CreatedMs {
+		if n.history.authMS = m.AuthMs; m.AuthMs <= 0 || m.AuthMs > clock {
+			return "auth_ms"
+		}
+	}
+	if len(m.Retired) > session.MaxRetiredKeys {
+		return "retired"
+	}
+	var k retiredKey
+	for _, key := range m.Retired {
+		hash, ok := keyHash(key.Hash)
+		switch {
+		case !ok || key.GraceMs < k.graceMS || len(key.Sealed) != len(k.sealed)*int(bit(key.GraceMs != 0)):
+			return "retired"
+		case key.GraceMs > clock+session.MaxRotateGrace.Milliseconds():
+			return "grace_ms"
+		}
+		k = retiredKey{hash: hash, graceMS: key.GraceMs}
+		copy(k.sealed[:], key.Sealed)
+		n.history.retired = append(n.history.retired, k)
+	}
+	return ""
+}
+
+// decodeLinks decodes the owning node and the relations.
+func (n *decodedSession) decodeLinks(m *fsmpb.StoredSession) (field string) {
+	if n.node = m.Node; n.node != "" && !validNode(n.node) {
+		return "node"
+	}
+	n.related, field = parseRelations(m)
+	var ok bool
+	if n.related.parent, ok = sessionID(m.Parent); !ok && len(m.Parent) > 0 {
+		return "parent"
+	}
+	n.rec.flags |= sessionOwned*bit(n.node != "") | sessionRelated*bit(n.related != relations{})
+	return field
+}
+
+func (n *decodedSession) decodeValue(s *state, m *fsmpb.StoredSession) (field string) {
+	v := m.Value
+	if v == nil {
+		return ""
+	}
+	a := s.findApplication(v.Application)
+	switch {
+	case a == nil:
+		return "application"
+	case v.Database >= keyspace.Databases || len(v.Prefix) > session.MaxPrefixBytes:
+		return "prefix"
+	case !validValue(v.Value) || m.AttributesVersion > s.version,
+		n.rec.flags&^sessionOwnIdle != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0:
+		return "value"
+	case a.tables[v.Database].Get(n.rec.key) != nil:
+		return "key_hash"
+	}
+	n.space, n.value = spaceKey{a.user, uint8(v.Database), v.Prefix}, v.Value
+	n.rec.flags |= sessionOfApplication
+	return ""
+}
+
+func (n *decodedSession) decodeDevice(d *fsmpb.StoredDevice, clock int64) (field string) {
+	if d == nil {
+		return ""
+	}
+	valid := len(d.Secret) == session.DeviceSecretBytes && len(d.PublicKey) <= session.MaxDeviceKeyBytes &&
+		possibleKeyMS(d.KeyMs) && d.KeyExpiryMs <= clock+maxKeyMS
+	if len(d.PublicKey) == 0 { // not bound yet
+		valid = len(d.Secret) == 0 && d.KeyMs == 0 && !d.Reported &&
+			d.KeyExpiryMs <= clock+session.DeviceRegistrationTime.Milliseconds()
+	}
+	if !valid || d.KeyExpiryMs <= 0 || n.rec.permanent() || n.rec.ofApplication() {
+		return "device"
+	}
+	n.deviceKeys = slices.Concat(d.Secret, d.PublicKey)
+	n.extras.device = deviceExtras{keyEndMS: d.KeyExpiryMs, keyMS: d.KeyMs, reported: d.Reported}
+	n.rec.flags |= sessionOfDevice
+	return ""
+}
+
+// sessionBatch holds the sessions that an import has validated and will insert together. A restore inserts each session
+// at once, so its batch stays empty.
+type sessionBatch struct {
+	sessions  []*decodedSession
+	byID      map[session.ID]*sessionRec
+	keys      map[session.KeyHash]bool // including retired ones
+	numbers   map[uint32]uint64        // the highest of each user
+	delegated map[session.ID]int       // the number of delegated sessions of each parent
+}
+
+func newSessionBatch() *sessionBatch {
+	return &sessionBatch{
+		byID: map[session.ID]*sessionRec{}, keys: map[session.KeyHash]bool{}, numbers: map[uint32]uint64{},
+		delegated: map[session.ID]int{},
+	}
+}
+
+func (b *sessionBatch) add(n *decodedSession) {
+	b.sessions = append(b.sessions, n)
+	b.byID[n.rec.id], b.keys[n.rec.key], b.numbers[n.rec.user] = &n.rec, true, n.rec.number
+	b.delegated[n.related.parent]++
+	for _, k := range n.history.retired {
+		b.keys[k.hash] = true
+	}
+}
+
+// check validates a session against those in the state and in the batch. The state must not have its id.
+func (b *sessionBatch) check(s *state, n *decodedSession) *session.Error {
+	switch {
+	case b.byID[n.rec.id] != nil:
+		return errRecord("id")
+	case n.rec.number <= max(b.numbers[n.rec.user], s.lastNumberOf(n.rec.user)):
+		return errRecord("number")
+	case !b.validParent(s, n):
+		return errRecord("parent")
+	case s.sessions.n+len(b.sessions) >= maxSessions:
+		return errLimit("sessions")
+	}
+	for i := range len(n.history.retired) + 1 {
+		key := n.rec.key
+		if i < len(n.history.retired) {
+			key = n.history.retired[i].hash
+		}
+		if first := n.history.find(key); b.keys[key] || first >= 0 && first < i {
+			return errRecord("key_hash")
+		}
+		if s.keyTaken(key) {
+			return errOther("key_hash")
+		}
+	}
+	return nil
+}
+
+func (b *sessionBatch) validParent(s *state, n *decodedSession) bool {
+	r, id := &n.rec, n.related.parent
+	if id.IsZero() {
+		return !r.ofProgram()
+	}
+	parent, siblings := b.byID[id], b.delegated[id]
+	if slot := s.findID(id); slot != 0 {
+		parent, siblings = s.sessions.recs.At(slot), siblings+len(s.sessions.programs[slot])
+	}
+	return parent != nil && !parent.ofProgram() && !parent.ofApplication() && siblings < session.MaxPrograms &&
+		parent.user == r.user && parent.policy == r.policy && parent.permanent() == r.permanent() &&
+		r.ofProgram() && r.ownIdle() != r.permanent() && !r.tickled() &&
+		n.related.label != "" && n.related.subject == session.IdentityHash{}
+}
+
+// lastNumberOf is the highest number of a user's sessions that are recorded: each next one has a higher one.
+func (s *state) lastNumberOf(user uint32) (highest uint64) {
+	for _, head := range s.users.links.At(user).heads {
+		if head != 0 {
+			newest := s.sessions.prev(head, ofUser)
+			highest = max(highest, s.sessions.recs.At(newest).number)
+		}
+	}
+	return highest
+}
+
+// insertSession stores a valid session under a sequence number that is greater than all before.
+func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
+	rec, x := n.rec, n.extras
+	rec.seq, rec.agent, rec.attributes = seq, s.arena.Put([]byte(n.agent)), s.arena.Put(n.attributes)
+	rec.keyHistory = s.arena.Put(n.history.encode())
+	x.related, x.value, x.device.keys = s.arena.Put(n.related.encode()), s.arena.Put(n.value), s.arena.Put(n.deviceKeys)
+	if rec.ofApplication() {
+		x.space = s.spaceOf(s.users.applications[n.space.user], n.space.database, n.space.prefix)
+	}
+	if n.node != "" {
+		x.node = s.nodeNumber(n.node)
+	}
+	s.setExtras(&rec, x)
+	p := s.policies.byIndex[rec.policy]
+	p.latestCreationMS = max(p.latestCreationMS, rec.createdMS)
+	s.countSealed(n.attributes, 1)
+	return s.placeSession(rec)
+}

@@ -1,0 +1,129 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// encodeUser overwrites m, so that a snapshot can use one message for all users.
+func (e *encoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb.StoredUser {
+	*m = fsmpb.StoredUser{
+		Name: string(e.blob(u.name)), LastNumber: u.lastNumber,
+		Preferences: encodeAttributes(attributesOf(e.blob(u.preferences))),
+	}
+	if !u.stored() {
+		return m
+	}
+	m.Account = &fsmpb.StoredAccount{
+		PasswordHash: string(e.blob(u.password)), Md5Verifier: e.blob(u.verifier), Md5Login: u.md5(),
+		Roles: roleSets.proto[u.roles], Disabled: u.disabled(), CreatedMs: u.createdMS, Version: u.version,
+	}
+	for _, index := range e.blob(u.policies) {
+		m.Account.Policies = append(m.Account.Policies, e.policies[index])
+	}
+	if u.application != 0 {
+		m.Account.Application = &fsmpb.StoredApplication{}
+		_ = m.Account.Application.UnmarshalVT(e.blob(u.application)) // application.encode wrote it
+	}
+	return m
+}
+
+// encode returns a marshalled fsmpb.StoredApplication.
+func (a *application) encode() []byte {
+	out, _ := (&fsmpb.StoredApplication{
+		Settings: SettingsToProto(a.Application), Salt: a.salt[:], CreatedMs: a.CreatedAt.UnixMilli(),
+		Generation: a.generation, Reclassifying: a.reclassifying,
+	}).MarshalVT() // fails only for a wrong buffer size
+	return out
+}
+
+// decodedUser is a valid stored user that is not inserted yet.
+type decodedUser struct {
+	rec                      userRec // without the serial and references
+	name, password, verifier string
+	policies, preferences    []byte
+	application              *application // nil = none
+}
+
+func (s *state) decodeUser(m *fsmpb.StoredUser, b bounds) (u decodedUser, err *session.Error) {
+	switch {
+	case !validUserName(m.Name):
+		return u, errRecord("user")
+	case m.LastNumber > b.counter:
+		return u, errRecord("last_number")
+	case slices.ContainsFunc(m.Preferences, func(a *fsmpb.Attribute) bool { return !inTheOpen(a.Value) }):
+		return u, errRecord("preferences")
+	}
+	u = decodedUser{name: m.Name, rec: userRec{lastNumber: m.LastNumber, createdMS: s.clock, roles: roleUser}}
+	if u.preferences, err = s.firstAttributes(nil, m.Preferences, session.MaxAttributesBytes); err != nil {
+		return u, about("preferences", err)
+	}
+	if m.Account != nil {
+		err = u.decodeAccount(s, m.Account)
+	}
+	return u, err
+}
+
+func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) (err *session.Error) {
+	roles, known := roleSets.bits(m.Roles)
+	switch {
+	case !known || roles == 0:
+		return errRecord("roles")
+	case m.Version == 0 || m.Version > s.version:
+		return errRecord("version")
+	case !validTime(m.CreatedMs):
+		return errRecord("created_ms")
+	case len(m.PasswordHash) > MaxPasswordHashBytes:
+		return errLimit("password_hash")
+	case len(m.Policies) > session.MaxPoliciesPerUser:
+		return errLimit("policies")
+	case len(m.Md5Verifier) > 0 && (!m.Md5Login || m.PasswordHash == ""), !s.validVerifier(m.Md5Verifier):
+		return errRecord(verifierField)
+	}
+	if u.policies, err = s.policyIndexes(m.Policies); err != nil {
+		return errRecord("policies")
+	}
+	u.rec.roles, u.rec.createdMS, u.rec.version = roles, m.CreatedMs, m.Version
+	u.rec.flags = userStored | userDisabled*bit(m.Disabled) | userMD5*bit(m.Md5Login)
+	u.password, u.verifier = m.PasswordHash, string(m.Md5Verifier)
+	if m.Application != nil {
+		u.application, err = s.decodeApplication(u.name, m.Application)
+	}
+	return err
+}
+
+func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*application, *session.Error) {
+	a := newApplication(name, m.Settings, m.CreatedMs)
+	if _, p := s.policies.find(a.Policy); p == nil || len(m.Salt) != len(a.salt) || !validTime(m.CreatedMs) ||
+		session.ValidateApplication(a.Application) != nil {
+		return nil, errRecord("application")
+	}
+	a.salt, a.generation, a.reclassifying = [32]byte(m.Salt), max(m.Generation, 1), m.Reclassifying
+	return a, nil
+}
+
+// checkUserCapacity reports whether more users, and applications among them, fit into the state.
+func (s *state) checkUserCapacity(users, applications int) *session.Error {
+	switch {
+	case s.users.accounts.Len()+s.users.shells+users > maxSessions:
+		return errLimit("users")
+	case len(s.users.applications)+applications > session.MaxApplications:
+		return errRecord("application")
+	}
+	return nil
+}
+
+// insertUser stores a valid user whose name is not taken.
+func (s *state) insertUser(u *decodedUser, serial uint64) (slot uint32) {
+	rec := u.rec
+	rec.serial, rec.password, rec.verifier = serial, s.arena.Put([]byte(u.password)), s.arena.Put([]byte(u.verifier))
+	rec.policies, rec.preferences = s.arena.Put(u.policies), s.arena.Put(u.preferences)
+	s.countSealedValue([]byte(u.verifier), 1)
+	if slot = s.placeUser(rec, []byte(u.name)); u.application != nil {
+		u.application.user = slot
+		s.storeApplication(u.application)
+	}
+	return slot
+}
