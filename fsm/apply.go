@@ -5,6 +5,7 @@ import (
 	"runtime"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // Reads wait for at most this much of an entry: between slices the state is consistent, and each command its own step.
@@ -130,7 +131,9 @@ func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Resu
 		n := underOneLock(commands)
 		m.locked(func() {
 			for i, c := range commands[:n] {
-				m.state.apply(c, results[i])
+				if err := m.state.apply(c, results[i]); err != nil {
+					results[i].Rejection = refusalOf(err)
+				}
 			}
 			m.phase.Store(uint32(m.state.moving.phase))
 		})
@@ -161,123 +164,124 @@ func underOneLock(commands []*fsmpb.Command) int {
 
 // apply applies one command. A command that fails changes nothing, except that a spent key ends its session; one that
 // succeeds is a use of the key behind its authority.
-func (s *state) apply(c *fsmpb.Command, r *fsmpb.Result) {
+func (s *state) apply(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	if chunk := c.GetChunk(); chunk != nil {
-		s.applyChunk(chunk, r)
-		return
+		return s.applyChunk(chunk, r)
 	}
 	s.by = authorized{}
 	s.events.nobody()
 	if s.closedTo(c) {
-		refuse(r, s.movingNow().Refusal())
-		return
+		return s.movingNow().Refusal()
 	}
-	s.dispatch(c, r)
-	if r.Rejection == nil {
+	err := s.dispatch(c, r)
+	if err == nil {
 		s.useOfAuthority()
 	}
+	return err
 }
 
-func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
+func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	switch k := c.Kind.(type) {
 	case *fsmpb.Command_CreateSession:
-		s.createSession(k.CreateSession, r)
-		s.reportLogin(k.CreateSession, r)
+		err := s.createSession(k.CreateSession, r)
+		s.reportLogin(k.CreateSession, r.Repeated, err)
+		return err
 	case *fsmpb.Command_TouchSession:
-		s.touchSession(k.TouchSession, r)
+		return s.touchSession(k.TouchSession, r)
 	case *fsmpb.Command_PatchAttributes:
-		s.patchAttributes(k.PatchAttributes, r)
+		return s.patchAttributes(k.PatchAttributes, r)
 	case *fsmpb.Command_AlterSession:
-		s.alterSession(k.AlterSession, r)
+		return s.alterSession(k.AlterSession, r)
 	case *fsmpb.Command_PatchPreferences:
-		s.patchPreferences(k.PatchPreferences, r)
+		return s.patchPreferences(k.PatchPreferences, r)
 	case *fsmpb.Command_RotateSession:
-		s.rotateSession(k.RotateSession, r)
+		return s.rotateSession(k.RotateSession, r)
 	case *fsmpb.Command_RevokeSession:
-		s.revokeSession(k.RevokeSession, r)
+		return s.revokeSession(k.RevokeSession, r)
 	case *fsmpb.Command_RevokeSessions:
-		s.revokeSessions(k.RevokeSessions, r)
+		return s.revokeSessions(k.RevokeSessions, r)
 	case *fsmpb.Command_RevokeUserSessions:
-		s.revokeUserSessions(k.RevokeUserSessions, r)
+		return s.revokeUserSessions(k.RevokeUserSessions, r)
 	case *fsmpb.Command_PutUser:
-		s.putUser(k.PutUser, r)
+		return s.putUser(k.PutUser, r)
 	case *fsmpb.Command_UpgradePassword:
-		s.upgradePassword(k.UpgradePassword, r)
+		return s.upgradePassword(k.UpgradePassword, r)
 	case *fsmpb.Command_DeleteUser:
-		s.deleteUser(k.DeleteUser, r)
+		return s.deleteUser(k.DeleteUser, r)
 	case *fsmpb.Command_PutPolicy:
-		s.putPolicy(k.PutPolicy, r)
+		return s.putPolicy(k.PutPolicy, r)
 	case *fsmpb.Command_DeletePolicy:
-		s.deletePolicy(k.DeletePolicy, r)
+		return s.deletePolicy(k.DeletePolicy, r)
 	case *fsmpb.Command_TakeAttempt:
-		s.takeAttempt(k.TakeAttempt, r)
+		return s.takeAttempt(k.TakeAttempt, r)
 	case *fsmpb.Command_RefundAttempt:
-		s.giveBackAttempt(k.RefundAttempt, r)
+		return s.giveBackAttempt(k.RefundAttempt)
 	case *fsmpb.Command_ResetAttempts:
-		s.forgetAttemptsOf(k.ResetAttempts, r)
+		return s.forgetAttemptsOf(k.ResetAttempts, r)
 	case *fsmpb.Command_PutSealKey:
-		s.putSealKey(k.PutSealKey, r)
+		return s.putSealKey(k.PutSealKey, r)
 	case *fsmpb.Command_HoldSealKeys:
 		if !s.putSealHolder(k.HoldSealKeys) {
-			refuse(r, errMalformed())
+			return errMalformed()
 		}
 	case *fsmpb.Command_QuerySealKeys:
-		s.askSealKeys(k.QuerySealKeys, r)
+		return s.askSealKeys(k.QuerySealKeys)
 	case *fsmpb.Command_ReplySealKeys:
 		s.answerSealKeys(k.ReplySealKeys)
 	case *fsmpb.Command_ReplaceSealed:
-		s.replaceSealed(k.ReplaceSealed, r)
+		return s.replaceSealed(k.ReplaceSealed, r)
 	case *fsmpb.Command_PutLimits:
-		s.putLimits(k.PutLimits, r)
+		return s.putLimits(k.PutLimits, r)
 	case *fsmpb.Command_PutChallengeSecret:
-		s.putChallengeSecret(k.PutChallengeSecret, r)
+		return s.putChallengeSecret(k.PutChallengeSecret, r)
 	case *fsmpb.Command_UseChallenge:
-		s.useChallenge(k.UseChallenge, r)
+		return s.useChallenge(k.UseChallenge)
 	case *fsmpb.Command_SetFormatLevel:
 		s.raiseLevel(k.SetFormatLevel.Level)
 	case *fsmpb.Command_BeginImport:
-		s.beginImport(k.BeginImport, r)
+		return s.beginImport(k.BeginImport, r)
 	case *fsmpb.Command_ImportRevisions:
-		s.importRevisions(k.ImportRevisions, r)
+		return s.importRevisions(k.ImportRevisions, r)
 	case *fsmpb.Command_ImportUsers:
-		s.importUsers(k.ImportUsers, r)
+		return s.importUsers(k.ImportUsers, r)
 	case *fsmpb.Command_ImportSessions:
-		s.importSessions(k.ImportSessions, r)
+		return s.importSessions(k.ImportSessions, r)
 	case *fsmpb.Command_FinishImport:
-		s.finishImport(k.FinishImport, r)
+		return s.finishImport(k.FinishImport)
 	case *fsmpb.Command_CloseCluster:
-		s.closeCluster(r)
+		return s.closeCluster(r)
 	case *fsmpb.Command_LeaveCluster:
-		s.leaveCluster(k.LeaveCluster, r)
+		return s.leaveCluster(k.LeaveCluster)
 	case *fsmpb.Command_OpenCluster:
-		s.openCluster(k.OpenCluster, r)
+		return s.openCluster(k.OpenCluster)
 	case *fsmpb.Command_ReportBackup:
-		s.reportBackup(k.ReportBackup, r)
+		return s.reportBackup(k.ReportBackup)
 	case *fsmpb.Command_LoginFailed:
-		s.loginFailed(k.LoginFailed, r)
+		return s.loginFailed(k.LoginFailed)
 	case *fsmpb.Command_PutApplication:
-		s.putApplication(k.PutApplication, r)
+		return s.putApplication(k.PutApplication, r)
 	case *fsmpb.Command_DeleteApplication:
-		s.deleteApplication(k.DeleteApplication, r)
+		return s.deleteApplication(k.DeleteApplication, r)
 	case *fsmpb.Command_Transact:
-		s.transact(k.Transact, r)
+		return s.transact(k.Transact, r)
 	case *fsmpb.Command_Classify:
 		s.classify(k.Classify, r)
 	case *fsmpb.Command_ImportKeys:
-		s.importKeys(k.ImportKeys, r)
+		return s.importKeys(k.ImportKeys)
 	case *fsmpb.Command_DelegateSession:
-		s.delegateSession(k.DelegateSession, r)
+		return s.delegateSession(k.DelegateSession, r)
 	case *fsmpb.Command_RevokeIdentity:
-		s.endIdentity(k.RevokeIdentity, r)
+		return s.endIdentity(k.RevokeIdentity, r)
 	case *fsmpb.Command_BindDevice:
-		s.bindDevice(k.BindDevice, r)
+		return s.bindDevice(k.BindDevice, r)
 	case *fsmpb.Command_RotateByDevice:
-		s.rotateByDevice(k.RotateByDevice, r)
+		return s.rotateByDevice(k.RotateByDevice, r)
 	case *fsmpb.Command_ReportMemory:
-		s.reportMemory(k.ReportMemory, r)
+		return s.reportMemory(k.ReportMemory)
 	case *fsmpb.Command_HoldLease:
-		s.holdLease(k.HoldLease, r)
+		return s.holdLease(k.HoldLease, r)
 	}
+	return nil
 }
 
 func (s *state) raiseLevel(level uint32) {

@@ -9,39 +9,34 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) {
+func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Error {
 	changes, err := s.checkReserved(c.Changes)
 	if err != nil {
-		refuse(r, about("attributes", err))
-		return
+		return about("attributes", err)
 	}
 	var own time.Duration
 	if c.IdleMs != nil {
 		var possible bool
 		if own, possible = ownIdle(*c.IdleMs); !possible {
-			refuse(r, errInvalid("idle_timeout_s"))
-			return
+			return errInvalid("idle_timeout_s")
 		}
 	}
-	shown, ok := s.presented(c, c.Caller, r)
-	if !ok {
-		return
+	shown, err := s.presented(c, c.Caller)
+	if err != nil {
+		return err
 	}
 	rec := s.sessions.recs.At(shown.slot)
 	switch {
 	case c.IdleMs == nil:
 	case rec.permanent():
-		refuse(r, errPermanentIdle())
-		return
+		return errPermanentIdle()
 	case !shown.by.mayHaveIdle(own, &s.policies.byIndex[rec.policy].Policy):
-		refuse(r, session.ErrIdleForbidden())
-		return
+		return session.ErrIdleForbidden()
 	}
 	old := s.arena.Get(rec.attributes)
 	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
-		refuse(r, about("attributes", err))
-		return
+		return about("attributes", err)
 	}
 	if string(blob) != string(old) {
 		s.storeAttributes(shown.slot, blob)
@@ -51,6 +46,7 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) {
 		s.setOwnIdle(shown.slot, own)
 	}
 	s.answer(shown, r)
+	return nil
 }
 
 // checkReserved is checkChanges for attributes that only the server's own protocols may name.

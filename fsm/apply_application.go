@@ -8,40 +8,35 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
+func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *session.Error {
 	next, err := s.parseApplication(c)
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
-	by, err := s.judge(c.Caller, 0)
-	if err == nil && !by.isAdmin() {
-		err = errRole()
-	}
-	if err != nil {
-		refuse(r, err)
-		return
+	if err := s.requireAdmin(c.Caller); err != nil {
+		return err
 	}
 	old := s.findApplication(c.Name)
 	slot := s.findUser(c.Name)
 	switch {
 	case c.Create && slot != 0:
-		s.refuseName(c.Name, r)
+		return s.errName(c.Name)
 	case c.Create && len(s.users.applications) >= session.MaxApplications:
-		refuse(r, errLimit("applications"))
+		return errLimit("applications")
 	case !c.Create && old == nil:
-		refuse(r, session.ErrNoSuchApplication())
+		return session.ErrNoSuchApplication()
 	case c.Key != nil && old != nil && s.users.recs.At(slot).disabled():
-		refuse(r, session.ErrUserDisabled())
+		return session.ErrUserDisabled()
 	case c.Key != nil && s.isTaken(c.Key):
-		refuse(r, errChanged("key_hash"))
+		return errChanged("key_hash")
 	case c.Key != nil && s.sessions.n >= maxSessions:
-		refuse(r, errLimit("sessions"))
+		return errLimit("sessions")
 	case c.Create:
 		s.createApplication(c, next, r)
 	default:
 		s.changeApplication(c, old, next, r)
 	}
+	return nil
 }
 
 // parseApplication judges what an application is to be like.
@@ -127,23 +122,16 @@ func (s *state) makeApplicationKey(a *application, key *fsmpb.CreateSession) {
 	}
 }
 
-func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) {
-	by, err := s.judge(c.Caller, 0)
-	if err == nil && !by.isAdmin() {
-		err = errRole()
-	}
-	if err != nil {
-		refuse(r, err)
-		return
+func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *session.Error {
+	if err := s.requireAdmin(c.Caller); err != nil {
+		return err
 	}
 	a := s.findApplication(c.Name)
 	switch {
 	case a == nil:
-		refuse(r, session.ErrNoSuchApplication())
-		return
+		return session.ErrNoSuchApplication()
 	case a.sessions > 0:
-		refuse(r, session.ErrApplicationInUse())
-		return
+		return session.ErrApplicationInUse()
 	}
 	account, was, version := s.account(a.user), a.shown(), s.nextVersion()
 	delete(s.users.applications, a.user)
@@ -157,6 +145,7 @@ func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) {
 	setVersion(r, version)
 	s.reportApplication(&was, nil, version)
 	s.reportUser(account, nil, version)
+	return nil
 }
 
 // namedByApplication reports whether an application's sessions are made under a policy.

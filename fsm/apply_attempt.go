@@ -101,20 +101,18 @@ func attemptSite(address []byte) (n [16]byte) {
 	return n
 }
 
-func (s *state) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
+func (s *state) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *session.Error {
 	keys, ok := s.attemptKeys(c.Address, c.UserHash)
 	perUser, okUser := newAttemptLimit(c.PerUser)
 	perAddress, okAddress := newAttemptLimit(c.PerAddress)
 	if !ok || !okUser || !okAddress {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	if keys.unknown {
 		perAddress = attemptLimit{}
 	}
 	if wait, field := s.attemptsWait(keys, perUser, perAddress, s.clock); wait > 0 {
-		refuse(r, errThrottled(field, c.PerUser, c.PerAddress, wait))
-		return
+		return errThrottled(field, c.PerUser, c.PerAddress, wait)
 	}
 	taken := &fsmpb.Attempt{
 		Address:        bytes.Clone(c.Address),
@@ -136,6 +134,7 @@ func (s *state) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
 	}
 	s.activity.tried()
 	r.Payload = &fsmpb.Result_Attempt{Attempt: taken}
+	return nil
 }
 
 // attemptsWait tells how long it is until all counters have room, and whether the last one counts a user or an address.
@@ -155,29 +154,27 @@ func (s *state) attemptsWait(k attemptKeys, perUser, perAddress attemptLimit, cl
 	return ms, "user"
 }
 
-func (s *state) giveBackAttempt(c *fsmpb.RefundAttempt, r *fsmpb.Result) {
+func (s *state) giveBackAttempt(c *fsmpb.RefundAttempt) *session.Error {
 	if c.Attempt == nil || !s.validAttempt(c.Attempt) {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	s.uncount(c.Attempt)
 	if c.Correct {
 		s.rememberNetwork(c.Attempt.Address)
 		s.rememberUserOf(c.Attempt)
 	}
+	return nil
 }
 
 // forgetAttemptsOf applies a ResetAttempts.
-func (s *state) forgetAttemptsOf(c *fsmpb.ResetAttempts, r *fsmpb.Result) {
+func (s *state) forgetAttemptsOf(c *fsmpb.ResetAttempts, r *fsmpb.Result) *session.Error {
 	byUser := c.User != ""
 	if byUser == (len(c.Address) != 0) || byUser && !validUserName(c.User) || !validAddress(c.Address) ||
 		c.UserHash >= attemptByUser || !byUser && c.UserHash != 0 {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	if _, err := s.judge(c.Caller, 0); err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	match := byUserHash(c.UserHash)
 	if !byUser {
@@ -188,6 +185,7 @@ func (s *state) forgetAttemptsOf(c *fsmpb.ResetAttempts, r *fsmpb.Result) {
 	if s.events != nil {
 		s.events.add(Event{Kind: EventUnlocked, User: c.User, Address: addressOf(c.Address), Count: count})
 	}
+	return nil
 }
 
 // byUserHash matches the counters of a user, at whatever address.

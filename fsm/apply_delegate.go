@@ -8,32 +8,27 @@ import (
 )
 
 // delegateSession makes a session for a program.
-func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) {
+func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *session.Error {
 	key, isKey := keyHash(c.NewKeyHash)
 	id, isID := sessionID(c.Id)
 	if !isKey || !isID {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	if c.Label == "" || session.ValidateLabel(c.Label) != nil {
-		refuse(r, errInvalid("label"))
-		return
+		return errInvalid("label")
 	}
 	if len(c.UserAgent) > session.MaxUserAgentBytes {
-		refuse(r, errLimit("user_agent"))
-		return
+		return errLimit("user_agent")
 	}
-	shown, ok := s.presented(c, c.Caller, r)
-	if !ok {
-		return
+	shown, err := s.presented(c, c.Caller)
+	if err != nil {
+		return err
 	}
 	if err := cmp.Or(s.mayDelegate(c, shown.slot), s.checkGrowth(sessionRecordBytes+len(c.UserAgent))); err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	if s.keyTaken(key) || s.findID(id) != 0 {
-		refuse(r, errChanged("key_hash"))
-		return
+		return errChanged("key_hash")
 	}
 	if c.Caller == nil {
 		s.actsBySession(shown.slot, c.Address)
@@ -41,6 +36,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 	slot := s.beginProgram(c, shown.slot, key, id)
 	s.use(shown.slot, false)
 	s.sessionResult(slot, "", r)
+	return nil
 }
 
 // mayDelegate judges whether a session may have one more program.

@@ -11,14 +11,13 @@ const MaxIdentityEnds = 512
 
 // endIdentity ends sessions of somebody whom an identity provider has logged out. The token that says so is used up by
 // the command that ends the last of them: where the node is lost before, the provider may send it again.
-func (s *state) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
+func (s *state) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *session.Error {
 	subject, isSubject := identityHash(c.SubjectHash)
 	sid, isSID := identityHash(c.SidHash)
 	token, isToken := identityHash(c.TokenHash)
 	if !isSubject || !isSID || !isToken || len(c.RealmUsers) > session.MaxIdentityPeople ||
 		(token == session.IdentityHash{}) != (c.TokenExpiryMs == 0) || subject == sid && len(c.RealmUsers) == 0 {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	by, err := s.judge(c.Caller, 0)
 	if err == nil && !by.mayActForOthers() {
@@ -28,8 +27,7 @@ func (s *state) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 		err = s.mayLogOut(token, c.TokenExpiryMs)
 	}
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	hash := subject
 	if sid != (session.IdentityHash{}) {
@@ -44,6 +42,7 @@ func (s *state) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 	}
 	setCount(r, count)
 	r.More = more
+	return nil
 }
 
 // endPerson ends the sessions that applications keep of somebody.

@@ -5,21 +5,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) {
+func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
 	if _, err := s.judge(c.Caller, 0); err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.limits.Version {
-		refuse(r, session.ErrVersion("limits"))
-		return
+		return session.ErrVersion("limits")
 	}
 	next := s.limits
 	mergeCount(&next.MaxSessions, c.MaxSessions)
 	onLimits.merge(&next.OnLimit, c.OnLimit) // Validate rejects an unknown one
 	if field := invalidField(next.Validate()); field != "" {
-		refuse(r, errInvalid(field))
-		return
+		return errInvalid(field)
 	}
 	next.Version = s.nextVersion()
 	if s.events != nil {
@@ -28,4 +25,5 @@ func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) {
 	}
 	s.limits = next
 	setVersion(r, next.Version)
+	return nil
 }

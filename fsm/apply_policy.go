@@ -7,24 +7,20 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) {
+func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) *session.Error {
 	if _, err := s.judge(c.Caller, 0); err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	_, old := s.policies.find(c.Name)
 	// A policy of version 0 is this package's, not yet anybody's.
 	exists := old != nil && old.Version != 0
 	switch {
 	case c.Mode == fsmpb.PutPolicy_MODE_CREATE && exists:
-		refuse(r, errExists("policy"))
-		return
+		return errExists("policy")
 	case c.Mode == fsmpb.PutPolicy_MODE_MERGE && old == nil:
-		refuse(r, session.ErrNoSuchPolicy())
-		return
+		return session.ErrNoSuchPolicy()
 	case c.ExpectedVersion != nil && (old == nil || *c.ExpectedVersion != old.Version):
-		refuse(r, session.ErrVersion("policy"))
-		return
+		return session.ErrVersion("policy")
 	}
 	var base session.Policy
 	if c.Mode == fsmpb.PutPolicy_MODE_MERGE {
@@ -32,14 +28,13 @@ func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) {
 	}
 	p, field := parsePolicy(c, base)
 	if field != "" {
-		refuse(r, errInvalid(field))
-		return
+		return errInvalid(field)
 	}
-	s.storePolicy(old, p, r)
+	return s.storePolicy(old, p, r)
 }
 
 // storePolicy puts a valid policy in force.
-func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) {
+func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) *session.Error {
 	var before *session.Policy
 	switch {
 	case old != nil:
@@ -48,20 +43,19 @@ func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) {
 		}
 		p.Version = max(s.index, s.version+1)
 		if !old.change(p, s.clock) {
-			refuse(r, errLifetimes())
-			return
+			return errLifetimes()
 		}
 		s.quota.backlog = true // what the change has made due
 		s.nextVersion()
 	case s.policies.n == session.MaxPolicies:
-		refuse(r, errLimit("policies"))
-		return
+		return errLimit("policies")
 	default:
 		p.Version = s.nextVersion()
 		s.policies.add(newPolicy(p, &s.sessions))
 	}
 	setVersion(r, p.Version)
 	s.reportPolicy(before, &p, p.Version)
+	return nil
 }
 
 // invalidField names the field that a rule of the domain is broken by.
@@ -76,24 +70,24 @@ func invalidField(err error) string {
 	return "policy"
 }
 
-func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) {
+func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) *session.Error {
 	if _, err := s.judge(c.Caller, 0); err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	index, p := s.policies.find(c.Name)
 	switch {
 	case p == nil:
-		refuse(r, session.ErrNoSuchPolicy())
+		return session.ErrNoSuchPolicy()
 	case c.ExpectedVersion != nil && *c.ExpectedVersion != p.Version:
-		refuse(r, session.ErrVersion("policy"))
+		return session.ErrVersion("policy")
 	case c.Name == session.DefaultPolicyName || p.users > 0 || p.absolute.n > 0 || p.permanent > 0,
 		s.namedByApplication(c.Name):
-		refuse(r, errPolicyInUse())
+		return errPolicyInUse()
 	default:
 		s.policies.remove(index)
 		version := s.nextVersion()
 		setVersion(r, version)
 		s.reportPolicy(&p.Policy, nil, version)
 	}
+	return nil
 }

@@ -10,15 +10,13 @@ const MaxRevokeIDs = 512
 
 func setCount(r *fsmpb.Result, n uint64) { r.Payload = &fsmpb.Result_Count{Count: n} }
 
-func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) {
+func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Error {
 	if len(c.Id) == 0 {
-		s.revokeByKey(c, r)
-		return
+		return s.revokeByKey(c, r)
 	}
 	id, ok := sessionID(c.Id)
 	if !ok || len(c.KeyHash) != 0 {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	slot, owner := s.serves(s.origin, id), uint32(0)
 	if slot != 0 {
@@ -28,49 +26,47 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 	switch {
 	case isForbidden(err) && c.Caller.OrOwner, err == nil && owner == 0:
 		// For others than its user the session does not exist.
-		refuse(r, session.ErrNoSuchSession())
+		return session.ErrNoSuchSession()
 	case err != nil:
-		refuse(r, err)
+		return err
 	default:
 		s.removeSession(slot, CauseRevoked)
 		setCount(r, 1)
 	}
+	return nil
 }
 
 // revokeByKey never tells whether the key was good: what was asked for is true either way.
-func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) {
+func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Error {
 	key, ok := keyHash(c.KeyHash)
 	if !ok || !validAddress(c.Address) {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	if c.Caller != nil {
 		if _, err := s.judge(c.Caller, 0); err != nil {
-			refuse(r, err)
-			return
+			return err
 		}
 	}
 	slot, _ := s.presentAnywhere(key, c.Address, false) // it was to end in any case
 	if slot == 0 {
 		setCount(r, 0)
-		return
+		return nil
 	}
 	if c.Caller == nil {
 		s.actsBySession(slot, c.Address)
 	}
 	s.removeSession(slot, CauseLogout)
 	setCount(r, 1)
+	return nil
 }
 
-func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
+func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *session.Error {
 	if len(c.Ids) > MaxRevokeIDs {
-		refuse(r, errLimit("ids"))
-		return
+		return errLimit("ids")
 	}
 	for _, b := range c.Ids {
 		if _, ok := sessionID(b); !ok {
-			refuse(r, errInvalid("ids"))
-			return
+			return errInvalid("ids")
 		}
 	}
 	by, err := s.judge(c.Caller, 0)
@@ -79,8 +75,7 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
 		by, err = s.judgeOwner(c.Caller)
 	}
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	count := uint64(0)
 	for _, b := range c.Ids {
@@ -94,6 +89,7 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
 		count += uint64(before - s.sessions.n) // its programs' sessions among them
 	}
 	setCount(r, count)
+	return nil
 }
 
 // judgeOwner judges an authority that acts on what belongs to its own user only.
@@ -101,19 +97,17 @@ func (s *state) judgeOwner(a *fsmpb.Caller) (caller, *session.Error) {
 	return s.judge(&fsmpb.Caller{KeyHash: a.KeyHash, Verified: a.Verified, Address: a.Address}, 0)
 }
 
-func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) {
+func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) *session.Error {
 	if !validUserName(c.User) || !validExcept(c.ExceptId) {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	user := s.findUser(c.User)
 	if _, err := s.judge(c.Caller, user); err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	if user == 0 {
 		setCount(r, 0)
-		return
+		return nil
 	}
 	exempt := s.exempt(user, c.ExceptId)
 	killed := s.markRevoked(user, c.Permanent, exempt)
@@ -125,6 +119,7 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 		}
 		s.events.add(e)
 	}
+	return nil
 }
 
 func validExcept(b []byte) bool {

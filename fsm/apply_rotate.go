@@ -14,20 +14,18 @@ type rotation struct {
 	methods   uint8 // by which the user proved anew who it is; 0 = it did not
 }
 
-func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) {
+func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) *session.Error {
 	var rot rotation
 	if !rot.parse(c) {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
-	shown, ok := s.presented(c, c.Caller, r)
-	if !ok {
-		return
+	shown, err := s.presented(c, c.Caller)
+	if err != nil {
+		return err
 	}
 	slot := shown.slot
 	if err := s.mayRotate(c, &rot, shown); err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	if c.Caller == nil {
 		s.actsBySession(slot, c.Address)
@@ -41,6 +39,7 @@ func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) {
 	if shown.state == keyInGrace {
 		r.Successors = s.successors(slot, shown.key)
 	}
+	return nil
 }
 
 // parse judges what does not depend on the state.

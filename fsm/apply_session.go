@@ -44,21 +44,18 @@ type idempotentLogin struct {
 	seq  uint64
 }
 
-func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) {
+func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 	var l login
 	if !l.parse(c) || c.Attempt != nil && !s.validAttempt(c.Attempt) || c.NodeOnly && !validNode(s.origin) {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	s.findReplaced(c, &l) // now, because a spent key ends its session though nobody be logged in
 	if len(c.UserAgent) > session.MaxUserAgentBytes {
-		refuse(r, errLimit("user_agent"))
-		return
+		return errLimit("user_agent")
 	}
 	blob, err := s.firstAttributes(nil, c.Attributes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
-		refuse(r, about("attributes", err))
-		return
+		return about("attributes", err)
 	}
 	l.blob = blob
 	by, err := s.admit(c, &l)
@@ -78,41 +75,39 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		err = errChanged("key_hash")
 	}
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
-	if l.idem != nil && s.repeat(&l, c.Address, r) {
-		if r.Rejection == nil {
-			s.passwordWasRight(c)
+	if l.idem != nil {
+		if err := s.repeat(&l, c.Address, r); err != nil {
+			return err
 		}
-		return
+		if r.Repeated {
+			s.passwordWasRight(c)
+			return nil
+		}
 	}
 	if s.sessions.n >= maxSessions {
-		refuse(r, errLimit("sessions"))
-		return
+		return errLimit("sessions")
 	}
 	if s.refusesAttributes(c, &l) {
-		refuse(r, session.ErrAttributesForbidden())
-		return
+		return session.ErrAttributesForbidden()
 	}
 	if s.findReplaced(c, &l); l.old != 0 {
 		if l.blob, err = s.carryOver(c, &l, l.old); err != nil {
-			refuse(r, err)
-			return
+			return err
 		}
 	}
 	if err := s.checkGrowth(sessionRecordBytes + len(l.blob) + len(c.UserAgent)); err != nil && !l.byAdmin() {
-		refuse(r, err)
-		return
+		return err
 	}
 	s.findEnded(c, &l)
 	if err := s.enforceQuotas(c, &l); err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	s.passwordWasRight(c)
 	slot := s.logIn(c, &l)
 	s.sessionResult(slot, c.User, r)
+	return nil
 }
 
 // parse judges what does not depend on the state.
@@ -281,27 +276,25 @@ func (c caller) mayHaveIdle(own time.Duration, p *session.Policy) bool {
 	return p.LongerIdleAllowed || p.IdleTimeout == 0 || own != 0 && own <= p.IdleTimeout || c.mayActForOthers()
 }
 
-// repeat answers a repeated request with the session made first, under the new key. It returns false when a session has
-// to be made: the request is new, or its session has ended.
-func (s *state) repeat(l *login, address []byte, r *fsmpb.Result) bool {
+// repeat answers a repeated request with the session that the first one created, under the new key, and sets
+// r.Repeated. It does nothing if the request is new or its session has ended.
+func (s *state) repeat(l *login, address []byte, r *fsmpb.Result) *session.Error {
 	first := s.idem.Get(l.idem.scope, s.clock)
 	if first == nil {
-		return false
+		return nil
 	}
 	rec := first.Value
 	slot := s.sessions.order.Find(rec.seq)
 	if rec.body != l.idem.body || slot != 0 && s.sessions.recs.At(slot).user != l.user {
-		refuse(r, session.ErrRequestMismatch())
-		return true
+		return session.ErrRequestMismatch()
 	}
 	if slot == 0 || !s.alive(slot) {
-		return false
+		return nil
 	}
 	if !s.bound(slot, address) {
 		// The new key would open nothing where it is handed out, the first one would open nothing any more, and the session
 		// would have been used from a wrong address.
-		refuse(r, session.ErrRequestElsewhere())
-		return true
+		return session.ErrRequestElsewhere()
 	}
 	s.rekey(slot, l.key)
 	s.passTo(slot, l.flags&sessionOwned) // the new key is good where it is handed out
@@ -313,7 +306,7 @@ func (s *state) repeat(l *login, address []byte, r *fsmpb.Result) bool {
 	s.use(slot, false)
 	s.sessionResult(slot, "", r)
 	r.Repeated = true
-	return true
+	return nil
 }
 
 // logIn makes the session. Everything has been judged.

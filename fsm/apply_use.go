@@ -5,10 +5,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) {
-	shown, ok := s.presented(c, c.Caller, r)
-	if !ok {
-		return
+func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) *session.Error {
+	shown, err := s.presented(c, c.Caller)
+	if err != nil {
+		return err
 	}
 	at := s.clock
 	if c.UsedMs > 0 {
@@ -16,6 +16,7 @@ func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) {
 	}
 	s.useAt(shown.slot, c.Tickle, at)
 	s.answer(shown, r)
+	return nil
 }
 
 // presentation is a key that a command presents, and what it opens.
@@ -33,29 +34,25 @@ type presenting interface {
 	GetValidated() bool
 }
 
-// presented finds the living session whose key a command presents, itself or through a service. On false r has the
-// answer.
-func (s *state) presented(c presenting, a *fsmpb.Caller, r *fsmpb.Result) (p presentation, ok bool) {
+// presented finds the active session whose key a command presents, itself or through a service.
+func (s *state) presented(c presenting, a *fsmpb.Caller) (p presentation, err *session.Error) {
+	var ok bool
 	if p.key, ok = keyHash(c.GetKeyHash()); !ok || !validAddress(c.GetAddress()) {
-		refuse(r, errMalformed())
-		return p, false
+		return p, errMalformed()
 	}
 	if a != nil {
-		var err *session.Error
 		if p.by, err = s.judge(a, 0); err != nil {
-			refuse(r, err)
-			return p, false
+			return p, err
 		}
 	}
 	if p.slot, p.state = s.present(p.key, c.GetAddress(), c.GetValidated()); p.slot == 0 {
-		refuse(r, session.ErrUnauthenticated())
-		return p, false
+		return p, session.ErrUnauthenticated()
 	}
 	if a == nil {
 		rec := s.sessions.recs.At(p.slot)
 		p.by = caller{user: rec.user, roles: s.rolesOf(rec)}
 	}
-	return p, true
+	return p, nil
 }
 
 // answer answers with the session. Who has presented a key in its grace learns that there is another one.
@@ -66,41 +63,37 @@ func (s *state) answer(shown presentation, r *fsmpb.Result) {
 	}
 }
 
-func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) {
+func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *session.Error {
 	changes, err := s.checkChanges(c.Changes)
 	if err != nil {
-		refuse(r, about("attributes", err))
-		return
+		return about("attributes", err)
 	}
-	shown, ok := s.presented(c, c.Caller, r)
-	if !ok {
-		return
+	shown, err := s.presented(c, c.Caller)
+	if err != nil {
+		return err
 	}
 	slot := shown.slot
 	rec := s.sessions.recs.At(slot)
 	if !mayWriteAttributes(shown.by.mayActForOthers(), s.policies.byIndex[rec.policy].AttributesWrite) {
-		refuse(r, session.ErrAttributesForbidden())
-		return
+		return session.ErrAttributesForbidden()
 	}
 	if s.policies.byIndex[rec.policy].Attributes == session.AttributesLocal {
-		refuse(r, errOutdated(OutdatedPlace))
-		return
+		return errOutdated(OutdatedPlace)
 	}
 	if c.IfVersion != nil && *c.IfVersion != rec.attributesVersion {
-		refuse(r, session.ErrVersion("attributes"))
-		return
+		return session.ErrVersion("attributes")
 	}
 	old := s.arena.Get(rec.attributes)
 	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
-		refuse(r, about("attributes", err))
-		return
+		return about("attributes", err)
 	}
 	if string(blob) != string(old) {
 		s.setAttributes(slot, blob)
 	}
 	s.use(slot, false)
 	s.answer(shown, r)
+	return nil
 }
 
 // setAttributes gives the attributes a version that they never had: two patches in one entry must not share one.

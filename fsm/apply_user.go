@@ -25,11 +25,10 @@ type userChange struct {
 	endPermanent bool // by another password
 }
 
-func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
+func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	change, err := s.parseUser(c)
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	slot := s.findUser(c.Name)
 	by, err := s.judge(c.Caller, slot)
@@ -37,37 +36,28 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 		err = errRole()
 	}
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	stored := slot != 0 && s.users.recs.At(slot).stored()
 	switch {
 	case c.Mode == fsmpb.PutUser_MODE_UPDATE && !stored &&
 		!(by.isAdmin() && (s.hasLivingSession(slot) || s.knowsPeople(c.Name))):
-		refuse(r, session.ErrNoSuchUser())
-		return
+		return session.ErrNoSuchUser()
 	case c.Mode == fsmpb.PutUser_MODE_CREATE && stored,
 		c.Mode == fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN && (stored || s.users.admins > 0):
-		refuse(r, errExists("user"))
-		return
+		return errExists("user")
 	case c.ExpectedVersion != nil && (!stored || *c.ExpectedVersion != s.users.recs.At(slot).version):
-		refuse(r, session.ErrVersion("user"))
-		return
+		return session.ErrVersion("user")
 	case session.IsPerson(c.Name) && !onlySwitches(c) || session.IsPerson(change.name):
-		refuse(r, errPersonName())
-		return
+		return errPersonName()
 	case change.name != "" && s.users.applications[slot] != nil:
-		refuse(r, session.ErrOfApplication())
-		return
+		return session.ErrOfApplication()
 	case change.name != "" && s.findUser(change.name) != 0:
-		s.refuseName(change.name, r)
-		return
+		return s.errName(change.name)
 	case !s.mayKeepVerifier(slot, &change):
-		refuse(r, errSealKeyGone(verifierField))
-		return
+		return errSealKeyGone(verifierField)
 	case stored && s.isLastAdmin(slot) && change.endsAdmin():
-		refuse(r, session.ErrLastAdmin())
-		return
+		return session.ErrLastAdmin()
 	}
 	if slot == 0 {
 		slot = s.addUser(c.Name)
@@ -80,16 +70,16 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 	version := s.users.recs.At(slot).version
 	setVersion(r, version)
 	s.reportUser(before, s.account(slot), version)
+	return nil
 }
 
-// refuseName says why a user cannot have a name that is taken: by an account, by somebody who has a session, or by the
+// errName says why a user cannot have a name that is taken: by an account, by somebody who has a session, or by the
 // sessions of a deleted user, which are being removed.
-func (s *state) refuseName(name string, r *fsmpb.Result) {
+func (s *state) errName(name string) *session.Error {
 	if slot := s.findUser(name); s.users.recs.At(slot).stored() || s.hasLivingSession(slot) {
-		refuse(r, session.ErrNameTaken())
-		return
+		return session.ErrNameTaken()
 	}
-	refuse(r, session.ErrNameLeaving())
+	return session.ErrNameLeaving()
 }
 
 // hasLivingSession reports whether a user has a session that lives; slot 0 is nobody.
@@ -127,24 +117,20 @@ func (c caller) mayChange(slot uint32, put *fsmpb.PutUser) bool {
 }
 
 // upgradePassword replaces a hash by another one of the same password.
-func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) {
+func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *session.Error {
 	switch {
 	case !validUserName(c.User) || c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !possibleVerifier(c.Md5Verifier):
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	case len(c.PasswordHash) > MaxPasswordHashBytes:
-		refuse(r, errLimit("password_hash"))
-		return
+		return errLimit("password_hash")
 	}
 	slot := s.findUser(c.User)
 	if slot == 0 || !s.users.recs.At(slot).stored() || s.users.recs.At(slot).version != c.ExpectedVersion ||
 		s.users.recs.At(slot).password == 0 {
-		refuse(r, session.ErrUserChanged())
-		return
+		return session.ErrUserChanged()
 	}
 	if !s.validVerifier(c.Md5Verifier) {
-		refuse(r, errSealKeyGone(verifierField))
-		return
+		return errSealKeyGone(verifierField)
 	}
 	u := s.mutUser(slot)
 	if c.PasswordHash != "" {
@@ -155,6 +141,7 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) {
 		s.setVerifier(u, c.Md5Verifier)
 	}
 	setVersion(r, u.version)
+	return nil
 }
 
 // parseUser judges the parts of a PutUser. The list of policies depends on the state, nothing else.
@@ -270,37 +257,32 @@ func (s *state) exemptUnless(all bool, slot uint32, exceptID []byte) uint64 {
 	return s.exempt(slot, exceptID)
 }
 
-func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) {
+func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error {
 	if !validUserName(c.Name) {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	if _, err := s.judge(c.Caller, 0); err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	slot := s.findUser(c.Name)
 	if slot == 0 || !s.users.recs.At(slot).stored() {
-		refuse(r, session.ErrNoSuchUser())
-		return
+		return session.ErrNoSuchUser()
 	}
 	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.users.recs.At(slot).version {
-		refuse(r, session.ErrVersion("user"))
-		return
+		return session.ErrVersion("user")
 	}
 	if s.isLastAdmin(slot) {
-		refuse(r, session.ErrLastAdmin())
-		return
+		return session.ErrLastAdmin()
 	}
 	if s.users.applications[slot] != nil {
-		refuse(r, session.ErrOfApplication())
-		return
+		return session.ErrOfApplication()
 	}
 	before := s.account(slot)
 	version := s.nextVersion()
 	s.unstore(slot)
 	setVersion(r, version)
 	s.reportUser(before, nil, version)
+	return nil
 }
 
 // unstore turns an account into a shell whose sessions are dead, and which goes with the last of them.

@@ -111,3 +111,11 @@ func sessionID(b []byte) (id session.ID, ok bool) {
 func validAddress(b []byte) bool { return len(b) == 0 || len(b) == 16 }
 
 func validUserName(name string) bool { return name != "" && len(name) <= session.MaxUserNameBytes }
+
+func (s *state) requireAdmin(a *fsmpb.Caller) *session.Error {
+	by, err := s.judge(a, 0)
+	if err == nil && !by.isAdmin() {
+		return errRole()
+	}
+	return err
+}

@@ -39,18 +39,18 @@ func (s *state) parseChallengeSecret(c *fsmpb.PutChallengeSecret) (challengeSecr
 	return secret, nil
 }
 
-func (s *state) putChallengeSecret(c *fsmpb.PutChallengeSecret, r *fsmpb.Result) {
+func (s *state) putChallengeSecret(c *fsmpb.PutChallengeSecret, r *fsmpb.Result) *session.Error {
 	secret, err := s.parseChallengeSecret(c)
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	if before, known := s.challengeSecret(c.HourMs); known && !underAnotherKey(before, secret.sealed) {
 		setCount(r, 0)
-		return
+		return nil
 	}
 	s.addChallengeSecret(secret)
 	setCount(r, 1)
+	return nil
 }
 
 // underAnotherKey tells whether two sealed secrets have different seal keys. A node draws another secret only when it
@@ -81,24 +81,24 @@ func (s *state) challengeSecret(hourMS int64) ([]byte, bool) {
 	return nil, false
 }
 
-func (s *state) useChallenge(c *fsmpb.UseChallenge, r *fsmpb.Result) {
+func (s *state) useChallenge(c *fsmpb.UseChallenge) *session.Error {
 	if len(c.Hash) != 16 || !validHour(c.HourMs) || c.ExpiryMs <= c.HourMs ||
 		c.ExpiryMs > c.HourMs+challengeHourMS+challengeLifeMS {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	key := paddedKey([16]byte(c.Hash))
 	_, known := s.challengeSecret(c.HourMs)
 	switch {
 	case s.clock >= c.ExpiryMs:
-		refuse(r, session.ErrChallengeExpired())
+		return session.ErrChallengeExpired()
 	case !known || s.usedChallenges.Has(key):
-		refuse(r, session.ErrWrongCredentials())
+		return session.ErrWrongCredentials()
 	case s.usedChallenges.Len() >= session.MaxUsedChallenges:
-		refuse(r, errLimit("challenges"))
+		return errLimit("challenges")
 	default:
 		s.usedChallenges.Put(ttlmap.Entry[struct{}]{Key: key, ExpiryMS: c.ExpiryMs}, session.MaxUsedChallenges)
 	}
+	return nil
 }
 
 // ChallengeSecret returns the sealed secret of the hour that begins at hourMS. It must not be changed.

@@ -87,28 +87,23 @@ func (s *state) dropDevice(slot uint32) {
 }
 
 // bindDevice binds a session to a device.
-func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) {
+func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error {
 	key, ok := keyHash(c.KeyHash)
 	successor, valid := keyHash(c.SuccessorHash)
 	if !ok || !valid || !validAddress(c.Address) || len(c.Secret) != session.DeviceSecretBytes || len(c.PublicKey) == 0 ||
 		len(c.PublicKey) > session.MaxDeviceKeyBytes || !possibleKeyMS(c.KeyMs) {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	slot, state := s.present(key, c.Address, true)
 	switch {
 	case slot == 0:
-		refuse(r, session.ErrUnauthenticated())
-		return
+		return session.ErrUnauthenticated()
 	case !s.mayBind(slot):
-		refuse(r, session.ErrDeviceRefused())
-		return
+		return session.ErrDeviceRefused()
 	case state != keyCurrent:
-		refuse(r, errChanged("key_hash"))
-		return
+		return errChanged("key_hash")
 	case s.keyTaken(successor):
-		refuse(r, errChanged("successor_hash"))
-		return
+		return errChanged("successor_hash")
 	}
 	s.actsBySession(slot, c.Address)
 	s.endPrograms(slot) // a thief may have made them with the cookie, and they need no device
@@ -126,6 +121,7 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) {
 	}
 	s.use(slot, false)
 	s.sessionResult(slot, "", r)
+	return nil
 }
 
 // mayBind reports whether a session that lives can be bound.
@@ -135,25 +131,21 @@ func (s *state) mayBind(slot uint32) bool {
 }
 
 // rotateByDevice gives a bound session its next key. No audit trail tells of that: it happens every few minutes.
-func (s *state) rotateByDevice(c *fsmpb.RotateByDevice, r *fsmpb.Result) {
+func (s *state) rotateByDevice(c *fsmpb.RotateByDevice, r *fsmpb.Result) *session.Error {
 	id, ok := sessionID(c.Id)
 	key, known := keyHash(c.KeyHash)
 	successor, valid := keyHash(c.SuccessorHash)
 	if !ok || !known || !valid || !validAddress(c.Address) || !possibleKeyMS(c.KeyMs) {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	slot := s.serves(s.origin, id)
 	switch {
 	case slot == 0 || !s.deviceBound(slot) || !s.bound(slot, c.Address):
-		refuse(r, session.ErrUnauthenticated())
-		return
+		return session.ErrUnauthenticated()
 	case !s.sessions.recs.At(slot).key.Equal(key):
-		refuse(r, errChanged("key_hash"))
-		return
+		return errChanged("key_hash")
 	case s.keyTaken(successor):
-		refuse(r, errChanged("successor_hash"))
-		return
+		return errChanged("successor_hash")
 	}
 	s.actsBySession(slot, c.Address)
 	rec := s.mutSession(slot)
@@ -163,6 +155,7 @@ func (s *state) rotateByDevice(c *fsmpb.RotateByDevice, r *fsmpb.Result) {
 	s.rotate(slot, &rotation{successor: successor, device: true})
 	s.use(slot, true) // the browser asks by itself: the request that follows says whether its user does something
 	s.sessionResult(slot, "", r)
+	return nil
 }
 
 // renewKeyEnd gives the present key of a bound session, which is new, its time. It does not end before the keys that

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"net/netip"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -216,7 +217,7 @@ func (s *state) reportRotation(slot uint32, rot *rotation) {
 }
 
 // reportLogin tells what a create came to.
-func (s *state) reportLogin(c *fsmpb.CreateSession, r *fsmpb.Result) {
+func (s *state) reportLogin(c *fsmpb.CreateSession, repeated bool, err *session.Error) {
 	if s.events == nil {
 		return
 	}
@@ -230,11 +231,11 @@ func (s *state) reportLogin(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	case c.External != nil:
 		e.Method = "directory"
 	}
-	if r.GetRejection().GetOutdated() != fsmpb.Outdated_OUTDATED_UNSPECIFIED {
+	if err != nil && errors.As(err.Err, new(Outdated)) { // the node retries
 		return
 	}
-	if r.Rejection != nil {
-		e.Kind, e.Reason, e.Field = EventLoginFailed, r.GetRejection().GetCode(), r.GetRejection().GetField()
+	if err != nil {
+		e.Kind, e.Reason, e.Field = EventLoginFailed, string(err.Code), err.Field
 		if slot := s.findUser(c.User); c.Trusted && e.Field == "user" && slot != 0 && s.users.recs.At(slot).disabled() {
 			e.Reason, e.Field = loginFailures[fsmpb.LoginFailed_REASON_DISABLED], ""
 		}
@@ -242,7 +243,7 @@ func (s *state) reportLogin(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		return
 	}
 	e.Label = c.Label
-	if r.Repeated {
+	if repeated {
 		e.Kind = EventLoginRepeated
 	}
 	made := s.sessions.recs.At(s.shown)
@@ -254,25 +255,22 @@ func (s *state) reportLogin(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	s.events.add(e)
 }
 
-func (s *state) reportBackup(c *fsmpb.ReportBackup, r *fsmpb.Result) {
-	by, err := s.judge(c.Caller, 0)
-	if err == nil && !by.isAdmin() {
-		err = errRole()
+func (s *state) reportBackup(c *fsmpb.ReportBackup) *session.Error {
+	if err := s.requireAdmin(c.Caller); err != nil {
+		return err
 	}
-	if err != nil {
-		refuse(r, err)
-	} else if s.events != nil {
+	if s.events != nil {
 		s.events.add(Event{Kind: EventBackupStarted})
 	}
+	return nil
 }
 
 // loginFailed reports a log-in that no create followed.
-func (s *state) loginFailed(c *fsmpb.LoginFailed, r *fsmpb.Result) {
+func (s *state) loginFailed(c *fsmpb.LoginFailed) *session.Error {
 	reason, known := loginFailures[c.Reason]
 	if !known || !validAddress(c.Address) || c.User != "" && !validUserName(c.User) ||
 		(c.Count != 0) != (c.Reason == fsmpb.LoginFailed_REASON_UNREPORTED) {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	if s.events != nil {
 		s.events.add(
@@ -286,6 +284,7 @@ func (s *state) loginFailed(c *fsmpb.LoginFailed, r *fsmpb.Result) {
 			},
 		)
 	}
+	return nil
 }
 
 var loginFailures = map[fsmpb.LoginFailed_Reason]string{

@@ -8,22 +8,20 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
+func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) *session.Error {
 	if c.Origin == "" || len(c.Origin) > MaxOriginBytes {
-		refuse(r, errRecord("origin"))
-		return
+		return errRecord("origin")
 	}
 	if err := s.mayBeFilled(c); err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	in, err := s.decodeCluster(c, s.importBounds())
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	s.startImport(c, in)
 	r.Payload = &fsmpb.Result_ImportId{ImportId: s.history}
+	return nil
 }
 
 // MayBeFilled returns the error that a filling would be refused with, and changes nothing.

@@ -12,9 +12,9 @@ import (
 // there should be few. Nobody is served meanwhile, so it matters little how long one takes.
 const MaxImport = 4096
 
-func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) {
-	if !s.isFilledBy(c.ImportId, c.Origin, r) {
-		return
+func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *session.Error {
+	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+		return err
 	}
 	histories := make(map[*policy][]lifetimeStep, len(c.Policies))
 	fresh := make([]*policy, 0, len(c.Policies)) // a map has no order
@@ -24,37 +24,34 @@ func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) {
 			err = errRecord("revisions")
 		}
 		if err != nil {
-			refuse(r, err)
-			return
+			return err
 		}
 		switch histories[p] = steps; {
 		case slices.Equal(p.steps, steps):
 		case len(p.steps) > 0:
-			refuse(r, errOther("revisions"))
-			return
+			return errOther("revisions")
 		default:
 			fresh = append(fresh, p)
 		}
 	}
 	if len(fresh) > 0 && s.sessions.n > 0 {
-		refuse(r, errNotEmpty("sessions"))
-		return
+		return errNotEmpty("sessions")
 	}
 	for _, p := range fresh {
 		p.steps = histories[p]
 	}
 	setCount(r, uint64(len(fresh)))
+	return nil
 }
 
 // importUsers validates all users before it inserts any. It skips those that a retried command has already inserted.
-func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) {
-	if !s.isFilledBy(c.ImportId, c.Origin, r) {
-		return
+func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Error {
+	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+		return err
 	}
 	users, err := s.newUsers(c.Users)
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	s.events.system()
 	for i := range users {
@@ -69,6 +66,7 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) {
 		}
 	}
 	setCount(r, uint64(len(users)))
+	return nil
 }
 
 // newUsers validates the records of a command and returns those that the state does not have.
@@ -99,14 +97,13 @@ func (s *state) newUsers(records []*fsmpb.StoredUser) (users []decodedUser, err 
 }
 
 // importSessions is like importUsers. The sessions get new sequence numbers.
-func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) {
-	if !s.isFilledBy(c.ImportId, c.Origin, r) {
-		return
+func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *session.Error {
+	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+		return err
 	}
 	sessions, err := s.newSessions(c.Sessions)
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	s.events.system()
 	for _, n := range sessions {
@@ -115,6 +112,7 @@ func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) {
 		}
 	}
 	setCount(r, uint64(len(sessions)))
+	return nil
 }
 
 // newSessions validates the records of a command and returns those that the state does not have.
@@ -146,22 +144,20 @@ func (s *state) newSessions(records []*fsmpb.StoredSession) ([]*decodedSession, 
 	return batch.sessions, nil
 }
 
-func (s *state) importKeys(c *fsmpb.ImportKeys, r *fsmpb.Result) {
-	if !s.isFilledBy(c.ImportId, c.Origin, r) {
-		return
+func (s *state) importKeys(c *fsmpb.ImportKeys) *session.Error {
+	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+		return err
 	}
 	keys := make([]importedKey, 1, 1+len(c.Keys))
 	for i, record := range c.Keys {
 		k, ok := s.parseKey(record, keys[i])
 		if !ok {
-			refuse(r, errRecord("keys"))
-			return
+			return errRecord("keys")
 		}
 		keys = append(keys, k)
 	}
 	if slices.ContainsFunc(c.Tombstones, func(m *fsmpb.Tombstone) bool { _, ok := decodeTombstone(m); return !ok }) {
-		refuse(r, errRecord("tombstones"))
-		return
+		return errRecord("tombstones")
 	}
 	for _, m := range c.Tombstones {
 		if t, _ := decodeTombstone(m); s.tableOf(t).Get(t.Key, s.clock) == nil {
@@ -172,4 +168,5 @@ func (s *state) importKeys(c *fsmpb.ImportKeys, r *fsmpb.Result) {
 	for _, k := range keys[1:] {
 		s.putItem(k.app, k.db, k.item)
 	}
+	return nil
 }

@@ -55,11 +55,10 @@ func (s *state) authorizeApplication(c *fsmpb.Transact) (*application, *session.
 	return nil, errRole()
 }
 
-func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) {
+func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 	a, err := s.authorizeApplication(c)
 	if err != nil {
-		refuse(r, err)
-		return
+		return err
 	}
 	for _, i := range c.Incidents {
 		s.countIncident(a, session.IncidentKind(i.Kind), i.Detail, i.Count)
@@ -76,7 +75,7 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) {
 		if out.Conflict || valid && a.tables[reservationDatabase].Len > 0 && o.writesData() &&
 			s.mustWait(a, o.claim(), c.Ticket) {
 			results.Ticket = s.reserve(a, o.claim(), c.Ticket)
-			return
+			return nil
 		}
 		if valid {
 			if err := o.commit(); err != nil {
@@ -87,9 +86,10 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) {
 			results.Outcomes = append(results.Outcomes, out.proto())
 		}
 		if work += o.work; work > MaxPipelineWork {
-			return
+			return nil
 		}
 	}
+	return nil
 }
 
 func (o *overlay) writesData() bool {

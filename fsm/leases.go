@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -46,27 +47,26 @@ func (m *Machine) Lease(name string) Lease {
 	})
 }
 
-func (s *state) holdLease(c *fsmpb.HoldLease, r *fsmpb.Result) {
+func (s *state) holdLease(c *fsmpb.HoldLease, r *fsmpb.Result) *session.Error {
 	wanted := lease{name: c.Name, node: s.origin, endMS: s.clock + c.LeaseMs, note: string(c.Note)}
 	if c.LeaseMs < 0 || c.LeaseMs > maxLeaseMS || !wanted.possible() {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	at, known := s.findLease(c.Name)
 	switch {
 	case !known && len(s.leases) == maxLeases:
-		refuse(r, errLimit("leases"))
-		return
+		return errLimit("leases")
 	case !known:
 		s.leases = slices.Insert(s.leases, at, wanted)
 	case s.leases[at].node != s.origin && s.leases[at].endMS > s.clock:
 		setCount(r, 0)
-		return
+		return nil
 	case c.Note == nil:
 		wanted.note = s.leases[at].note
 	}
 	s.leases[at] = wanted
 	setCount(r, 1)
+	return nil
 }
 
 func (l *lease) possible() bool {

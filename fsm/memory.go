@@ -39,13 +39,14 @@ func (n NodeMemory) Replaces(smallest NodeMemory, departed string) bool {
 
 func (n NodeMemory) valid() bool { return validNode(n.Node) && n.Bytes > 0 && n.Bytes <= maxNodeMemory }
 
-func (s *state) reportMemory(c *fsmpb.ReportMemory, r *fsmpb.Result) {
+func (s *state) reportMemory(c *fsmpb.ReportMemory) *session.Error {
 	switch reported := (NodeMemory{Node: s.origin, Bytes: c.Bytes}); {
 	case !reported.valid():
-		refuse(r, errMalformed())
+		return errMalformed()
 	case reported.Replaces(s.smallest, c.Departed):
 		s.smallest = reported
 	}
+	return nil
 }
 
 // SmallestNode returns the node that determines the cluster's budget.

@@ -107,29 +107,26 @@ func (s *state) closedTo(c *fsmpb.Command) bool {
 	return true
 }
 
-// isFilledBy tells whether a filling from an origin is under way, and otherwise fails the command. One that has begun
-// anew since is another: what the former brings may be what its origin has no more.
-func (s *state) isFilledBy(filling uint64, origin string, r *fsmpb.Result) bool {
+// checkImport rejects a command that does not belong to the running import. An import that was restarted is another
+// one: its origin may no longer have the records of the first.
+func (s *state) checkImport(id uint64, origin string) *session.Error {
 	switch {
 	case s.moving.phase != PhaseFilling:
-		refuse(r, errPhase(s.moving.phase))
+		return errPhase(s.moving.phase)
 	case s.moving.origin != origin:
-		refuse(r, errOrigin())
-	case s.history != filling:
-		refuse(r, errOverlap())
-	default:
-		return true
+		return errOrigin()
+	case s.history != id:
+		return errOverlap()
 	}
-	return false
+	return nil
 }
 
 // closeCluster makes each closing another one: a move that fails opens what it has closed, and must not where another
 // move has relied on that since. A moved cluster keeps its closing, so that the move which has left it can be repeated.
-func (s *state) closeCluster(r *fsmpb.Result) {
+func (s *state) closeCluster(r *fsmpb.Result) *session.Error {
 	switch {
 	case s.moving.phase == PhaseFilling:
-		refuse(r, errPhase(PhaseFilling))
-		return
+		return errPhase(PhaseFilling)
 	case s.moving.phase == PhaseMoved:
 	case s.open():
 		s.moving.phase, s.moving.atMS = PhaseClosed, s.clock
@@ -139,40 +136,41 @@ func (s *state) closeCluster(r *fsmpb.Result) {
 		s.moving.closing++
 	}
 	r.Payload = &fsmpb.Result_CloseId{CloseId: s.moving.closing}
+	return nil
 }
 
 // leaveCluster decides a move: before it nobody but this cluster may serve its sessions, and after it nobody but the
 // target.
-func (s *state) leaveCluster(c *fsmpb.LeaveCluster, r *fsmpb.Result) {
+func (s *state) leaveCluster(c *fsmpb.LeaveCluster) *session.Error {
 	switch {
 	case c.Target == "" || len(c.Target) > MaxOriginBytes:
-		refuse(r, errRecord("target"))
+		return errRecord("target")
 	case s.moving.phase == PhaseMoved && s.moving.target != c.Target:
-		refuse(r, errPhase(PhaseMoved))
+		return errPhase(PhaseMoved)
 	case s.moving.phase == PhaseMoved:
 	case s.moving.phase != PhaseClosed || s.moving.closing != c.CloseId:
-		refuse(r, errReclosed())
+		return errReclosed()
 	default:
 		s.moving.phase, s.moving.target = PhaseMoved, c.Target
 		s.reportMove(EventClusterMoved)
 	}
+	return nil
 }
 
-func (s *state) openCluster(c *fsmpb.OpenCluster, r *fsmpb.Result) {
+func (s *state) openCluster(c *fsmpb.OpenCluster) *session.Error {
 	switch {
 	case s.open():
-		return
+		return nil
 	case !c.Force && s.moving.phase != PhaseClosed:
-		refuse(r, errPhase(s.moving.phase))
-		return
+		return errPhase(s.moving.phase)
 	case s.moving.phase == PhaseFilling:
 		s.dropFilling()
 	case c.CloseId != 0 && c.CloseId != s.moving.closing:
-		refuse(r, errReclosed())
-		return
+		return errReclosed()
 	}
 	s.serve()
 	s.reportMove(EventClusterOpened)
+	return nil
 }
 
 // dropFilling leaves the cluster as a new one is, but for what counts up.
@@ -195,23 +193,24 @@ func (s *state) serve() {
 }
 
 // finishImport ends the filling. Users who came without a session go one by one, as ended sessions do.
-func (s *state) finishImport(c *fsmpb.FinishImport, r *fsmpb.Result) {
+func (s *state) finishImport(c *fsmpb.FinishImport) *session.Error {
 	if s.open() && c.Origin != "" && s.moving.origin == c.Origin {
-		refuse(r, errFilled())
-		return
+		return errFilled()
 	}
-	switch {
-	case !s.isFilledBy(c.ImportId, c.Origin, r):
+	switch err := s.checkImport(c.ImportId, c.Origin); {
+	case err != nil:
+		return err
 	case c.Users != uint64(s.users.accounts.Len()):
-		refuse(r, errNotEmpty("users"))
+		return errNotEmpty("users")
 	case c.Sessions != uint64(s.sessions.n):
-		refuse(r, errNotEmpty("sessions"))
+		return errNotEmpty("sessions")
 	default:
 		s.history++
 		s.serve()
 		s.reportMove(EventImportFinished)
 		s.removeBanned()
 	}
+	return nil
 }
 
 // reportMove tells of a step of a move, and what the cluster holds then.

@@ -11,33 +11,29 @@ import (
 // A user's preferences are a blob of the form that attributes have, within the same limits. They are no part of the
 // user's version: a log-in under way does not fail because its user has chosen another colour.
 
-func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) {
+func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *session.Error {
 	changes, err := s.checkOpen(c.Changes)
 	if err != nil {
-		refuse(r, about("preferences", err))
-		return
+		return about("preferences", err)
 	}
-	shown, ok := s.presented(c, nil, r)
-	if ok && s.prefer(s.sessions.recs.At(shown.slot).user, changes, attributeQuota(c.MaxAttributesBytes), r) {
-		s.use(shown.slot, true)
-		s.answer(shown, r)
-	}
-}
-
-// prefer merges changes into a user's preferences, if they stay within the limits.
-func (s *state) prefer(user uint32, changes []*fsmpb.AttributeChange, most int, r *fsmpb.Result) bool {
-	old := s.arena.Get(s.users.recs.At(user).preferences)
-	blob, err := s.mergeWithinBudget(old, changes, most)
+	shown, err := s.presented(c, nil)
 	if err != nil {
-		refuse(r, about("preferences", err))
-		return false
+		return err
+	}
+	user := s.sessions.recs.At(shown.slot).user
+	old := s.arena.Get(s.users.recs.At(user).preferences)
+	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
+	if err != nil {
+		return about("preferences", err)
 	}
 	if !bytes.Equal(blob, old) {
 		u := s.mutUser(user)
 		s.arena.Drop(u.preferences, s.shared)
 		u.preferences = s.arena.Put(blob)
 	}
-	return true
+	s.use(shown.slot, true)
+	s.answer(shown, r)
+	return nil
 }
 
 // checkOpen is checkChanges where no sealed value may stand.

@@ -16,22 +16,9 @@ import (
 // removalPause is how long a log-in should wait for ended sessions to be removed.
 const removalPause = time.Second
 
-// refuse records why a command did nothing.
-func refuse(r *fsmpb.Result, e *session.Error) { r.Rejection = refusalOf(e) }
-
-func refusalOf(e *session.Error) *fsmpb.Rejection {
-	var o Outdated
-	_ = errors.As(e.Err, &o) // else it was refused for another reason
-	return &fsmpb.Rejection{
-		Code:  string(e.Code),
-		Field: e.Field, Message: e.Message, RetryAfterMs: e.RetryAfter.Milliseconds(), Outdated: fsmpb.Outdated(o),
-	}
-}
-
 // Refused returns the *session.Error that a command was refused with; nil if it was done.
-func Refused(r *fsmpb.Result) error { return refusedWith(r.GetRejection()) }
-
-func refusedWith(f *fsmpb.Rejection) error {
+func Refused(r *fsmpb.Result) error {
+	f := r.GetRejection()
 	if f == nil {
 		return nil
 	}
@@ -43,6 +30,15 @@ func refusedWith(f *fsmpb.Rejection) error {
 		e.Err = Outdated(f.Outdated)
 	}
 	return e
+}
+
+func refusalOf(e *session.Error) *fsmpb.Rejection {
+	var o Outdated
+	_ = errors.As(e.Err, &o) // else it was refused for another reason
+	return &fsmpb.Rejection{
+		Code:  string(e.Code),
+		Field: e.Field, Message: e.Message, RetryAfterMs: e.RetryAfter.Milliseconds(), Outdated: fsmpb.Outdated(o),
+	}
 }
 
 // Outdated is the cause of a refusal that comes from what the command's node did not know yet. When the node has

@@ -81,22 +81,19 @@ func (s *state) mayStore(value []byte) bool {
 	return ok && s.seals.find(id) >= 0
 }
 
-func (s *state) putSealKey(c *fsmpb.PutSealKey, r *fsmpb.Result) {
+func (s *state) putSealKey(c *fsmpb.PutSealKey, r *fsmpb.Result) *session.Error {
 	k, ok := sealKeyOf(c)
 	if !ok {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	if c.After != s.seals.last {
-		refuse(r, errChanged("after"))
-		return
+		return errChanged("after")
 	}
 	keys := slices.Clone(s.seals.keys)
 	if len(keys) >= session.MaxSealKeys {
 		unused := slices.IndexFunc(keys, func(k SealKey) bool { return k.Uses == 0 && !s.maySealMore(k) })
 		if unused < 0 {
-			refuse(r, errLimit("seal_keys"))
-			return
+			return errLimit("seal_keys")
 		}
 		keys = slices.Delete(keys, unused, unused+1)
 	}
@@ -105,6 +102,7 @@ func (s *state) putSealKey(c *fsmpb.PutSealKey, r *fsmpb.Result) {
 	keys = append(keys, k)
 	s.seals.keys = keys
 	setVersion(r, uint64(k.ID))
+	return nil
 }
 
 // maySealMore tells whether a filling may still bring values that a key has sealed.
@@ -148,35 +146,31 @@ func ascending(ids []uint32) bool {
 	return true
 }
 
-func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) {
+func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.Error {
 	if c.User != "" {
-		s.replaceVerifier(c, r)
-		return
+		return s.replaceVerifier(c, r)
 	}
 	id, ok := sessionID(c.Id)
 	if !ok || len(c.Changes) > session.MaxAttributes {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	slot := s.findID(id)
 	if slot == 0 || !s.alive(slot) {
-		refuse(r, session.ErrNoSuchSession())
-		return
+		return session.ErrNoSuchSession()
 	}
 	changes, err := s.revalidate(s.arena.Get(s.sessions.recs.At(slot).attributes), c.Changes)
 	if err != nil {
-		refuse(r, about("attributes", err))
-		return
+		return about("attributes", err)
 	}
 	blob, err := mergeAttributes(s.arena.Get(s.sessions.recs.At(slot).attributes), changes, session.MaxAttributesBytes)
 	if err != nil {
-		refuse(r, about("attributes", err))
-		return
+		return about("attributes", err)
 	}
 	if len(changes) > 0 {
 		s.storeAttributes(slot, blob)
 	}
 	r.Payload = &fsmpb.Result_Count{Count: uint64(len(changes))}
+	return nil
 }
 
 // revalidate judges changes of sealed values and keeps those whose old value still stands in the blob.

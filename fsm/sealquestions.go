@@ -34,21 +34,20 @@ func (a SealAnswer) Command() *fsmpb.Command {
 	}}
 }
 
-func (s *state) askSealKeys(c *fsmpb.QuerySealKeys, r *fsmpb.Result) {
+func (s *state) askSealKeys(c *fsmpb.QuerySealKeys) *session.Error {
 	q := SealQuestion{ID: c.QueryId, AtMS: s.clock}
 	if len(c.Keys) > session.MaxSealKeys {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	for _, m := range c.Keys {
 		k, ok := decodeSealKey(m)
 		if !ok {
-			refuse(r, errMalformed())
-			return
+			return errMalformed()
 		}
 		q.Keys = append(q.Keys, k)
 	}
 	s.sealQuestions = append(s.sealQuestions, q)
+	return nil
 }
 
 func (s *state) answerSealKeys(c *fsmpb.ReplySealKeys) {

@@ -127,18 +127,19 @@ func decodeChunks(parts [][]byte) (*fsmpb.Command, error) {
 	return c, checkCommand(c)
 }
 
-func (s *state) applyChunk(c *fsmpb.Chunk, r *fsmpb.Result) {
+func (s *state) applyChunk(c *fsmpb.Chunk, r *fsmpb.Result) *session.Error {
 	whole := s.assembled[c]
 	delete(s.assembled, c)
 	switch {
 	case !validChunk(c) || !validNode(s.origin):
-		refuse(r, errMalformed())
+		return errMalformed()
 	case whole != nil && s.staging.continuedBy(s.origin, c) != nil:
 		s.staging.drop(s.origin)
-		s.apply(whole, r)
+		return s.apply(whole, r)
 	case lastChunk(c) || !s.staging.add(s.origin, c, s.clock+stagingTimeoutMS):
-		refuse(r, ErrStagingBusy())
+		return ErrStagingBusy()
 	}
+	return nil
 }
 
 // ErrStagingBusy rejects a large command without effect. Its cause is OutdatedStaging.

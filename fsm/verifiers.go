@@ -65,23 +65,22 @@ func (s *state) setVerifier(u *userRec, sealed []byte) {
 }
 
 // replaceVerifier puts a newly sealed verifier in the place of the one that still stands.
-func (s *state) replaceVerifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) {
+func (s *state) replaceVerifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.Error {
 	if !validUserName(c.User) || len(c.Id) != 0 || len(c.Changes) != 1 || c.Changes[0].Name != "" ||
 		len(c.Changes[0].New) == 0 ||
 		!s.validVerifier(c.Changes[0].New) {
-		refuse(r, errMalformed())
-		return
+		return errMalformed()
 	}
 	slot := s.findUser(c.User)
 	if slot == 0 || !s.users.recs.At(slot).stored() {
-		refuse(r, session.ErrNoSuchUser())
-		return
+		return session.ErrNoSuchUser()
 	}
 	old := s.arena.Get(s.users.recs.At(slot).verifier)
 	if len(old) == 0 || !bytes.Equal(old, c.Changes[0].Old) {
 		setCount(r, 0)
-		return
+		return nil
 	}
 	s.setVerifier(s.mutUser(slot), c.Changes[0].New)
 	setCount(r, 1)
+	return nil
 }

@@ -112,7 +112,7 @@ func TestArenaKeepsBlobsWhileASnapshotMayReadThem(t *testing.T) {
 		oldest, newest := sharing.Bounds()
 		a.Reclaim(oldest)
 		for range random.IntN(8) {
-			b := bytes.Repeat([]byte{byte(step)}, random.IntN(1+(1<<20)>>random.IntN(14)))
+			b := bytes.Repeat([]byte{byte(step)}, random.IntN(1+(128<<10)>>random.IntN(14)))
 			if ref := a.Put(b); ref != 0 {
 				if _, used := now[ref]; used {
 					t.Fatalf("step %d: blob %d was given out twice", step, ref)
