@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"iter"
 	"slices"
 	"strings"
@@ -154,4 +155,48 @@ func encodeAttributes(list []Attribute) (out []*fsmpb.Attribute) {
 		out = append(out, &fsmpb.Attribute{Name: a.Name, Value: a.Value})
 	}
 	return out
+}
+
+// mayWriteAttributes is the rule of a policy's attributes_write. Services and admins always may.
+func mayWriteAttributes(mayActForOthers bool, w session.AttributesWriter) bool {
+	return mayActForOthers || w == session.WriteByBearer
+}
+
+// MayWriteAttributes reports whether a caller with these roles may write the session's attributes. A node asks for
+// those in its own memory; apply decides about all others.
+func (r Record) MayWriteAttributes(roles []session.Role) bool {
+	return mayWriteAttributes(
+		slices.Contains(roles, session.RoleService) || slices.Contains(roles, session.RoleAdmin),
+		r.AttributesWrite,
+	)
+}
+
+// CarriesAttributes reports whether a log-in takes along the attributes of the session that it replaces. What a user
+// could write itself must not get into a session whose attributes are the service's word.
+func CarriesAttributes(from, to session.AttributesWriter) bool {
+	return from == session.WriteByService || to == session.WriteByBearer
+}
+
+// refusesAttributes reports whether a log-in brings attributes of its own that its policy leaves to services.
+func (s *state) refusesAttributes(c *fsmpb.CreateSession, l *login) bool {
+	own := c.WritesLocal || slices.ContainsFunc(c.Attributes, func(a *fsmpb.Attribute) bool { return !isReserved(a.Name) })
+	return own && !mayWriteAttributes(l.writer, s.policies.byIndex[l.policy].AttributesWrite)
+}
+
+// CarriedDigest is that of a session's attributes, in the order of their names, which a log-in in its place gets from
+// its node and not from apply: those that are sealed, which open in their own session only, and the credentials, which
+// the new session may keep sealed. As long as it stays the same the session may be patched while the log-in is under
+// way, and apply takes the rest along as it is then.
+func CarriedDigest(all []Attribute) [sha256.Size]byte {
+	var blob []byte
+	for _, a := range all {
+		blob = appendAttribute(blob, a.Name, a.Value)
+	}
+	return digestOfCarried(blob)
+}
+
+func digestOfCarried(blob []byte) [sha256.Size]byte {
+	return sha256.Sum256(filterAttributes(blob, func(name string, value []byte) bool {
+		return !inTheOpen(value) || name == session.CredentialsAttribute
+	}))
 }

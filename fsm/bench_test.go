@@ -2,7 +2,12 @@ package fsm_test
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -59,5 +64,109 @@ func BenchmarkSessionByKey(b *testing.B) {
 		if _, ok := m.SessionByKey(keys[i%n]); !ok {
 			b.Fatal("session is gone")
 		}
+	}
+}
+
+// BenchmarkApplyCreateForFew logs 256 users in again and again, so that each has several hundred sessions.
+func BenchmarkApplyCreateForFew(b *testing.B) {
+	const users, batches = 256, 600
+	var entries [][]byte
+	for i := range batches {
+		commands := make([]*fsmpb.Command, users)
+		for u := range commands {
+			commands[u] = create(vouched(i*users+u, "user-"+strconv.Itoa(u)))
+		}
+		entries = append(entries, encode(b, start+int64(i), commands...))
+	}
+	b.ReportAllocs()
+	b.ResetTimer()
+	var m *fsm.Machine
+	for i := range b.N {
+		if i%batches == 0 {
+			m = fsm.New(fsm.Options{})
+		}
+		applied, err := m.Apply(uint64(i+1), term, entries[i%batches])
+		if err != nil || applied.Batches[0].Results[0].Rejection != nil {
+			b.Fatal(err, applied)
+		}
+	}
+	b.ReportMetric(float64(b.N)*users/b.Elapsed().Seconds(), "commands/s")
+}
+
+// BenchmarkSearch1M looks for users by the beginnings of their names, among a million sessions of which half have taken
+// the places of others. longest-look is for how long one call holds up applies.
+func BenchmarkSearch1M(b *testing.B) {
+	m := filled(b, 1)
+	random := rand.New(rand.NewPCG(1, 1))
+	commands := make([]*fsmpb.Command, 0, benchBatch)
+	for n := million; n < 3*million/2; n += benchBatch / 2 {
+		commands = commands[:0]
+		for range benchBatch / 2 {
+			commands = append(commands, revokeKey(random.IntN(million)))
+		}
+		for i := range benchBatch / 2 {
+			commands = append(commands, create(vouched(n+i, fmt.Sprintf("guest-%07d", n+i))))
+		}
+		applyBench(b, m, start+600_000, commands...)
+	}
+	for _, prefix := range []string{"nobody", "user-0999", "guest-", "guest-149"} {
+		b.Run(prefix, func(b *testing.B) {
+			runtime.LockOSThread()
+			defer runtime.UnlockOSThread()
+			var longest, search time.Duration
+			began := threadTime()
+			for range b.N {
+				after, found, done := uint64(0), 0, false
+				begun := threadTime()
+				list := m.Search(prefix, true)
+				search = max(search, threadTime()-begun)
+				for !done && found < session.DefaultPageSize {
+					var part []fsm.Record
+					began := threadTime()
+					part, after, done = list(
+						session.Filter{UserPrefix: prefix}, after, m.LastSeq(), session.DefaultPageSize-found, fsm.MaxScan)
+					longest = max(longest, threadTime()-began)
+					found += len(part)
+				}
+			}
+			b.ReportMetric(float64((threadTime()-began).Microseconds())/float64(b.N), "cpu-µs/op")
+			b.ReportMetric(float64(search.Microseconds()), "names-µs")
+			b.ReportMetric(float64(longest.Microseconds()), "longest-look-µs")
+		})
+	}
+}
+
+// BenchmarkDisable1M disables a user with a million sessions: they are dead in that very entry, and what the entries
+// take is reported.
+func BenchmarkDisable1M(b *testing.B) {
+	for range b.N {
+		m := filled(b, 2*million)
+		name := "user-0000000"
+		clock := start + 700_000
+		apply := func(commands ...*fsmpb.Command) time.Duration {
+			data := encode(b, clock, commands...)
+			began := time.Now()
+			if _, err := m.Apply(m.Index()+1, term, data); err != nil {
+				b.Fatal(err)
+			}
+			return time.Since(began)
+		}
+		user := account(name, "hash")
+		user.Disabled = ptr(true)
+		disabling := apply(putUser(user))
+		var took []time.Duration
+		for _, n := range []int{0, million / 2, million - 1} {
+			if _, lives := m.SessionByKey(keyOf(n)); lives {
+				b.Fatalf("session %d lives after its user was disabled", n)
+			}
+		}
+		for m.Stats().Sessions > 0 {
+			clock++
+			took = append(took, apply())
+		}
+		slices.Sort(took)
+		b.ReportMetric(float64(disabling.Microseconds()), "disable-µs")
+		b.ReportMetric(float64(took[len(took)*999/1000].Microseconds()), "removal-p99.9-µs")
+		b.ReportMetric(float64(took[len(took)-1].Microseconds()), "removal-max-µs")
 	}
 }

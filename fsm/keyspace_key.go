@@ -1,10 +1,18 @@
 package fsm
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"iter"
+	"maps"
 	"math"
+	"slices"
+	"strings"
+	"time"
 	"unicode/utf8"
 
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -13,9 +21,9 @@ import (
 // accounting and snapshots. Operations can address databases up to ScriptDatabase.
 const (
 	ScriptDatabase      = keyspace.SystemDatabase + 1 + iota // SHA-1 → source
-	watchDatabase                                            // see keyspace_watch.go
-	reservationDatabase                                      // see keyspace_reservation.go
-	incidentDatabase                                         // see incidents.go
+	watchDatabase                                            // see database.watch
+	reservationDatabase                                      // see state.reserve
+	incidentDatabase                                         // see state.countIncident
 	databaseCount
 )
 
@@ -98,4 +106,212 @@ func (k keyRef) encode() string {
 func (s *state) keyOf(r *sessionRec) keyRef {
 	in := s.sessions.spaces[s.extrasOf(r).space]
 	return keyRef{address: address{int(in.database), r.key}, name: in.prefix, isSession: true}
+}
+
+// tableExpiry is the first instant at which a table has an expired key.
+type tableExpiry struct {
+	at  int64 // 0 = never
+	app *application
+	db  int
+}
+
+func (e tableExpiry) less(other tableExpiry) bool {
+	return cmp.Or(cmp.Compare(e.at, other.at), strings.Compare(e.app.Name, other.app.Name), e.db-other.db) < 0
+}
+
+// putItem is kvstore.Table.Put with the bookkeeping of the state.
+func (s *state) putItem(a *application, db int, it *kvstore.Item) {
+	a.tables[db].Put(it)
+	s.tableChanged(a, db)
+}
+
+func (s *state) clearTable(a *application, db int) {
+	a.tables[db] = kvstore.Table{}
+	s.tableChanged(a, db)
+}
+
+func (s *state) tableChanged(a *application, db int) {
+	var next int64
+	if it := a.tables[db].NextToExpire(nil); it != nil {
+		next = min(it.ExpireAt, MaxClockMS) + 1
+	}
+	if next != a.expiries[db] {
+		s.users.expiries.Delete(tableExpiry{a.expiries[db], a, db})
+		if a.expiries[db] = next; next != 0 {
+			s.users.expiries.ReplaceOrInsert(tableExpiry{next, a, db})
+		}
+	}
+	if db == keyspace.SystemDatabase {
+		a.notifyFlags = stringOf(a.tables[db].Get(a.decodeKey(db, keyspace.NotifySetting).hash))
+	}
+}
+
+// stringOf returns the value of an item; "" if it is nil or has another type.
+func stringOf(it *kvstore.Item) string {
+	if it == nil {
+		return ""
+	}
+	value, _ := it.Value.(keyspace.String)
+	return string(value)
+}
+
+// removeItem removes a key that has expired or is evicted.
+func (s *state) removeItem(a *application, db int, it *kvstore.Item, reason keyspace.Class) {
+	s.putItem(a, db, &kvstore.Item{Hash: it.Hash})
+	s.notifyRemoval(a, keyRef{address: address{db: db}, name: it.Name}, reason)
+}
+
+// expireItem removes the plain key that expired first, and reports whether there was one.
+func (s *state) expireItem() bool {
+	e, ok := s.users.expiries.Min()
+	if !ok || e.at > s.clock {
+		return false
+	}
+	s.removeItem(e.app, e.db, e.app.tables[e.db].NextToExpire(nil), keyspace.ClassExpired)
+	return true
+}
+
+// keyRecordBytes is the size from which a collection continues in another record.
+const keyRecordBytes = 64 << 10
+
+// frozenTable is a database of plain keys in a snapshot.
+type frozenTable struct {
+	application string
+	db          int
+	items       iter.Seq[*kvstore.Item]
+}
+
+func (s *state) freezeTables() (tables []frozenTable) {
+	byName := func(a, b *application) int { return strings.Compare(a.Name, b.Name) }
+	for _, a := range slices.SortedFunc(maps.Values(s.users.applications), byName) {
+		for db := range a.tables {
+			if a.tables[db].Len > 0 {
+				tables = append(tables, frozenTable{a.Name, db, a.tables[db].Freeze()})
+			}
+		}
+	}
+	return tables
+}
+
+// Keys iterates over the plain keys of all applications, in the records that ImportKeys takes. The caller owns them.
+func (s *Snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
+	return func(yield func(*fsmpb.StoredKey) bool) {
+		for _, t := range s.tables {
+			for it := range t.items {
+				if !t.records(it, yield) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (t frozenTable) records(it *kvstore.Item, yield func(*fsmpb.StoredKey) bool) bool {
+	var r *fsmpb.StoredKey
+	var offset, bytes int
+	for element := range it.Value.Elements() {
+		if r == nil {
+			r, bytes = &fsmpb.StoredKey{
+				Application: t.application, Db: uint32(t.db), Name: []byte(it.Name), ExpireAt: it.ExpireAt,
+				Type: uint32(it.Value.Type()), Offset: uint64(offset),
+			}, 0
+			if isNameless(t.db) {
+				r.Name = slices.Clone(it.Hash[:])
+			}
+		}
+		r.Elements = append(r.Elements, []byte(element))
+		if offset, bytes = offset+1, bytes+len(element)+keyspace.ElementCost; bytes >= keyRecordBytes && offset%2 == 0 {
+			if !yield(r) {
+				return false
+			}
+			r = nil
+		}
+	}
+	return r == nil || yield(r)
+}
+
+// isNameless reports whether the keys of a database have only a hash.
+func isNameless(db int) bool { return db == watchDatabase || db == reservationDatabase }
+
+// importedKey is a key with the elements of all its records so far.
+type importedKey struct {
+	app       *application
+	db        int
+	item      *kvstore.Item
+	duplicate bool // the last record was imported before
+}
+
+// parseKey validates a record, which may continue the stored key or the previous one of its command.
+func (s *state) parseKey(r *fsmpb.StoredKey, previous importedKey) (k importedKey, ok bool) {
+	k = importedKey{app: s.findApplication(r.Application), db: int(r.Db), item: &kvstore.Item{}}
+	if k.app == nil || r.Db >= databaseCount || len(r.Name) > MaxKeyBytes || r.ExpireAt < 0 ||
+		r.Type > uint32(keyspace.TypeSortedSet) {
+		return k, false
+	}
+	if k.item.Hash, ok = keyHash(r.Name); !isNameless(k.db) {
+		k.item.Name = string(r.Name)
+		k.item.Hash = inDatabase(HashName(&k.app.salt, k.item.Name), k.db)
+		ok = s.findKey(k.item.Hash) == 0
+	}
+	old := k.app.tables[k.db].Get(k.item.Hash)
+	if previous.app == k.app && previous.db == k.db && previous.item.Hash == k.item.Hash {
+		old = previous.item
+	}
+	if old != nil {
+		k.item.Entry = old.Entry
+	}
+	if have := elementCount(k.item.Value); r.Offset != have {
+		k.duplicate = r.Offset < have
+		return k, k.duplicate
+	}
+	elements := make([]string, len(r.Elements))
+	for i, element := range r.Elements {
+		elements[i], ok = string(element), ok && len(element) <= session.MaxApplicationValueBytes
+	}
+	value, err := keyspace.Extend(k.item.Value, keyspace.Type(r.Type), elements)
+	k.item.Entry = keyspace.Entry{Value: value, ExpireAt: r.ExpireAt}
+	return k, ok && err == nil
+}
+
+// elementCount returns the length of Value.Elements.
+func elementCount(v keyspace.Value) uint64 {
+	c, ok := v.(interface{ Len() int })
+	switch {
+	case !ok:
+		return uint64(bit(v != nil))
+	case v.Type() == keyspace.TypeHash || v.Type() == keyspace.TypeSortedSet:
+		return 2 * uint64(c.Len())
+	}
+	return uint64(c.Len())
+}
+
+// countIncident adds to a counter in incidentDatabase. Its name is "KIND DETAIL", its value the count and the time.
+func (s *state) countIncident(a *application, kind session.IncidentKind, detail string, n int64) {
+	kinds := session.IncidentKinds()
+	if n <= 0 || n > math.MaxUint32 || !slices.Contains(kinds, kind) {
+		return
+	}
+	table := &a.tables[incidentDatabase]
+	k := a.decodeKey(incidentDatabase, string(kind)+" "+session.IncidentDetail(detail))
+	if table.Len >= session.MaxIncidents-len(kinds) && table.Get(k.hash) == nil {
+		k = a.decodeKey(incidentDatabase, string(kind)+" "+session.OtherIncidents)
+	}
+	old := []byte(stringOf(table.Get(k.hash)))
+	value := keyspace.String(appendUints(nil, readUint(old, 0)+uint64(n), uint64(s.clock)))
+	s.putItem(a, incidentDatabase, &kvstore.Item{Hash: k.hash, Name: k.name, Entry: keyspace.Entry{Value: value}})
+}
+
+func (a *application) incidents() (all []session.Incident) {
+	for it := range a.tables[incidentDatabase].All() {
+		kind, detail, _ := strings.Cut(it.Name, " ")
+		value := []byte(stringOf(it))
+		all = append(all, session.Incident{
+			Kind: session.IncidentKind(kind), Detail: detail, Count: int64(readUint(value, 0)),
+			LastAt: time.UnixMilli(int64(readUint(value, 1))).UTC(),
+		})
+	}
+	slices.SortFunc(all, func(a, b session.Incident) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Detail, b.Detail))
+	})
+	return all
 }

@@ -143,3 +143,47 @@ func TestScript_ConflictReservesItsKeys(t *testing.T) {
 		t.Errorf("after the reservation has expired: got %s, want [4]", got)
 	}
 }
+
+func reportMemory(bytes int64, departed string) *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
+		ReportMemory: &fsmpb.ReportMemory{Bytes: bytes, Departed: departed},
+	}}
+}
+
+func TestReportMemory_KeepsTheSmallestNode(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.wantCode(reportMemory(-1, ""), session.CodeInvalid)
+	for _, step := range []struct {
+		node, departed string
+		mib, budgetMiB int64
+	}{
+		{"a", "", 1024, 256}, {"b", "", 4096, 256}, {"c", "", 256, 16}, {"c", "", 700, 148},
+		{"b", "a", 4096, 148}, {"b", "c", 4096, 1280},
+	} {
+		l.origin = step.node
+		l.must(reportMemory(step.mib<<20, step.departed))
+		l.reinstall()
+		if got := l.m.SmallestNode().Budget(); got != step.budgetMiB<<20 {
+			t.Errorf("%+v: got a budget of %d bytes", step, got)
+		}
+	}
+}
+
+// A replica that counted other bytes after a restore would reject other commands.
+func TestMemoryBytes_SurviveSnapshots(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		l, h := newLog(t, fsm.Options{}), newHistory(seed)
+		for range 20 {
+			for range 50 {
+				l.clock += h.advance()
+				noteVersions(h, l.apply(h.entry()...))
+			}
+			want := l.m.MemoryBytes()
+			if l.reinstall(); l.m.MemoryBytes() != want {
+				t.Fatalf("seed %d, entry %d: got %d bytes after a restore, want %d", seed, l.index, l.m.MemoryBytes(), want)
+			}
+		}
+	}
+}

@@ -176,8 +176,9 @@ func (p *policy) encodeRevisions() *fsmpb.StoredRevisions {
 const maxStoredLifetimes = 4 * maxLifetimeSteps
 
 // decodeRevisions validates a policy's earlier lifetimes and returns their steps.
-func (s *state) decodeRevisions(m *fsmpb.StoredRevisions, b bounds) (p *policy, steps []lifetimeStep, err *session.Error) {
-	if _, p = s.policies.find(m.GetPolicy()); p == nil {
+func (s *state) decodeRevisions(m *fsmpb.StoredRevisions, b bounds) (*policy, []lifetimeStep, *session.Error) {
+	_, p := s.policies.find(m.GetPolicy())
+	if p == nil {
 		return nil, nil, errRecord("revisions")
 	}
 	if len(m.Lifetimes) > maxStoredLifetimes {
@@ -194,7 +195,8 @@ func (s *state) decodeRevisions(m *fsmpb.StoredRevisions, b bounds) (p *policy, 
 			history = append(history, lifetimeStep{throughMS: l.UntilMs, lifetime: l.LifetimeMs})
 		}
 	}
-	if steps = stepsOf(history, p.lifetime); len(steps) > maxLifetimeSteps {
+	steps := stepsOf(history, p.lifetime)
+	if len(steps) > maxLifetimeSteps {
 		return nil, nil, errLimit("revisions")
 	}
 	return p, steps, nil

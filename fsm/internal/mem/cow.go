@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Snapshots knows which snapshots of a state are running. Snapshots end on their own goroutines; the state asks once per
-// entry, so that a snapshot counts as running for the whole of an entry.
+// Snapshots tracks the running snapshots of a state. They end on their own goroutines. The state reads Bounds once per
+// entry, so a snapshot counts as running for a whole entry.
 type Snapshots struct {
 	mu      sync.Mutex
 	last    uint64

@@ -31,7 +31,7 @@ func (r *Pool[T]) Take(shared uint64) uint32 {
 	return i
 }
 
-// Release takes back a place whose record is zero again. It reports whether its chunk has no record left, and no memory.
+// Release frees a slot whose record is zero again. It reports whether that freed the memory of its chunk.
 func (r *Pool[T]) Release(i uint32) (gone bool) {
 	chunk := i >> chunkBits
 	r.taken[chunk] &^= 1 << (i % chunkLen)

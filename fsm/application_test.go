@@ -1,0 +1,211 @@
+package fsm_test
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// shop is an application in a test, whose key is that of keyOf(0).
+type shop struct {
+	*log
+	name string
+	key  int
+	ids  int // given out
+}
+
+func newShop(t testing.TB, o fsm.Options) *shop {
+	t.Helper()
+	a := &shop{log: newLog(t, o), name: "shop", ids: 100}
+	a.must(putApplication(application("shop", 0)))
+	return a
+}
+
+// application is one that is created, and whose key is that of keyOf(key).
+func application(name string, key int) *fsmpb.PutApplication {
+	return &fsmpb.PutApplication{
+		Name: name, Create: true, Salt: make([]byte, 32), Caller: system(),
+		Settings: &fsmpb.ApplicationSettings{Policy: session.DefaultPolicyName},
+		Key:      &fsmpb.CreateSession{KeyHash: bytesOf(keyOf(key)), Id: bytesOf(idOf(key))},
+	}
+}
+
+func putApplication(c *fsmpb.PutApplication) *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: c}}
+}
+
+func deleteApplication(c *fsmpb.DeleteApplication) *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_DeleteApplication{DeleteApplication: c}}
+}
+
+func transact(c *fsmpb.Transact) *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: c}}
+}
+
+// transaction derives its seed from a number.
+func transaction(seed int, ops ...*fsmpb.Operation) *fsmpb.Transaction {
+	return &fsmpb.Transaction{Operations: ops, Seed: bytesOf(idOf(seed))}
+}
+
+// firstID is the id of the first session that a transaction creates.
+func firstID(tx *fsmpb.Transaction) session.ID {
+	random := rand.NewChaCha8(sha256.Sum256(tx.Seed))
+	first := binary.LittleEndian.AppendUint64(nil, random.Uint64())
+	return session.ID(binary.LittleEndian.AppendUint64(first, random.Uint64()))
+}
+
+// operation takes encoded keys.
+func operation(name string, args ...string) *fsmpb.Operation {
+	op := &fsmpb.Operation{Name: name}
+	for _, arg := range args {
+		op.Args = append(op.Args, []byte(arg))
+	}
+	return op
+}
+
+func hashOf(n int) session.KeyHash { return keyOf(-10_000 - n) }
+
+// sessionKey is the encoded key of an application's nth session.
+func sessionKey(n int) string { return fsm.SessionKey(hashOf(n), "sess:") }
+
+// setText saves a session as most libraries do.
+func setText(n int, text, user string) *fsmpb.Operation {
+	op := operation("set", sessionKey(n), text, "px", "60000")
+	op.Hints = []*fsmpb.OwnerHint{{Owner: user}}
+	return op
+}
+
+// exec applies one transaction.
+func (a *shop) exec(ops ...*fsmpb.Operation) fsm.Outcome {
+	a.t.Helper()
+	a.ids++
+	c := &fsmpb.Transact{Caller: authority(a.key), Transactions: []*fsmpb.Transaction{transaction(a.ids, ops...)}}
+	return fsm.OutcomeOf(a.must(transact(c)).GetTransact().Outcomes[0])
+}
+
+// done is exec for an operation that must succeed.
+func (a *shop) done(op *fsmpb.Operation) {
+	a.t.Helper()
+	if out := a.exec(op); out.Err != nil || out.Replies[0].Kind == keyspace.KindError {
+		a.t.Fatalf("%s: got %+v", op.Name, out)
+	}
+}
+
+func (a *shop) dryRun(op *fsmpb.Operation) fsm.DryRun {
+	return a.m.DryRun(fsm.Access{Key: keyOf(a.key), NowMS: a.clock}, transaction(0, op))
+}
+
+func (a *shop) wantText(n int, want string) {
+	a.t.Helper()
+	if got := a.dryRun(operation("get", sessionKey(n))).Replies[0].Str; got != want {
+		a.t.Fatalf("session %d has %q, want %q", n, got, want)
+	}
+}
+
+func formatOutcome(out fsm.Outcome) string {
+	if out.Err != nil {
+		return fmt.Sprint("-", out.Err)
+	}
+	return keyspacetest.Format(keyspace.Array(out.Replies...))
+}
+
+func TestSessionKey_ExpiresAfterTTLAndWindow(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	a.done(setText(1, "cart", "shop/ann"))
+	if records, _, _ := a.m.ListSessions(session.Filter{User: "shop/ann"}, 0, 0, 100, 100); len(records) != 1 ||
+		records[0].Application != "shop" || records[0].Visitor || len(records[0].Attributes) != 0 {
+		t.Fatalf("ann has %+v", records)
+	}
+	if _, ok := a.m.SessionByKey(hashOf(1)); ok {
+		t.Fatal("the name opens the session as a key does")
+	}
+	a.clock += 61_874 // a minute and the window, but for a millisecond
+	a.apply()
+	a.wantText(1, "cart")
+	a.clock++
+	a.apply()
+	a.wantText(1, "")
+	a.done(setText(1, "again", "shop/ann")) // a timeout leaves no tombstone
+	a.wantText(1, "again")
+}
+
+func TestSessionKey_RenameKeepsIdentity(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{Events: true})
+	a.done(setText(1, "ann", "shop/ann"))
+	a.done(setText(2, "bob", "shop/bob"))
+	before, _, _ := a.m.ListSessions(session.Filter{Application: "shop"}, 0, 0, 100, 100)
+	a.exec(operation("rename", sessionKey(1), sessionKey(3)), operation("rename", sessionKey(2), sessionKey(1)),
+		operation("rename", sessionKey(3), sessionKey(2)))
+	a.wantText(1, "bob")
+	a.wantText(2, "ann")
+	after, _, _ := a.m.ListSessions(session.Filter{Application: "shop"}, 0, 0, 100, 100)
+	if len(after) != 2 || after[0].ID != before[0].ID || after[1].ID != before[1].ID {
+		t.Errorf("got %+v, want the sessions %+v", after, before)
+	}
+}
+
+func TestSessionKey_OfAnotherApplicationIsRejected(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	a.done(setText(1, "ann", "shop/ann"))
+	a.must(putApplication(application("forum", 1)))
+	forum := shop{log: a.log, key: 1}
+	for _, key := range []string{sessionKey(1), fsm.SessionKey(keyOf(0), "")} {
+		if out := forum.exec(operation("getdel", key)); out.Err == nil {
+			t.Errorf("got %s", formatOutcome(out))
+		}
+	}
+	a.wantText(1, "ann")
+}
+
+// No snapshot with a live session of a disabled account can be restored.
+func TestApplication_DisabledGetsNoKey(t *testing.T) {
+	t.Parallel()
+	a, put := newShop(t, fsm.Options{}), application("shop", 1)
+	disable := &fsmpb.PutUser{Name: "shop", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(true), Caller: system()}
+	a.must(putUser(disable))
+	put.Create, put.Salt = false, nil
+	a.wantCode(putApplication(put), session.CodeForbidden)
+	restored(t, snapshotOf(t, a.m), fsm.Options{})
+}
+
+// Limits never refuse what an application saves. Its visitors go first, the oldest before others.
+func TestLimitsEvictVisitorsFirst(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	policy := timers(session.DefaultPolicyName, 1_800_000, 0, 0)
+	policy.MaxSessions, policy.MaxSessionsPerUser = ptr(uint32(5)), ptr(uint32(2)) // on_limit: refuse
+	a.must(putPolicy(policy))
+	save := func(n int, text, user string) {
+		t.Helper()
+		a.clock++
+		a.done(setText(n, text, user))
+	}
+	save(1, "ann", "shop/ann")
+	save(2, "visitor", "")
+	save(3, "ann", "shop/ann")
+	save(4, "visitor", "")
+	save(5, "ann", "shop/ann") // her third
+	a.wantText(1, "")
+	save(6, "bob", "shop/bob")
+	save(7, "bob", "shop/bob") // the sixth of all
+	a.wantText(2, "")
+	save(8, "visitor", "")
+	a.wantText(4, "")
+	save(9, "cid", "shop/cid")
+	a.wantText(8, "")
+	save(10, "dora", "shop/dora") // nobody is a visitor
+	a.wantText(3, "")
+	save(1, "late", "shop/ann")
+	a.wantText(1, "") // evicted for good
+}

@@ -1,0 +1,300 @@
+package fsm
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) *session.Error {
+	if c.Origin == "" || len(c.Origin) > MaxOriginBytes {
+		return errRecord("origin")
+	}
+	if err := s.mayBeFilled(c); err != nil {
+		return err
+	}
+	in, err := s.decodeCluster(c, s.importBounds())
+	if err != nil {
+		return err
+	}
+	s.startImport(c, in)
+	r.Payload = &fsmpb.Result_ImportId{ImportId: s.history}
+	return nil
+}
+
+// MayBeFilled returns the error that a filling would be refused with, and changes nothing.
+func (m *Machine) MayBeFilled(c *fsmpb.BeginImport) error {
+	return reading(m, func(s *state) error {
+		err := s.mayBeFilled(c)
+		if err == nil {
+			_, err = s.decodeCluster(c, s.importBounds())
+		}
+		if err != nil {
+			return err
+		}
+		return nil // not a typed nil
+	})
+}
+
+// mayBeFilled judges whether a filling may begin. One that begins anew forgets what an earlier one of its origin has
+// brought, or with restart whatever is there, unless that is closed.
+func (s *state) mayBeFilled(c *fsmpb.BeginImport) *session.Error {
+	switch {
+	case s.moving.phase == PhaseClosed: // it may be the very home that all comes from
+		return errPhase(PhaseClosed)
+	case c.History != s.history: // it comes late: a filling has begun since, or has ended and is in use
+		return errOverlap()
+	case s.moving.phase != PhaseFilling && s.moving.origin == c.Origin: // it was in use since: nothing may undo that
+		return errFilled()
+	case c.Restart:
+	case s.moving.phase == PhaseFilling && s.moving.origin != c.Origin:
+		return errOrigin()
+	case s.moving.phase == PhaseFilling:
+	case s.moving.phase == PhaseMoved:
+		return errPhase(PhaseMoved)
+	case s.users.accounts.Len() > 0:
+		return errNotEmpty("users")
+	case s.sessions.n > 0:
+		return errNotEmpty("sessions")
+	case s.users.shells > 0: // they are about to go, and their numbers must not be given out again
+		return errNotEmpty("users")
+	}
+	return nil
+}
+
+// sealsOfNodes are the seal keys without those that a filling, which begins anew now, has brought. Nothing is sealed
+// with any of them.
+func (s *state) sealsOfNodes() (keys []SealKey) {
+	for _, k := range s.seals.keys {
+		if !s.maySealMore(k) {
+			k.Uses = 0
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// startImport empties the state, at once, whatever it holds, and puts what was judged into it.
+func (s *state) startImport(c *fsmpb.BeginImport, in decodedCluster) {
+	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
+	s.history++
+	s.moving = moving{
+		phase: PhaseFilling, closing: s.moving.closing, origin: c.Origin, atMS: s.clock, sealOffset: s.seals.last,
+		sealLast: s.seals.last + c.LastSealKey,
+	}
+	s.reportMove(EventImportBegun)
+	s.empty()
+	s.insertCluster(c, in)
+	s.reportImported(policiesBefore, limitsBefore)
+}
+
+// empty forgets all users, sessions and policies, in as little time as there are many. What counts up for all goes on,
+// so that no sequence number or version is given out twice; what lasts minutes, such as Idempotency-Keys and counters
+// of attempts, goes in its time. Running snapshots keep what they have frozen.
+func (s *state) empty() {
+	s.emptied = true
+	s.listeners.reportGap()
+	for _, ban := range s.pendingBans() {
+		s.putTombstone(ban)
+	}
+	s.initSessions()
+	s.users = users{serial: s.users.serial, floor: s.users.floor, purgeTurn: s.users.purgeTurn}
+	s.initUsers()
+	s.policies = policies{}
+	s.arena = mem.Arena{}
+	s.activity.forget()
+}
+
+// reportImported tells which policies and limits are others than before an import.
+func (s *state) reportImported(policies []session.Policy, limits session.ClusterLimits) {
+	if s.events == nil {
+		return
+	}
+	now := s.storedPolicies()
+	for _, before := range policies {
+		if named(now, before.Name) == nil {
+			s.reportPolicy(&before, nil, 0)
+		}
+	}
+	for _, after := range now {
+		if before := named(policies, after.Name); before == nil || *before != after {
+			s.reportPolicy(before, &after, after.Version)
+		}
+	}
+	if before, after := limits, s.limits; before != after {
+		s.events.add(Event{Kind: EventLimitsChanged, Version: after.Version, LimitsBefore: &before, LimitsAfter: &after})
+	}
+}
+
+func named(policies []session.Policy, name string) *session.Policy {
+	if i := slices.IndexFunc(policies, func(p session.Policy) bool { return p.Name == name }); i >= 0 {
+		return &policies[i]
+	}
+	return nil
+}
+
+// MaxImport bounds the users, or sessions, of one command. Each entry costs a write to the disk of every server, so
+// there should be few. Nobody is served meanwhile, so it matters little how long one takes.
+const MaxImport = 4096
+
+func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *session.Error {
+	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+		return err
+	}
+	histories := make(map[*policy][]lifetimeStep, len(c.Policies))
+	fresh := make([]*policy, 0, len(c.Policies)) // a map has no order
+	for _, m := range c.Policies {
+		p, steps, err := s.decodeRevisions(m, s.importBounds())
+		if _, twice := histories[p]; err == nil && twice {
+			err = errRecord("revisions")
+		}
+		if err != nil {
+			return err
+		}
+		switch histories[p] = steps; {
+		case slices.Equal(p.steps, steps):
+		case len(p.steps) > 0:
+			return errOther("revisions")
+		default:
+			fresh = append(fresh, p)
+		}
+	}
+	if len(fresh) > 0 && s.sessions.n > 0 {
+		return errNotEmpty("sessions")
+	}
+	for _, p := range fresh {
+		p.steps = histories[p]
+	}
+	setCount(r, uint64(len(fresh)))
+	return nil
+}
+
+// importUsers validates all users before it inserts any. It skips those that a retried command has already inserted.
+func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Error {
+	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+		return err
+	}
+	users, err := s.newUsers(c.Users)
+	if err != nil {
+		return err
+	}
+	s.events.system()
+	for i := range users {
+		s.users.serial++
+		slot := s.insertUser(&users[i], s.users.serial)
+		if !s.hasAccount(slot) {
+			s.addOrphan(slot)
+		} else if u := s.account(slot); u != nil {
+			s.events.add(Event{
+				Kind: EventUserImported, User: u.Name, UserAfter: &u.User, Version: u.Version, PasswordChanged: u.HasPassword,
+			})
+		}
+	}
+	setCount(r, uint64(len(users)))
+	return nil
+}
+
+// newUsers validates the records of a command and returns those that the state does not have.
+func (s *state) newUsers(records []*fsmpb.StoredUser) (users []decodedUser, err *session.Error) {
+	if len(records) > MaxImport {
+		return nil, errLimit("users")
+	}
+	e, names, applications := s.encoder(), map[string]bool{}, 0
+	for _, m := range records {
+		u, err := s.decodeUser(m, s.importBounds())
+		if err != nil {
+			return nil, err
+		}
+		if names[u.name] {
+			return nil, errRecord("user")
+		}
+		names[u.name] = true
+		if slot := s.findUser(u.name); slot != 0 {
+			stored, _ := s.decodeUser(e.encodeUser(e.user(slot), &fsmpb.StoredUser{}), snapshotBounds)
+			if !reflect.DeepEqual(stored, u) {
+				return nil, session.ErrUserChanged()
+			}
+			continue
+		}
+		users, applications = append(users, u), applications+int(bit(u.application != nil))
+	}
+	return users, s.checkUserCapacity(len(users), applications)
+}
+
+// importSessions is like importUsers. The sessions get new sequence numbers.
+func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *session.Error {
+	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+		return err
+	}
+	sessions, err := s.newSessions(c.Sessions)
+	if err != nil {
+		return err
+	}
+	s.events.system()
+	for _, n := range sessions {
+		if slot := s.insertSession(n, s.sessions.lastSeq+1); s.events != nil && !s.isVisitor(s.sessions.recs.At(slot)) {
+			s.reportSession(EventSessionImported, slot, func(e *Event) { e.UserAgent = n.agent })
+		}
+	}
+	setCount(r, uint64(len(sessions)))
+	return nil
+}
+
+// newSessions validates the records of a command and returns those that the state does not have.
+func (s *state) newSessions(records []*fsmpb.StoredSession) ([]*decodedSession, *session.Error) {
+	if len(records) > MaxImport {
+		return nil, errLimit("sessions")
+	}
+	e, batch := s.encoder(), newSessionBatch()
+	for _, m := range records {
+		n, err := s.decodeSession(m, s.importBounds())
+		if n.rec.user != 0 && e.user(n.rec.user).disabled() { // only snapshots hold revoked sessions
+			err = errRecord("user")
+		}
+		if err != nil {
+			return nil, err
+		}
+		if slot := s.findID(n.rec.id); slot != 0 {
+			stored, _ := s.decodeSession(e.encodeSession(s.sessions.recs.At(slot), &fsmpb.StoredSession{}), snapshotBounds)
+			if !reflect.DeepEqual(stored, n) {
+				return nil, errOther("id")
+			}
+			continue
+		}
+		if err := batch.check(s, &n); err != nil {
+			return nil, err
+		}
+		batch.add(&n)
+	}
+	return batch.sessions, nil
+}
+
+func (s *state) importKeys(c *fsmpb.ImportKeys) *session.Error {
+	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+		return err
+	}
+	keys := make([]importedKey, 1, 1+len(c.Keys))
+	for i, record := range c.Keys {
+		k, ok := s.parseKey(record, keys[i])
+		if !ok {
+			return errRecord("keys")
+		}
+		keys = append(keys, k)
+	}
+	if slices.ContainsFunc(c.Tombstones, func(m *fsmpb.Tombstone) bool { _, ok := decodeTombstone(m); return !ok }) {
+		return errRecord("tombstones")
+	}
+	for _, m := range c.Tombstones {
+		if t, _ := decodeTombstone(m); s.tableOf(t).Get(t.Key, s.clock) == nil {
+			t.Value.number = 0 // sessions get new sequence numbers
+			s.putTombstone(t)
+		}
+	}
+	for _, k := range keys[1:] {
+		s.putItem(k.app, k.db, k.item)
+	}
+	return nil
+}

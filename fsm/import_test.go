@@ -1,0 +1,514 @@
+package fsm_test
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// TestWhatIsInUseIsNotFilledAgain from the same origin: that would undo all log-outs since.
+func TestWhatIsInUseIsNotFilledAgain(t *testing.T) {
+	t.Parallel()
+	l := filling(t, fsm.Options{})
+	l.must(sessionsOf(moved(1)))
+	l.must(finishImport("home", 0, 1))
+	second := smallImport("home")
+	second.Restart, second.History = true, l.m.History()
+	wantRefusal(l, beginImport(second), session.CodeExists, "origin")
+}
+
+// TestAFillingIsGivenUp: the cluster serves again, as a new one does.
+func TestAFillingIsGivenUp(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(sealCommand(putSealKey(0)))
+	c := smallImport("home")
+	key := putSealKey(1)
+	c.SealKeys, c.LastSealKey = []*fsmpb.StoredSealKey{
+		{Id: 2, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check},
+	}, 2
+	c.Limits = &fsmpb.StoredLimits{MaxSessions: 5, Version: 7}
+	c.Policies = append(c.Policies, &fsmpb.StoredPolicy{Policy: proto.Clone(c.Policies[0].Policy).(*fsmpb.PutPolicy)})
+	c.Policies[1].Policy.Name = "web"
+	l.must(beginImport(c))
+	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 10_000}}}))
+	l.must(sessionsOf(moved(1)))
+	wantRefusal(l, openCluster(), codeConflict, "restoring")
+	history := l.m.History()
+	l.must(forceOpen())
+
+	keys, _ := l.m.SealKeys()
+	st := l.m.Stats()
+	if len(keys) != 1 || keys[0].ID != 1 || st.Sessions+st.Users+st.ShellUsers != 0 || st.Policies != 1 ||
+		l.m.Limits().MaxSessions != 0 {
+		t.Errorf("seal keys %v, %+v, limits %+v", keys, st, l.m.Limits())
+	}
+	if now := l.m.Moving(); now != (fsm.Moving{}) || l.m.History() != history+1 {
+		t.Errorf("%+v in history %d after %d", now, l.m.History(), history)
+	}
+	wantRefusal(l, sessionsOf(moved(1)), codeConflict, "open") // of the filling that was given up
+	snapshot := snapshotOf(t, l.m)
+	if !bytes.Equal(snapshotOf(t, restored(t, snapshot, fsm.Options{})), snapshot) {
+		t.Error("the restored state is another")
+	}
+	l.must(create(vouched(1, "bob")))
+}
+
+func TestBeginImportJudges(t *testing.T) {
+	t.Parallel()
+	key := putSealKey(0)
+	seal := func(id uint32) *fsmpb.StoredSealKey {
+		return &fsmpb.StoredSealKey{Id: id, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check}
+	}
+	seals := func(n uint32) (keys []*fsmpb.StoredSealKey) {
+		for id := range n {
+			keys = append(keys, seal(id+1))
+		}
+		return keys
+	}
+	codeOf := func(change func(*fsmpb.BeginImport)) *fsmpb.Command {
+		c := smallImport("home")
+		change(c)
+		return beginImport(c)
+	}
+	for name, c := range map[string]struct {
+		command *fsmpb.Command
+		code    session.Code
+		field   string
+	}{
+		"least": {codeOf(func(*fsmpb.BeginImport) {}), codeOK, ""},
+		"longest origin": {codeOf(func(c *fsmpb.BeginImport) { c.Origin = strings.Repeat("o", fsm.MaxOriginBytes) }),
+			codeOK, ""},
+		"longer origin": {codeOf(func(c *fsmpb.BeginImport) {
+			c.Origin = strings.Repeat("o",
+				fsm.MaxOriginBytes+1)
+		}), codeInvalid, "origin"},
+		"no origin": {codeOf(func(c *fsmpb.BeginImport) { c.Origin = "" }), codeInvalid, "origin"},
+		"no default": {codeOf(func(c *fsmpb.BeginImport) { c.Policies[0].Policy.Name = "web" }), codeInvalid,
+			"policies"},
+		"a policy twice": {codeOf(func(c *fsmpb.BeginImport) { c.Policies = append(c.Policies, c.Policies[0]) }),
+			codeInvalid, "policies"},
+		"no policy in one": {codeOf(func(c *fsmpb.BeginImport) {
+			c.Policies = append(c.Policies,
+				&fsmpb.StoredPolicy{})
+		}), codeInvalid, "policies"},
+		"authority": {codeOf(func(c *fsmpb.BeginImport) { c.Policies[0].Policy.Caller = system() }),
+			codeInvalid, "policies"},
+		"a policy's version": {codeOf(func(c *fsmpb.BeginImport) { c.Policies[0].Version = 101 }), codeInvalid,
+			"policies"},
+		"impossible policy": {codeOf(func(c *fsmpb.BeginImport) { c.Policies[0].Policy.IdleMs = ptr(int64(1)) }),
+			codeInvalid, "idle_timeout_s"},
+		"highest version": {codeOf(func(c *fsmpb.BeginImport) { c.Version, c.Floor = 1<<60, 1<<60 }), codeOK, ""},
+		"higher version":  {codeOf(func(c *fsmpb.BeginImport) { c.Version = 1<<60 + 1 }), codeInvalid, "version"},
+		"higher floor":    {codeOf(func(c *fsmpb.BeginImport) { c.Floor = 1<<60 + 1 }), codeInvalid, "version"},
+		"limits' version": {codeOf(func(c *fsmpb.BeginImport) { c.Limits = &fsmpb.StoredLimits{Version: 101} }),
+			codeInvalid, "limits"},
+		"impossible limits": {codeOf(func(c *fsmpb.BeginImport) { c.Limits = &fsmpb.StoredLimits{OnLimit: 9} }),
+			codeInvalid, "limits"},
+		"another history": {codeOf(func(c *fsmpb.BeginImport) { c.History = 2 }), codeConflict, "history"},
+		"most seal keys": {codeOf(func(c *fsmpb.BeginImport) { c.SealKeys, c.LastSealKey = seals(16), 16 }), codeOK,
+			""},
+		"more seal keys": {codeOf(func(c *fsmpb.BeginImport) { c.SealKeys, c.LastSealKey = seals(17), 17 }),
+			codeTooLarge, "seal_keys"},
+		"a key beyond the last": {codeOf(func(c *fsmpb.BeginImport) { c.SealKeys = seals(1) }), codeInvalid, "seal_keys"},
+		"a key of no number": {codeOf(func(c *fsmpb.BeginImport) { c.SealKeys = []*fsmpb.StoredSealKey{seal(0)} }),
+			codeInvalid, "seal_keys"},
+		"a key twice": {codeOf(func(c *fsmpb.BeginImport) {
+			c.SealKeys, c.LastSealKey = append(seals(1), seal(1)),
+				2
+		}), codeInvalid, "seal_keys"},
+		"half a key": {codeOf(func(c *fsmpb.BeginImport) {
+			c.SealKeys,
+				c.LastSealKey = []*fsmpb.StoredSealKey{{Id: 1}}, 1
+		}), codeInvalid, "seal_keys"},
+		"ids run out": {codeOf(func(c *fsmpb.BeginImport) { c.LastSealKey = 1<<32 - 1 }), codeTooLarge,
+			"seal_keys"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLog(t, fsm.Options{})
+			l.must(sealCommand(putSealKey(0))) // a node's own
+			if c.code != codeOK {
+				wantRefusal(l, c.command, c.code, c.field)
+				return
+			}
+			if r, now := l.must(c.command), l.m.Moving(); r.GetImportId() != firstFilling || now.Filling != firstFilling ||
+				now.AtMS != l.clock {
+				t.Errorf("begun: %v, %+v; want number %d at %d", r, now, firstFilling, l.clock)
+			}
+			restored(t, snapshotOf(t, l.m), fsm.Options{})
+			keys, _ := l.m.SealKeys()
+			moved := len(c.command.GetBeginImport().SealKeys)
+			if own := min(1, session.MaxSealKeys-moved); len(keys) != moved+own {
+				t.Errorf("%d seal keys are known, %d were moved", len(keys), moved)
+			}
+		})
+	}
+}
+
+// TestWhoMayBeFilled: an open cluster that holds nobody, and once from each home.
+func TestWhoMayBeFilled(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	begin := func(origin string) *fsmpb.Command { return beginImport(smallImport(origin)) }
+	l.must(create(vouched(1, "bob")))
+	wantRefusal(l, begin("home"), codeConflict, "sessions")
+	l.must(putUser(account("ann", "$hash")))
+	wantRefusal(l, begin("home"), codeConflict, "users")
+	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}))
+	if r := l.apply(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: system()}),
+		begin("home")).Batches[0].Results[1]; fieldOf(
+		r,
+	) != "sessions" {
+		t.Errorf("with a session that is dead and not removed yet: got %v %q", codeOf(r), fieldOf(r))
+	}
+	l.apply()
+	l.must(closeCluster())
+	anew := smallImport("home")
+	anew.Restart = true
+	wantRefusal(l, begin("home"), codeConflict, "closed")
+	wantRefusal(l, beginImport(anew), codeConflict, "closed")
+	wantRefusal(l, sessionsOf(moved(1)), codeConflict, "closed")
+	l.must(openCluster())
+	wantRefusal(l, sessionsOf(moved(1)), codeConflict, "open")
+	l.must(begin("home"))
+	wantRefusal(l, begin("home"), codeConflict, "history") // the same command, which comes again
+	begin = func(origin string) *fsmpb.Command {
+		c := smallImport(origin)
+		c.History = l.m.History()
+		return beginImport(c)
+	}
+	wantRefusal(l, begin("another"), codeConflict, "origin")
+	wantRefusal(l, closeCluster(), codeConflict, "restoring")
+	wantRefusal(l, openCluster(), codeConflict, "restoring")
+	wantRefusal(l, finishImport("another", 0, 0), codeConflict, "origin")
+	wantRefusal(l, finishImport("home", 1, 0), codeConflict, "users")
+	wantRefusal(l, finishImport("home", 0, 1), codeConflict, "sessions")
+	history := l.m.History()
+	l.must(finishImport("home", 0, 0))
+	if now := l.m.Moving(); now != (fsm.Moving{Closing: 1, Origin: "home", SealLast: 0}) || l.m.History() != history+1 {
+		t.Errorf("%+v in history %d, want to be open in %d", now, l.m.History(), history+1)
+	}
+	wantRefusal(l, begin("home"), session.CodeExists, "origin")
+	wantRefusal(l, finishImport("home", 0, 0), session.CodeExists, "origin")
+	l.must(begin("another"))
+}
+
+// TestAnImportBeginsAnew: whatever a filling has brought is gone at once, and nothing that counts up is given out
+// twice.
+func TestAnImportBeginsAnew(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(sealCommand(putSealKey(0)))
+	first := smallImport("home")
+	first.SealKeys, first.LastSealKey = []*fsmpb.StoredSealKey{
+		{Id: 2, Salt: make([]byte, 16), MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: make([]byte, 16)},
+	}, 2
+	l.must(beginImport(first))
+	if now := l.m.Moving(); now.SealOffset != 1 {
+		t.Fatalf("seal keys are moved by %d, want 1", now.SealOffset)
+	}
+	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50}}}))
+	sealing := moved(7)
+	sealing.Attributes = []*fsmpb.Attribute{{Name: "token", Value: sealedValue(3, 't')}}
+	l.must(sessionsOf(sealing))
+	l.must(sealCommand(putSealKey(3))) // of a node, meanwhile
+	running := l.m.Snapshot()
+	defer running.Release()
+	want := snapshotOf(t, l.m)
+	late := []*fsmpb.Command{
+		importRevisions(&fsmpb.ImportRevisions{Origin: "home"}),
+		importUsers(&fsmpb.ImportUsers{Origin: "home"}), sessionsOf(moved(8)), finishImport("home", 0, 1),
+		beginImport(first),
+	}
+	first = proto.Clone(first).(*fsmpb.BeginImport)
+	first.History = firstFilling
+	l.clock += 1000
+	if filling := l.must(beginImport(first)).GetImportId(); filling != firstFilling+1 {
+		t.Errorf("begun anew as %d, want %d", filling, firstFilling+1)
+	}
+	for _, c := range late {
+		wantRefusal(l, c, codeConflict, "history")
+	}
+	now := l.m.Moving()
+	if now.Sessions != 0 || now.SealOffset != 4 || now.AtMS != l.clock {
+		t.Errorf("begun anew: %+v", now)
+	}
+	keys, last := l.m.SealKeys()
+	var ids []uint32
+	for _, k := range keys {
+		ids = append(ids, k.ID)
+	}
+	if last != 6 || !slices.Equal(ids, []uint32{1, 4, 6}) {
+		t.Errorf("seal keys %v, last %d: want those of nodes, and the moved one again, with another id", ids, last)
+	}
+	if st := l.m.Stats(); st.Sessions != 0 || st.Users+st.ShellUsers != 0 || st.BlobBytes != 0 {
+		t.Errorf("left: %+v", st)
+	}
+	l.must(
+		importUsers(
+			&fsmpb.ImportUsers{
+				Origin:   "home",
+				ImportId: firstFilling + 1,
+				Users:    []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50}},
+			},
+		),
+	)
+	before := l.m.LastSeq()
+	sealing.Attributes[0].Value = sealedValue(6, 't')
+	l.must(
+		importSessions(
+			&fsmpb.ImportSessions{Origin: "home", ImportId: firstFilling + 1, Sessions: []*fsmpb.StoredSession{sealing}},
+		),
+	)
+	if l.m.LastSeq() != before+1 || before != 1 {
+		t.Errorf("the sequence numbers go on from %d to %d", before, l.m.LastSeq())
+	}
+	var got bytes.Buffer
+	if _, err := running.WriteTo(&got); err != nil || !bytes.Equal(got.Bytes(), want) {
+		t.Errorf("the snapshot that ran meanwhile has changed (%v)", err)
+	}
+}
+
+// TestAFillingMayForgetAnOpenCluster: with restart nothing that is there stands in the way, and nothing of it is left.
+func TestAFillingMayForgetAnOpenCluster(t *testing.T) {
+	t.Parallel()
+	m := restored(t, sample(t), fsm.Options{EndsPerEntry: 1, Events: true})
+	l := &log{t: t, m: m, index: m.Index(), clock: m.ClockMS()}
+	if m.Moving().Phase != fsm.PhaseOpen || m.Stats().Sessions == 0 || m.Stats().PendingPurges == 0 ||
+		m.Stats().GraceSessions == 0 {
+		t.Fatalf("the sample has too little: %+v", m.Stats())
+	}
+	before, history, seq, version := m.Stats(), m.History(), m.LastSeq(), m.ExportCluster().Version
+	c := smallImport("home")
+	c.History = history
+	l.wantCode(beginImport(proto.Clone(c).(*fsmpb.BeginImport)), codeConflict)
+	c.Restart = true
+	accounts, sessions := m.Moving().Accounts, m.Moving().Sessions
+	applied := l.apply(beginImport(c))
+	if !applied.Emptied || codeOf(applied.Batches[0].Results[0]) != codeOK {
+		t.Fatalf("begun: %v, emptied %v", applied.Batches[0].Results[0], applied.Emptied)
+	}
+	began := applied.Events[slices.IndexFunc(applied.Events,
+		func(e fsm.Event) bool { return e.Kind == fsm.EventImportBegun })]
+	ended := len(applied.Ended)
+	if began.Users != uint64(accounts) || began.Count != uint64(sessions-ended) {
+		t.Errorf(
+			"the event tells of %d users and %d sessions, want %d and %d",
+			began.Users,
+			began.Count,
+			accounts,
+			sessions-ended,
+		)
+	}
+	st := m.Stats()
+	if st.Sessions+st.Users+st.ShellUsers+st.Addresses+st.PendingPurges+st.RetiredKeys+st.GraceSessions != 0 ||
+		st.BlobBytes != 0 ||
+		st.Policies != 1 {
+		t.Errorf("left: %+v", st)
+	}
+	if st.AttemptCounters != before.AttemptCounters || m.LastSeq() != seq || m.ExportCluster().Version < version {
+		t.Errorf("%d counters of %d, sequence number %d of %d", st.AttemptCounters, before.AttemptCounters, m.LastSeq(), seq)
+	}
+	snapshot := snapshotOf(t, m)
+	if !bytes.Equal(snapshotOf(t, restored(t, snapshot, fsm.Options{})), snapshot) {
+		t.Error("the restored state is another")
+	}
+	l.must(
+		importUsers(
+			&fsmpb.ImportUsers{Origin: "home", ImportId: history + 1, Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 5}}},
+		),
+	)
+	if l.apply().Emptied {
+		t.Error("emptied again")
+	}
+	living := moved(1)
+	living.LastUseMs, living.LastActivityMs = l.clock, l.clock
+	l.must(
+		importSessions(&fsmpb.ImportSessions{Origin: "home", ImportId: history + 1,
+			Sessions: []*fsmpb.StoredSession{living}}),
+	)
+	l.must(finishFilling(history+1, "home", 0, 1))
+	if m.History() != history+2 {
+		t.Errorf("history %d after %d", m.History(), history)
+	}
+	l.must(touch(1))
+}
+
+// TestASealKeyStaysForWhatItSeals: a filling may yet bring values of a moved key that seals nothing so far, so no
+// node's new key takes its place.
+func TestASealKeyStaysForWhatItSeals(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	c := smallImport("home")
+	for id := range uint32(session.MaxSealKeys) {
+		key := putSealKey(id)
+		c.SealKeys = append(
+			c.SealKeys,
+			&fsmpb.StoredSealKey{Id: id + 1, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check},
+		)
+	}
+	c.LastSealKey = session.MaxSealKeys
+	l.must(beginImport(c))
+	wantRefusal(l, sealCommand(putSealKey(session.MaxSealKeys)), codeTooLarge, "seal_keys")
+	l.must(finishImport("home", 0, 0))
+	l.must(sealCommand(putSealKey(session.MaxSealKeys)))
+}
+
+// TestVersionsAfterAnImportAreNew: nobody who knows a version of the other home takes a change here for it.
+func TestVersionsAfterAnImportAreNew(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	c := smallImport("home")
+	c.Version = 1_000_000
+	l.must(beginImport(c))
+	l.must(
+		importUsers(
+			&fsmpb.ImportUsers{
+				Origin: "home",
+				Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50, Account: &fsmpb.StoredAccount{
+					Roles: []fsmpb.Role{plain}, Version: 999_999}}},
+			},
+		),
+	)
+	s := moved(1)
+	s.AttributesVersion = 5_000_000
+	l.must(sessionsOf(s))
+	l.must(finishImport("home", 1, 1))
+	if u, _ := l.m.User("ann"); u.Version != 999_999 {
+		t.Errorf("ann's version is %d", u.Version)
+	}
+	user := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE,
+		Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{service}}, Caller: system()})).
+		GetVersion()
+	policy := l.must(putPolicy(timers("default", 60_000_000, 0, 0))).GetVersion()
+	limits := l.must(putLimits(&fsmpb.PutLimits{MaxSessions: ptr(uint32(5)), Caller: system()})).GetVersion()
+	if user <= 1_000_000 || policy <= user || limits <= policy {
+		t.Errorf("versions %d, %d and %d, want new ones above 1000000", user, policy, limits)
+	}
+	write := func(value string) uint64 {
+		return l.must(patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Caller: system(),
+			Changes: []*fsmpb.AttributeChange{{Name: "a", Value: []byte(value)}}})).
+			GetSession().
+			AttributesVersion
+	}
+	if first, second := write("1"), write("2"); first != 5_000_001 || second != 5_000_002 {
+		t.Errorf("attributes have the versions %d and %d", first, second)
+	}
+}
+
+// TestABeginningThatComesLateForgetsNothing: a filling that was to begin anew was on its way for long, and another one
+// has ended meanwhile and is in use.
+func TestABeginningThatComesLateForgetsNothing(t *testing.T) {
+	t.Parallel()
+	l := filling(t, fsm.Options{})
+	late := smallImport("home")
+	late.Restart, late.History = true, l.m.History()
+	l.must(sessionsOf(moved(1)))
+	l.must(finishImport("home", 0, 1))
+	wantRefusal(l, beginImport(late), codeConflict, "history")
+	late.History = l.m.History()
+	wantRefusal(l, beginImport(late), session.CodeExists, "origin") // it is in use since
+	late.Origin = "elsewhere"
+	l.must(beginImport(late))
+}
+
+func revisionsOf(policy string, n int) *fsmpb.StoredRevisions {
+	p := &fsmpb.StoredRevisions{Policy: policy}
+	for i := range n {
+		p.Lifetimes = append(p.Lifetimes, &fsmpb.StoredLifetime{UntilMs: start - 1000 + int64(i),
+			LifetimeMs: 1000 + int64(i)})
+	}
+	return p
+}
+
+// TestImportRevisionsJudges: what no log can have made, and what is recorded already and is another one.
+func TestImportRevisionsJudges(t *testing.T) {
+	t.Parallel()
+	of := func(lifetimes ...*fsmpb.StoredLifetime) []*fsmpb.StoredRevisions {
+		return []*fsmpb.StoredRevisions{{Policy: "default", Lifetimes: lifetimes}}
+	}
+	nothing := func(n int) (lifetimes []*fsmpb.StoredLifetime) {
+		for range n {
+			lifetimes = append(lifetimes, &fsmpb.StoredLifetime{})
+		}
+		return lifetimes
+	}
+	for name, c := range map[string]struct {
+		history []*fsmpb.StoredRevisions
+		code    session.Code
+		field   string
+		count   uint64
+	}{
+		"none":          {nil, codeOK, "", 0},
+		"says nothing":  {of(nothing(256)...), codeOK, "", 0},
+		"says too much": {of(nothing(257)...), codeTooLarge, "revisions", 0},
+		"of no policy":  {[]*fsmpb.StoredRevisions{revisionsOf("web", 1)}, codeInvalid, "revisions", 0},
+		"twice": {
+			[]*fsmpb.StoredRevisions{revisionsOf("default", 1), revisionsOf("default", 1)}, codeInvalid, "revisions", 0},
+		"of just now": {of(&fsmpb.StoredLifetime{UntilMs: start + 60_000, LifetimeMs: 1000}), codeOK, "", 1},
+		"of the future": {of(&fsmpb.StoredLifetime{UntilMs: start + 60_001, LifetimeMs: 1000}), codeInvalid, "until_ms",
+			0},
+		"before all time": {of(&fsmpb.StoredLifetime{UntilMs: -1, LifetimeMs: 1000}), codeInvalid, "revisions", 0},
+		"without end":     {of(&fsmpb.StoredLifetime{LifetimeMs: 1 << 60}), codeInvalid, "revisions", 0},
+		"negative":        {of(&fsmpb.StoredLifetime{LifetimeMs: -1}), codeInvalid, "revisions", 0},
+		"most":            {[]*fsmpb.StoredRevisions{revisionsOf("default", 64)}, codeOK, "", 1},
+		"more":            {[]*fsmpb.StoredRevisions{revisionsOf("default", 65)}, codeTooLarge, "revisions", 0},
+		"half of it is bad": {
+			[]*fsmpb.StoredRevisions{revisionsOf("default", 2), revisionsOf("web", 1)}, codeInvalid, "revisions", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLog(t, fsm.Options{})
+			l.must(beginImport(smallImport("home")))
+			command := importRevisions(&fsmpb.ImportRevisions{Origin: "home", Policies: c.history})
+			if c.code != codeOK {
+				wantRefusal(l, command, c.code, c.field)
+				return
+			}
+			for _, want := range []uint64{c.count, 0} {
+				if r := l.must(command); r.GetCount() != want {
+					t.Errorf("the past of %d policies is recorded, want %d", r.GetCount(), want)
+				}
+			}
+			snapshot := snapshotOf(t, l.m)
+			if !bytes.Equal(snapshotOf(t, restored(t, snapshot, fsm.Options{})), snapshot) {
+				t.Error("the restored state is another")
+			}
+			if c.count > 0 {
+				wantRefusal(
+					l,
+					importRevisions(&fsmpb.ImportRevisions{
+						Origin: "home", Policies: []*fsmpb.StoredRevisions{revisionsOf("default", 3)},
+					}),
+					codeConflict,
+					"revisions",
+				)
+			}
+		})
+	}
+}
+
+// TestPolicyHistoryComesBeforeSessions: after them it is passed over or refused, and so it never ends one that was
+// recorded as living.
+func TestPolicyHistoryComesBeforeSessions(t *testing.T) {
+	t.Parallel()
+	l := filling(t, fsm.Options{})
+	history := importRevisions(&fsmpb.ImportRevisions{
+		Origin: "home", Policies: []*fsmpb.StoredRevisions{revisionsOf("default", 2)},
+	})
+	wantRefusal(l, importRevisions(&fsmpb.ImportRevisions{Origin: "elsewhere"}), codeConflict, "origin")
+	l.must(history)
+	l.must(sessionsOf(moved(1)))
+	l.must(history)
+	other := filling(t, fsm.Options{})
+	other.must(sessionsOf(moved(1)))
+	wantRefusal(other, history, codeConflict, "sessions")
+}

@@ -1,0 +1,319 @@
+package fsm
+
+import (
+	"encoding/binary"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// MaxRevokeIDs bounds the ids of one RevokeSessions.
+const MaxRevokeIDs = 512
+
+func setCount(r *fsmpb.Result, n uint64) { r.Payload = &fsmpb.Result_Count{Count: n} }
+
+func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Error {
+	if len(c.Id) == 0 {
+		return s.revokeByKey(c, r)
+	}
+	id, ok := sessionID(c.Id)
+	if !ok || len(c.KeyHash) != 0 {
+		return errMalformed()
+	}
+	slot, owner := s.serves(s.origin, id), uint32(0)
+	if slot != 0 {
+		owner = s.sessions.recs.At(slot).user
+	}
+	_, err := s.judge(c.Caller, owner)
+	switch {
+	case isForbidden(err) && c.Caller.OrOwner, err == nil && owner == 0:
+		// For others than its user the session does not exist.
+		return session.ErrNoSuchSession()
+	case err != nil:
+		return err
+	default:
+		s.removeSession(slot, CauseRevoked)
+		setCount(r, 1)
+	}
+	return nil
+}
+
+// revokeByKey never tells whether the key was good: what was asked for is true either way.
+func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Error {
+	key, ok := keyHash(c.KeyHash)
+	if !ok || !validAddress(c.Address) {
+		return errMalformed()
+	}
+	if c.Caller != nil {
+		if _, err := s.judge(c.Caller, 0); err != nil {
+			return err
+		}
+	}
+	slot, _ := s.presentAnywhere(key, c.Address, false) // it was to end in any case
+	if slot == 0 {
+		setCount(r, 0)
+		return nil
+	}
+	if c.Caller == nil {
+		s.actsBySession(slot, c.Address)
+	}
+	s.removeSession(slot, CauseLogout)
+	setCount(r, 1)
+	return nil
+}
+
+func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *session.Error {
+	if len(c.Ids) > MaxRevokeIDs {
+		return errLimit("ids")
+	}
+	for _, b := range c.Ids {
+		if _, ok := sessionID(b); !ok {
+			return errInvalid("ids")
+		}
+	}
+	by, err := s.judge(c.Caller, 0)
+	ownOnly := isForbidden(err) && c.Caller.OrOwner
+	if ownOnly {
+		by, err = s.judgeOwner(c.Caller)
+	}
+	if err != nil {
+		return err
+	}
+	count := uint64(0)
+	for _, b := range c.Ids {
+		id, _ := sessionID(b)
+		slot := s.serves(s.origin, id)
+		if slot == 0 || ownOnly && s.sessions.recs.At(slot).user != by.user {
+			continue
+		}
+		before := s.sessions.n
+		s.removeSession(slot, CauseRevoked)
+		count += uint64(before - s.sessions.n) // its programs' sessions among them
+	}
+	setCount(r, count)
+	return nil
+}
+
+// judgeOwner judges an authority that acts on what belongs to its own user only.
+func (s *state) judgeOwner(a *fsmpb.Caller) (caller, *session.Error) {
+	return s.judge(&fsmpb.Caller{KeyHash: a.KeyHash, Verified: a.Verified, Address: a.Address}, 0)
+}
+
+func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) *session.Error {
+	if !validUserName(c.User) || !validExcept(c.ExceptId) {
+		return errMalformed()
+	}
+	user := s.findUser(c.User)
+	if _, err := s.judge(c.Caller, user); err != nil {
+		return err
+	}
+	if user == 0 {
+		setCount(r, 0)
+		return nil
+	}
+	exempt := s.exempt(user, c.ExceptId)
+	killed := s.markRevoked(user, c.Permanent, exempt)
+	setCount(r, killed)
+	if s.events != nil {
+		e := Event{Kind: EventUserSessionsRevoked, User: c.User, Count: killed, Permanent: c.Permanent}
+		if exempt != 0 {
+			e.Session, _ = sessionID(c.ExceptId)
+		}
+		s.events.add(e)
+	}
+	return nil
+}
+
+func validExcept(b []byte) bool {
+	_, ok := sessionID(b)
+	return ok || len(b) == 0
+}
+
+// exempt returns the sequence number of a living session of the user, 0 when there is no such one.
+func (s *state) exempt(user uint32, b []byte) uint64 {
+	id, ok := sessionID(b)
+	if !ok {
+		return 0
+	}
+	slot := s.serves(s.origin, id)
+	if slot == 0 || s.sessions.recs.At(slot).user != user {
+		return 0
+	}
+	return s.sessions.recs.At(slot).seq
+}
+
+// revocation is what a change of a user has killed: sessions of a lower sequence number than notBefore, except one (0
+// = none).
+type revocation struct{ notBefore, exempt uint64 }
+
+func (c revocation) holds(seq uint64) bool { return seq < c.notBefore && seq != c.exempt }
+
+// revocations are what a user's changes have killed, and its place among the users whose dead sessions are to be
+// removed. Few users have any: they are one blob beside the record.
+type revocations struct {
+	sessions, permanent revocation
+	purgeTurn           uint64 // 0 = no session waits for its removal
+}
+
+const revocationsBytes = 5 * 8
+
+func parseRevocations(b []byte) (c revocations) {
+	if len(b) != revocationsBytes {
+		return c
+	}
+	at := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
+	return revocations{revocation{at(0), at(1)}, revocation{at(2), at(3)}, at(4)}
+}
+
+func (c revocations) of(permanent bool) revocation {
+	if permanent {
+		return c.permanent
+	}
+	return c.sessions
+}
+
+func (s *state) revocationsOf(u *userRec) revocations {
+	if u.revoked == 0 {
+		return revocations{}
+	}
+	return parseRevocations(s.arena.Get(u.revoked))
+}
+
+func (s *state) setRevocations(u *userRec, c revocations) {
+	s.arena.Drop(u.revoked, s.shared)
+	u.revoked = 0
+	if c != (revocations{}) {
+		u.revoked = s.arena.Put(
+			appendUints(nil, c.sessions.notBefore, c.sessions.exempt, c.permanent.notBefore, c.permanent.exempt, c.purgeTurn),
+		)
+	}
+}
+
+// waits tells whether dead sessions of a user are to be removed.
+func (s *state) waits(u *userRec) bool { return s.revocationsOf(u).purgeTurn != 0 }
+
+// revoked tells whether a change of its user has killed a session.
+func (s *state) revoked(u *userRec, r *sessionRec) bool {
+	return u.revoked != 0 && s.revocationsOf(u).of(r.permanent()).holds(r.seq)
+}
+
+// markRevoked kills a user's permanent sessions, or all others, at once, except the one numbered exempt (0 = none), and
+// queues their removal. An exempt number of the other kind exempts nothing. It returns how many it has killed.
+func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
+	if at := s.sessions.order.Find(exempt); at == 0 || s.sessions.recs.At(at).permanent() != permanent {
+		exempt = 0
+	}
+	survivors := uint32(0)
+	if exempt != 0 {
+		survivors = 1
+	}
+	killed := s.sessions.tree(ofUser).size(*s.users.links.At(slot).root(permanent)) - survivors
+	if killed == 0 {
+		return 0
+	}
+	s.leaveInTree(slot, permanent, exempt)
+	rec := s.mutUser(slot)
+	c := s.revocationsOf(rec)
+	if permanent {
+		c.permanent = revocation{s.sessions.lastSeq + 1, exempt}
+	} else {
+		c.sessions = revocation{s.sessions.lastSeq + 1, exempt}
+	}
+	if c.purgeTurn == 0 {
+		s.users.purgeTurn++
+		c.purgeTurn = s.users.purgeTurn
+		s.queuePurge(slot)
+	}
+	s.setRevocations(rec, c)
+	return uint64(killed)
+}
+
+// leaveInTree takes a user's permanent sessions, or all others, out of what limits count, but for the one numbered
+// exempt, in as many steps as there are policies.
+func (s *state) leaveInTree(slot uint32, permanent bool, exempt uint64) {
+	tree, root := s.sessions.tree(ofUser), s.users.links.At(slot).root(permanent)
+	take := func(p *policy, n int) {
+		if permanent {
+			p.livePermanent -= n
+			s.sessions.permanentRevoked += n
+			return
+		}
+		p.live -= n
+		s.sessions.live -= n
+		s.sessions.revoked += n
+	}
+	for i, p := range s.policies.all() {
+		if p != nil {
+			take(p, int(tree.under(*root, indexKeyOf(uint8(i), permanent)).count))
+		}
+	}
+	*root = 0
+	survivor := s.sessions.order.Find(exempt)
+	s.revokeAtNodes(slot, permanent, survivor)
+	if survivor != 0 {
+		*root = tree.insert(0, survivor)
+		take(s.policies.byIndex[s.sessions.recs.At(survivor).policy], -1)
+	}
+}
+
+// markAllRevoked kills all of a user's sessions.
+func (s *state) markAllRevoked(slot uint32) {
+	s.markRevoked(slot, false, 0)
+	s.markRevoked(slot, true, 0)
+}
+
+// queuePurge puts a user at the end of the queue.
+func (s *state) queuePurge(slot uint32) {
+	u := &s.users
+	if u.purgeHead == 0 {
+		u.purgeHead = slot
+	} else {
+		u.links.At(u.purgeTail).nextPurge = slot
+	}
+	u.purgeTail = slot
+	u.links.At(slot).nextPurge = 0
+	u.purges++
+}
+
+// purge removes the next session of a revoked user, or takes the user out of the queue when it was the last one: one
+// step of the budget either way. It returns false when nobody waits.
+func (s *state) purge(ended []Ended) ([]Ended, bool) {
+	slot := s.users.purgeHead
+	if slot == 0 {
+		return ended, false
+	}
+	links := s.users.links.At(slot)
+	for _, permanent := range [...]bool{false, true} {
+		if victim := s.victim(slot, permanent); victim != 0 {
+			ended = append(ended, s.endedEvent(victim, s.deadline(s.sessions.recs.At(victim)), CauseUser))
+			s.removeSession(victim, CauseUser)
+			return ended, true
+		}
+	}
+	s.users.purgeHead = links.nextPurge
+	if s.users.purgeHead == 0 {
+		s.users.purgeTail = 0
+	}
+	links.nextPurge = 0
+	s.users.purges--
+	u := s.mutUser(slot)
+	c := s.revocationsOf(u)
+	c.purgeTurn = 0
+	s.setRevocations(u, c)
+	s.dropIfForgotten(slot)
+	return ended, true
+}
+
+// victim finds the first revoked session in one of the user's rings, 0 when there is none.
+func (s *state) victim(user uint32, permanent bool) uint32 {
+	slot := *s.users.links.At(user).head(permanent)
+	revoked := s.revocationsOf(s.users.recs.At(user)).of(permanent)
+	if slot != 0 && !revoked.holds(s.sessions.recs.At(slot).seq) {
+		// At most one survivor stands before revoked sessions: the exempt one.
+		slot = s.sessions.next(slot, ofUser)
+	}
+	if slot == 0 || !revoked.holds(s.sessions.recs.At(slot).seq) {
+		return 0
+	}
+	return slot
+}

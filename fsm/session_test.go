@@ -1,0 +1,164 @@
+package fsm_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// ownedBy makes the command that logs a user in at one node alone.
+func ownedBy(n int, user string) *fsmpb.CreateSession {
+	c := vouched(n, user)
+	c.NodeOnly = true
+	return c
+}
+
+// TestOnlyItsNodeServesASession: commands from other nodes, and reads there, answer as for an unknown key and id.
+func TestOnlyItsNodeServesASession(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{Self: func() string { return "node-b" }})
+	l.must(create(ownedBy(1, "ann")))
+	l.must(create(vouched(2, "ann")))
+	byID := revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Caller: system()})
+	l.origin = "node-b"
+	l.wantCode(touch(1), session.CodeUnauthenticated)
+	l.wantCode(rotate(rotation(1, 3)), session.CodeUnauthenticated)
+	put := &fsmpb.PutUser{Name: "x", Mode: fsmpb.PutUser_MODE_CREATE, Caller: authority(1)}
+	l.wantCode(putUser(put), session.CodeUnauthenticated)
+	l.wantCode(byID, session.CodeNotFound)
+	if n := l.must(revoke(&fsmpb.RevokeSession{KeyHash: bytesOf(keyOf(1))})).GetCount(); n != 0 {
+		t.Errorf("a log-out at another node ended %d sessions", n)
+	}
+	_, key := l.m.SessionByKey(keyOf(1))
+	_, id := l.m.SessionByID(idOf(1))
+	list, _, _ := l.m.ListSessions(session.Filter{User: "ann"}, 0, 0, 10, fsm.MaxScan)
+	ann, _ := l.m.User("ann")
+	if key || id || len(list) != 1 || list[0].ID != idOf(2) || ann.Sessions != 1 || l.m.Stats().Sessions != 1 {
+		t.Errorf("another node shows: key %v, id %v, list %v, %d of ann's and %d in all",
+			key, id, list, ann.Sessions, l.m.Stats().Sessions)
+	}
+	l.origin = "node-a"
+	l.must(touch(1))
+	l.must(byID)
+}
+
+// TestASpentKeyAtAnotherNodeEndsNothing: there it is an unknown key like any other.
+func TestASpentKeyAtAnotherNodeEndsNothing(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{Self: func() string { return "node-b" }})
+	l.must(create(ownedBy(1, "ann")))
+	l.must(rotate(rotation(1, 2)))
+	l.clock += 30_000
+	l.apply()
+	l.origin = "node-b"
+	l.wantCode(touch(1), session.CodeUnauthenticated)
+	_, known := l.m.SessionOfSpentKey(keyOf(1))
+	if _, rotated := l.m.GraceEnd(keyOf(1)); known || rotated {
+		t.Errorf("another node knows the key: as spent %v, as rotated %v", known, rotated)
+	}
+	l.origin = "node-a"
+	l.must(touch(2))
+	l.wantCode(touch(1), session.CodeUnauthenticated)
+	l.wantCode(touch(2), session.CodeUnauthenticated)
+}
+
+// TestWhatConcernsAUserConcernsAllNodes: log-outs, new passwords and limits reach sessions of every node.
+func TestWhatConcernsAUserConcernsAllNodes(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	p := timers("default", 60_000, 0, 0)
+	p.MaxSessionsPerUser = ptr(uint32(1))
+	l.must(putPolicy(p))
+	l.must(create(ownedBy(1, "ann")))
+	l.origin = "node-b"
+	l.wantCode(create(ownedBy(2, "ann")), session.CodeSessionLimit)
+	if n := l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()})).GetCount(); n != 1 {
+		t.Errorf("ended %d sessions of other nodes, want 1", n)
+	}
+	l.must(create(ownedBy(3, "ann")))
+	l.origin = "node-a"
+	l.must(putUser(account("ann", "hash")))
+	l.origin = "node-b"
+	l.wantCode(touch(3), session.CodeUnauthenticated)
+}
+
+// TestARepeatedLogInPassesTheSessionOn to the node that hands out the new key.
+func TestARepeatedLogInPassesTheSessionOn(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	request := func(n int) *fsmpb.Command {
+		c := ownedBy(n, "ann")
+		c.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(100)), BodyHash: bytesOf(keyOf(101))}
+		return create(c)
+	}
+	l.must(request(1))
+	l.origin = "node-b"
+	if r := l.must(request(2)); !r.Repeated || !bytes.Equal(r.GetSession().GetId(), bytesOf(idOf(1))) {
+		t.Fatalf("the repetition made another session: %v", r)
+	}
+	l.must(touch(2))
+	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
+	l.must(touch(2))
+	l.origin = "node-a"
+	l.wantCode(touch(2), session.CodeUnauthenticated)
+}
+
+// TestASearchFindsWhatAListOfAllHas: few sessions and many, page by page, and while the state is replaced by another
+// one in which users have other places.
+func TestASearchFindsWhatAListOfAllHas(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	for n := range 5000 {
+		l.must(create(vouched(n, fmt.Sprintf("%c-%04d", "abc"[n%3%(1+n/2500)], n/4))))
+	}
+	for n := 0; n < 5000; n += 7 {
+		l.must(revokeKey(n))
+	}
+	snapshot := snapshotOf(t, l.m)
+	for _, prefix := range []string{"a", "a-", "b", "b-08", "b-0800", "c", "", "a-0000x"} {
+		f := session.Filter{UserPrefix: prefix}
+		for _, limit := range []int{200, 1000} {
+			for i := range 4 {
+				restore, newest := i&1 != 0, i&2 != 0
+				want, _ := collect(l.m.ListSessions, f, limit, nil)
+				if newest {
+					slices.Reverse(want)
+				}
+				replace := func() {
+					if restore {
+						if err := l.m.Restore(bytes.NewReader(snapshot)); err != nil {
+							t.Fatal(err)
+						}
+					}
+				}
+				got, calls := collect(l.m.Search(prefix, newest), f, limit, replace)
+				if fmt.Sprint(got) != fmt.Sprint(want) || calls > 3000 {
+					t.Fatalf("%q, newest first %v, %d a page: %d sessions in %d calls, want %d",
+						prefix, newest, limit, len(got), calls, len(want))
+				}
+			}
+		}
+	}
+}
+
+type listFunc = func(f session.Filter, after, last uint64, limit, budget int) ([]fsm.Record, uint64, bool)
+
+// collect goes through a list, and calls between after the first page.
+func collect(list listFunc, f session.Filter, limit int, between func()) (seqs []uint64, calls int) {
+	for after, done := uint64(0), false; !done; calls++ {
+		var part []fsm.Record
+		part, after, done = list(f, after, 0, limit, fsm.MaxScan)
+		for _, r := range part {
+			seqs = append(seqs, r.Seq)
+		}
+		if calls == 0 && between != nil {
+			between()
+		}
+	}
+	return seqs, calls
+}

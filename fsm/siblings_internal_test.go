@@ -1,0 +1,279 @@
+package fsm
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// grove is an owner's tree beside a slice that holds the same sessions.
+type grove struct {
+	t      *testing.T
+	random *rand.Rand
+	tree   ownerTree
+	root   uint32
+	in     []uint32
+	out    []uint32
+	seq    uint64
+}
+
+// newGrove has sessions under three policies of few last uses, and, with few priorities, of trees that lean.
+func newGrove(t *testing.T, seed uint64, priorities uint32) *grove {
+	g := &grove{
+		t:      t,
+		random: rand.New(rand.NewPCG(seed, 77)),
+		tree:   ownerTree{sessions: &sessions{}, kind: int(seed % ownerKinds)},
+	}
+	for range 60 {
+		slot := g.tree.sessions.recs.Grow(0)
+		g.tree.sessions.links.Grow(0)
+		r := g.rec(slot)
+		r.policy = uint8(g.random.IntN(3))
+		if g.random.IntN(4) == 0 {
+			r.flags = sessionPermanent
+		}
+		binary.LittleEndian.PutUint32(r.id[8:], g.random.Uint32N(priorities))
+		g.out = append(g.out, slot)
+	}
+	return g
+}
+
+func (g *grove) rec(slot uint32) *sessionRec { return g.tree.sessions.recs.At(slot) }
+
+// take moves a random session between the two lists.
+func (g *grove) take(from, to *[]uint32) uint32 {
+	i := g.random.IntN(len(*from))
+	slot := (*from)[i]
+	*from = slices.Delete(*from, i, i+1)
+	*to = append(*to, slot)
+	return slot
+}
+
+// step adds a session, takes one out, or uses one.
+func (g *grove) step() {
+	switch n := g.random.IntN(3); {
+	case n == 0 && len(g.out) > 0:
+		slot := g.take(&g.out, &g.in)
+		g.seq++
+		g.rec(slot).seq, g.rec(slot).lastUseMS = g.seq, g.random.Int64N(20)
+		if g.random.IntN(2) == 0 {
+			g.root = g.tree.append(g.root, slot)
+		} else {
+			g.root = g.tree.insert(g.root, slot)
+		}
+	case n == 1 && len(g.in) > 0:
+		g.root = g.tree.remove(g.root, g.take(&g.in, &g.out))
+	case n == 2 && len(g.in) > 0:
+		slot := g.in[g.random.IntN(len(g.in))]
+		g.root = g.tree.remove(g.root, slot)
+		g.rec(slot).lastUseMS += g.random.Int64N(5)
+		g.root = g.tree.insert(g.root, slot)
+	}
+}
+
+// under is what the tree should say of a policy's permanent or other sessions, and their order.
+func (g *grove) under(of indexKey) (want ownerRange, order []uint32) {
+	for _, slot := range g.in {
+		if g.tree.place(slot) == of {
+			order = append(order, slot)
+		}
+	}
+	slices.SortFunc(order, func(a, b uint32) int {
+		x, y := g.rec(a), g.rec(b)
+		return cmp.Or(cmp.Compare(x.lastUseMS, y.lastUseMS), cmp.Compare(x.seq, y.seq))
+	})
+	if len(order) > 0 {
+		want = ownerRange{count: uint32(len(order)), idle: order[0], first: g.eldest(order)}
+	}
+	return want, order
+}
+
+func (g *grove) eldest(of []uint32) uint32 {
+	if len(of) == 0 {
+		return 0
+	}
+	return slices.MinFunc(of, func(a, b uint32) int { return cmp.Compare(g.rec(a).seq, g.rec(b).seq) })
+}
+
+// walk returns the sessions of a subtree in order, and holds every node to its sums and its place.
+func (g *grove) walk(root uint32) []uint32 {
+	if root == 0 {
+		return nil
+	}
+	k := *g.tree.link(root)
+	for _, child := range []uint32{k.left, k.right} {
+		if child != 0 && g.tree.above(child, root) {
+			g.t.Fatalf("session %d stands below %d", child, root)
+		}
+	}
+	all := append(append(g.walk(k.left), root), g.walk(k.right)...)
+	if int(k.size) != len(all) || k.oldest != g.eldest(all) {
+		g.t.Fatalf("the node of session %d says %d sessions, the oldest %d; it has %v", root, k.size, k.oldest, all)
+	}
+	return all
+}
+
+// check compares all that the tree tells with the slice.
+func (g *grove) check(step string) {
+	g.t.Helper()
+	all := g.walk(g.root)
+	if !slices.IsSortedFunc(all, func(a, b uint32) int { return map[bool]int{true: -1, false: 1}[g.tree.less(a, b)] }) {
+		g.t.Fatalf("%s: %v is out of order", step, all)
+	}
+	if int(g.tree.size(g.root)) != len(g.in) || g.tree.oldest(g.root) != g.eldest(g.in) {
+		g.t.Fatalf(
+			"%s: %d sessions, the oldest %d; want %d and %d",
+			step,
+			g.tree.size(g.root),
+			g.tree.oldest(g.root),
+			len(g.in),
+			g.eldest(g.in),
+		)
+	}
+	for of := range indexKeyOf(4, false) {
+		want, order := g.under(of)
+		if got := g.tree.under(g.root, of); got != want {
+			g.t.Fatalf("%s: of indexKey %d got %+v, want %+v", step, of, got, want)
+		}
+		var seen []uint32
+		most := g.random.IntN(len(order) + 1)
+		whole := g.tree.each(g.root, of, func(slot uint32) bool {
+			seen = append(seen, slot)
+			return len(seen) <= most
+		})
+		if whole != (most >= len(order)) || !slices.Equal(seen, order[:min(most+1, len(order))]) {
+			g.t.Fatalf("%s: of indexKey %d visited %v of %v, told %v", step, of, seen, order, whole)
+		}
+	}
+}
+
+// TestOwnerTreesFollowASlice: sums, order and shape, for trees that are balanced and for such as lean.
+func TestOwnerTreesFollowASlice(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		for _, priorities := range []uint32{1, 4, 1 << 31} {
+			g := newGrove(t, seed, priorities)
+			for n := range 400 {
+				g.step()
+				g.check(fmt.Sprintf("seed %d, %d priorities, step %d", seed, priorities, n))
+			}
+		}
+	}
+}
+
+// nowhere is a slot that no session has: whoever follows a link to it panics.
+const nowhere = 1<<31 - 1
+
+// crowd makes a user with many sessions, far more than one entry ends.
+func crowd(t *testing.T, sessions int) *Machine {
+	t.Helper()
+	m := New(Options{})
+	hash := "hash"
+	do(t, m, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
+		Name: "ann", Mode: fsmpb.PutUser_MODE_CREATE, PasswordHash: &hash, Caller: &fsmpb.Caller{System: true}}}})
+	for first := 0; first < sessions; first += 1000 {
+		var commands []*fsmpb.Command
+		for n := first; n < first+1000; n++ {
+			var key session.KeyHash
+			var id session.ID
+			binary.BigEndian.PutUint64(key[:], uint64(n)*0x9e3779b97f4a7c15)
+			copy(id[:], key[:])
+			binary.BigEndian.PutUint64(id[8:], (uint64(n)+1)*0xbf58476d1ce4e5b9)
+			commands = append(commands, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: &fsmpb.CreateSession{
+				KeyHash: key[:], Id: id[:], User: "ann", Trusted: true, Caller: &fsmpb.Caller{System: true}}}})
+		}
+		do(t, m, commands...)
+	}
+	return m
+}
+
+func do(t *testing.T, m *Machine, commands ...*fsmpb.Command) *Applied {
+	t.Helper()
+	data, err := (&fsmpb.Entry{FormatLevel: 1, Epoch: 1, ClockMs: 1_700_000_000_000,
+		Batches: []*fsmpb.Batch{{Commands: commands}}}).MarshalVT()
+	if err != nil {
+		t.Fatal(err)
+	}
+	applied, err := m.Apply(m.Index()+1, 1, data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range applied.Batches[0].Results {
+		if r.Rejection != nil {
+			t.Fatalf("got %v", r)
+		}
+	}
+	return applied
+}
+
+// trap breaks the links of a user's sessions where nobody gets who looks at a bounded number of them: in the ring
+// behind the first ones, and in the tree everywhere but along its edges.
+func trap(m *Machine, user string, first int) {
+	s := m.state
+	links := s.users.links.At(s.findUser(user))
+	edge := map[uint32]bool{}
+	for n := *links.root(false); n != 0; n = s.sessions.tree(ofUser).link(n).left {
+		edge[n] = true
+	}
+	for n := *links.root(false); n != 0; n = s.sessions.tree(ofUser).link(n).right {
+		edge[n] = true
+	}
+	for n := uint32(1); n < s.sessions.recs.Len; n++ {
+		if k := s.sessions.tree(ofUser).link(n); !edge[n] {
+			k.left, k.right = nowhere, nowhere
+		}
+	}
+	at := *links.head(false)
+	for range first {
+		at = s.sessions.next(at, ofUser)
+	}
+	s.sessions.kinOf(at, ofUser).next = nowhere
+}
+
+// touched counts the chunks of session records that were written since a snapshot began.
+func touched(m *Machine) int { return m.state.sessions.recs.Copied(m.state.shared) }
+
+// TestEndingAllSessionsOfAUserIsLittleWork: the entry that kills them looks at few and writes to none, and each entry
+// after it at no more than it ends.
+func TestEndingAllSessionsOfAUserIsLittleWork(t *testing.T) {
+	t.Parallel()
+	const sessions, looks = 20_000, 3 * DefaultEndsPerEntry
+	by := &fsmpb.Caller{System: true}
+	disabled, password := true, "another hash"
+	for name, command := range map[string]*fsmpb.Command{
+		"disabled": {Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE,
+			Disabled: &disabled, Caller: by}}},
+		"password": {Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE,
+			PasswordHash: &password, Caller: by}}},
+		"deleted": {Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{Name: "ann", Caller: by}}},
+		"revoked": {Kind: &fsmpb.Command_RevokeUserSessions{RevokeUserSessions: &fsmpb.RevokeUserSessions{User: "ann",
+			Caller: by}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := crowd(t, sessions)
+			trap(m, "ann", looks)
+			defer m.Snapshot().Release()
+			if applied := do(t, m, command); len(applied.Ended) > 0 || touched(m) > 0 {
+				t.Errorf("ended %d, wrote to %d chunks of sessions", len(applied.Ended), touched(m))
+			}
+			if m.state.sessions.revoked != sessions || m.state.sessions.live != 0 {
+				t.Errorf("%d are dead and %d live, of %d", m.state.sessions.revoked, m.state.sessions.live, sessions)
+			}
+			for entry := 1; entry <= 2; entry++ {
+				if applied := do(t, m); len(applied.Ended) != DefaultEndsPerEntry || touched(m) > entry*DefaultEndsPerEntry {
+					t.Errorf("entry %d ended %d and wrote to %d chunks", entry, len(applied.Ended), touched(m))
+				}
+			}
+			if n := m.Stats().Sessions; n != sessions-2*DefaultEndsPerEntry {
+				t.Errorf("%d are left", n)
+			}
+		})
+	}
+}

@@ -1,0 +1,412 @@
+package fsm_test
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const codeThrottled = session.CodeThrottled
+
+// try is an attempt with three tries in six seconds for a user from an address, and ten for the address.
+func try(address string, user uint32) *fsmpb.Command {
+	a := netip.MustParseAddr(address).As16()
+	return takeAttempt(&fsmpb.TakeAttempt{
+		Address: a[:], UserHash: user,
+		PerUser: &fsmpb.AttemptLimit{
+			Attempts: 3,
+			WindowMs: 6000,
+		}, PerAddress: &fsmpb.AttemptLimit{Attempts: 10, WindowMs: 10_000},
+	})
+}
+
+func (l *log) wantThrottled(c *fsmpb.Command, field string, wait int64) {
+	l.t.Helper()
+	r := l.do(c)
+	if codeOf(r) != codeThrottled || fieldOf(r) != field || r.GetRejection().GetRetryAfterMs() != wait {
+		l.t.Fatalf("got %v, want %s throttled for %d ms", r, field, wait)
+	}
+}
+
+func TestAttemptsComeBackEvenly(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	for range 3 {
+		l.must(try("192.0.2.1", 7))
+	}
+	l.wantThrottled(try("192.0.2.1", 7), "user", 2000)
+	l.clock += 1999
+	l.wantThrottled(try("192.0.2.1", 7), "user", 1)
+	l.must(try("192.0.2.1", 8)) // another user
+	l.must(try("192.0.2.2", 7)) // another address
+	l.clock++
+	l.must(try("192.0.2.1", 7))
+	l.wantThrottled(try("192.0.2.1", 7), "user", 2000)
+}
+
+func TestAnAddressIsCountedOverItsUsers(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	for user := range uint32(10) {
+		l.must(try("192.0.2.1", user))
+	}
+	l.wantThrottled(try("192.0.2.1", 11), "", 1000)
+	// A refused attempt counts nothing: the address is free again when it was said.
+	l.clock += 1000
+	l.must(try("192.0.2.1", 11))
+}
+
+func TestARightPasswordGivesItsAttemptBack(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(putUser(account("ann", "hash")))
+	version := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Caller: system()})).
+		GetVersion()
+	for n := range 50 {
+		c := vouched(n, "ann")
+		c.Trusted, c.Caller, c.UserVersion = false, nil, version
+		c.Attempt = l.must(try("192.0.2.1", 7)).GetAttempt()
+		l.must(create(c))
+	}
+	// A log-in that fails gives nothing back by itself.
+	wrong := vouched(1, "ann") // the key is taken
+	wrong.Attempt = l.must(try("192.0.2.1", 7)).GetAttempt()
+	l.wantCode(create(wrong), codeConflict)
+	l.must(try("192.0.2.1", 7))
+	l.must(try("192.0.2.1", 7))
+	l.wantCode(try("192.0.2.1", 7), codeThrottled)
+	l.must(giveBack(wrong.Attempt))
+	l.must(try("192.0.2.1", 7))
+}
+
+// What has leaked away cannot be given back: it would be another's.
+func TestAnAttemptIsNotGivenBackTwice(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	early := l.must(try("192.0.2.1", 7)).GetAttempt()
+	l.clock += 2000
+	for range 3 {
+		l.must(try("192.0.2.1", 7))
+	}
+	l.must(giveBack(early))
+	l.wantCode(try("192.0.2.1", 7), codeThrottled)
+}
+
+// Who has many networks of one site has three times the attempts of one, however many they are.
+func TestASiteHasThreeTimesTheAttempts(t *testing.T) {
+	t.Parallel()
+	for name, addresses := range map[string]func(n int) string{
+		"a /48 of IPv6": func(n int) string { return fmt.Sprintf("2001:db8:0:%x::1", n) },
+		"a /24 of IPv4": func(n int) string { return fmt.Sprintf("192.0.2.%d", n) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLog(t, fsm.Options{})
+			var last *fsmpb.Attempt
+			for n := range 9 { // 3 for the user from each address
+				last = l.must(try(addresses(n), 7)).GetAttempt()
+			}
+			refused := func(c *fsmpb.Command, field string, most int64) {
+				t.Helper()
+				if r := l.do(c); codeOf(r) != codeThrottled || fieldOf(r) != field || r.GetRejection().GetRetryAfterMs() < 1 ||
+					r.GetRejection().GetRetryAfterMs() > most {
+					t.Fatalf("got %v, want %s throttled for at most %d ms", r, field, most)
+				}
+			}
+			refused(try(addresses(9), 7), "user", 2000/3)
+			l.must(giveBack(last))
+			l.must(try(addresses(9), 7))
+			for n := range 21 { // 10 from each address, whoever the users are
+				l.must(try(addresses(10+n), uint32(100+n)))
+			}
+			refused(try(addresses(40), 8), "", 1000/3)
+			l.must(try("198.51.100.1", 7)) // another site
+			l.must(try("2001:db8:1::1", 7))
+			if wait, field := l.m.AttemptWait(netip.MustParseAddr(addresses(41)), 9, fsm.AttemptLimit{Attempts: 3,
+				Window: 6 * time.Second},
+				fsm.AttemptLimit{Attempts: 10, Window: 10 * time.Second}, 0); wait < time.Millisecond || wait > time.Second/3 ||
+				field != "address" {
+				t.Errorf("foresees %v by %s", wait, field)
+			}
+		})
+	}
+}
+
+// Neighbours who guess keep nobody out who has logged in from a network of the same site before. Neighbours with
+// accounts, who have logged in from theirs, are no exception.
+func TestNeighboursDoNotLockKnownUsersOut(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	logIn := func(address string, user uint32) {
+		t.Helper()
+		right := giveBack(l.must(try(address, user)).GetAttempt())
+		right.GetRefundAttempt().Correct = true
+		l.must(right)
+	}
+	logIn("192.0.2.200", 7)
+	for n := range 9 { // 3 for the user from each address, and 9 from the site
+		address := fmt.Sprintf("192.0.2.%d", n)
+		logIn(address, 8)
+		l.must(try(address, 7))
+	}
+	l.wantCode(try("192.0.2.100", 7), codeThrottled)
+	for n := range 21 { // 30 from the site, whoever the users are
+		l.must(try(fmt.Sprintf("192.0.2.%d", 10+n), uint32(100+n)))
+	}
+	l.wantCode(try("192.0.2.101", 9), codeThrottled)
+	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{HashSeed: 5})
+	for range 3 {
+		l.must(try("192.0.2.200", 7))
+	}
+	l.wantCode(try("192.0.2.200", 7), codeThrottled) // by its own counter
+}
+
+func TestIPv6CountsByNetwork(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	for _, a := range []string{"2001:db8::1", "2001:db8::2", "2001:db8:0:0:ffff::3"} {
+		l.must(try(a, 7))
+	}
+	l.wantCode(try("2001:db8::4", 7), codeThrottled)
+	l.must(try("2001:db8:0:1::1", 7))
+	// v4-mapped is v4, so each address counts alone.
+	for _, a := range []string{"::ffff:192.0.2.1", "192.0.2.1", "192.0.2.1", "192.0.2.2"} {
+		l.must(try(a, 7))
+	}
+	l.wantCode(try("192.0.2.1", 7), codeThrottled)
+}
+
+func TestAnUnknownAddressIsCountedByUserAlone(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	limit := &fsmpb.AttemptLimit{Attempts: 1, WindowMs: 1000}
+	l.must(takeAttempt(&fsmpb.TakeAttempt{UserHash: 1, PerUser: limit, PerAddress: limit}))
+	l.must(takeAttempt(&fsmpb.TakeAttempt{UserHash: 2, PerUser: limit, PerAddress: limit}))
+	l.wantThrottled(takeAttempt(&fsmpb.TakeAttempt{UserHash: 1, PerUser: limit, PerAddress: limit}), "user", 1000)
+}
+
+// At the limit of counters the one whose last attempt is the oldest goes; one that is in use stays.
+func TestCountersAreBounded(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	limit := &fsmpb.AttemptLimit{Attempts: 1, WindowMs: session.MaxAttemptWindow.Milliseconds()}
+	at := func(n int) *fsmpb.Command {
+		address := []byte{10: 0xff, 11: 0xff, 15: 0}
+		binary.BigEndian.PutUint32(address[12:], uint32(n)<<8) // each of another site, so that an attempt has two counters
+		return takeAttempt(&fsmpb.TakeAttempt{Address: address, PerAddress: limit})
+	}
+	flood := func(from, to int) {
+		for from < to {
+			var commands []*fsmpb.Command
+			for ; len(commands) < 1000 && from < to; from++ {
+				commands = append(commands, at(from))
+			}
+			l.apply(commands...)
+		}
+	}
+	flood(0, session.MaxAttemptCounters/2)
+	l.wantCode(at(0), codeThrottled)
+	l.must(at(session.MaxAttemptCounters / 2)) // the first one goes
+	if st := l.m.Stats(); st.AttemptCounters != session.MaxAttemptCounters {
+		t.Fatalf("%d counters", st.AttemptCounters)
+	}
+	l.wantCode(at(1), codeThrottled)
+	l.must(at(0))
+	l.must(at(1)) // dropped for the one before
+	m := restored(t, snapshotOf(t, l.m), fsm.Options{HashSeed: 9})
+	if st := m.Stats(); st.AttemptCounters != session.MaxAttemptCounters {
+		t.Fatalf("restored %d counters", st.AttemptCounters)
+	}
+	// A day later none of them counts, and they go by themselves.
+	l.clock += session.MaxAttemptWindow.Milliseconds()
+	for range 60 {
+		l.apply()
+	}
+	if st := l.m.Stats(); st.AttemptCounters != 0 {
+		t.Fatalf("%d dry counters are kept", st.AttemptCounters)
+	}
+}
+
+func TestAttemptWaitForesees(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	address := netip.MustParseAddr("192.0.2.1")
+	perUser, perAddress := fsm.AttemptLimit{
+		Attempts: 3,
+		Window:   6 * time.Second,
+	}, fsm.AttemptLimit{
+		Attempts: 10,
+		Window:   10 * time.Second,
+	}
+	foresee := func(clock, want int64) {
+		t.Helper()
+		if wait, _ := l.m.AttemptWait(address, 7, perUser, perAddress, clock); wait.Milliseconds() != want {
+			t.Fatalf("foresees %v, want %d ms", wait, want)
+		}
+	}
+	for range 3 {
+		foresee(0, 0)
+		l.must(try("192.0.2.1", 7))
+	}
+	foresee(0, 2000)
+	foresee(start+500, 1500)
+	foresee(start+2000, 0)
+	if wait, _ := l.m.AttemptWait(address, 7, fsm.AttemptLimit{}, fsm.AttemptLimit{}, 0); wait != 0 {
+		t.Fatalf("without limits: %v", wait)
+	}
+}
+
+func TestAttemptsThatArePossible(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	limit := func(attempts uint32, window int64) *fsmpb.TakeAttempt {
+		return &fsmpb.TakeAttempt{PerUser: &fsmpb.AttemptLimit{Attempts: attempts, WindowMs: window}}
+	}
+	for name, c := range map[string]*fsmpb.Command{
+		"no attempts":         takeAttempt(limit(0, 1000)),
+		"too many":            takeAttempt(limit(session.MaxAttempts+1, session.MaxAttemptWindow.Milliseconds())),
+		"no window":           takeAttempt(limit(1, 0)),
+		"window too short":    takeAttempt(limit(10, 9)),
+		"window too long":     takeAttempt(limit(1, session.MaxAttemptWindow.Milliseconds()+1)),
+		"long hash":           takeAttempt(&fsmpb.TakeAttempt{UserHash: 1 << 16}),
+		"half an address":     takeAttempt(&fsmpb.TakeAttempt{Address: []byte{1, 2}}),
+		"nothing back":        giveBack(nil),
+		"back from later":     giveBack(&fsmpb.Attempt{UserRun: 1, UserShareMs: 1}),
+		"back too much":       giveBack(&fsmpb.Attempt{UserShareMs: session.MaxAttemptWindow.Milliseconds() + 1}),
+		"back less than none": giveBack(&fsmpb.Attempt{UserShareMs: -1}),
+	} {
+		if r := l.do(c); codeOf(r) != codeInvalid {
+			t.Errorf("%s: got %v", name, r)
+		}
+	}
+	l.must(takeAttempt(limit(session.MaxAttempts, session.MaxAttemptWindow.Milliseconds())))
+	l.clock += 1000
+	l.must(takeAttempt(limit(10, 10)))
+}
+
+func TestWrongPasswordsCanBeForgotten(t *testing.T) {
+	t.Parallel()
+	unlock := func(c *fsmpb.ResetAttempts) *fsmpb.Command {
+		c.Caller = system()
+		return &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: c}}
+	}
+	at := func(address string) []byte {
+		a := netip.MustParseAddr(address).As16()
+		return a[:]
+	}
+	lockedOut := func(t *testing.T) *log {
+		l := newLog(t, fsm.Options{})
+		l.must(putUser(account("ann", "old")))
+		for _, address := range []string{"192.0.2.1", "192.0.2.1", "192.0.2.1", "192.0.3.1", "192.0.3.1", "192.0.3.1"} {
+			l.must(try(address, 7))
+			l.must(try(address, 8))
+		}
+		return l
+	}
+	for name, c := range map[string]struct {
+		command *fsmpb.Command
+		count   uint64
+		free    []*fsmpb.Command
+		locked  []*fsmpb.Command
+	}{
+		"by a new password": {
+			update(&fsmpb.PutUser{Name: "ann", PasswordHash: ptr("new"), ResetAttempts: ptr(uint32(7))}), 0,
+			[]*fsmpb.Command{try("192.0.2.1", 7), try("192.0.3.1", 7)}, []*fsmpb.Command{try("192.0.2.1", 8), try("192.0.3.1",
+				8)},
+		},
+		"of a user": {
+			unlock(&fsmpb.ResetAttempts{User: "ann", UserHash: 7}), 4, // two networks, in two sites
+			[]*fsmpb.Command{try("192.0.2.1", 7), try("192.0.3.1", 7)}, []*fsmpb.Command{try("192.0.2.1", 8), try("192.0.3.1",
+				8)},
+		},
+		"of an address": {
+			// two users and all together, of the network and its site
+			unlock(&fsmpb.ResetAttempts{Address: at("192.0.2.1")}), 6,
+			[]*fsmpb.Command{try("192.0.2.1", 7), try("192.0.2.1", 8)}, []*fsmpb.Command{try("192.0.3.1", 7), try("192.0.3.1",
+				8)},
+		},
+		"of nobody": {unlock(&fsmpb.ResetAttempts{User: "bob", UserHash: 9}), 0, nil, []*fsmpb.Command{try("192.0.2.1", 7)}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := lockedOut(t)
+			if got := l.must(c.command).GetCount(); got != c.count {
+				t.Errorf("%d counters were forgotten, want %d", got, c.count)
+			}
+			for _, free := range c.free {
+				l.must(free)
+			}
+			for _, locked := range c.locked {
+				l.wantCode(locked, codeThrottled)
+			}
+		})
+	}
+	l := lockedOut(t)
+	for _, wrong := range []*fsmpb.ResetAttempts{{}, {User: "ann", Address: at("::1")}, {User: "ann", UserHash: 1 << 16},
+		{UserHash: 7, Address: at("::1")}} {
+		l.wantCode(unlock(wrong), codeInvalid)
+	}
+	none := unlock(&fsmpb.ResetAttempts{User: "ann", UserHash: 7})
+	none.GetResetAttempts().Caller = authority(77, fsmpb.Role_ROLE_ADMIN)
+	l.wantCode(none, codeUnauthenticated)
+}
+
+func (l *log) wantKnown(address string, want bool) {
+	l.t.Helper()
+	if got := l.m.KnownNetwork(netip.MustParseAddr(address)); got != want {
+		l.t.Errorf("the network of %s is known: %v, want %v", address, got, want)
+	}
+}
+
+// A network is known by a log-in with a password, long after the session that it made, and by nothing else.
+func TestANetworkIsKnownByALogIn(t *testing.T) {
+	t.Parallel()
+	l := newLog(t, fsm.Options{})
+	l.must(putUser(account("ann", "hash")))
+	version := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Caller: system()})).
+		GetVersion()
+	byPassword := func(n int, attempt *fsmpb.Attempt) *fsmpb.CreateSession {
+		c := vouched(n, "ann")
+		c.Trusted, c.Caller, c.UserVersion, c.Attempt = false, nil, version, attempt
+		return c
+	}
+	l.must(try("2001:db8::1", 7)) // wrong, so it is not given back
+	l.must(giveBack(l.must(try("2001:db8::1", 7)).GetAttempt()))
+	l.wantKnown("2001:db8::1", false)
+	l.must(create(byPassword(1, l.must(try("2001:db8::1", 7)).GetAttempt())))
+	l.wantKnown("2001:db8::2", true)
+	l.wantKnown("2001:db8:0:1::1", false) // another customer of the provider, perhaps
+
+	right := giveBack(l.must(try("192.0.2.1", 7)).GetAttempt())
+	right.GetRefundAttempt().Correct = true
+	l.must(right)
+	l.wantKnown("192.0.2.1", true)
+	l.wantKnown("192.0.2.2", false)
+
+	byService := vouched(2, "bob")
+	address := netip.MustParseAddr("198.51.100.1").As16()
+	byService.Address = address[:]
+	l.must(create(byService))
+	l.wantKnown("198.51.100.1", false)
+	uncounted := byPassword(3, nil) // at a node whose throttle has no limits
+	uncounted.Address = address[:]
+	l.must(create(uncounted))
+	l.wantKnown("198.51.100.1", true)
+
+	l.clock += session.KnownNetworkLifetime.Milliseconds() / 2
+	l.must(create(byPassword(4, l.must(try("192.0.2.1", 7)).GetAttempt())))
+	l.clock += session.KnownNetworkLifetime.Milliseconds() / 2
+	l.apply()
+	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{HashSeed: 5})
+	l.wantKnown("2001:db8::1", false)
+	l.wantKnown("192.0.2.1", true)
+	if st := l.m.Stats(); st.KnownNetworks != 2 {
+		t.Errorf("%d networks are remembered, alone and with a user, want 2", st.KnownNetworks)
+	}
+}
