@@ -295,3 +295,22 @@ func TestUsersWithoutSessionsGoAfterAnImport(t *testing.T) {
 		t.Errorf("number %d, want 20005: one more than the user's last but one", n)
 	}
 }
+
+func TestImportUsers_LimitsApplications(t *testing.T) {
+	t.Parallel()
+	var users []*fsmpb.StoredUser
+	for i := range session.MaxApplications + 1 {
+		users = append(users, &fsmpb.StoredUser{Name: fmt.Sprint("app-", i), Account: &fsmpb.StoredAccount{
+			Roles: []fsmpb.Role{service}, Version: 1, Application: &fsmpb.StoredApplication{
+				Settings: &fsmpb.ApplicationSettings{Policy: "default"}, Salt: bytesOf(keyOf(i)),
+			},
+		}})
+	}
+	l := filling(t, fsm.Options{})
+	wantRefusal(l, importUsers(&fsmpb.ImportUsers{Origin: "home", Users: users}), codeInvalid, "application")
+	for _, want := range []uint64{session.MaxApplications, 0} {
+		if got := l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: users[1:]})).GetCount(); got != want {
+			t.Errorf("imported %d users, want %d", got, want)
+		}
+	}
+}
