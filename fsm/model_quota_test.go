@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	refuse = fsmpb.OnLimit_ON_LIMIT_REFUSE
+	refuse = fsmpb.OnLimit_ON_LIMIT_REJECT
 	oldest = fsmpb.OnLimit_ON_LIMIT_EVICT_OLDEST
 	idle   = fsmpb.OnLimit_ON_LIMIT_EVICT_IDLE
 )

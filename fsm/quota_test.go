@@ -428,10 +428,10 @@ func TestTheFullestLimitIsKnown(t *testing.T) {
 	l.must(create(vouched(1, "ann")))
 	want(0)
 	l.must(putLimits(&fsmpb.PutLimits{
-		MaxSessions: ptr(uint32(4)), OnLimit: fsmpb.OnLimit_ON_LIMIT_REFUSE, Caller: system(),
+		MaxSessions: ptr(uint32(4)), OnLimit: fsmpb.OnLimit_ON_LIMIT_REJECT, Caller: system(),
 	}))
 	want(0.25)
-	policy(2, fsmpb.OnLimit_ON_LIMIT_REFUSE)
+	policy(2, fsmpb.OnLimit_ON_LIMIT_REJECT)
 	want(0.5)
 	policy(1, fsmpb.OnLimit_ON_LIMIT_EVICT_OLDEST)
 	want(0.25)

@@ -299,7 +299,7 @@ type OnLimit int32
 
 const (
 	OnLimit_ON_LIMIT_UNSPECIFIED  OnLimit = 0
-	OnLimit_ON_LIMIT_REFUSE       OnLimit = 1 // reject it with session_limit
+	OnLimit_ON_LIMIT_REJECT       OnLimit = 1 // reject it with session_limit
 	OnLimit_ON_LIMIT_EVICT_OLDEST OnLimit = 2 // evict the session that was created first
 	OnLimit_ON_LIMIT_EVICT_IDLE   OnLimit = 3 // evict the least recently used session
 )
@@ -308,13 +308,13 @@ const (
 var (
 	OnLimit_name = map[int32]string{
 		0: "ON_LIMIT_UNSPECIFIED",
-		1: "ON_LIMIT_REFUSE",
+		1: "ON_LIMIT_REJECT",
 		2: "ON_LIMIT_EVICT_OLDEST",
 		3: "ON_LIMIT_EVICT_IDLE",
 	}
 	OnLimit_value = map[string]int32{
 		"ON_LIMIT_UNSPECIFIED":  0,
-		"ON_LIMIT_REFUSE":       1,
+		"ON_LIMIT_REJECT":       1,
 		"ON_LIMIT_EVICT_OLDEST": 2,
 		"ON_LIMIT_EVICT_IDLE":   3,
 	}
@@ -3889,7 +3889,7 @@ type PutPolicy struct {
 	MaxSessionsPerUser    *uint32       `protobuf:"varint,30,opt,name=max_sessions_per_user,json=maxSessionsPerUser,proto3,oneof" json:"max_sessions_per_user,omitempty"`
 	MaxSessionsPerAddress *uint32       `protobuf:"varint,31,opt,name=max_sessions_per_address,json=maxSessionsPerAddress,proto3,oneof" json:"max_sessions_per_address,omitempty"`
 	MaxSessions           *uint32       `protobuf:"varint,32,opt,name=max_sessions,json=maxSessions,proto3,oneof" json:"max_sessions,omitempty"`
-	OnLimit               OnLimit       `protobuf:"varint,33,opt,name=on_limit,json=onLimit,proto3,enum=hydrastore.fsm.v1.OnLimit" json:"on_limit,omitempty"`                    // the default is ON_LIMIT_REFUSE
+	OnLimit               OnLimit       `protobuf:"varint,33,opt,name=on_limit,json=onLimit,proto3,enum=hydrastore.fsm.v1.OnLimit" json:"on_limit,omitempty"`                    // the default is ON_LIMIT_REJECT
 	SingleSession         *bool         `protobuf:"varint,34,opt,name=single_session,json=singleSession,proto3,oneof" json:"single_session,omitempty"`                           // a login revokes the user's other sessions under the policy
 	PermanentCounted      *bool         `protobuf:"varint,35,opt,name=permanent_counted,json=permanentCounted,proto3,oneof" json:"permanent_counted,omitempty"`                  // the limits include permanent sessions; false by default
 	DeviceBound           DeviceBinding `protobuf:"varint,140,opt,name=device_bound,json=deviceBound,proto3,enum=hydrastore.fsm.v1.DeviceBinding" json:"device_bound,omitempty"` // of new sessions
@@ -5127,7 +5127,7 @@ func (x *HoldLease) GetNote() []byte {
 // BeginImport starts an import from an origin: a backup, or a closed cluster that is being migrated.
 //
 // The cluster must be open and have no users or sessions (else conflict with field "users", "sessions", "closed" or
-// "moved"). With restart, any cluster that is not closed discards its content. already_exists if an import from the
+// "migrated"). With restart, any cluster that is not closed discards its content. already_exists if an import from the
 // origin has finished. A running import from the same origin starts over; one from another origin gives conflict with
 // field "origin".
 //
@@ -5507,7 +5507,7 @@ func (x *FinishImport) GetImportId() uint64 {
 }
 
 // CloseCluster stops serving so that the sessions can be migrated. Each call gets a new close_id, also if the cluster
-// is already closed. A migrated cluster keeps its last one. conflict with field "filling" during an import.
+// is already closed. A migrated cluster keeps its last one. conflict with field "restoring" during an import.
 type CloseCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -5545,7 +5545,7 @@ func (*CloseCluster) Descriptor() ([]byte, []int) {
 }
 
 // LeaveCluster records that the target serves a closed cluster's sessions from now on. It is idempotent. conflict with
-// field "closing" if the cluster was opened or closed again since, or "moved" if it was migrated to another target.
+// field "closing" if the cluster was opened or closed again since, or "migrated" if it was migrated to another target.
 type LeaveCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	CloseId       uint64                 `protobuf:"varint,1,opt,name=close_id,json=closeId,proto3" json:"close_id,omitempty"` // from the result of CloseCluster
@@ -5598,8 +5598,8 @@ func (x *LeaveCluster) GetTarget() string {
 	return ""
 }
 
-// OpenCluster lets a closed cluster serve again. conflict with field "closing" if it was closed again since, "moved" if
-// it was migrated, or "filling" during an import. force overrides the last two: a migrated cluster serves its old
+// OpenCluster lets a closed cluster serve again. conflict with field "closing" if it was closed again since, "migrated"
+// if it was migrated, or "restoring" during an import. force overrides the last two: a migrated cluster serves its old
 // content, and an importing one is emptied.
 type OpenCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5899,7 +5899,7 @@ func (x *StoredSealKey) GetCheck() []byte {
 type StoredLimits struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	MaxSessions   uint32                 `protobuf:"varint,1,opt,name=max_sessions,json=maxSessions,proto3" json:"max_sessions,omitempty"`                    // 0 = no limit
-	OnLimit       OnLimit                `protobuf:"varint,2,opt,name=on_limit,json=onLimit,proto3,enum=hydrastore.fsm.v1.OnLimit" json:"on_limit,omitempty"` // unspecified = ON_LIMIT_REFUSE
+	OnLimit       OnLimit                `protobuf:"varint,2,opt,name=on_limit,json=onLimit,proto3,enum=hydrastore.fsm.v1.OnLimit" json:"on_limit,omitempty"` // unspecified = ON_LIMIT_REJECT
 	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9576,7 +9576,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\x16DEVICE_BINDING_REQUIRE\x10\x03*l\n" +
 	"\aOnLimit\x12\x18\n" +
 	"\x14ON_LIMIT_UNSPECIFIED\x10\x00\x12\x13\n" +
-	"\x0fON_LIMIT_REFUSE\x10\x01\x12\x19\n" +
+	"\x0fON_LIMIT_REJECT\x10\x01\x12\x19\n" +
 	"\x15ON_LIMIT_EVICT_OLDEST\x10\x02\x12\x17\n" +
 	"\x13ON_LIMIT_EVICT_IDLE\x10\x03*\x84\x01\n" +
 	"\bOutdated\x12\x18\n" +

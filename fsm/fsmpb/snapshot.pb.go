@@ -616,7 +616,7 @@ type SnapshotUser struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	User      *StoredUser            `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Serial    uint64                 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`                        // the order of creation
-	CreatedMs int64                  `protobuf:"varint,3,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"` // of a user without an account
+	CreatedMs int64                  `protobuf:"varint,3,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"` // also of a user without an account
 	// Sessions with a sequence number below not_before are revoked, except for the exempt one.
 	NotBefore          uint64 `protobuf:"varint,4,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
 	Exempt             uint64 `protobuf:"varint,5,opt,name=exempt,proto3" json:"exempt,omitempty"`
