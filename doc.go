@@ -1,3 +1,3 @@
-// Package hydrastore is the root of Hydrastore, a clustered store for log-in sessions. It holds no code: the program is
-// cmd/hydrastore, the Go client is the package client, and README.md tells the rest.
+// Package hydrastore is the module root of Hydrastore, a clustered session store. It contains no code: the program is
+// cmd/hydrastore and the Go client is package client. See README.md.
 package hydrastore

@@ -10,12 +10,11 @@ import (
 	"testing"
 )
 
-// testName is how pages name a test.
-var testName = regexp.MustCompile("`(Test[A-Z][A-Za-z0-9]*)`")
+// testName matches a test name in the documentation.
+var testName = regexp.MustCompile("`(Test[A-Z][A-Za-z0-9_]*)`")
 
-// TestPagesNameTestsThatExist: a test that is named as the proof of a claim is there. A renamed one would leave the
-// claim without.
-func TestPagesNameTestsThatExist(t *testing.T) {
+// Every test that the documentation cites as evidence must exist.
+func TestDocs_NamedTestsExist(t *testing.T) {
 	t.Parallel()
 	there := map[string]bool{}
 	for _, s := range sources(t) {
@@ -44,9 +43,8 @@ func TestPagesNameTestsThatExist(t *testing.T) {
 	}
 }
 
-// TestEachLineOfTheSecurityTablesHasItsAnswer: every requirement says who meets it, and where that is Hydrastore, a
-// test shows it.
-func TestEachLineOfTheSecurityTablesHasItsAnswer(t *testing.T) {
+// Every requirement names the responsible party, and cites a test if that is Hydrastore.
+func TestDocs_SecurityTablesAreComplete(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("docs/security.md")
 	if err != nil {
@@ -69,7 +67,7 @@ func TestEachLineOfTheSecurityTablesHasItsAnswer(t *testing.T) {
 			sheet++
 		}
 		if !strings.Contains(" H A HA O – ", " "+who+" ") {
-			t.Errorf("%s: %q is nobody who can meet it", id, who)
+			t.Errorf("%s: %q is not a valid responsible party", id, who)
 		}
 		if strings.Contains(who, "H") && !testName.MatchString(how) && !strings.Contains(how, "as 7.") {
 			t.Errorf("%s: no test shows it", id)

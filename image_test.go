@@ -17,24 +17,24 @@ import (
 	"github.com/moby/patternmatcher/ignorefile"
 )
 
-// TestImageBuildHasAllSources: .dockerignore lets through every file that `docker build` compiles or embeds.
-func TestImageBuildHasAllSources(t *testing.T) {
+// .dockerignore must admit every file that `docker build` compiles or embeds.
+func TestImage_IncludesAllSources(t *testing.T) {
 	t.Parallel()
 	ignored := dockerignore(t)
-	needed := append(sourcesOfTheImage(t), "go.mod", "go.sum")
+	needed := append(imageSources(t), "go.mod", "go.sum")
 	missing := map[string]bool{}
 	for _, name := range needed {
 		if ignored(name) {
 			missing[path.Dir(name)] = true
 		}
 	}
-	for folder := range missing {
-		t.Errorf("docker build needs files in %q, and .dockerignore leaves them out", folder)
+	for dir := range missing {
+		t.Errorf("docker build needs files in %q, and .dockerignore leaves them out", dir)
 	}
 }
 
-// TestImageBuildHasNoSecrets: what people keep beside the sources does not travel to a builder.
-func TestImageBuildHasNoSecrets(t *testing.T) {
+// Secrets that developers keep next to the sources must not reach the builder.
+func TestImage_ExcludesSecrets(t *testing.T) {
 	t.Parallel()
 	ignored := dockerignore(t)
 	for _, name := range []string{".env", ".git/config", "node1.yaml", "data1/raft.db", "certs/node1.key"} {
@@ -44,12 +44,12 @@ func TestImageBuildHasNoSecrets(t *testing.T) {
 	}
 }
 
-// TestImageBuildHasTheRightGo: the image that compiles has the minor version of Go that go.mod asks for.
-func TestImageBuildHasTheRightGo(t *testing.T) {
+// The build image has the Go minor version that go.mod requires.
+func TestImage_GoVersion(t *testing.T) {
 	t.Parallel()
 	wanted := firstMatch(t, "go.mod", `(?m)^go (\d+\.\d+)`)
 	if got := firstMatch(t, "Dockerfile", `(?m)^FROM golang:(\d+\.\d+)\b`); got != wanted {
-		t.Errorf("the Dockerfile builds with Go %s, go.mod asks for %s", got, wanted)
+		t.Errorf("the Dockerfile builds with Go %s, go.mod requires %s", got, wanted)
 	}
 }
 
@@ -66,8 +66,8 @@ func firstMatch(t *testing.T, file, pattern string) string {
 	return string(found[1])
 }
 
-// sourcesOfTheImage lists the module's own files that docker build reads: slash-separated, from the module's root.
-func sourcesOfTheImage(t *testing.T) []string {
+// imageSources lists the module's files that docker build reads, slash-separated and relative to the module root.
+func imageSources(t *testing.T) []string {
 	t.Helper()
 	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json", "./cmd/hydrastore")
 	list.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux")
@@ -94,12 +94,12 @@ func sourcesOfTheImage(t *testing.T) []string {
 		if p.Module == nil || !p.Module.Main {
 			continue
 		}
-		folder, err := filepath.Rel(root, p.Dir)
+		dir, err := filepath.Rel(root, p.Dir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, name := range slices.Concat(p.GoFiles, p.SFiles, p.EmbedFiles) {
-			files = append(files, path.Join(filepath.ToSlash(folder), name))
+			files = append(files, path.Join(filepath.ToSlash(dir), name))
 		}
 	}
 	if len(files) < 100 {
@@ -108,8 +108,8 @@ func sourcesOfTheImage(t *testing.T) []string {
 	return files
 }
 
-// dockerignore returns a function that reports whether .dockerignore keeps a file from the build.
-// A folder that is left out counts for all that is in it.
+// dockerignore returns a function that reports whether .dockerignore excludes a file. Excluding a directory excludes
+// its contents.
 func dockerignore(t *testing.T) func(name string) bool {
 	t.Helper()
 	file, err := os.Open(".dockerignore")
@@ -135,8 +135,8 @@ func dockerignore(t *testing.T) func(name string) bool {
 	}
 }
 
-// TestTheImageKnowsItsCommit: the builder gets no .git, so `hydrastore version` has the commit from whoever builds.
-func TestTheImageKnowsItsCommit(t *testing.T) {
+// The builder has no .git, so the commit for `hydrastore version` must be passed in.
+func TestImage_HasCommit(t *testing.T) {
 	t.Parallel()
 	for file, pattern := range map[string]string{
 		"Dockerfile": `-X main\.commit=\$\{COMMIT\}`, "Makefile": `--build-arg COMMIT="\$\(COMMIT\)"`, "docker-compose.yml": `args: \[.*\bCOMMIT\b`,

@@ -16,9 +16,9 @@ import (
 
 const module = "github.com/hydrastore/hydrastore"
 
-// arrows lists the directories that each directory may import besides itself. Every top-level directory must be listed.
-// A subdirectory belongs to its parent unless it is listed, too.
-func arrows() map[string][]string {
+// allowedImports lists the directories that each directory may import besides itself. Every top-level directory must be
+// listed. A subdirectory belongs to its parent unless it is listed, too.
+func allowedImports() map[string][]string {
 	return map[string][]string{
 		"":           {},
 		"session":    {"keyspace"},
@@ -53,7 +53,8 @@ func arrows() map[string][]string {
 		"node/events":          {"node/nodepb", "fsm", "session"},
 		"node/webhook":         {"session"},
 		"api": {
-			"api/apiv1", "internal/connlimit", "internal/tlsreload", "internal/requestlog", "internal/socket", "keyspace", "session",
+			"api/apiv1", "internal/connlimit", "internal/tlsreload", "internal/requestlog", "internal/socket", "keyspace",
+			"session",
 		},
 		"api/apiv1": {"session"}, // the client imports it, so it must not import the server
 		"client":    {"api/apiv1", "session"},
@@ -75,18 +76,18 @@ func arrows() map[string][]string {
 	}
 }
 
-// folderOf is the listed folder that a folder belongs to; "" is the module's root.
-func folderOf(dir string) string {
+// layerOf returns the listed directory that dir belongs to; "" is the module root.
+func layerOf(dir string) string {
 	for ; dir != "."; dir = path.Dir(dir) {
-		if _, known := arrows()[dir]; known || !strings.Contains(dir, "/") {
+		if _, known := allowedImports()[dir]; known || !strings.Contains(dir, "/") {
 			return dir
 		}
 	}
 	return ""
 }
 
-// places says in which folders a module from outside may be used, so that replacing it touches one folder.
-func places() map[string][]string {
+// allowedModuleDirs lists the directories that may use each third-party module, which keeps it easy to replace.
+func allowedModuleDirs() map[string][]string {
 	return map[string][]string{
 		"github.com/hashicorp/raft":           {"cluster"},
 		"github.com/hashicorp/raft-boltdb":    {"cluster"},
@@ -121,8 +122,8 @@ func places() map[string][]string {
 
 // source is one Go file of the module.
 type source struct {
-	name   string // slash-separated, from the module's root
-	folder string // the top-level folder
+	name   string // slash-separated, relative to the module root
+	topDir string // the top-level directory
 	test   bool
 	code   *ast.File
 }
@@ -159,11 +160,11 @@ func sources(t *testing.T) []source {
 			return err
 		}
 		name = filepath.ToSlash(name)
-		folder, _, nested := strings.Cut(name, "/")
+		layer, _, nested := strings.Cut(name, "/")
 		if !nested {
-			folder = ""
+			layer = ""
 		}
-		all = append(all, source{name: name, folder: folder, test: strings.HasSuffix(name, "_test.go"), code: code})
+		all = append(all, source{name: name, topDir: layer, test: strings.HasSuffix(name, "_test.go"), code: code})
 		return nil
 	})
 	if err != nil {
@@ -175,7 +176,7 @@ func sources(t *testing.T) []source {
 	return all
 }
 
-// hasModule tells a folder that is a module of its own, such as bench.
+// hasModule reports whether dir is a separate module, such as bench.
 func hasModule(dir string) bool {
 	found, _ := filepath.Glob(filepath.Join(dir, "go.mod"))
 	return len(found) > 0
@@ -186,14 +187,14 @@ func (s source) isTestSupport() bool {
 	return strings.HasSuffix(path.Dir(s.name), "test") || s.within("internal/testutil")
 }
 
-// TestArrowsPointDown holds the order of the folders. Tests may import more: they put them together.
-func TestArrowsPointDown(t *testing.T) {
+// Tests are exempt, because they combine the layers.
+func TestImports_FollowLayers(t *testing.T) {
 	t.Parallel()
 	for _, s := range sources(t) {
-		folder := folderOf(path.Dir(s.name))
-		allowed, known := arrows()[folder]
+		layer := layerOf(path.Dir(s.name))
+		allowed, known := allowedImports()[layer]
 		if !known {
-			t.Errorf("%s: the folder %q is not listed; add it to arrows() with its place", s.name, folder)
+			t.Errorf("%s: directory %q is not listed; add it to allowedImports()", s.name, layer)
 			continue
 		}
 		for _, name := range s.imports() {
@@ -204,21 +205,21 @@ func TestArrowsPointDown(t *testing.T) {
 			if strings.HasPrefix(inside, "internal/") && s.isTestSupport() {
 				continue
 			}
-			if to := folderOf(inside); to != folder && !slices.Contains(allowed, to) {
-				t.Errorf("%s imports %s: %s may import only %v", s.name, inside, folder, allowed)
+			if to := layerOf(inside); to != layer && !slices.Contains(allowed, to) {
+				t.Errorf("%s imports %s: %s may import only %v", s.name, inside, layer, allowed)
 			}
 		}
 	}
 }
 
-// TestSessionDependsOnNothingElse: everything depends on it, so it depends on the standard library, and on what that
-// lacks for names and passwords in Unicode. Package keyspace imports only the standard library.
-func TestSessionDependsOnNothingElse(t *testing.T) {
+// Everything depends on package session, so it imports only the standard library and Unicode support for names and
+// passwords. Package keyspace imports only the standard library.
+func TestImports_SessionIsALeaf(t *testing.T) {
 	t.Parallel()
 	for _, s := range sources(t) {
 		for _, name := range s.imports() {
 			first, _, _ := strings.Cut(name, "/")
-			if s.folder == "session" && strings.Contains(first, ".") && !strings.HasPrefix(name, module+"/session") &&
+			if s.topDir == "session" && strings.Contains(first, ".") && !strings.HasPrefix(name, module+"/session") &&
 				name != module+"/keyspace" && !strings.HasPrefix(name, "golang.org/x/text/") {
 				t.Errorf("%s imports %s", s.name, name)
 			}
@@ -226,14 +227,14 @@ func TestSessionDependsOnNothingElse(t *testing.T) {
 	}
 }
 
-// TestForeignModulesStayInTheirFolders looks at tests too, except for the command line's, which drive everything.
-func TestForeignModulesStayInTheirFolders(t *testing.T) {
+// This also covers tests, except those of the command line, which exercise everything.
+func TestImports_ThirdPartyModulesAreConfined(t *testing.T) {
 	t.Parallel()
 	for _, s := range sources(t) {
 		for _, name := range s.imports() {
-			for place, folders := range places() {
-				if (name == place || strings.HasPrefix(name, place+"/")) && !slices.ContainsFunc(folders, s.within) {
-					t.Errorf("%s imports %s, which belongs to %v", s.name, name, folders)
+			for place, layers := range allowedModuleDirs() {
+				if (name == place || strings.HasPrefix(name, place+"/")) && !slices.ContainsFunc(layers, s.within) {
+					t.Errorf("%s imports %s, which belongs to %v", s.name, name, layers)
 				}
 			}
 			if !s.test && !s.isTestSupport() && (name == "testing" || strings.HasPrefix(name, "testing/")) {
@@ -243,8 +244,8 @@ func TestForeignModulesStayInTheirFolders(t *testing.T) {
 	}
 }
 
-// TestDependenciesAreExplained: every module that is imported has its line in docs/dependencies.md.
-func TestDependenciesAreExplained(t *testing.T) {
+// Every imported module has a line in docs/dependencies.md.
+func TestDocs_ListsAllDependencies(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("docs/dependencies.md")
 	if err != nil {
@@ -287,9 +288,8 @@ func requiredModules(t *testing.T) []string {
 	return names
 }
 
-// TestNothingHappensOnImport: many nodes live in one process, and a package that does something when it is imported, or
-// keeps something between calls, does so for all of them.
-func TestNothingHappensOnImport(t *testing.T) {
+// Many nodes run in one process, so they would all share import side effects and package-level state.
+func TestPackages_HaveNoGlobalState(t *testing.T) {
 	t.Parallel()
 	packages := map[string][]source{}
 	for _, s := range sources(t) {
@@ -305,7 +305,7 @@ func TestNothingHappensOnImport(t *testing.T) {
 			}
 		}
 		for _, s := range files {
-			for _, name := range emptyVariables(s) {
+			for _, name := range uninitializedVariables(s) {
 				t.Errorf("%s: the package's variable %s has no value: where is it set?", s.name, name)
 			}
 			for _, decl := range s.code.Decls {
@@ -342,9 +342,9 @@ func packageVariables(file *ast.File) []string {
 	return names
 }
 
-// emptyVariables finds variables of the package without a first value: such a thing is only useful when something is
-// put into it later. What the build puts there (go:embed, the linker's version) is no state.
-func emptyVariables(s source) []string {
+// uninitializedVariables finds package-level variables without an initializer, which are only useful if assigned later.
+// Values set by the build (go:embed, the linker's version) are not state.
+func uninitializedVariables(s source) []string {
 	var names []string
 	for _, decl := range s.code.Decls {
 		general, ok := decl.(*ast.GenDecl)
@@ -367,8 +367,8 @@ func embeds(doc *ast.CommentGroup) bool {
 		slices.ContainsFunc(doc.List, func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, "//go:embed ") })
 }
 
-// assignedVariables finds assignments to variables of the package, or to what they hold. A name that the function also
-// declares is taken for its own.
+// assignedVariables finds assignments to package-level variables or their contents. It ignores names that the function
+// also declares.
 func assignedVariables(f *ast.FuncDecl, variables map[string]bool) []string {
 	own := map[string]bool{}
 	var assigned []string
@@ -409,7 +409,7 @@ func assignedVariables(f *ast.FuncDecl, variables map[string]bool) []string {
 	return slices.DeleteFunc(assigned, func(name string) bool { return own[name] })
 }
 
-// root is the variable at the bottom of a.b[c].d.
+// root returns the variable a in a.b[c].d.
 func root(e ast.Expr) *ast.Ident {
 	for {
 		switch x := e.(type) {

@@ -7,10 +7,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestOverview: the answers are held to the document, and only admins get them.
+// The responses match openapi.yaml and require an admin.
 func TestOverview(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	get := func(target string) request { return request{method: "GET", target: target, key: h.admin} }
 	steps := read[struct {
 		StepS int `json:"step_s"`

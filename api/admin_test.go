@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-type userAnswer struct {
+type userResponse struct {
 	User            string
 	Roles, Policies []string
 	Disabled        bool
@@ -17,10 +17,10 @@ type userAnswer struct {
 
 func TestUsers(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	body := `{"user":"Bob?1","password":"` + password + `","roles":["service","user","user"],"policies":["default"]}`
 	r := h.do(request{method: "POST", target: "/v1/users", body: body, key: h.admin})
-	made := read[userAnswer](t, r, 201)
+	made := read[userResponse](t, r, 201)
 	if r.Header.Get("Location") != "/v1/users/bob%3F1" || fmt.Sprint(made.Roles) != "[service user]" || !made.HasPassword {
 		t.Errorf("got %+v at %s", made, r.Header.Get("Location"))
 	}
@@ -28,7 +28,7 @@ func TestUsers(t *testing.T) {
 
 	one := h.do(request{method: "GET", target: r.Header.Get("Location"), key: h.admin})
 	etag := one.Header.Get("ETag")
-	if got := read[userAnswer](t, one, 200); got.User != "bob?1" || etag != fmt.Sprintf(`"%d"`, got.Version) {
+	if got := read[userResponse](t, one, 200); got.User != "bob?1" || etag != fmt.Sprintf(`"%d"`, got.Version) {
 		t.Errorf("got %+v, ETag %s", got, etag)
 	}
 	patch := func(body, ifMatch string) request {
@@ -40,22 +40,22 @@ func TestUsers(t *testing.T) {
 			headers: map[string]string{"If-Match": ifMatch},
 		}
 	}
-	if got := read[userAnswer](t, h.do(patch(`{"disabled":true,"roles":["admin"]}`, etag)), 200); !got.Disabled ||
+	if got := read[userResponse](t, h.do(patch(`{"disabled":true,"roles":["admin"]}`, etag)), 200); !got.Disabled ||
 		fmt.Sprint(got.Roles) != "[admin]" ||
 		!got.HasPassword {
 		t.Errorf("got %+v", got)
 	}
 	wantProblem(t, h.do(patch(`{"disabled":false}`, etag)), 412, session.CodeVersionMismatch)
 
-	if got := read[userAnswer](t, h.do(patch(`{"user":"Zoe"}`, "*")), 200); got.User != "zoe" {
+	if got := read[userResponse](t, h.do(patch(`{"user":"Zoe"}`, "*")), 200); got.User != "zoe" {
 		t.Errorf("renamed: %+v", got)
 	}
 	back := request{method: "PATCH", target: "/v1/users/zoe", body: `{"user":"root"}`, key: h.admin}
 	wantProblem(t, h.do(back), 409, session.CodeExists)
 	back.body = `{"user":"bob?1"}`
-	read[userAnswer](t, h.do(back), 200)
+	read[userResponse](t, h.do(back), 200)
 
-	list := read[page[userAnswer]](t, h.do(request{method: "GET", target: "/v1/users?limit=2", key: h.admin}), 200)
+	list := read[page[userResponse]](t, h.do(request{method: "GET", target: "/v1/users?limit=2", key: h.admin}), 200)
 	if len(list.Items) != 2 || list.NextCursor == nil || list.Items[0].User != "ada" {
 		t.Errorf("got %+v", list)
 	}
@@ -68,7 +68,7 @@ func TestUsers(t *testing.T) {
 
 func TestUnlock(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for target, status := range map[string]int{
 		"?user=ada": 200, "?client_ip=192.0.2.7": 200, "": 400, "?user=ada&client_ip=192.0.2.7": 400, "?client_ip=ada": 400,
 	} {
@@ -84,10 +84,10 @@ func TestUnlock(t *testing.T) {
 	)
 }
 
-// TestCurrentPasswordIsPassedOn, and a wrong one is no wrong session key.
-func TestCurrentPasswordIsPassedOn(t *testing.T) {
+// The current password reaches the service, and a wrong one is not reported as an invalid session key.
+func TestUpdateUser_CurrentPassword(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	change := func(current string) request {
 		return request{
 			method: "PATCH",
@@ -104,7 +104,7 @@ func TestCurrentPasswordIsPassedOn(t *testing.T) {
 	}
 }
 
-type policyAnswer struct {
+type policyResponse struct {
 	Name             string
 	IdleTimeoutS     float64 `json:"idle_timeout_s"`
 	AbsoluteLifetime float64 `json:"absolute_lifetime_s"`
@@ -121,7 +121,7 @@ type policyAnswer struct {
 
 func TestPolicies(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	change := func(method, body, ifMatch string) request {
 		r := request{method: method, target: "/v1/policies/web.app", body: body, key: h.admin}
 		if ifMatch != "" {
@@ -130,37 +130,37 @@ func TestPolicies(t *testing.T) {
 		return r
 	}
 	r := h.do(change("PUT", `{"idle_timeout_s":64.5}`, ""))
-	got := read[policyAnswer](t, r, 200)
-	want := policyAnswer{"web.app", 64.5, 43200, -1, 2.015, "service", 0, 0, 0, "reject", false, got.Version}
+	got := read[policyResponse](t, r, 200)
+	want := policyResponse{"web.app", 64.5, 43200, -1, 2.015, "service", 0, 0, 0, "reject", false, got.Version}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	got = read[policyAnswer](
+	got = read[policyResponse](
 		t,
 		h.do(
 			change("PATCH", `{"touch_window_s":0,"absolute_lifetime_s":0,"attributes_write":"bearer"}`, r.Header.Get("ETag")),
 		),
 		200,
 	)
-	want = policyAnswer{"web.app", 64.5, 0, 0, 0, "bearer", 0, 0, 0, "reject", false, got.Version}
+	want = policyResponse{"web.app", 64.5, 0, 0, 0, "bearer", 0, 0, 0, "reject", false, got.Version}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	wantProblem(t, h.do(change("PATCH", `{}`, r.Header.Get("ETag"))), 412, session.CodeVersionMismatch)
-	got = read[policyAnswer](t, h.do(change("PATCH", `{"touch_window_s":-1}`, "")), 200)
+	got = read[policyResponse](t, h.do(change("PATCH", `{"touch_window_s":-1}`, "")), 200)
 	if got.TouchWindowS != -1 || got.EffectiveWindowS != 2.015 {
 		t.Errorf("got %+v", got)
 	}
 	limits := `{"max_sessions_per_user":5,"max_sessions_per_address":50,"max_sessions":1024,"on_limit":"evict_idle","single_session":true}`
-	got = read[policyAnswer](t, h.do(change("PATCH", limits, "")), 200)
+	got = read[policyResponse](t, h.do(change("PATCH", limits, "")), 200)
 	if got.PerUser != 5 || got.PerAddress != 50 || got.InAll != 1024 || got.OnLimit != "evict_idle" || !got.Single {
 		t.Errorf("got %+v", got)
 	}
-	if got := read[policyAnswer](t, h.do(request{method: "GET", target: "/v1/policies/web.app", key: h.admin}),
+	if got := read[policyResponse](t, h.do(request{method: "GET", target: "/v1/policies/web.app", key: h.admin}),
 		200); got.Name != "web.app" {
 		t.Errorf("got %+v", got)
 	}
-	list := read[page[policyAnswer]](t, h.do(request{method: "GET", target: "/v1/policies", key: h.admin}), 200)
+	list := read[page[policyResponse]](t, h.do(request{method: "GET", target: "/v1/policies", key: h.admin}), 200)
 	if len(list.Items) != 2 || list.NextCursor != nil {
 		t.Errorf("got %+v", list)
 	}
@@ -173,7 +173,7 @@ func TestPolicies(t *testing.T) {
 
 func TestCluster(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	type member struct {
 		ID, Role     string
 		AppliedIndex *uint64  `json:"applied_index"`
@@ -225,7 +225,7 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-type limitsAnswer struct {
+type limitsResponse struct {
 	InAll   int    `json:"max_sessions"`
 	OnLimit string `json:"on_limit"`
 	Version uint64
@@ -233,7 +233,7 @@ type limitsAnswer struct {
 
 func TestClusterLimits(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	change := func(body, ifMatch string) request {
 		r := request{method: "PATCH", target: "/v1/limits", body: body, key: h.admin}
 		if ifMatch != "" {
@@ -242,15 +242,15 @@ func TestClusterLimits(t *testing.T) {
 		return r
 	}
 	r := h.do(request{method: "GET", target: "/v1/limits", key: h.admin})
-	if got := read[limitsAnswer](t, r, 200); got != (limitsAnswer{OnLimit: "reject"}) {
+	if got := read[limitsResponse](t, r, 200); got != (limitsResponse{OnLimit: "reject"}) {
 		t.Errorf("got %+v", got)
 	}
-	got := read[limitsAnswer](t, h.do(change(`{"max_sessions":1000}`, r.Header.Get("ETag"))), 200)
+	got := read[limitsResponse](t, h.do(change(`{"max_sessions":1000}`, r.Header.Get("ETag"))), 200)
 	if got.InAll != 1000 || got.OnLimit != "reject" || got.Version == 0 {
 		t.Errorf("got %+v", got)
 	}
 	wantProblem(t, h.do(change(`{}`, r.Header.Get("ETag"))), 412, session.CodeVersionMismatch)
-	got = read[limitsAnswer](t, h.do(change(`{"on_limit":"evict_oldest"}`, "")), 200)
+	got = read[limitsResponse](t, h.do(change(`{"on_limit":"evict_oldest"}`, "")), 200)
 	if got.InAll != 1000 || got.OnLimit != "evict_oldest" {
 		t.Errorf("got %+v", got)
 	}

@@ -7,17 +7,17 @@ import (
 	"testing"
 )
 
-// dropped is an answer that nobody reads. It keeps its header, as net/http's answers have one anyway.
-type dropped struct{ header http.Header }
+// discardWriter discards a response. It reuses its header, which net/http would allocate anyway.
+type discardWriter struct{ header http.Header }
 
-func (d dropped) Header() http.Header         { return d.header }
-func (d dropped) Write(b []byte) (int, error) { return len(b), nil }
-func (d dropped) WriteHeader(int)             {}
+func (d discardWriter) Header() http.Header         { return d.header }
+func (d discardWriter) Write(b []byte) (int, error) { return len(b), nil }
+func (d discardWriter) WriteHeader(int)             {}
 
-// TestACheckAllocatesLittle holds what the API itself allocates for the most frequent request, without net/http and the
-// service. Who needs more here makes every page view of every user dearer.
-func TestACheckAllocatesLittle(t *testing.T) {
-	const most = 15
+// This test limits the API's allocations for the most frequent request, excluding net/http and the service. Every extra
+// allocation makes every page view more expensive.
+func TestCheck_Allocations(t *testing.T) {
+	const limit = 15
 	server, h := benchServer(t)
 	request, err := http.NewRequest("GET", "/v1/session?consistency=local", nil)
 	if err != nil {
@@ -25,8 +25,8 @@ func TestACheckAllocatesLittle(t *testing.T) {
 	}
 	request.RemoteAddr = "192.0.2.1:1234"
 	request.Header.Set("Authorization", "Bearer "+h.user.Reveal())
-	answer := dropped{http.Header{}}
-	if got := testing.AllocsPerRun(1000, func() { server.Handler(false).ServeHTTP(answer, request) }); got > most {
-		t.Errorf("got %v allocations, want at most %d", got, most)
+	resp := discardWriter{http.Header{}}
+	if got := testing.AllocsPerRun(1000, func() { server.Handler(false).ServeHTTP(resp, request) }); got > limit {
+		t.Errorf("got %v allocations, want at most %d", got, limit)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 func TestApplicationKey_RejectedOverHTTP(t *testing.T) {
 	t.Parallel()
-	h := newFrontDoor(t)
+	h := newForwardAuthFixture(t)
 	created, err := h.service.CreateApplication(t.Context(), session.Call{Key: h.admin}, session.Application{Name: "blog"})
 	if err != nil {
 		t.Fatal(err)

@@ -11,54 +11,54 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-type applicationAnswer struct {
+type applicationResponse struct {
 	Name      string   `json:"name"`
 	Patterns  []string `json:"session_patterns"`
 	Policy    string   `json:"policy"`
 	UserField string   `json:"user_field"`
-	People    string   `json:"realm"`
+	Realm     string   `json:"realm"`
 	Sessions  int      `json:"sessions"`
 	Key       string   `json:"key"`
 	Address   *string  `json:"address"`
 }
 
-func (a applicationAnswer) settings() string {
-	return fmt.Sprint(a.Name, a.Patterns, a.Policy, a.UserField, a.People)
+func (a applicationResponse) settings() string {
+	return fmt.Sprint(a.Name, a.Patterns, a.Policy, a.UserField, a.Realm)
 }
 
 func TestApplications(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	ask := func(method, target, body string) request {
+	h := newFixture(t)
+	send := func(method, target, body string) request {
 		return request{method: method, target: "/v1/applications" + target, body: body, key: h.admin}
 	}
-	r := h.do(ask("POST", "", `{"name":"Store","session_patterns":["s:{id}"],"user_field":"user.id"}`))
-	made := read[applicationAnswer](t, r, 201)
+	r := h.do(send("POST", "", `{"name":"Store","session_patterns":["s:{id}"],"user_field":"user.id"}`))
+	made := read[applicationResponse](t, r, 201)
 	if r.Header.Get("Location") != "/v1/applications/store" || made.settings() != "store[s:{id}]applicationuser.id" ||
 		keyOf(t, made.Key).IsZero() || made.Address != nil {
 		t.Errorf("made %s at %s", made.settings(), r.Header.Get("Location"))
 	}
-	wantProblem(t, h.do(ask("POST", "", `{"name":"store"}`)), 409, session.CodeExists)
-	wantProblem(t, h.do(ask("POST", "", `{"name":"a/b"}`)), 400, session.CodeInvalid)
-	wantProblem(t, h.do(ask("POST", "", `{}`)), 400, session.CodeInvalid)
+	wantProblem(t, h.do(send("POST", "", `{"name":"store"}`)), 409, session.CodeExists)
+	wantProblem(t, h.do(send("POST", "", `{"name":"a/b"}`)), 400, session.CodeInvalid)
+	wantProblem(t, h.do(send("POST", "", `{}`)), 400, session.CodeInvalid)
 
-	changed := read[applicationAnswer](t, h.do(ask("PATCH", "/STORE", `{"realm":"customers","session_patterns":[]}`)), 200)
+	changed := read[applicationResponse](t, h.do(send("PATCH", "/STORE", `{"realm":"customers","session_patterns":[]}`)), 200)
 	if got := changed.settings(); got != "store[]applicationuser.idcustomers" {
 		t.Errorf("changed: %s", got)
 	}
-	if got := read[applicationAnswer](t, h.do(ask("GET", "/store", "")), 200); got.settings() != changed.settings() {
+	if got := read[applicationResponse](t, h.do(send("GET", "/store", "")), 200); got.settings() != changed.settings() {
 		t.Errorf("got %s", got.settings())
 	}
-	all := read[page[applicationAnswer]](t, h.do(ask("GET", "", "")), 200)
+	all := read[page[applicationResponse]](t, h.do(send("GET", "", "")), 200)
 	if len(all.Items) != 1 || all.Items[0].settings() != changed.settings() {
 		t.Errorf("listed %+v", all.Items)
 	}
-	another := read[applicationAnswer](t, h.do(ask("POST", "/store/keys", "")), 201)
+	another := read[applicationResponse](t, h.do(send("POST", "/store/keys", "")), 201)
 	if another.Key == made.Key || another.settings() != changed.settings() {
 		t.Errorf("another key: %s", another.settings())
 	}
 
-	// What the application keeps is listed, and ends.
+	// The application's sessions can be listed and revoked.
 	nodetest.SaveSession(t, h.service, keyOf(t, another.Key), "a", "4/2")
 	nodetest.SaveSession(t, h.service, keyOf(t, another.Key), "b", "")
 	type kept struct {
@@ -82,21 +82,21 @@ func TestApplications(t *testing.T) {
 	}
 	end := request{method: "DELETE", target: "/v1/users/customers%2F4%2F2/sessions", key: h.admin}
 	if got := read[struct{ Revoked int }](t, h.do(end), 200); got.Revoked != 1 {
-		t.Errorf("ended %d sessions of a person", got.Revoked)
+		t.Errorf("revoked %d sessions of an application user", got.Revoked)
 	}
-	if got := read[struct{ Revoked int }](t, h.do(ask("DELETE", "/store", "")), 200); got.Revoked != 1 {
+	if got := read[struct{ Revoked int }](t, h.do(send("DELETE", "/store", "")), 200); got.Revoked != 1 {
 		t.Errorf("ended %d sessions with the application", got.Revoked)
 	}
-	wantProblem(t, h.do(ask("GET", "/store", "")), 404, session.CodeNotFound)
+	wantProblem(t, h.do(send("GET", "/store", "")), 404, session.CodeNotFound)
 }
 
-// The address has the host that was asked, and the port and the kind of connection of this node.
-func TestAddressOfAnApplication(t *testing.T) {
+// The address combines the request's host with this node's port and TLS setting.
+func TestApplications_RedisAddress(t *testing.T) {
 	t.Parallel()
 	for _, secure := range []bool{false, true} {
-		h := newHouse(t, func(c *api.Config) { c.RedisPort, c.RedisTLS = 8703, secure })
+		h := newFixture(t, func(c *api.Config) { c.RedisPort, c.RedisTLS = 8703, secure })
 		r := h.do(request{method: "POST", target: "/v1/applications", body: `{"name":"my shop"}`, key: h.admin})
-		made := read[applicationAnswer](t, r, 201)
+		made := read[applicationResponse](t, r, 201)
 		address, err := url.Parse(*made.Address)
 		if err != nil {
 			t.Fatal(err)
@@ -111,7 +111,7 @@ func TestAddressOfAnApplication(t *testing.T) {
 
 func TestApplications_ValidateAndKeepQuotaSettings(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.do(request{method: "POST", target: "/v1/applications", key: h.admin,
 		body: `{"name":"store","max_memory_bytes":5368709120,"eviction":"noeviction","scripts":false}`})
 	patch := func(body string) request {

@@ -19,15 +19,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestBadKeysAreOneAnswer: nothing tells a guesser why a key was refused.
-func TestBadKeysAreOneAnswer(t *testing.T) {
+// The response does not tell an attacker why a key was rejected.
+func TestAuth_InvalidKeysAreIndistinguishable(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	dead := h.service.AddUser(t, "gone", password)
 	if r := h.do(request{method: "DELETE", target: "/v1/session", key: dead}); r.StatusCode != 204 {
 		t.Fatalf("got %d", r.StatusCode)
 	}
-	h.advance(time.Minute) // past the touch window, so that a use would be recorded
+	h.advance(time.Minute) // past the touch window, so that a touch would be recorded
 	text, other := h.user.Reveal(), "A"
 	if text[10] == 'A' {
 		other = "B"
@@ -44,7 +44,7 @@ func TestBadKeysAreOneAnswer(t *testing.T) {
 			t.Errorf("%.20q: got WWW-Authenticate %q", authorization, got)
 		}
 		if strings.Contains(p.Detail, text[:8]) {
-			t.Errorf("the answer repeats the key: %s", p.Detail)
+			t.Errorf("the response repeats the key: %s", p.Detail)
 		}
 	}
 	if !h.service.LastUse(h.user).Equal(nodetest.Start()) {
@@ -52,9 +52,9 @@ func TestBadKeysAreOneAnswer(t *testing.T) {
 	}
 }
 
-func TestBearerIsReadLoosely(t *testing.T) {
+func TestAuth_LenientBearerParsing(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, scheme := range []string{"Bearer ", "bearer ", "BEARER  "} {
 		r := h.do(
 			request{method: "GET", target: "/v1/session", headers: map[string]string{"Authorization": scheme + h.user.Reveal()}},
@@ -65,9 +65,9 @@ func TestBearerIsReadLoosely(t *testing.T) {
 	}
 }
 
-func TestTwoAuthorizationsAreRefused(t *testing.T) {
+func TestAuth_RejectsDuplicateHeader(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	r := httptest.NewRequest("GET", "/v1/session", nil)
 	r.Header["Authorization"] = []string{"Bearer " + h.user.Reveal(), "Bearer " + h.admin.Reveal()}
 	if p := wantProblem(t, h.send(r, false), 400, session.CodeInvalid); p.Field != "Authorization" {
@@ -75,10 +75,10 @@ func TestTwoAuthorizationsAreRefused(t *testing.T) {
 	}
 }
 
-// TestServiceAsksForItsUser: what the subject headers say arrives as Call.Subject.
-func TestServiceAsksForItsUser(t *testing.T) {
+// The subject headers arrive as Call.Subject.
+func TestSubject_HeadersReachService(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	var call session.Call
 	h.service.SetHook(func(_ context.Context, _ string, c session.Call) error { call = c; return nil })
 	headers := map[string]string{"Hydrastore-Session": h.user.Reveal(), "Hydrastore-Client-IP": "::ffff:198.51.100.9",
@@ -102,15 +102,15 @@ func TestServiceAsksForItsUser(t *testing.T) {
 			t.Errorf("%s %s: got call %+v", r.method, r.target, call)
 		}
 	}
-	if h.service.Opens(h.user) {
+	if h.service.HasSession(h.user) {
 		t.Error("the user is still logged in")
 	}
 }
 
-// TestAForgottenKeyIsNamed on every route that needs one.
-func TestAForgottenKeyIsNamed(t *testing.T) {
+// Every route that needs a key reports a missing one.
+func TestAuth_ReportsMissingKey(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, r := range []request{
 		{method: "GET", target: "/v1/session"}, {method: "DELETE", target: "/v1/session"},
 		{method: "PATCH", target: "/v1/session/attributes", body: `{"a":1}`}, {method: "POST", target: "/v1/session/rotate"},
@@ -124,9 +124,9 @@ func TestAForgottenKeyIsNamed(t *testing.T) {
 	}
 }
 
-func TestSubjectNeedsARole(t *testing.T) {
+func TestSubject_RequiresRole(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	headers := map[string]string{"Hydrastore-Session": h.trusted.Reveal()}
 	p := wantProblem(
 		t,
@@ -149,23 +149,23 @@ func TestSubjectNeedsARole(t *testing.T) {
 	}
 }
 
-// TestAServicesOwnEndIsNotItsUsers: a service whose own key has ended is told so by a code of its own, or it would log
-// its users out. The answer does not tell why the key is not good.
-func TestAServicesOwnEndIsNotItsUsers(t *testing.T) {
+// A service whose key has expired gets a separate error code; otherwise it would log its users out. The response does
+// not reveal why the key is invalid.
+func TestSubject_ExpiredCallerHasSeparateCode(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	ended := h.service.AddUser(t, "old shop", password, session.RoleService)
 	if r := h.do(request{method: "DELETE", target: "/v1/session", key: ended}); r.StatusCode != 204 {
 		t.Fatalf("got %d", r.StatusCode)
 	}
-	both := map[string]string{"Hydrastore-Session": h.user.Reveal()}
-	vouched, named := `{"user":"ada"}`, `{"user":"ada","password":"`+password+`","client_ip":"203.0.113.7"}`
-	requests := []request{{method: "POST", target: "/v1/sessions", body: vouched, headers: both},
+	addrPort := map[string]string{"Hydrastore-Session": h.user.Reveal()}
+	trustedLogin, named := `{"user":"ada"}`, `{"user":"ada","password":"`+password+`","client_ip":"203.0.113.7"}`
+	requests := []request{{method: "POST", target: "/v1/sessions", body: trustedLogin, headers: addrPort},
 		{method: "POST", target: "/v1/sessions", body: named}}
 	for _, o := range operations(t) {
 		presents := func(p *openapi3.ParameterRef) bool { return p.Value.Name == "Hydrastore-Session" }
 		if slices.ContainsFunc(o.Parameters, presents) && o.OperationID != "login" {
-			r := request{method: o.method, target: o.path, headers: both}
+			r := request{method: o.method, target: o.path, headers: addrPort}
 			if o.RequestBody != nil {
 				r.body = "{}"
 			}
@@ -179,7 +179,7 @@ func TestAServicesOwnEndIsNotItsUsers(t *testing.T) {
 		details := map[string]bool{}
 		authorizations := []string{"Bearer " + ended.Reveal(), "Bearer " + unknownKey(t).Reveal(), "Bearer x", ""}
 		if r.headers == nil {
-			authorizations = authorizations[:2] // without a key that could be a service's, the request itself is wrong
+			authorizations = authorizations[:2] // without a plausible service key, the request itself is invalid
 		}
 		for _, authorization := range authorizations {
 			headers := maps.Clone(r.headers)
@@ -200,10 +200,10 @@ func TestAServicesOwnEndIsNotItsUsers(t *testing.T) {
 			details[p.Field+p.Detail] = true
 		}
 		if len(details) != 1 {
-			t.Errorf("%s %s: the answers tell keys apart: %v", r.method, r.target, details)
+			t.Errorf("%s %s: the responses distinguish keys: %v", r.method, r.target, details)
 		}
 	}
-	// Whose own key is good hears of the user's.
+	// A service with a valid key gets the error for the user's key.
 	for _, key := range []string{ended.Reveal(), unknownKey(t).Reveal(), "x"} {
 		headers := map[string]string{"Hydrastore-Session": key}
 		r := request{method: "GET", target: "/v1/session", key: h.trusted, headers: headers}
@@ -214,10 +214,10 @@ func TestAServicesOwnEndIsNotItsUsers(t *testing.T) {
 	wantProblem(t, r, 401, session.CodeUnauthenticated)
 }
 
-// TestOperatorNeedsNoKey, and is believed on the operator's handler alone.
-func TestOperatorNeedsNoKey(t *testing.T) {
+// The operator needs no key, but only on the operator handler.
+func TestOperator_NeedsNoKey(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	body := `{"user":"boss","password":"` + password + `","roles":["admin"]}`
 	wantProblem(t, h.do(request{method: "POST", target: "/v1/users", body: body}), 401, session.CodeUnauthenticated)
 	if r := h.do(request{method: "POST", target: "/v1/users", body: body, operator: true}); r.StatusCode != 201 {
@@ -240,7 +240,7 @@ func TestOperatorNeedsNoKey(t *testing.T) {
 
 func TestCookie(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *api.Config) { c.CookieName = "sid" })
+	h := newFixture(t, func(c *api.Config) { c.CookieName = "sid" })
 	cookie := "__Host-sid=" + h.user.Reveal()
 	same := map[string]string{"Sec-Fetch-Site": "same-origin"}
 	tests := []struct {
@@ -252,7 +252,7 @@ func TestCookie(t *testing.T) {
 		{"read", "GET", "/v1/session", cookie, nil, 200, ""},
 		{"read from elsewhere", "GET", "/v1/session", cookie, map[string]string{"Sec-Fetch-Site": "cross-site"}, 200, ""},
 		{"name without prefix", "GET", "/v1/session", "sid=" + h.user.Reveal(), nil, 401, session.CodeUnauthenticated},
-		{"garbled", "GET", "/v1/session", "__Host-sid=x", nil, 401, session.CodeUnauthenticated},
+		{"malformed", "GET", "/v1/session", "__Host-sid=x", nil, 401, session.CodeUnauthenticated},
 		{"two", "GET", "/v1/session", cookie + "; " + cookie, nil, 401, session.CodeUnauthenticated},
 		{"change, no proof", "POST", "/v1/session/touch", cookie, nil, 403, session.CodeForbidden},
 		{"change, same origin", "POST", "/v1/session/touch", cookie, same, 200, ""},
@@ -352,21 +352,21 @@ func TestCookie(t *testing.T) {
 			}
 		})
 	}
-	if !h.service.Opens(h.user) {
+	if !h.service.HasSession(h.user) {
 		t.Fatal("a foreign page has logged the user out")
 	}
-	// Authorization comes first, and then the cookie proves nothing and needs no proof.
+	// Authorization takes precedence; the cookie is then ignored and needs no origin check.
 	r := h.do(
 		request{method: "POST", target: "/v1/session/touch", key: h.admin, headers: map[string]string{"Cookie": cookie}},
 	)
-	if got := read[sessionAnswer](t, r, 200); got.User != "root" {
+	if got := read[sessionResponse](t, r, 200); got.User != "root" {
 		t.Errorf("got %s, want root", got.User)
 	}
 }
 
-func TestCookieIsGivenAndTaken(t *testing.T) {
+func TestCookie_SetAndCleared(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *api.Config) { c.CookieName = "__Host-sid" })
+	h := newFixture(t, func(c *api.Config) { c.CookieName = "__Host-sid" })
 	body := `{"user":"ada","password":"` + password + `"}`
 	login := func(headers map[string]string) []*http.Cookie {
 		return h.do(request{method: "POST", target: "/v1/sessions", body: body, headers: headers}).Cookies()
@@ -395,15 +395,14 @@ func TestCookieIsGivenAndTaken(t *testing.T) {
 		},
 	)
 	if got := r.Cookies(); r.StatusCode != 204 || len(got) != 1 || got[0].MaxAge != -1 || got[0].Value != "" {
-		t.Errorf("after the log-out: got %d, %v", r.StatusCode, got)
+		t.Errorf("after logout: got %d, %v", r.StatusCode, got)
 	}
 }
 
-// TestAnAPIKeyLeavesTheBrowserItsSession: a page that makes a permanent session with the browser's cookie gets a key,
-// and the browser keeps what it had.
-func TestAnAPIKeyLeavesTheBrowserItsSession(t *testing.T) {
+// A page that creates a permanent session with the browser's cookie receives a key, and the browser keeps its session.
+func TestCookie_KeptWhenCreatingAPIKey(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *api.Config) { c.CookieName = "sid" })
+	h := newFixture(t, func(c *api.Config) { c.CookieName = "sid" })
 	headers := map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal(), "Sec-Fetch-Site": "same-origin"}
 	h.do(request{method: "PATCH", target: "/v1/policies/default", body: `{"allow_permanent":true}`, key: h.admin})
 	r := h.do(
@@ -417,19 +416,18 @@ func TestAnAPIKeyLeavesTheBrowserItsSession(t *testing.T) {
 	if got := r.Cookies(); len(got) != 0 {
 		t.Errorf("got the cookies %v", got)
 	}
-	if made := read[sessionAnswer](t, r, http.StatusCreated); made.Key == "" {
+	if made := read[sessionResponse](t, r, http.StatusCreated); made.Key == "" {
 		t.Error("got no key")
 	}
-	if !h.service.Opens(h.user) {
+	if !h.service.HasSession(h.user) {
 		t.Error("the browser's session has ended")
 	}
 }
 
-// TestAStaleKeyHindersNoLogin: a browser keeps a cookie of an ended session, or a damaged one, which no page can
-// remove.
-func TestAStaleKeyHindersNoLogin(t *testing.T) {
+// A browser may keep an expired or malformed cookie, which scripts cannot remove.
+func TestLogin_IgnoresStaleKey(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *api.Config) { c.CookieName = "sid" })
+	h := newFixture(t, func(c *api.Config) { c.CookieName = "sid" })
 	ended, err := session.NewKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -457,9 +455,9 @@ func TestAStaleKeyHindersNoLogin(t *testing.T) {
 	}
 }
 
-func TestCookieIsOffByDefault(t *testing.T) {
+func TestCookie_DisabledByDefault(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, name := range []string{"__Host-", "__Host-sid", "sid", ""} {
 		r := h.do(
 			request{method: "GET", target: "/v1/session", headers: map[string]string{"Cookie": name + "=" + h.user.Reveal()}},
@@ -475,7 +473,7 @@ func TestClientAddress(t *testing.T) {
 		netip.MustParsePrefix("::ffff:172.16.0.0/108"),
 		netip.MustParsePrefix("2001:db8::/32"),
 	}
-	h := newHouse(t, func(c *api.Config) { c.TrustedProxies = proxies })
+	h := newFixture(t, func(c *api.Config) { c.TrustedProxies = proxies })
 	var call session.Call
 	h.service.SetHook(func(_ context.Context, _ string, c session.Call) error { call = c; return nil })
 	tests := []struct {
@@ -526,27 +524,28 @@ func TestClientAddress(t *testing.T) {
 	}
 }
 
-// behind is a node that has not heard yet of the end of a service's session: its reads without the leader take the key.
-type behind struct{ nodetest.Service }
+// laggingService is a node that has not yet applied the end of a service's session: its local reads accept the key.
+type laggingService struct{ nodetest.Service }
 
-func (s behind) Identify(ctx context.Context, c session.Call) (session.Identified, error) {
+func (s laggingService) Identify(ctx context.Context, c session.Call) (session.Identified, error) {
 	if c.Consistency != session.Local {
 		return session.Identified{}, session.ErrUnauthenticated()
 	}
 	return s.Service.Identify(ctx, c)
 }
 
-func (behind) PatchAttributes(context.Context, session.Call, session.AttributePatch, *uint64) (session.Checked, error) {
-	return session.Checked{}, session.ErrUnauthenticated() // as the log has it
+func (laggingService) PatchAttributes(
+	context.Context, session.Call, session.AttributePatch, *uint64,
+) (session.Checked, error) {
+	return session.Checked{}, session.ErrUnauthenticated() // the result from the log
 }
 
-// TestANodeThatIsBehindBlamesNoUser: the log refuses a write because the service's own session has just ended, and the
-// asked node does not know that yet.
-func TestANodeThatIsBehindBlamesNoUser(t *testing.T) {
+// The log rejects a write because the service's session has just ended, which the serving node does not know yet.
+func TestSubject_LaggingNodeReportsCallerError(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	var err error
-	if h.server, err = api.New(api.DefaultConfig(), behind{h.service}); err != nil {
+	if h.server, err = api.New(api.DefaultConfig(), laggingService{h.service}); err != nil {
 		t.Fatal(err)
 	}
 	r := h.do(request{

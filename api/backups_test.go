@@ -15,10 +15,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestBackupsAreForAdmins, and restores for operators alone.
-func TestBackupsAreForAdmins(t *testing.T) {
+// Backups require an admin, and restores the operator.
+func TestBackup_Permissions(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	file := map[string]string{"Content-Type": "application/octet-stream"}
 	get := request{method: "GET", target: "/v1/cluster/backup"}
 	post := request{method: "POST", target: "/v1/cluster/restore?sessions=keep", body: "a backup", headers: file}
@@ -37,14 +37,15 @@ func TestBackupsAreForAdmins(t *testing.T) {
 	h.do(request{method: "DELETE", target: "/v1/session", key: h.user})
 	post.key, post.operator, post.body = session.Key{}, true, string(backup)
 	restored := read[struct{ Users, Sessions int }](t, h.do(post), 200)
-	if restored.Users != 3 || restored.Sessions != 3 || !h.service.Opens(h.user) {
-		t.Errorf("restored: %+v; the key from before the backup opens its session: %v", restored, h.service.Opens(h.user))
+	if restored.Users != 3 || restored.Sessions != 3 || !h.service.HasSession(h.user) {
+		t.Errorf("restored: %+v; the key from before the backup opens its session: %v", restored,
+			h.service.HasSession(h.user))
 	}
 }
 
-func TestRestoresThatAreRefused(t *testing.T) {
+func TestRestore_Rejections(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	file := map[string]string{"Content-Type": "application/octet-stream"}
 	const route = "/v1/cluster/restore"
 	wantProblem(
@@ -65,16 +66,16 @@ func TestRestoresThatAreRefused(t *testing.T) {
 		415,
 		session.CodeInvalid,
 	)
-	damaged := "damaged" + strings.Repeat("x", 1<<20) // more than any other body may have
+	corrupt := "corrupt" + strings.Repeat("x", 1<<20) // larger than any other body may be
 	wantProblem(
 		t,
-		h.do(request{method: "POST", target: route + "?sessions=keep", body: damaged, headers: file, operator: true}),
+		h.do(request{method: "POST", target: route + "?sessions=keep", body: corrupt, headers: file, operator: true}),
 		400,
 		session.CodeInvalid,
 	)
 }
 
-// slowRestore takes longer than a body may.
+// slowRestore takes longer than the read timeout.
 type slowRestore struct {
 	nodetest.Service
 	takes time.Duration
@@ -98,10 +99,10 @@ func (s slowRestore) Restore(
 	}
 }
 
-// TestARestoreMayTakeLong: the timeouts of a request bound the silence of its client, not the work.
-func TestARestoreMayTakeLong(t *testing.T) {
+// The request timeouts limit client inactivity, not the duration of the restore.
+func TestRestore_OutlastsTimeouts(t *testing.T) {
 	t.Parallel()
-	const timeout = 2 * time.Second // a busy machine is silent for a while
+	const timeout = 2 * time.Second // allows for pauses on a busy machine
 	config := api.DefaultConfig()
 	config.ReadHeaderTimeout, config.ReadTimeout, config.WriteTimeout, config.DrainDelay = timeout, timeout, timeout, 0
 	server, err := api.New(config, slowRestore{takes: timeout + timeout/4})
@@ -118,7 +119,7 @@ func TestARestoreMayTakeLong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The file takes longer than the timeout, too.
+	// The upload also takes longer than the timeout.
 	reading, writing := io.Pipe()
 	go func() {
 		for range 8 {

@@ -14,7 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// operation of the document, with a path that can be asked for.
+// operation is an operation of openapi.yaml with a concrete path.
 type operation struct {
 	method, path string
 	*openapi3.Operation
@@ -27,7 +27,7 @@ func operations(t *testing.T) []operation {
 	samples := strings.NewReplacer("{id}", strings.Repeat("0", 26), "{user}", "ada", "{name}", "default")
 	var all []operation
 	for path, item := range document(t).Paths.Map() {
-		if path == "/v1/forward-auth" { // it answers proxies, without problem documents: see TestForwardAuthRefusals
+		if path == "/v1/forward-auth" { // it returns no problem documents: see TestForwardAuth_Rejections
 			continue
 		}
 		for method, o := range item.Operations() {
@@ -40,11 +40,11 @@ func operations(t *testing.T) []operation {
 	return all
 }
 
-// TestEveryOperationRefusesUnknownParameters also tries an empty and a repeated one, and a broken query. Health checks
-// alone ignore what they do not know.
-func TestEveryOperationRefusesUnknownParameters(t *testing.T) {
+// This test also covers empty and repeated parameters and a malformed query. Only health checks ignore unknown
+// parameters.
+func TestOperations_RejectUnknownParameters(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, o := range operations(t) {
 		tests := []struct{ query, field string }{
 			{"surprise=1", "surprise"},
@@ -72,10 +72,10 @@ func TestEveryOperationRefusesUnknownParameters(t *testing.T) {
 	}
 }
 
-// TestEveryOperationWithoutBodyRefusesOne of a known and of an unknown length.
-func TestEveryOperationWithoutBodyRefusesOne(t *testing.T) {
+// The body is sent with a known and with an unknown length.
+func TestOperations_RejectUnexpectedBody(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, o := range operations(t) {
 		if o.RequestBody != nil {
 			continue
@@ -91,17 +91,16 @@ func TestEveryOperationWithoutBodyRefusesOne(t *testing.T) {
 	}
 }
 
-// TestEveryBodyIsReadStrictly tries what no body may be.
-func TestEveryBodyIsReadStrictly(t *testing.T) {
+func TestOperations_RejectMalformedBodies(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	limit := api.DefaultConfig().MaxBodyBytes
 	for _, o := range operations(t) {
-		if o.RequestBody == nil || o.RequestBody.Value.Content["application/json"] == nil { // a file is no JSON
+		if o.RequestBody == nil || o.RequestBody.Value.Content["application/json"] == nil { // a file is not JSON
 			continue
 		}
 		required := o.RequestBody.Value.Required
-		known := "anything" // of a body without fixed members
+		known := "anything" // for a body without fixed members
 		properties := o.RequestBody.Value.Content["application/json"].Schema.Value.Properties
 		for name := range properties {
 			known = name
@@ -174,11 +173,10 @@ func TestEveryBodyIsReadStrictly(t *testing.T) {
 	}
 }
 
-// TestDecodersKnowTheDocument: each member of each body in the document is known, and of a wrong type it is 400 by its
-// name.
-func TestDecodersKnowTheDocument(t *testing.T) {
+// Every documented body member is accepted, and a value of the wrong type yields a 400 that names it.
+func TestDecoders_MatchOpenAPI(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	wrong := map[string][]string{
 		"string": {"1", "true", "null", "[]", "{}"}, "number": {`"1"`, "true", "null", "[]", "1e999", "0.00001"},
 		"boolean": {`"true"`, "1", "null"}, "array": {`"user"`, "null", "{}", "[1]", `["a",null]`, `[["a"]]`},
@@ -205,10 +203,10 @@ func TestDecodersKnowTheDocument(t *testing.T) {
 	}
 }
 
-// TestBadValues lists what is well-formed and still wrong.
-func TestBadValues(t *testing.T) {
+// These requests are well-formed but invalid.
+func TestOperations_RejectInvalidValues(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	long := strings.Repeat("x", 600)
 	tests := []struct {
 		name  string
@@ -422,7 +420,7 @@ func TestBadValues(t *testing.T) {
 			field: "max_sessions",
 		},
 		{
-			name:  "at the limit",
+			name:  "on limit",
 			r:     request{method: "PUT", target: "/v1/policies/p", body: `{"on_limit":"kick"}`},
 			field: "on_limit",
 		},
@@ -508,16 +506,15 @@ func TestBadValues(t *testing.T) {
 			}
 		})
 	}
-	if got := h.service.Live(); got != 3 {
+	if got := h.service.SessionCount(); got != 3 {
 		t.Errorf("%d sessions are alive, want the 3 from the beginning", got)
 	}
 }
 
-// TestReadingStopsAtTheLimitOfAttributes: what stands behind the first attribute too many is not read. If it was, the
-// answer would be that it is no JSON.
-func TestReadingStopsAtTheLimitOfAttributes(t *testing.T) {
+// Input after the first excess attribute is not parsed; otherwise the error would be a JSON syntax error.
+func TestDecoders_StopAtAttributeLimit(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	many := "{"
 	for n := range session.MaxAttributes + 1 {
 		many += fmt.Sprintf(`"%d":1,`, n)
@@ -535,11 +532,11 @@ func TestReadingStopsAtTheLimitOfAttributes(t *testing.T) {
 	}
 }
 
-// TestBodyLimitIsExact: so much is taken, one byte more is not, announced or not. Whoever shows a good key may send
-// more, and the operator most.
-func TestBodyLimitIsExact(t *testing.T) {
+// A body at the limit is accepted and one more byte is rejected, with or without Content-Length. Authenticated callers
+// may send more, and the operator the most.
+func TestBodyLimit_Exact(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	c := api.DefaultConfig()
 	for _, caller := range []struct {
 		name     string
@@ -547,7 +544,7 @@ func TestBodyLimitIsExact(t *testing.T) {
 		operator bool
 		limit    int64
 	}{
-		{"nobody", session.Key{}, false, c.MaxKeylessBodyBytes}, {"a user", h.user, false, c.MaxBodyBytes},
+		{"unauthenticated", session.Key{}, false, c.MaxKeylessBodyBytes}, {"a user", h.user, false, c.MaxBodyBytes},
 		{"the operator", session.Key{}, true, c.MaxOperatorBodyBytes},
 	} {
 		for _, over := range []int64{0, 1} {

@@ -17,24 +17,24 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// stillService answers every check at once with the same session, so that only the API is measured.
-type stillService struct {
+// stubService returns the same session immediately for every check, so that only the API is measured.
+type stubService struct {
 	nodetest.Service
 	checked session.Checked
 	issued  session.Issued
 }
 
-func (s *stillService) Check(context.Context, session.Call) (session.Checked, error) {
+func (s *stubService) Check(context.Context, session.Call) (session.Checked, error) {
 	return s.checked, nil
 }
 
-func (s *stillService) Login(context.Context, session.Call, session.Login) (session.Issued, error) {
+func (s *stubService) Login(context.Context, session.Call, session.Login) (session.Issued, error) {
 	return s.issued, nil
 }
 
-func benchServer(b testing.TB) (*api.Server, *house) {
+func benchServer(b testing.TB) (*api.Server, *fixture) {
 	b.Helper()
-	h := newHouse(b)
+	h := newFixture(b)
 	issued, err := h.service.Login(
 		context.Background(),
 		session.Call{Key: h.trusted},
@@ -44,26 +44,26 @@ func benchServer(b testing.TB) (*api.Server, *house) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	checked, err := h.service.Look(context.Background(), session.Call{Key: issued.Key, Consistency: session.Local})
+	checked, err := h.service.Peek(context.Background(), session.Call{Key: issued.Key, Consistency: session.Local})
 	if err != nil {
 		b.Fatal(err)
 	}
 	config := api.DefaultConfig()
 	config.Logger = slog.New(slog.NewJSONHandler(io.Discard, nil))
 	config.AccessLevel = slog.LevelDebug
-	server, err := api.New(config, &stillService{checked: checked, issued: issued})
+	server, err := api.New(config, &stubService{checked: checked, issued: issued})
 	if err != nil {
 		b.Fatal(err)
 	}
 	return server, h
 }
 
-// bareEcho answers the same JSON from a struct, as a plain handler does.
+// bareEcho returns a plain Echo handler that serves the same JSON from a struct.
 func bareEcho(b *testing.B, like http.Handler, r *http.Request) http.Handler {
 	b.Helper()
 	w := httptest.NewRecorder()
 	like.ServeHTTP(w, r)
-	var answer struct {
+	var resp struct {
 		ID                string         `json:"id"`
 		Number            uint64         `json:"number"`
 		User              string         `json:"user"`
@@ -76,11 +76,11 @@ func bareEcho(b *testing.B, like http.Handler, r *http.Request) http.Handler {
 		Roles             []string       `json:"roles"`
 		Attributes        map[string]any `json:"attributes"`
 	}
-	if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
+	if err := json.Unmarshal(w.Body.Bytes(), &resp); err != nil {
 		b.Fatal(err)
 	}
 	e := echo.New()
-	e.GET("/v1/session", func(c echo.Context) error { return c.JSON(http.StatusOK, &answer) })
+	e.GET("/v1/session", func(c echo.Context) error { return c.JSON(http.StatusOK, &resp) })
 	return e
 }
 

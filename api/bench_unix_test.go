@@ -14,18 +14,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// BenchmarkBesideBareEcho asks for local checks over kept connections, and a bare Echo handler that answers the same
-// JSON, in turns of a few hundred requests. It reports the CPU time of a request at each, client included, and "ratio":
-// the bare handler's over ours, which is our rate in terms of its on a machine that is busy with nothing else. The
-// target is 0.85.
+// BenchmarkVersusBareEcho alternates batches of a few hundred local checks over keep-alive connections between this API
+// and a bare Echo handler that returns the same JSON. It reports CPU time per request for each, client included, and
+// "ratio": bare over ours, which equals our relative throughput on an otherwise idle machine. The target is 0.85.
 //
-// CPU time in turns, not elapsed time one after the other: on a shared machine the latter ranged from 0.4 to 1.2.
-func BenchmarkBesideBareEcho(b *testing.B) {
+// It uses interleaved CPU time because sequential wall time ranged from 0.4 to 1.2 on a shared machine.
+func BenchmarkVersusBareEcho(b *testing.B) {
 	server, h := benchServer(b)
 	bare := newLoad(b, bareEcho(b, server.Handler(false), checkRequest(h.user)), h.user)
 	ours := newLoad(b, server.Handler(false), h.user)
 	const turn = 256
-	bare.run(turn) // connections are made outside the measurement
+	bare.run(turn) // opens the connections before the measurement
 	ours.run(turn)
 	var bareCPU, ourCPU time.Duration
 	requests := 0
@@ -39,7 +38,7 @@ func BenchmarkBesideBareEcho(b *testing.B) {
 	b.ReportMetric(float64(bareCPU)/float64(ourCPU), "ratio")
 }
 
-// load is one server with clients that keep their connections.
+// load is one server and its keep-alive clients.
 type load struct {
 	b         *testing.B
 	url       string
@@ -66,7 +65,7 @@ func newLoad(b *testing.B, handler http.Handler, key session.Key) *load {
 	return load
 }
 
-// run makes so many requests from 16 clients and returns the CPU time of the process meanwhile.
+// run sends the requests from 16 clients and returns the CPU time that the process used.
 func (l *load) run(requests int) time.Duration {
 	const clients = 16
 	before := cpuTime(l.b)
@@ -74,7 +73,7 @@ func (l *load) run(requests int) time.Duration {
 	for range clients {
 		wait.Go(func() {
 			for range requests / clients {
-				l.ask()
+				l.sendCheck()
 			}
 		})
 	}
@@ -82,7 +81,7 @@ func (l *load) run(requests int) time.Duration {
 	return cpuTime(l.b) - before
 }
 
-func (l *load) ask() {
+func (l *load) sendCheck() {
 	r, err := http.NewRequest("GET", l.url, nil)
 	if err != nil {
 		l.b.Error(err)

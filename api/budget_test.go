@@ -20,13 +20,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// patient makes the server wait for its clients for longer than any test runs, so that no timeout does the work of what
-// is tested.
-func patient(c *api.Config) { c.ReadTimeout, c.WriteTimeout = time.Hour, time.Hour }
+// longTimeouts sets timeouts longer than any test, so that a timeout cannot mask the behaviour under test.
+func longTimeouts(c *api.Config) { c.ReadTimeout, c.WriteTimeout = time.Hour, time.Hour }
 
-// begin opens a connection and sends the head of a request with a body of so many bytes, and the beginning of that
+// startRequest opens a connection and sends a request header that announces length bytes, followed by the start of the
 // body.
-func begin(t *testing.T, address, method, target, key string, length int, body string) net.Conn {
+func startRequest(t *testing.T, address, method, target, key string, length int, body string) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
@@ -44,9 +43,9 @@ func begin(t *testing.T, address, method, target, key string, length int, body s
 	return conn
 }
 
-func answerOf(t *testing.T, conn net.Conn) *http.Response {
+func readResponse(t *testing.T, conn net.Conn) *http.Response {
 	t.Helper()
-	_ = conn.SetReadDeadline(time.Now().Add(bound))
+	_ = conn.SetReadDeadline(time.Now().Add(waitTimeout))
 	r, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -54,35 +53,35 @@ func answerOf(t *testing.T, conn net.Conn) *http.Response {
 	return r
 }
 
-// TestKeysAreJudgedBeforeBodies: whoever has no good key is refused before a byte of the body is there.
-func TestKeysAreJudgedBeforeBodies(t *testing.T) {
+// A request without a valid key is rejected before any of its body arrives.
+func TestBody_AuthenticatesBeforeReading(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, patient)
+	h := newFixture(t, longTimeouts)
 	address := serve(t, h)
 	for _, o := range operations(t) {
 		if o.RequestBody == nil || o.OperationID == "login" {
 			continue
 		}
-		for name, key := range map[string]string{"unknown": unknownKey(t).Reveal(), "garbled": "x"} {
-			conn := begin(t, address, o.method, o.path, key, 1000, "")
+		for name, key := range map[string]string{"unknown": unknownKey(t).Reveal(), "malformed": "x"} {
+			conn := startRequest(t, address, o.method, o.path, key, 1000, "")
 			t.Logf("%v with an %s key", o, name)
-			wantProblem(t, answerOf(t, conn), http.StatusUnauthorized, session.CodeUnauthenticated)
+			wantProblem(t, readResponse(t, conn), http.StatusUnauthorized, session.CodeUnauthenticated)
 			_ = conn.Close()
 		}
 	}
 }
 
-// TestSlowBodiesMakeRoom: unfinished bodies that are more than a node may hold keep nobody out. The oldest are refused.
-func TestSlowBodiesMakeRoom(t *testing.T) {
+// Stalled uploads that exceed the budget do not block other clients. The oldest are rejected.
+func TestBudget_EvictsSlowUploads(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, patient, func(c *api.Config) { c.MaxHeldBytes = 1 << 20 })
+	h := newFixture(t, longTimeouts, func(c *api.Config) { c.MaxHeldBytes = 1 << 20 })
 	address := serve(t, h)
 	part := `{"user":"ada","password":"` + strings.Repeat("x", 15<<10)
-	first := begin(t, address, "POST", "/v1/sessions", "", 16<<10, part)
+	first := startRequest(t, address, "POST", "/v1/sessions", "", 16<<10, part)
 	for range 150 {
-		begin(t, address, "POST", "/v1/sessions", "", 16<<10, part)
+		startRequest(t, address, "POST", "/v1/sessions", "", 16<<10, part)
 	}
-	r := answerOf(t, first)
+	r := readResponse(t, first)
 	wantProblem(t, r, http.StatusServiceUnavailable, session.CodeOverloaded)
 	if r.Header.Get("Retry-After") != "1" {
 		t.Errorf("got Retry-After %q, want 1", r.Header.Get("Retry-After"))
@@ -90,17 +89,17 @@ func TestSlowBodiesMakeRoom(t *testing.T) {
 	login := fmt.Sprintf(`{"user":"ada","password":%q}`, password)
 	login += strings.Repeat(" ", 16<<10-len(login))
 	for range 100 {
-		r := answerOf(t, begin(t, address, "POST", "/v1/sessions", "", len(login), login))
+		r := readResponse(t, startRequest(t, address, "POST", "/v1/sessions", "", len(login), login))
 		if r.StatusCode != http.StatusCreated {
-			t.Fatalf("a log-in beside unfinished bodies: got %d, want 201", r.StatusCode)
+			t.Fatalf("a login during stalled uploads: got %d, want 201", r.StatusCode)
 		}
 	}
 }
 
-// TestBodiesThatAreServedAreNotCutOff: when they take all that a node may hold, new ones are refused until one is done.
-func TestBodiesThatAreServedAreNotCutOff(t *testing.T) {
+// When requests in progress use the whole budget, new ones are rejected until one finishes.
+func TestBudget_KeepsRequestsInProgress(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, patient, func(c *api.Config) { c.MaxHeldBytes = 1 << 20 })
+	h := newFixture(t, longTimeouts, func(c *api.Config) { c.MaxHeldBytes = 1 << 20 })
 	address := serve(t, h)
 	entered, leave := make(chan struct{}), make(chan struct{})
 	h.service.SetHook(func(context.Context, string, session.Call) error {
@@ -112,12 +111,12 @@ func TestBodiesThatAreServedAreNotCutOff(t *testing.T) {
 	login += strings.Repeat(" ", 16<<10-len(login))
 	var served []net.Conn
 	for {
-		conn := begin(t, address, "POST", "/v1/sessions", "", len(login), login)
-		refused := make(chan *http.Response, 1)
+		conn := startRequest(t, address, "POST", "/v1/sessions", "", len(login), login)
+		rejected := make(chan *http.Response, 1)
 		go func() {
 			r, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			if err == nil {
-				refused <- r
+				rejected <- r
 			}
 		}()
 		select {
@@ -127,10 +126,10 @@ func TestBodiesThatAreServedAreNotCutOff(t *testing.T) {
 				t.Fatalf("%d bodies of 16 KiB are held, the limit is 1 MiB", len(served))
 			}
 			continue
-		case r := <-refused:
+		case r := <-rejected:
 			wantProblem(t, r, http.StatusServiceUnavailable, session.CodeOverloaded)
-		case <-time.After(bound):
-			t.Fatal("no answer")
+		case <-time.After(waitTimeout):
+			t.Fatal("no response")
 		}
 		break
 	}
@@ -140,32 +139,32 @@ func TestBodiesThatAreServedAreNotCutOff(t *testing.T) {
 	close(leave)
 }
 
-// TestSlowReadersMakeRoom: answers that nobody reads are held within the same limit, and the oldest are given up.
-func TestSlowReadersMakeRoom(t *testing.T) {
+// Unread responses count against the same budget, and the oldest are dropped.
+func TestBudget_EvictsSlowReaders(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, patient, func(c *api.Config) { c.MaxHeldBytes = 1 << 20 })
-	// A socket would take whole answers into its buffers.
+	h := newFixture(t, longTimeouts, func(c *api.Config) { c.MaxHeldBytes = 1 << 20 })
+	// A socket would buffer entire responses.
 	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	ended := make(chan error, 1)
 	go func() { ended <- h.server.Serve(l) }()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
-		_ = h.server.Shutdown(ctx) // cuts off who has not read
+		_ = h.server.Shutdown(ctx) // disconnects clients that have not read
 		if err := <-ended; err != nil {
 			t.Errorf("serve: %v", err)
 		}
 	})
-	ask := func() *bufio.Reader {
+	send := func() *bufio.Reader {
 		client, server := net.Pipe()
 		t.Cleanup(func() { _ = client.Close() })
 		l.conns <- server
-		_ = client.SetDeadline(time.Now().Add(bound))
+		_ = client.SetDeadline(time.Now().Add(waitTimeout))
 		if _, err := io.WriteString(client, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
 		r := bufio.NewReaderSize(client, 16)
-		if _, err := r.Peek(1); err != nil { // the answer has begun
+		if _, err := r.Peek(1); err != nil { // the response has started
 			t.Fatal(err)
 		}
 		return r
@@ -178,23 +177,23 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 		n, err := io.Copy(io.Discard, r.Body)
 		return int(n), err
 	}
-	size, err := read(ask())
+	size, err := read(send())
 	if err != nil || size < 4<<10 {
 		t.Fatalf("got %d bytes and %v, want some KiB of metrics", size, err)
 	}
-	readers := []*bufio.Reader{ask()}
+	readers := []*bufio.Reader{send()}
 	for held := 0; held <= 1<<20; held += size {
-		readers = append(readers, ask())
+		readers = append(readers, send())
 	}
 	if n, err := read(readers[0]); err == nil {
-		t.Errorf("the first answer was kept for a client that did not read: it got %d bytes", n)
+		t.Errorf("the first response was kept for a client that did not read: it got %d bytes", n)
 	}
 	if n, err := read(readers[len(readers)-1]); err != nil || n < size {
 		t.Errorf("the last client got %d bytes and %v, want all, at least %d", n, err, size)
 	}
 }
 
-// pipeListener hands out connections without any buffer.
+// pipeListener returns unbuffered connections.
 type pipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -212,17 +211,17 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 func (l *pipeListener) Close() error   { close(l.closed); return nil }
 func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "unix"} }
 
-// TestHTTP2Settings: one connection may have few requests under way, and little that no handler has asked for.
+// One connection is limited in concurrent streams and in buffered data.
 func TestHTTP2Settings(t *testing.T) {
 	t.Parallel()
 	certificate, key, pool := testutil.LoopbackCert(t)
-	h := newHouse(t, func(c *api.Config) { c.TLSCertFile, c.TLSKeyFile = certificate, key })
+	h := newFixture(t, func(c *api.Config) { c.TLSCertFile, c.TLSKeyFile = certificate, key })
 	conn, err := tls.Dial("tcp", serve(t, h), &tls.Config{RootCAs: pool, NextProtos: []string{"h2"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(bound))
+	_ = conn.SetDeadline(time.Now().Add(waitTimeout))
 	if _, err := io.WriteString(conn, http2.ClientPreface); err != nil {
 		t.Fatal(err)
 	}
@@ -238,16 +237,16 @@ func TestHTTP2Settings(t *testing.T) {
 	if !ok {
 		t.Fatalf("got %v, want the settings", frame)
 	}
-	for id, most := range map[http2.SettingID]uint32{
+	for id, limit := range map[http2.SettingID]uint32{
 		http2.SettingMaxConcurrentStreams: 32, http2.SettingInitialWindowSize: 64 << 10, http2.SettingMaxFrameSize: 16 << 10,
 	} {
-		if got, told := settings.Value(id); !told || got > most {
-			t.Errorf("%v is %d, want at most %d", id, got, most)
+		if got, told := settings.Value(id); !told || got > limit {
+			t.Errorf("%v is %d, want at most %d", id, got, limit)
 		}
 	}
 }
 
-// unknownKey is well-formed and opens nothing.
+// unknownKey returns a well-formed key that matches no session.
 func unknownKey(t *testing.T) session.Key {
 	t.Helper()
 	key, err := session.NewKey(rand.Reader)

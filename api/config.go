@@ -19,89 +19,86 @@ import (
 
 // Config is copied by New and not changed afterwards. Start from DefaultConfig.
 type Config struct {
-	// Node names this node in the log. "" = not named.
+	// Node is the node name in log records. "" omits it.
 	Node string
-	// Term gives the current Raft term for the log; it is called for every logged request and must not block. nil = not
-	// logged.
+	// Term returns the current Raft term for log records. It is called for every logged request and must not block. nil
+	// omits the term.
 	Term func() uint64
 
-	// TrustedProxies may say in X-Forwarded-For for whom they speak. Addresses of anybody else in that header are ignored.
-	// Default: none. Trusting a network in which clients live lets them choose their address.
+	// TrustedProxies may report the client address in X-Forwarded-For; the header is ignored from other peers. Default:
+	// none. Trusting a network that contains clients lets them spoof their address.
 	TrustedProxies []netip.Prefix
-	// ProxyProtocol makes TrustedProxies begin every connection to the public listener with a PROXY protocol header,
-	// version 2, which names the client; X-Forwarded-For is still read, of that client. It needs TrustedProxies. Default
+	// ProxyProtocol requires TrustedProxies to start every connection to the public listener with a PROXY protocol v2
+	// header that names the client. X-Forwarded-For still applies to that client. It requires TrustedProxies. Default
 	// false.
 	ProxyProtocol bool
-	// CookieName turns session cookies on: "x" and "__Host-x" both name the cookie "__Host-x". "" = off, the default.
+	// CookieName enables session cookies: "x" and "__Host-x" both name the cookie "__Host-x". Default "", disabled.
 	CookieName string
-	// LoginPage is where GET /v1/forward-auth sends browsers that name no other page: a path that one of Protocols serves.
-	// "" = there is none.
+	// LoginPage is the default redirect target of GET /v1/forward-auth: a path served by one of Protocols. "" = none.
 	LoginPage string
-	// DevicePrefix begins the paths at which browsers bind sessions to their devices. It ends in a slash. Default:
-	// device.DefaultPrefix.
+	// DevicePrefix is the path prefix of the endpoints at which browsers bind sessions to devices. It ends in a slash.
+	// Default: device.DefaultPrefix.
 	DevicePrefix string
 
-	// TLSCertFile and TLSKeyFile (PEM) make the public listener speak TLS 1.2 and 1.3 with HTTP/2. Both or none. They are
-	// read again when they change.
+	// TLSCertFile and TLSKeyFile (PEM) enable TLS 1.2 and 1.3 with HTTP/2 on the public listener. Set both or neither.
+	// They are reloaded when they change.
 	TLSCertFile, TLSKeyFile string
 
-	// MaxBodyBytes of a request with a good key; larger ones are 413. Default 64 KiB: see BodyBytes.
+	// MaxBodyBytes limits the body of an authenticated request; larger bodies get 413. Default 64 KiB: see BodyBytes.
 	MaxBodyBytes int64
-	// MaxKeylessBodyBytes of a request whose key is not known before its body is: a log-in, or one in another protocol.
+	// MaxKeylessBodyBytes limits a body that is read before authentication: a login, or a request in another protocol.
 	// Default 16 KiB.
 	MaxKeylessBodyBytes int64
-	// MaxOperatorBodyBytes of a request over the operator's socket, where sessions are moved in. Default 1 MiB.
+	// MaxOperatorBodyBytes limits a body on the operator socket, which handles session imports. Default 1 MiB.
 	MaxOperatorBodyBytes int64
-	// MaxHeldBytes of all bodies at once, in requests and in answers. Where they are spent, the slowest clients are cut
-	// off first; then new bodies are 503. The process needs up to three times as much memory. The operator's socket has
-	// as many of its own. Default 64 MiB.
+	// MaxHeldBytes limits the total size of buffered request and response bodies. At the limit the slowest clients are
+	// evicted first; then new bodies get 503. The process needs up to three times as much memory. The operator socket has
+	// a separate budget of the same size. Default 64 MiB.
 	MaxHeldBytes int64
-	// MaxHeaderBytes of a request line and its headers; larger ones are 431 and lose the connection. Default 16 KiB, to
-	// which net/http adds 4 KiB of its own.
+	// MaxHeaderBytes limits the request line and headers; larger requests get 431 and the connection is closed. Default 16
+	// KiB, to which net/http adds 4 KiB.
 	MaxHeaderBytes int
-	// MaxConnections open at once on the public listeners. A new one takes the place of the one that has waited longest
-	// for its client. When all are in use, new ones are closed. Default 16,384.
+	// MaxConnections limits open connections on the public listeners. A new connection evicts the one that has waited
+	// longest for its client. If all are active, the new connection is closed. Default 16,384.
 	MaxConnections int
-	// MaxConnectionsPerNetwork of them may come from one IPv4 /24 or IPv6 /48, unless the address is a trusted proxy's.
-	// Default 4,096; 0 = no such limit.
+	// MaxConnectionsPerNetwork limits connections from one IPv4 /24 or IPv6 /48. Trusted proxies are exempt. Default
+	// 4,096; 0 = unlimited.
 	MaxConnectionsPerNetwork int
-	// MaxStreams is how many requests one HTTP/2 connection has under way at once; further ones wait at the client.
-	// Default 32.
+	// MaxStreams limits concurrent requests per HTTP/2 connection; the client queues the rest. Default 32.
 	MaxStreams int
 
-	// ReadHeaderTimeout, ReadTimeout (with the body) and WriteTimeout bound one request each; IdleTimeout bounds the
-	// silence between two on a kept connection. WriteTimeout must exceed the service's request timeout, and IdleTimeout
-	// that of the load balancer, else it meets closed connections. Defaults 5 s, 15 s, 30 s, 90 s.
+	// ReadHeaderTimeout, ReadTimeout (which includes the body) and WriteTimeout apply per request; IdleTimeout applies
+	// between requests on a keep-alive connection. WriteTimeout must exceed the service's request timeout. IdleTimeout
+	// must exceed the load balancer's, or it will reuse closed connections. Defaults 5 s, 15 s, 30 s, 90 s.
 	ReadHeaderTimeout, ReadTimeout, WriteTimeout, IdleTimeout time.Duration
-	// DrainDelay is how long Shutdown goes on serving with /readyz at 503, so that load balancers see it first. Default 2
-	// s.
+	// DrainDelay is how long Shutdown keeps serving while /readyz returns 503, so that load balancers notice first.
+	// Default 2 s.
 	DrainDelay time.Duration
 
-	// Protocols beside REST, on the public listener only. Default: none.
+	// Protocols are served in addition to REST, on the public listener only. Default: none.
 	Protocols []protocol.Protocol
 
-	// RedisPort is where this node speaks the Redis protocol, for the addresses that applications are given; RedisTLS says
-	// that it does so with TLS. OperatorHost is the host in addresses that are asked for over the operator's socket.
-	// Default: it speaks none.
+	// RedisPort is this node's Redis protocol port, used in the addresses issued to applications; RedisTLS specifies that
+	// it uses TLS. OperatorHost is the host in addresses requested over the operator socket. Default: no Redis listener.
 	RedisPort    int
 	RedisTLS     bool
 	OperatorHost string
 
-	// Logger gets one line per request and the cause of every internal error. Default slog.Default().
+	// Logger receives one record per request and the cause of every internal error. Default slog.Default().
 	Logger *slog.Logger
-	// AccessLevel of the line of a request that did not fail (5xx are Error). Default Info. Debug makes the hot path
+	// AccessLevel is the log level for requests; 5xx responses are logged at Error. Default Info. Debug makes the hot path
 	// cheaper.
 	AccessLevel slog.Level
-	// Registerer takes the metrics of this package, Gatherer is served at /metrics. Default: a registry of their own.
+	// Registerer receives this package's metrics, and Gatherer is served at /metrics. Default: a private registry.
 	Registerer prometheus.Registerer
 	Gatherer   prometheus.Gatherer
 }
 
-// BodyBytes is the MaxBodyBytes for nodes that take such attributes: 16 KiB, and three times what a session's
-// attributes may have, because JSON can take six bytes for a letter of two.
-func BodyBytes(l session.AttributeLimits) int64 { return 3*int64(l.AllBytes) + 16<<10 }
+// BodyBytes returns the MaxBodyBytes that suits the attribute limits: 16 KiB plus three times a session's attribute
+// limit, because JSON can escape a two-byte character as six bytes.
+func BodyBytes(l session.AttributeLimits) int64 { return 3*int64(l.TotalBytes) + 16<<10 }
 
-// DefaultConfig returns the defaults that the fields tell of.
+// DefaultConfig returns the defaults documented on the fields.
 func DefaultConfig() Config {
 	return Config{
 		MaxBodyBytes: BodyBytes(session.DefaultAttributeLimits()), MaxKeylessBodyBytes: 16 << 10,
@@ -113,7 +110,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate tells everything that is wrong.
+// Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
 	return errors.Join(
 		atLeast("max body bytes", c.MaxBodyBytes, 1024),
@@ -133,9 +130,9 @@ func (c Config) Validate() error {
 	)
 }
 
-func atLeast(name string, value, least int64) error {
-	if value < least {
-		return fmt.Errorf("api: %s is %d, must be at least %d", name, value, least)
+func atLeast(name string, value, minimum int64) error {
+	if value < minimum {
+		return fmt.Errorf("api: %s is %d, must be at least %d", name, value, minimum)
 	}
 	return nil
 }
@@ -162,7 +159,7 @@ func (c Config) validateProxies() error {
 		}
 	}
 	if c.ProxyProtocol && len(c.TrustedProxies) == 0 {
-		return errors.New("api: the PROXY protocol needs trusted proxies: nobody else may send it")
+		return errors.New("api: the PROXY protocol needs trusted proxies: no other peer may send it")
 	}
 	return nil
 }
@@ -174,7 +171,7 @@ func (c Config) validateMetrics() error {
 	return nil
 }
 
-// withDefaults fills the fields whose default is an object.
+// withDefaults fills in the default logger and registry.
 func (c Config) withDefaults() Config {
 	c.MaxKeylessBodyBytes = min(c.MaxKeylessBodyBytes, c.MaxBodyBytes)
 	if c.Logger == nil {
@@ -190,7 +187,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// tls loads the certificate; nil without one.
+// tls loads the certificate. It returns nil if none is configured.
 func (c Config) tls() (*tls.Config, error) {
 	if c.TLSCertFile == "" {
 		return nil, nil

@@ -9,12 +9,12 @@ import (
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
 
-// operatorConnections may be open at once on the operator's socket. It is as many as the Go client keeps open.
-const operatorConnections = 256
+// maxOperatorConnections limits open connections on the operator socket. It equals the Go client's pool size.
+const maxOperatorConnections = 256
 
-// noteUse tells the limits of connections which of them wait for their clients. net/http reports a connection as
-// active once the headers of a request are complete. So a client that sends its headers slowly counts as waiting.
-func noteUse(conn net.Conn, state http.ConnState) {
+// trackConnState tells the connection limiter which connections are idle. net/http reports a connection as active once
+// the request headers are complete, so a client that sends headers slowly counts as idle.
+func trackConnState(conn net.Conn, state http.ConnState) {
 	if state != http.StateActive && state != http.StateIdle {
 		return
 	}
@@ -23,7 +23,7 @@ func noteUse(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// limitedConn finds the connection below TLS and the PROXY protocol. nil = it has no limit.
+// limitedConn unwraps TLS and the PROXY protocol. It returns nil if the connection has no limiter.
 func limitedConn(conn net.Conn) *connlimit.Conn {
 	for {
 		switch outer := conn.(type) {

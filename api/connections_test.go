@@ -14,9 +14,8 @@ import (
 	"github.com/hydrastore/hydrastore/api"
 )
 
-// TestWaitingConnectionsMakeRoom: a network that holds as many connections as it may takes none from others, and none
-// from its own clients that ask for something.
-func TestWaitingConnectionsMakeRoom(t *testing.T) {
+// A subnet at its connection limit blocks neither other subnets nor its active clients.
+func TestConnections_EvictIdle(t *testing.T) {
 	t.Parallel()
 	for name, sent := range map[string]string{
 		"nothing was sent":   "",
@@ -25,22 +24,22 @@ func TestWaitingConnectionsMakeRoom(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newHouse(t, patient, func(c *api.Config) {
+			h := newFixture(t, longTimeouts, func(c *api.Config) {
 				c.MaxConnections, c.MaxConnectionsPerNetwork = 8, 4
 				c.ReadHeaderTimeout, c.IdleTimeout = time.Hour, time.Hour
 			})
 			address := serve(t, h)
-			ask(t, connect(t, address))
+			wantResponse(t, connect(t, address))
 			for range 20 {
 				conn := connect(t, address)
 				if _, err := io.WriteString(conn, sent); err != nil {
 					t.Fatal(err)
 				}
 				if strings.HasSuffix(sent, "\r\n\r\n") {
-					answerOf(t, conn)
+					readResponse(t, conn)
 				}
 			}
-			ask(t, connect(t, address))
+			wantResponse(t, connect(t, address))
 			metrics := metricsOf(t, h)
 			for _, want := range []string{"hydrastore_http_connections 4\n",
 				"hydrastore_http_connections_evicted_total 18\n"} {
@@ -52,7 +51,7 @@ func TestWaitingConnectionsMakeRoom(t *testing.T) {
 	}
 }
 
-func metricsOf(t *testing.T, h *house) string {
+func metricsOf(t *testing.T, h *fixture) string {
 	t.Helper()
 	text, err := io.ReadAll(h.do(request{method: "GET", target: "/metrics"}).Body)
 	if err != nil {
@@ -71,10 +70,10 @@ func connect(t *testing.T, address string) net.Conn {
 	return conn
 }
 
-// ask wants an answer on a connection, and leaves it open.
-func ask(t *testing.T, conn net.Conn) {
+// wantResponse sends a request on conn, expects a response and leaves conn open.
+func wantResponse(t *testing.T, conn net.Conn) {
 	t.Helper()
-	_ = conn.SetDeadline(time.Now().Add(bound))
+	_ = conn.SetDeadline(time.Now().Add(waitTimeout))
 	if _, err := fmt.Fprint(conn, "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 		t.Fatal(err)
 	}
@@ -84,11 +83,11 @@ func ask(t *testing.T, conn net.Conn) {
 	}
 }
 
-// TestUnknownProxyIsNamed: when api.trusted_proxies was forgotten, the log says so, and not for each request.
-func TestUnknownProxyIsNamed(t *testing.T) {
+// A proxy missing from api.trusted_proxies causes a warning, but not one per request.
+func TestUntrustedProxy_LogsWarning(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse(t)
+		h := newFixture(t)
 		warnings := func() int { return strings.Count(h.log.String(), "api.trusted_proxies") }
 		h.do(request{method: "GET", target: "/livez"})
 		if n := warnings(); n != 0 {

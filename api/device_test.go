@@ -16,8 +16,8 @@ import (
 
 var registerPath = device.PathsBelow(device.DefaultPrefix).Register
 
-// ofBrowser are the headers of a request from a page of the same origin.
-func ofBrowser(more ...string) map[string]string {
+// browserHeaders returns the headers of a same-origin request.
+func browserHeaders(more ...string) map[string]string {
 	headers := map[string]string{"Sec-Fetch-Site": "same-origin", "Origin": "https://example.com"}
 	for i := 0; i < len(more); i += 2 {
 		headers[more[i]] = more[i+1]
@@ -32,10 +32,10 @@ func quoted(header, name string) string {
 	return value
 }
 
-// deviceHouse has cookies, and the policy "default" with device_bound: offer.
-func deviceHouse(t *testing.T) *house {
+// deviceFixture enables cookies and sets device_bound: offer on the policy "default".
+func deviceFixture(t *testing.T) *fixture {
 	t.Helper()
-	h := newHouse(t, func(c *api.Config) { c.CookieName = "sid" })
+	h := newFixture(t, func(c *api.Config) { c.CookieName = "sid" })
 	r := h.do(request{method: "PATCH", target: "/v1/policies/default", key: h.admin, body: `{"device_bound":"offer"}`})
 	if r.StatusCode != http.StatusOK {
 		t.Fatalf("change the policy: got %d", r.StatusCode)
@@ -43,30 +43,32 @@ func deviceHouse(t *testing.T) *house {
 	return h
 }
 
-// TestBrowsersGetTheirNextCookieByProof speaks as a browser does.
-func TestBrowsersGetTheirNextCookieByProof(t *testing.T) {
+// This test acts as a browser.
+func TestDevice_BrowserRefreshesCookie(t *testing.T) {
 	t.Parallel()
-	h := deviceHouse(t)
-	login := h.do(request{method: "POST", target: "/v1/sessions", headers: ofBrowser(),
+	h := deviceFixture(t)
+	login := h.do(request{method: "POST", target: "/v1/sessions", headers: browserHeaders(),
 		body: `{"user":"ada","password":"` + password + `"}`})
 	wanted := login.Header.Get("Secure-Session-Registration")
 	if !strings.HasPrefix(wanted, "(ES256 RS256);") || quoted(wanted, "path") != registerPath {
 		t.Fatalf("the browser is asked to register by %q", wanted)
 	}
 	ada := testutil.NewDevice()
-	bound := h.do(request{method: "POST", target: registerPath, // without a cookie: the log-in may come from another site
-		headers: ofBrowser("Secure-Session-Response", ada.Register(quoted(wanted, "challenge")))})
+	bound := h.do(request{method: "POST", target: registerPath, // no cookie: the login may come from another site
+		headers: browserHeaders("Secure-Session-Response", ada.Register(quoted(wanted, "challenge")))})
 	name, refresh, cookie := readInstructions(t, bound)
 	if cookie.MaxAge != int(session.DefaultDeviceCookie.Seconds()) {
 		t.Errorf("the cookie lives for %d s", cookie.MaxAge)
 	}
-	asked := h.do(request{method: "POST", target: refresh, headers: ofBrowser("Sec-Secure-Session-Id", name)})
-	challenge := asked.Header.Get("Secure-Session-Challenge")
-	if asked.StatusCode != http.StatusForbidden || quoted(challenge, "id") != name {
-		t.Fatalf("without proof: got %d %q", asked.StatusCode, challenge)
+	requested := h.do(request{method: "POST", target: refresh, headers: browserHeaders("Sec-Secure-Session-Id", name)})
+	challenge := requested.Header.Get("Secure-Session-Challenge")
+	if requested.StatusCode != http.StatusForbidden || quoted(challenge, "id") != name {
+		t.Fatalf("without proof: got %d %q", requested.StatusCode, challenge)
 	}
 	text, _, _ := strings.Cut(strings.TrimPrefix(challenge, `"`), `"`)
-	proof := request{method: "POST", target: refresh, headers: ofBrowser("Secure-Session-Response", ada.Refresh(text))}
+	proof := request{
+		method: "POST", target: refresh, headers: browserHeaders("Secure-Session-Response", ada.Refresh(text)),
+	}
 	next := h.do(proof)
 	if again, _, other := readInstructions(t, next); again != name || other.Value == cookie.Value {
 		t.Errorf("the binding is called %q, then %q", name, again)
@@ -85,27 +87,27 @@ func TestBrowsersGetTheirNextCookieByProof(t *testing.T) {
 	}
 }
 
-// readInstructions reads what a browser is told about its binding, and the cookie.
+// readInstructions returns the binding instructions and the cookie from a response.
 func readInstructions(t *testing.T, r *http.Response) (name, refresh string, cookie *http.Cookie) {
 	t.Helper()
-	var told struct {
+	var got struct {
 		Name        string `json:"session_identifier"`
 		Refresh     string `json:"refresh_url"`
 		Credentials []struct{ Name, Attributes string }
 	}
 	body, err := io.ReadAll(r.Body)
-	if err != nil || r.StatusCode != http.StatusOK || json.Unmarshal(body, &told) != nil || len(r.Cookies()) != 1 ||
-		len(told.Credentials) != 1 || told.Credentials[0].Name != r.Cookies()[0].Name ||
-		told.Credentials[0].Attributes != "Path=/; HttpOnly; Secure; SameSite=Lax" {
+	if err != nil || r.StatusCode != http.StatusOK || json.Unmarshal(body, &got) != nil || len(r.Cookies()) != 1 ||
+		len(got.Credentials) != 1 || got.Credentials[0].Name != r.Cookies()[0].Name ||
+		got.Credentials[0].Attributes != "Path=/; HttpOnly; Secure; SameSite=Lax" {
 		t.Fatalf("got %d %s, %v", r.StatusCode, body, r.Header)
 	}
-	return told.Name, told.Refresh, r.Cookies()[0]
+	return got.Name, got.Refresh, r.Cookies()[0]
 }
 
-// TestApplicationsPassProofsOn: an application with a cookie of its own gets keys in the place of cookies.
-func TestApplicationsPassProofsOn(t *testing.T) {
+// An application that manages its own cookie receives keys instead of cookies.
+func TestDevice_ApplicationForwardsProofs(t *testing.T) {
 	t.Parallel()
-	h := deviceHouse(t)
+	h := deviceFixture(t)
 	r := h.do(request{method: "POST", target: "/v1/sessions", key: h.trusted, body: `{"user":"eve"}`})
 	var login struct {
 		ID, Key      string

@@ -12,10 +12,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestEveryCodeHasItsStatus also holds the codes of the document to those of the session package.
-func TestEveryCodeHasItsStatus(t *testing.T) {
+// This test also compares the codes in openapi.yaml with those of package session.
+func TestErrors_StatusForEveryCode(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	want := map[session.Code]int{
 		session.CodeInvalid: 400, session.CodeTooLarge: 400, session.CodeUnauthenticated: 401,
 		session.CodeReauthenticate: 401, session.CodeForbidden: 403,
@@ -61,8 +61,8 @@ func TestEveryCodeHasItsStatus(t *testing.T) {
 	}
 }
 
-// TestDefectsStayInside: whatever is not a coded error is logged under the request id, and not shown.
-func TestDefectsStayInside(t *testing.T) {
+// An uncoded error is logged under the request ID and not returned.
+func TestHandler_HidesInternalErrors(t *testing.T) {
 	t.Parallel()
 	for name, hook := range map[string]func(context.Context, string, session.Call) error{
 		"plain error": func(context.Context, string, session.Call) error { return errors.New("boom at shard 7") },
@@ -74,7 +74,7 @@ func TestDefectsStayInside(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newHouse(t)
+			h := newFixture(t)
 			h.service.SetHook(hook)
 			r := h.do(
 				request{method: "GET", target: "/v1/session", key: h.user, headers: map[string]string{"X-Request-Id": "find-me.1"}},
@@ -96,9 +96,9 @@ func TestDefectsStayInside(t *testing.T) {
 	}
 }
 
-func TestRoutesThatAreNone(t *testing.T) {
+func TestRouter_UnknownRoutes(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, target := range []string{"/", "/v1", "/v2/session", "/v1/session/x", "/v1/sess%69on", "/V1/session",
 		"/v1//session", "/../etc/passwd"} {
 		wantProblem(t, h.do(request{method: "GET", target: target, key: h.admin}), 404, session.CodeNotFound)
@@ -117,7 +117,7 @@ func TestRoutesThatAreNone(t *testing.T) {
 
 func TestRequestID(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	seen := map[string]bool{}
 	for _, test := range []struct {
 		given string

@@ -14,8 +14,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// streamed is a server-sent event as a client reads it.
-type streamed struct {
+// sseEvent is a server-sent event as a client reads it.
+type sseEvent struct {
 	ID, Name string
 	Data     struct {
 		User, Cause, Reason, Method, Code string
@@ -24,16 +24,16 @@ type streamed struct {
 	}
 }
 
-// stream reads one follower's events.
+// stream reads one subscriber's events.
 type stream struct {
-	t      *testing.T
-	answer *http.Response
-	lines  *bufio.Scanner
-	lastID string
+	t        *testing.T
+	response *http.Response
+	lines    *bufio.Scanner
+	lastID   string
 }
 
-// follow opens a stream over a real connection. It ends with the test.
-func (h *house) follow(t *testing.T, target, after string, key session.Key) *stream {
+// subscribe opens a stream over a real connection. It is closed when the test ends.
+func (h *fixture) subscribe(t *testing.T, target, after string, key session.Key) *stream {
 	t.Helper()
 	server := httptest.NewServer(h.server.Handler(false))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -49,19 +49,19 @@ func (h *house) follow(t *testing.T, target, after string, key session.Key) *str
 	if after != "" {
 		r.Header.Set("Last-Event-ID", after)
 	}
-	answer, err := server.Client().Do(r)
+	resp, err := server.Client().Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { answer.Body.Close() })
-	if got := answer.Header.Get("Content-Type"); answer.StatusCode != http.StatusOK || got != "text/event-stream" {
-		t.Fatalf("got %d, %s", answer.StatusCode, got)
+	t.Cleanup(func() { resp.Body.Close() })
+	if got := resp.Header.Get("Content-Type"); resp.StatusCode != http.StatusOK || got != "text/event-stream" {
+		t.Fatalf("got %d, %s", resp.StatusCode, got)
 	}
-	return &stream{t: t, answer: answer, lines: bufio.NewScanner(answer.Body)}
+	return &stream{t: t, response: resp, lines: bufio.NewScanner(resp.Body)}
 }
 
-// next reads up to the next event. Comments and ids alone are passed over, as browsers do.
-func (s *stream) next() (e streamed) {
+// next returns the next event. Like a browser, it skips comments and bare ids.
+func (s *stream) next() (e sseEvent) {
 	s.t.Helper()
 	for s.lines.Scan() {
 		field, value, _ := strings.Cut(s.lines.Text(), ": ")
@@ -84,8 +84,8 @@ func (s *stream) next() (e streamed) {
 	return e
 }
 
-// want reads the next event and holds it to its name, user and cause.
-func (s *stream) want(name, user, cause string) streamed {
+// want reads the next event and checks its name, user and cause.
+func (s *stream) want(name, user, cause string) sseEvent {
 	s.t.Helper()
 	e := s.next()
 	if e.Name != name || e.Data.User != user || e.Data.Cause != cause {
@@ -94,29 +94,29 @@ func (s *stream) want(name, user, cause string) streamed {
 	return e
 }
 
-func (h *house) login(t *testing.T, user string) session.Issued {
+func (h *fixture) login(t *testing.T, user string) session.Issued {
 	t.Helper()
 	issued, err := h.service.Login(t.Context(), session.Call{Key: h.trusted},
-		session.Login{User: user, Vouched: true, UserAgent: "a browser"})
+		session.Login{User: user, Trusted: true, UserAgent: "a browser"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return issued
 }
 
-func (h *house) logout(t *testing.T, key session.Key) {
+func (h *fixture) logout(t *testing.T, key session.Key) {
 	t.Helper()
 	if _, err := h.service.Logout(t.Context(), session.Call{Key: key}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestFollowersHearOfEveryChange from the present state on, and go on where they were.
-func TestFollowersHearOfEveryChange(t *testing.T) {
+// A subscriber receives the current state and every change, and can resume.
+func TestEvents_DeliversEveryChange(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	bob := h.login(t, "bob")
-	s := h.follow(t, "/v1/events?state=true", "", h.admin)
+	s := h.subscribe(t, "/v1/events?state=true", "", h.admin)
 	if e := s.want("reset", "", ""); e.Data.Reason != "requested" || e.ID != "" {
 		t.Errorf("got %+v", e)
 	}
@@ -137,33 +137,33 @@ func TestFollowersHearOfEveryChange(t *testing.T) {
 	}
 	last := s.want("session_ended", "bob", "logout")
 	h.logout(t, carl.Key)
-	s = h.follow(t, "/v1/events?state=true", last.ID, h.admin)
+	s = h.subscribe(t, "/v1/events?state=true", last.ID, h.admin)
 	s.want("ready", "", "")
 	s.want("session_ended", "carl", "logout")
 }
 
-// TestWhatIsNotKeptBeginsWithTheState: events of another history, and those that made room.
-func TestWhatIsNotKeptBeginsWithTheState(t *testing.T) {
+// The position belongs to another history, or its events were evicted.
+func TestEvents_ResetWhenPositionUnavailable(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	s := h.follow(t, "/v1/events", "", h.admin)
+	h := newFixture(t)
+	s := h.subscribe(t, "/v1/events", "", h.admin)
 	begin := s.want("ready", "", "").ID
-	if e := h.follow(t, "/v1/events", "0123-1:5:0", h.admin).want("reset", "", ""); e.Data.Reason != "history" {
+	if e := h.subscribe(t, "/v1/events", "0123-1:5:0", h.admin).want("reset", "", ""); e.Data.Reason != "history" {
 		t.Errorf("another history: %+v", e)
 	}
 	for range 800 { // more than nodetest's service keeps
 		h.logout(t, h.login(t, "bob").Key)
 	}
-	if e := h.follow(t, "/v1/events", begin, h.admin).want("reset", "", ""); e.Data.Reason != "compacted" {
+	if e := h.subscribe(t, "/v1/events", begin, h.admin).want("reset", "", ""); e.Data.Reason != "compacted" {
 		t.Errorf("events that made room: %+v", e)
 	}
 }
 
-// TestServicesHearOfSessionsThatTheyMayCheck, without where their users are.
-func TestServicesHearOfSessionsThatTheyMayCheck(t *testing.T) {
+// A service receives events only for sessions that it may check, without client addresses.
+func TestEvents_FilteredForServices(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	all, some := h.follow(t, "/v1/events", "", h.admin), h.follow(t, "/v1/events", "", h.trusted)
+	h := newFixture(t)
+	all, some := h.subscribe(t, "/v1/events", "", h.admin), h.subscribe(t, "/v1/events", "", h.trusted)
 	all.want("ready", "", "")
 	some.want("ready", "", "")
 	if _, err := h.service.Login(t.Context(), session.Call{Address: netip.MustParseAddr("192.0.2.1")},
@@ -180,10 +180,10 @@ func TestServicesHearOfSessionsThatTheyMayCheck(t *testing.T) {
 	wantProblem(t, h.do(request{method: "GET", target: "/v1/events"}), 401, session.CodeUnauthenticated)
 }
 
-// TestFollowersAreBounded: nodetest's service takes four.
-func TestFollowersAreBounded(t *testing.T) {
+// nodetest's service allows four subscribers.
+func TestEvents_SubscriberLimit(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for range 5 {
 		head := h.do(request{method: "HEAD", target: "/v1/events", key: h.admin})
 		if got := head.Header.Get("Content-Type"); head.StatusCode != http.StatusOK || got != "text/event-stream" {
@@ -191,16 +191,16 @@ func TestFollowersAreBounded(t *testing.T) {
 		}
 	}
 	for range 4 {
-		h.follow(t, "/v1/events", "", h.admin).want("ready", "", "")
+		h.subscribe(t, "/v1/events", "", h.admin).want("ready", "", "")
 	}
 	wantProblem(t, h.do(request{method: "GET", target: "/v1/events", key: h.admin}), 503, session.CodeOverloaded)
 }
 
-// TestAStreamEndsWithItsKey at once.
-func TestAStreamEndsWithItsKey(t *testing.T) {
+// The stream ends immediately.
+func TestEvents_EndWhenKeyRevoked(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	s := h.follow(t, "/v1/events", "", h.trusted)
+	h := newFixture(t)
+	s := h.subscribe(t, "/v1/events", "", h.trusted)
 	s.want("ready", "", "")
 	h.logout(t, h.trusted)
 	if e := s.want("end", "", ""); e.Data.Code != "unauthenticated" {

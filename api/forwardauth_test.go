@@ -19,15 +19,15 @@ import (
 
 const forwardAuth = "/v1/forward-auth"
 
-func newFrontDoor(t *testing.T) *house {
+func newForwardAuthFixture(t *testing.T) *fixture {
 	t.Helper()
-	return newHouse(t, func(c *api.Config) {
+	return newFixture(t, func(c *api.Config) {
 		c.CookieName, c.TrustedProxies = "sid", []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
 	})
 }
 
-// forward asks as a proxy does, and wants an answer without a body.
-func (h *house) forward(method, query string, headers map[string]string) *http.Response {
+// forward sends a request as a proxy does and expects an empty body.
+func (h *fixture) forward(method, query string, headers map[string]string) *http.Response {
 	h.t.Helper()
 	r := h.do(request{method: method, target: forwardAuth + query, headers: headers})
 	if body, err := io.ReadAll(r.Body); err != nil || len(body) != 0 {
@@ -36,11 +36,11 @@ func (h *house) forward(method, query string, headers map[string]string) *http.R
 	return r
 }
 
-func TestForwardAuthFindsTheKey(t *testing.T) {
+func TestForwardAuth_FindsKey(t *testing.T) {
 	t.Parallel()
-	h := newFrontDoor(t)
+	h := newForwardAuthFixture(t)
 	cookie, bearer := "__Host-sid="+h.user.Reveal(), "Bearer "+h.admin.Reveal()
-	visitor := read[sessionAnswer](t, h.do(request{
+	anonymous := read[sessionResponse](t, h.do(request{
 		method: "POST", target: "/v1/sessions", body: `{"anonymous":true}`, key: h.trusted}), http.StatusCreated).Key
 	tests := []struct {
 		name    string
@@ -57,7 +57,7 @@ func TestForwardAuthFindsTheKey(t *testing.T) {
 		{"the site's password alone", map[string]string{"Authorization": "Basic YTpi"}, ""},
 		{"an ended key", map[string]string{"Authorization": "Bearer " + unknownKey(t).Reveal(), "Cookie": cookie}, ""},
 		{"two cookies", map[string]string{"Cookie": cookie + "; " + cookie}, ""},
-		{"a visitor", map[string]string{"Authorization": "Bearer " + visitor}, ""},
+		{"an anonymous session", map[string]string{"Authorization": "Bearer " + anonymous}, ""},
 		{"another's key", map[string]string{"Cookie": cookie, "Hydrastore-Session": h.admin.Reveal()}, "ada"},
 		{"a name of the client's", map[string]string{"Remote-User": "root", "Remote-Groups": "admin"}, ""},
 	}
@@ -75,9 +75,9 @@ func TestForwardAuthFindsTheKey(t *testing.T) {
 	}
 }
 
-func TestForwardAuthNamesUsers(t *testing.T) {
+func TestForwardAuth_UserHeaders(t *testing.T) {
 	t.Parallel()
-	h := newFrontDoor(t)
+	h := newForwardAuthFixture(t)
 	for name, want := range map[string]string{
 		"ann@example.com": "ann@example.com", "ann smith": "ann%20smith", "a,b;c%d": "a%2Cb%3Bc%25d",
 		"łukasz": "%C5%82ukasz", "山田": "%E5%B1%B1%E7%94%B0",
@@ -93,10 +93,10 @@ func TestForwardAuthNamesUsers(t *testing.T) {
 	}
 }
 
-// TestForwardAuthRefusals: a proxy hears yes, no, not you, or that it is not known. Nothing else passes through nginx.
-func TestForwardAuthRefusals(t *testing.T) {
+// A proxy gets allowed, unauthenticated, forbidden or unknown. nginx passes nothing else on.
+func TestForwardAuth_Rejections(t *testing.T) {
 	t.Parallel()
-	h := newFrontDoor(t)
+	h := newForwardAuthFixture(t)
 	cookie := map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal()}
 	for query, want := range map[string]int{
 		"?role=user": 204, "?role=service": 403, "?role=admin": 403, "?policy=default": 204, "?policy=staff": 403,
@@ -128,9 +128,9 @@ func TestForwardAuthRefusals(t *testing.T) {
 	}
 }
 
-func TestForwardAuthRedirects(t *testing.T) {
+func TestForwardAuth_Redirects(t *testing.T) {
 	t.Parallel()
-	h := newFrontDoor(t)
+	h := newForwardAuthFixture(t)
 	const login = "?redirect=true&login=/login"
 	site := func(more ...string) map[string]string {
 		headers := map[string]string{"X-Forwarded-Proto": "https", "X-Forwarded-Host": "site.example"}
@@ -171,20 +171,21 @@ func TestForwardAuthRedirects(t *testing.T) {
 	}
 }
 
-// TestForwardAuthIsAUse: who reads a protected site stays logged in.
-func TestForwardAuthIsAUse(t *testing.T) {
+// A user who browses a protected site stays logged in.
+func TestForwardAuth_TouchesSession(t *testing.T) {
 	t.Parallel()
-	h := newFrontDoor(t)
+	h := newForwardAuthFixture(t)
 	before := h.service.LastUse(h.user)
 	h.advance(5 * time.Minute)
 	h.forward("GET", "", map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal()})
-	testutil.Eventually(t, "the use is written", func() bool { return h.service.LastUse(h.user).Sub(before) >= 5*time.Minute })
+	testutil.Eventually(t, "the use is written",
+		func() bool { return h.service.LastUse(h.user).Sub(before) >= 5*time.Minute })
 }
 
-// TestForwardAuthWaitsForNoBody: nginx announces the length of the body that it holds back.
-func TestForwardAuthWaitsForNoBody(t *testing.T) {
+// nginx announces the length of the original body but does not send it.
+func TestForwardAuth_DoesNotWaitForBody(t *testing.T) {
 	t.Parallel()
-	h := newFrontDoor(t)
+	h := newForwardAuthFixture(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -210,12 +211,12 @@ func TestForwardAuthWaitsForNoBody(t *testing.T) {
 	}
 }
 
-// TestForwardAuthKnowsTheLogInPage: who names no page is sent to Hydrastore's own, unless the proxy protects that, too.
-func TestForwardAuthKnowsTheLogInPage(t *testing.T) {
+// Without a login parameter, browsers are sent to the built-in page, unless the proxy protects that too.
+func TestForwardAuth_DefaultLoginPage(t *testing.T) {
 	t.Parallel()
 	const page = "/.hydrastore/login"
-	h := newHouse(t, func(c *api.Config) { c.CookieName, c.LoginPage = "sid", page })
-	for asked, want := range map[string]struct {
+	h := newFixture(t, func(c *api.Config) { c.CookieName, c.LoginPage = "sid", page })
+	for requested, want := range map[string]struct {
 		status   int
 		location string
 	}{
@@ -224,9 +225,9 @@ func TestForwardAuthKnowsTheLogInPage(t *testing.T) {
 		page:                     {http.StatusBadRequest, ""},
 		page + "?return_to=%2Fx": {http.StatusBadRequest, ""},
 	} {
-		r := h.forward("GET", "?redirect=true", map[string]string{"X-Forwarded-Uri": asked})
+		r := h.forward("GET", "?redirect=true", map[string]string{"X-Forwarded-Uri": requested})
 		if got := r.Header.Get("Location"); r.StatusCode != want.status || got != want.location {
-			t.Errorf("%s: got %d to %q, want %d to %q", asked, r.StatusCode, got, want.status, want.location)
+			t.Errorf("%s: got %d to %q, want %d to %q", requested, r.StatusCode, got, want.status, want.location)
 		}
 	}
 	r := h.forward("GET", "?redirect=true&login=/own", map[string]string{"X-Forwarded-Uri": page})
@@ -237,7 +238,7 @@ func TestForwardAuthKnowsTheLogInPage(t *testing.T) {
 
 func TestForwardAuth_ReturnsSiteCookiesOnlyOnRequest(t *testing.T) {
 	t.Parallel()
-	h := newFrontDoor(t)
+	h := newForwardAuthFixture(t)
 	headers := map[string]string{"Cookie": `a={"b":1};__Host-sid=` + h.user.Reveal() + "; __Host-sid2=c;"}
 	if r := h.forward("GET", "", headers); r.StatusCode != http.StatusNoContent || r.Header["Cookie"] != nil {
 		t.Errorf("got %d with cookies %q, want 204 without cookies", r.StatusCode, r.Header["Cookie"])

@@ -14,8 +14,8 @@ import (
 
 func healthPaths() []string { return []string{"/livez", "/readyz"} }
 
-// askRaw sends one request line as it stands, which http.Client would tidy, and reads the answer with its body.
-func askRaw(t *testing.T, address, method, target string) (*http.Response, string) {
+// sendRaw sends a request line verbatim, which http.Client would normalize, and returns the response and its body.
+func sendRaw(t *testing.T, address, method, target string) (*http.Response, string) {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
@@ -25,7 +25,7 @@ func askRaw(t *testing.T, address, method, target string) (*http.Response, strin
 	if _, err := fmt.Fprintf(conn, "%s %s HTTP/1.0\r\n\r\n", method, target); err != nil {
 		t.Fatal(err)
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(bound))
+	_ = conn.SetReadDeadline(time.Now().Add(waitTimeout))
 	r, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: method})
 	if err != nil {
 		t.Fatalf("%s %s: %v", method, target, err)
@@ -38,48 +38,48 @@ func askRaw(t *testing.T, address, method, target string) (*http.Response, strin
 	return r, string(body)
 }
 
-// TestHealthChecksOfLoadBalancers: HAProxy asks with OPTIONS unless told otherwise, others with HEAD. All get the
-// status of GET. Without a path HAProxy asks for "/" or "*".
-func TestHealthChecksOfLoadBalancers(t *testing.T) {
+// HAProxy uses OPTIONS by default and others use HEAD; all get the status of GET. Without a path HAProxy requests "/"
+// or "*".
+func TestHealth_LoadBalancerMethods(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	address := serve(t, h)
 	ready := []string{"/readyz", "/readyz?for=local", "/readyz?check=1&check=2&%zz", "/readyz?for=local&from=lb"}
-	ask := func(want int) {
+	send := func(want int) {
 		t.Helper()
 		for _, target := range ready {
 			for _, method := range []string{"GET", "HEAD", "OPTIONS"} {
-				if r, _ := askRaw(t, address, method, target); r.StatusCode != want {
+				if r, _ := sendRaw(t, address, method, target); r.StatusCode != want {
 					t.Errorf("%s %s: got %d, want %d", method, target, r.StatusCode, want)
 				}
 			}
 		}
 		for _, target := range []string{"*", "/", "/?x=1"} {
-			if r, _ := askRaw(t, address, "OPTIONS", target); r.StatusCode != want {
+			if r, _ := sendRaw(t, address, "OPTIONS", target); r.StatusCode != want {
 				t.Errorf("OPTIONS %s: got %d, want %d", target, r.StatusCode, want)
 			}
 		}
 		for _, method := range []string{"GET", "HEAD", "OPTIONS"} {
-			if r, _ := askRaw(t, address, method, "/livez?x=1"); r.StatusCode != http.StatusOK {
+			if r, _ := sendRaw(t, address, method, "/livez?x=1"); r.StatusCode != http.StatusOK {
 				t.Errorf("%s /livez: got %d, want 200", method, r.StatusCode)
 			}
 		}
 	}
-	ask(http.StatusOK)
+	send(http.StatusOK)
 	h.service.SetReady(&session.Error{Code: session.CodeNoQuorum, Message: "no leader", RetryAfter: time.Second})
-	ask(http.StatusServiceUnavailable)
+	send(http.StatusServiceUnavailable)
 }
 
-// TestHeadWhereverGet: HEAD has the status and type of GET on every route, and no body.
-func TestHeadWhereverGet(t *testing.T) {
+// HEAD returns the status and content type of GET on every route, without a body.
+func TestRouter_HeadOnGetRoutes(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	asked := 0
+	h := newFixture(t)
+	requested := 0
 	for _, o := range operations(t) {
-		if o.method != http.MethodGet || o.path == "/v1/events" { // its GET has no end: see TestFollowersAreBounded
+		if o.method != http.MethodGet || o.path == "/v1/events" { // its GET never ends: see TestEvents_SubscriberLimit
 			continue
 		}
-		asked++
+		requested++
 		get := h.do(request{method: "GET", target: o.path, key: h.admin})
 		head := h.do(request{method: "HEAD", target: o.path, key: h.admin})
 		got := fmt.Sprint(head.StatusCode, " ", head.Header.Get("Content-Type"))
@@ -87,12 +87,12 @@ func TestHeadWhereverGet(t *testing.T) {
 			t.Errorf("%v: HEAD got %s, GET %s", o, got, want)
 		}
 	}
-	if asked < 10 {
-		t.Errorf("asked %d routes", asked)
+	if requested < 10 {
+		t.Errorf("requested %d routes", requested)
 	}
 	address := serve(t, h)
 	for _, target := range []string{"/openapi.yaml", "/v1/session"} {
-		if r, body := askRaw(t, address, "HEAD", target); body != "" || r.ContentLength <= 0 {
+		if r, body := sendRaw(t, address, "HEAD", target); body != "" || r.ContentLength <= 0 {
 			t.Errorf("HEAD %s: got a body of %d bytes, Content-Length %d", target, len(body), r.ContentLength)
 		}
 	}

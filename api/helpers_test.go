@@ -23,8 +23,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// house is an API before an in-memory service with one user of each role.
-type house struct {
+// fixture is an API server backed by an in-memory service with one user per role.
+type fixture struct {
 	t                    testing.TB
 	service              *nodetest.Server
 	server               *api.Server
@@ -34,10 +34,10 @@ type house struct {
 
 const password = "correct horse battery staple"
 
-func newHouse(t testing.TB, change ...func(*api.Config)) *house {
+func newFixture(t testing.TB, change ...func(*api.Config)) *fixture {
 	t.Helper()
-	h := &house{t: t, log: &logBuffer{}, service: nodetest.New(t, nodetest.Options{
-		SafePassword: "a safe password", Age: 678 * time.Millisecond,
+	h := &fixture{t: t, log: &logBuffer{}, service: nodetest.New(t, nodetest.Options{
+		Passphrase: "a safe password", Age: 678 * time.Millisecond,
 		Others: []session.Member{
 			{ID: "n2", Role: session.NonVoter, State: "unknown", LastContact: 1500 * time.Millisecond, FormatLevel: 1},
 		},
@@ -58,15 +58,15 @@ func newHouse(t testing.TB, change ...func(*api.Config)) *house {
 	return h
 }
 
-// advance moves the time on.
-func (h *house) advance(d time.Duration) {
+// advance moves the clock forward.
+func (h *fixture) advance(d time.Duration) {
 	h.t.Helper()
 	if err := h.service.Log.Advance(d); err != nil {
 		h.t.Fatal(err)
 	}
 }
 
-// request is one request in the making.
+// request describes a request to send.
 type request struct {
 	method, target, body string
 	key                  session.Key
@@ -74,8 +74,8 @@ type request struct {
 	operator             bool
 }
 
-// do carries a request out and holds the answer to openapi.yaml.
-func (h *house) do(r request) *http.Response {
+// do sends a request and validates the response against openapi.yaml.
+func (h *fixture) do(r request) *http.Response {
 	h.t.Helper()
 	hr := httptest.NewRequest(r.method, r.target, nil)
 	if r.body != "" {
@@ -94,12 +94,12 @@ func (h *house) do(r request) *http.Response {
 	return h.send(hr, r.operator)
 }
 
-func (h *house) send(r *http.Request, operator bool) *http.Response {
+func (h *fixture) send(r *http.Request, operator bool) *http.Response {
 	h.t.Helper()
 	w := httptest.NewRecorder()
 	h.server.Handler(operator).ServeHTTP(w, r)
 	response := w.Result()
-	holdToDocument(h.t, r, response, w.Body.Bytes())
+	validateResponse(h.t, r, response, w.Body.Bytes())
 	if got := response.Header.Get("Cache-Control"); got != "no-store" {
 		h.t.Errorf("%s %s: got Cache-Control %q, want no-store", r.Method, r.URL, got)
 	}
@@ -109,8 +109,8 @@ func (h *house) send(r *http.Request, operator bool) *http.Response {
 	return response
 }
 
-// holdToDocument checks status, type and body of an answer against openapi.yaml.
-func holdToDocument(t testing.TB, r *http.Request, response *http.Response, body []byte) {
+// validateResponse checks a response's status, content type and body against openapi.yaml.
+func validateResponse(t testing.TB, r *http.Request, response *http.Response, body []byte) {
 	t.Helper()
 	route, parameters, err := documentRouter(t).FindRoute(r)
 	if err != nil {
@@ -125,7 +125,8 @@ func holdToDocument(t testing.TB, r *http.Request, response *http.Response, body
 		},
 	}
 	if err := openapi3filter.ValidateResponse(context.Background(), input); err != nil {
-		t.Errorf("%s %s: the answer %d is not as openapi.yaml says: %v\n%s", r.Method, r.URL, response.StatusCode, err, body)
+		t.Errorf("%s %s: the %d response does not match openapi.yaml: %v\n%s", r.Method, r.URL, response.StatusCode, err,
+			body)
 	}
 }
 
@@ -155,7 +156,7 @@ func documentRouter(t testing.TB) routers.Router {
 	return router
 }
 
-// problem is what every error looks like.
+// problem is the body of every error response.
 type problem struct {
 	Type, Title, Detail, Code, Field string
 	Status                           int
@@ -163,7 +164,7 @@ type problem struct {
 	RetryAfterS                      *float64 `json:"retry_after_s"`
 }
 
-// wantProblem reads a problem document and checks what all have in common.
+// wantProblem reads a problem document and checks its common fields.
 func wantProblem(t *testing.T, r *http.Response, status int, code session.Code) problem {
 	t.Helper()
 	body, err := io.ReadAll(r.Body)
@@ -189,7 +190,7 @@ func wantProblem(t *testing.T, r *http.Response, status int, code session.Code) 
 	return p
 }
 
-// read decodes the body of an answer of the wanted status.
+// read checks a response's status and decodes its body.
 func read[T any](t *testing.T, r *http.Response, status int) T {
 	t.Helper()
 	var to T

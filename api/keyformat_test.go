@@ -9,10 +9,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestKeysOfEveryFormatAreTaken wherever a key is, and none of them is shown when it stands where no key belongs.
-func TestKeysOfEveryFormatAreTaken(t *testing.T) {
+// Every key format is accepted wherever a key is expected, and redacted elsewhere.
+func TestKeyFormats_AcceptedAndRedacted(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *api.Config) { c.CookieName = "sid" })
+	h := newFixture(t, func(c *api.Config) { c.CookieName = "sid" })
 	for _, format := range session.KeyFormats() {
 		policy := h.do(
 			request{
@@ -35,18 +35,18 @@ func TestKeysOfEveryFormatAreTaken(t *testing.T) {
 				body:   `{"user":"zoë: a?b","policy":"p-` + string(format) + `"}`,
 			},
 		)
-		s := read[sessionAnswer](t, r, http.StatusCreated)
+		s := read[sessionResponse](t, r, http.StatusCreated)
 		key := keyOf(t, s.Key)
 		if key.Format() != format {
 			t.Errorf("%s: got a key of format %s", format, key.Format())
 		}
-		for what, asked := range map[string]request{
+		for what, requested := range map[string]request{
 			"Authorization":      {key: key},
 			"cookie":             {headers: map[string]string{"Cookie": "__Host-sid=" + s.Key}},
 			"Hydrastore-Session": {key: h.trusted, headers: map[string]string{"Hydrastore-Session": s.Key}},
 		} {
-			asked.method, asked.target = "GET", "/v1/session"
-			if got := read[sessionAnswer](t, h.do(asked), 200); got.ID != s.ID {
+			requested.method, requested.target = "GET", "/v1/session"
+			if got := read[sessionResponse](t, h.do(requested), 200); got.ID != s.ID {
 				t.Errorf("%s in %s opens another session", format, what)
 			}
 		}
@@ -58,7 +58,7 @@ func TestKeysOfEveryFormatAreTaken(t *testing.T) {
 			401,
 			session.CodeUnauthenticated,
 		)
-		h.misplaced(s.Key)
+		h.sendMisplacedKey(s.Key)
 		rotated := h.do(
 			request{
 				method:  "POST",
@@ -66,7 +66,7 @@ func TestKeysOfEveryFormatAreTaken(t *testing.T) {
 				headers: map[string]string{"Cookie": "__Host-sid=" + s.Key, "Sec-Fetch-Site": "same-origin"},
 			},
 		)
-		next := read[issued](t, rotated, 200).Key
+		next := read[issuedResponse](t, rotated, 200).Key
 		if cookie, _, _ := strings.Cut(rotated.Header.Get("Set-Cookie"), ";"); cookie != "__Host-sid="+next ||
 			keyOf(t, next).Format() != format {
 			t.Errorf("%s: the cookie is %q", format, cookie)
@@ -77,8 +77,8 @@ func TestKeysOfEveryFormatAreTaken(t *testing.T) {
 	}
 }
 
-// misplaced puts a key where it does not belong.
-func (h *house) misplaced(key string) {
+// sendMisplacedKey sends a key where none belongs.
+func (h *fixture) sendMisplacedKey(key string) {
 	h.t.Helper()
 	for _, r := range []request{
 		{method: "POST", target: "/v1/sessions", body: `{"user":"x","` + key + `":1}`},
@@ -93,7 +93,7 @@ func (h *house) misplaced(key string) {
 		}
 		if response.StatusCode < 400 || strings.Contains(body.String(), key) || strings.Contains(h.log.String(), key) {
 			h.t.Errorf(
-				"%s %s: status %d; shown in the answer %v, in the log %v",
+				"%s %s: status %d; visible in the response %v, in the log %v",
 				r.method,
 				strings.ReplaceAll(r.target, key, "KEY"),
 				response.StatusCode,

@@ -15,32 +15,34 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// metrics of one server. Every label has a bounded set of values: routes and methods of the document, and statuses.
+// metrics holds one server's metrics. Label values are bounded: the routes and methods of openapi.yaml, and status
+// codes.
 type metrics struct {
-	requests   *prometheus.CounterVec
-	duration   *prometheus.HistogramVec
-	inFlight   prometheus.Gauge
-	operations *prometheus.CounterVec // of protocols beside REST
-	unbelieved prometheus.Counter     // requests that name a client, from an address that is no trusted proxy's
+	requests           *prometheus.CounterVec
+	duration           *prometheus.HistogramVec
+	inFlight           prometheus.Gauge
+	operations         *prometheus.CounterVec // of protocols other than REST
+	untrustedForwarded prometheus.Counter     // requests with X-Forwarded-For from an untrusted peer
 }
 
 func newMetrics(s *Server) (*metrics, error) {
 	m := &metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hydrastore_http_requests_total", Help: "Requests answered, by route, method and status.",
+			Name: "hydrastore_http_requests_total", Help: "Requests served, by route, method and status.",
 		}, []string{"route", "method", "status"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "hydrastore_http_request_duration_seconds", Help: "Time from the headers to the answer, by route and method.",
+			Name:    "hydrastore_http_request_duration_seconds",
+			Help:    "Time from the request headers to the response, by route and method.",
 			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
 		}, []string{"route", "method"}),
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "hydrastore_http_requests_in_flight", Help: "Requests being answered now.",
+			Name: "hydrastore_http_requests_in_flight", Help: "Requests in progress.",
 		}),
 		operations: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hydrastore_protocol_operations_total", Help: "Operations of protocols beside REST, by what was asked and " +
-				"the error's code.",
+			Name: "hydrastore_protocol_operations_total",
+			Help: "Operations of protocols other than REST, by operation and error code.",
 		}, []string{"protocol", "operation", "result"}),
-		unbelieved: prometheus.NewCounter(prometheus.CounterOpts{
+		untrustedForwarded: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "hydrastore_http_untrusted_forwarded_total",
 			Help: "Requests whose X-Forwarded-For was ignored, because their sender is not in api.trusted_proxies.",
 		}),
@@ -48,13 +50,13 @@ func newMetrics(s *Server) (*metrics, error) {
 	for _, p := range s.config.Protocols {
 		for _, operation := range append([]string{protocol.OtherOperation}, p.Operations...) {
 			m.operations.WithLabelValues(p.Name, operation, resultOK)
-			for _, code := range watchedCodes() {
+			for _, code := range alertedCodes() {
 				m.operations.WithLabelValues(p.Name, operation, string(code))
 			}
 		}
 	}
 	ready := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "hydrastore_ready", Help: "1 while /readyz answers 200, otherwise 0.",
+		Name: "hydrastore_ready", Help: "1 while /readyz returns 200, otherwise 0.",
 	}, func() float64 {
 		if s.ready(false) != nil {
 			return 0
@@ -68,7 +70,7 @@ func newMetrics(s *Server) (*metrics, error) {
 		m.duration,
 		m.inFlight,
 		m.operations,
-		m.unbelieved,
+		m.untrustedForwarded,
 	)
 	for _, c := range collectors {
 		if err := s.config.Registerer.Register(c); err != nil {
@@ -78,9 +80,9 @@ func newMetrics(s *Server) (*metrics, error) {
 	return m, nil
 }
 
-// watchedCodes are those that alarms watch. Their series begin at 0, not with the first failure, which an alarm on a
-// counter's growth would miss. Every code of every route would be a thousand series.
-func watchedCodes() []session.Code {
+// alertedCodes returns the error codes that alerts watch. Their series start at 0, because an alert on a counter's
+// increase would miss the first failure otherwise. Initializing all codes would create a thousand series.
+func alertedCodes() []session.Code {
 	return []session.Code{
 		session.CodeUnauthenticated, session.CodeThrottled, session.CodeOverloaded, session.CodeNoQuorum,
 		session.CodeOutOfMemory,
@@ -96,33 +98,33 @@ func connectionMetrics(connections *connlimit.Set) []prometheus.Collector {
 		}, func() float64 { return float64(connections.Stats().Open) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_http_connections_evicted_total",
-			Help: "Connections that waited for their client and were closed, because a limit of connections was reached.",
-		}, func() float64 { return float64(connections.Stats().Closed) }),
+			Help: "Idle connections evicted because a connection limit was reached.",
+		}, func() float64 { return float64(connections.Stats().Evicted) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_http_connections_rejected_total",
-			Help: "New connections that were closed, because a limit was reached and all others were in use.",
-		}, func() float64 { return float64(connections.Stats().Refused) }),
+			Help: "New connections rejected because a limit was reached and all others were in use.",
+		}, func() float64 { return float64(connections.Stats().Rejected) }),
 	}
 }
 
-// series of one route and method, looked up once: finding a series by its labels costs more than counting in it.
+// series caches the metrics of one route and method: a lookup by labels costs more than an increment.
 type series struct {
 	duration prometheus.Observer
-	statuses *sync.Map // int → prometheus.Counter, of the statuses that were answered
+	statuses *sync.Map // status (int) → prometheus.Counter
 }
 
 type seriesKey struct{ route, method string }
 
-// allSeries makes the series of the routes of one router.
+// allSeries creates the series for one router's routes.
 func (m *metrics) allSeries(routes []*echo.Route) map[seriesKey]series {
 	all := make(map[seriesKey]series, len(routes))
 	for _, r := range routes {
-		// HEAD is rare: its series are made when somebody asks.
+		// HEAD is rare, so its series are created on demand.
 		if r.Method == echo.RouteNotFound || r.Method == http.MethodHead {
 			continue
 		}
 		known := series{duration: m.duration.WithLabelValues(r.Path, r.Method), statuses: new(sync.Map)}
-		for _, code := range watchedCodes() {
+		for _, code := range alertedCodes() {
 			status, _ := httpx.ProblemOf(&session.Error{Code: code})
 			known.statuses.Store(status, m.requests.WithLabelValues(r.Path, r.Method, strconv.Itoa(status)))
 		}
@@ -147,7 +149,7 @@ func (h *router) count(route, method string, status int, took time.Duration) {
 	counter.(prometheus.Counter).Inc()
 }
 
-// knownMethod keeps a client from making series by inventing methods.
+// knownMethod maps unknown methods to "other", so that clients cannot create series.
 func knownMethod(method string) string {
 	switch method {
 	case http.MethodGet,

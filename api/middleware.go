@@ -18,8 +18,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// unmatched is the route of requests that no route takes: their paths are the client's invention.
-const unmatched = "unmatched"
+// unmatchedRoute is the route label of requests that match no route; their paths are client-controlled.
+const unmatchedRoute = "unmatched"
 
 // Constant header values are shared by all responses; net/http does not modify them.
 var (
@@ -27,8 +27,8 @@ var (
 	valueNoSniff = []string{"nosniff"}
 )
 
-// observe surrounds every request, matched or not: the headers that all answers have, errors and panics as problem
-// documents, metrics, and one line in the log. It is the only middleware.
+// observe is the only middleware and wraps every request, matched or not. It sets the common headers, converts errors
+// and panics to problem documents, records metrics and writes the access log.
 func (h *router) observe(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		started := time.Now()
@@ -36,9 +36,9 @@ func (h *router) observe(next echo.HandlerFunc) echo.HandlerFunc {
 		defer h.server.metrics.inFlight.Dec()
 
 		if !h.operator {
-			h.server.notice(c.Request())
+			h.server.warnUntrustedProxy(c.Request())
 		}
-		id := h.server.requestIDs.of(c.Request())
+		id := h.server.requestIDs.forRequest(c.Request())
 		header := c.Response().Header()
 		header[httpx.HeaderRequestID] = []string{id}
 		header[echo.HeaderCacheControl] = valueNoStore
@@ -57,7 +57,8 @@ func (h *router) observe(next echo.HandlerFunc) echo.HandlerFunc {
 	}
 }
 
-// guarded makes a panic an error. http.ErrAbortHandler goes on: it asks for a broken connection.
+// runGuarded runs the handler and converts a panic to an error. It re-raises http.ErrAbortHandler, which aborts the
+// connection.
 func (h *router) guarded(c echo.Context, next echo.HandlerFunc) (err error) {
 	defer func() {
 		switch cause := recover(); cause {
@@ -73,11 +74,11 @@ func (h *router) guarded(c echo.Context, next echo.HandlerFunc) (err error) {
 		return next(c)
 	}
 	if r := c.Request(); r.ContentLength != 0 && r.Body != nil {
-		held := h.bodies.Hold(c)
+		held := h.bodies.Reserve(c)
 		defer func() {
-			held.End(r)
+			held.Release(r)
 			if err != nil && !held.Drained && r.ProtoMajor == 1 {
-				// Without this net/http would wait for the rest of the body before it answers.
+				// Otherwise net/http would wait for the rest of the body before responding.
 				c.Response().Header().Set(echo.HeaderConnection, "close")
 			}
 		}()
@@ -90,58 +91,57 @@ func (h *router) guarded(c echo.Context, next echo.HandlerFunc) (err error) {
 	return next(c)
 }
 
-// answerError writes the problem document, or what a protocol has in its place, and for a defect the cause into the
-// log.
+// writeError writes a problem document or the protocol's equivalent, and logs the cause of an internal error.
 func (h *router) answerError(c echo.Context, id string, err error) session.Code {
 	forwarded := c.Path() == forwardauth.Path
 	if c.Request().Header[rest.HeaderSession] != nil && h.mounted[c.Path()] == nil && !forwarded {
 		err = h.rest.AttributeAuthError(c, err)
 	}
-	status, shown := httpx.ProblemOf(err)
-	h.logDefect(c, shown, err)
+	status, public := httpx.ProblemOf(err)
+	h.logDefect(c, public, err)
 	if c.Response().Committed {
-		panic(http.ErrAbortHandler) // half an answer must not look like a whole one
+		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
 	switch m := h.mounted[c.Path()]; {
 	case m != nil:
-		err = h.failSpoken(c, m, status, shown, err)
+		err = h.failSpoken(c, m, status, public, err)
 	case forwarded:
-		err = forwardauth.WriteError(c, status, shown)
+		err = forwardauth.WriteError(c, status, public)
 	default:
-		err = httpx.WriteProblem(c, id, status, shown)
+		err = httpx.WriteProblem(c, id, status, public)
 	}
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
-	return shown.Code
+	return public.Code
 }
 
-// logDefect writes the cause of an internal error into the log: clients see the request's id alone.
-func (h *router) logDefect(c echo.Context, shown *session.Error, err error) {
-	if shown.Code == session.CodeInternal {
+// logInternalError logs the cause of an internal error. Clients see only the request ID.
+func (h *router) logDefect(c echo.Context, public *session.Error, err error) {
+	if public.Code == session.CodeInternal {
 		h.server.config.Logger.LogAttrs(c.Request().Context(), slog.LevelError, "internal error",
 			slog.String("request_id", c.Response().Header().Get(httpx.HeaderRequestID)),
 			slog.String("route", routeOf(c)), slog.String("cause", httpx.Redact(err.Error())))
 	}
 }
 
-// finished counts and logs one request. Neither path nor query is logged: they name users, and could hold a secret that
-// somebody put there by mistake.
+// recordRequest counts and logs one request. Path and query are not logged: they contain user names and may contain a
+// misplaced secret.
 func (h *router) finished(c echo.Context, id string, code session.Code, took time.Duration) {
 	s, r, status := h.server, c.Request(), c.Response().Status
 	route := routeOf(c)
-	answered := took
+	latency := took
 	if began, streamed := c.Get(rest.StreamKey).(time.Time); streamed {
-		answered -= time.Since(began) // how long the client stays is no figure of this node
+		latency -= time.Since(began) // the lifetime of a stream is not latency
 	}
-	h.count(route, r.Method, status, answered)
-	var spoken []slog.Attr
+	h.count(route, r.Method, status, latency)
+	var protocolAttrs []slog.Attr
 	m := h.mounted[route]
 	if m != nil {
-		if told, failed := c.Get(failureKey).(session.Code); failed && code == "" {
-			code = told
+		if failure, failed := c.Get(failureKey).(session.Code); failed && code == "" {
+			code = failure
 		}
-		spoken = h.countSpoken(c, m, code)
+		protocolAttrs = h.countSpoken(c, m, code)
 	}
 
 	level := s.accessLevel(route, status, m != nil)
@@ -160,16 +160,16 @@ func (h *router) finished(c echo.Context, id string, code session.Code, took tim
 	if h.operator {
 		attrs = append(attrs, slog.Bool("operator", true))
 	}
-	attrs = append(attrs, spoken...)
+	attrs = append(attrs, protocolAttrs...)
 	s.config.Logger.LogAttrs(r.Context(), level, requestlog.Message, attrs...)
 }
 
-// accessLevel keeps what load balancers and scrapers ask all the time out of the usual log.
-func (s *Server) accessLevel(route string, status int, ofProtocol bool) slog.Level {
+// accessLevel returns the log level of a request. Health checks and scrapes are logged at Debug.
+func (s *Server) accessLevel(route string, status int, isProtocol bool) slog.Level {
 	switch {
 	case status == http.StatusInternalServerError:
 		return slog.LevelError
-	case !strings.HasPrefix(route, "/v1/") && route != unmatched && !ofProtocol:
+	case !strings.HasPrefix(route, "/v1/") && route != unmatchedRoute && !isProtocol:
 		return slog.LevelDebug
 	case status > http.StatusInternalServerError:
 		return slog.LevelWarn
@@ -181,5 +181,5 @@ func routeOf(c echo.Context) string {
 	if route := c.Path(); route != "" && c.Handler() != nil {
 		return route
 	}
-	return unmatched
+	return unmatchedRoute
 }

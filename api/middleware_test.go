@@ -18,7 +18,7 @@ import (
 
 func TestAccessLog(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *api.Config) {
+	h := newFixture(t, func(c *api.Config) {
 		c.Node, c.Term = "node-one", func() uint64 { return 42 }
 	})
 	h.do(
@@ -54,11 +54,11 @@ func TestAccessLog(t *testing.T) {
 	}
 }
 
-// TestQuietLog: what load balancers ask all the time is not worth a line, and AccessLevel quiets the rest.
-func TestQuietLog(t *testing.T) {
+// Health checks are not logged by default, and AccessLevel silences the other requests.
+func TestAccessLog_Levels(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	quiet := newHouse(t, func(c *api.Config) {
+	h := newFixture(t)
+	quiet := newFixture(t, func(c *api.Config) {
 		c.Logger = slog.New(slog.NewTextHandler(h.log, nil)) // Info and above
 		c.AccessLevel = slog.LevelDebug
 	})
@@ -75,15 +75,14 @@ func TestQuietLog(t *testing.T) {
 	}
 }
 
-// TestNoSecretLeavesTheAnswerThatIssuesIt looks for keys, passwords and cookies in logs, errors and metrics, whatever a
-// client does with them.
-func TestNoSecretLeavesTheAnswerThatIssuesIt(t *testing.T) {
+// Keys, passwords and cookies never appear in logs, errors or metrics, wherever a client puts them.
+func TestSecrets_NeverLeak(t *testing.T) {
 	t.Parallel()
 	registry := prometheus.NewRegistry()
-	h := newHouse(t, func(c *api.Config) { c.Registerer, c.Gatherer, c.CookieName = registry, registry, "sid" })
+	h := newFixture(t, func(c *api.Config) { c.Registerer, c.Gatherer, c.CookieName = registry, registry, "sid" })
 	key := h.user.Reveal()
 	const secret = "a-password-to-look-for"
-	var answers strings.Builder
+	var responses strings.Builder
 	for _, r := range []request{
 		{method: "GET", target: "/v1/session", headers: map[string]string{"Authorization": "Bearer " + key + "x"}},
 		{method: "GET", target: "/v1/session", headers: map[string]string{"Authorization": key}},
@@ -123,8 +122,8 @@ func TestNoSecretLeavesTheAnswerThatIssuesIt(t *testing.T) {
 		}
 		w := httptest.NewRecorder()
 		h.server.Handler(false).ServeHTTP(w, hr)
-		answers.WriteString(w.Body.String())
-		if err := w.Result().Header.Write(&answers); err != nil {
+		responses.WriteString(w.Body.String())
+		if err := w.Result().Header.Write(&responses); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -132,7 +131,7 @@ func TestNoSecretLeavesTheAnswerThatIssuesIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for where, text := range map[string]string{"an answer": answers.String(), "the log": h.log.String(),
+	for where, text := range map[string]string{"a response": responses.String(), "the log": h.log.String(),
 		"the metrics": string(metrics)} {
 		if text == "" {
 			t.Errorf("%s is empty: nothing was looked at", where)
@@ -147,7 +146,7 @@ func TestNoSecretLeavesTheAnswerThatIssuesIt(t *testing.T) {
 
 func TestMetrics(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.do(request{method: "GET", target: "/v1/session", key: h.user})
 	h.do(request{method: "GET", target: "/v1/session"})
 	h.do(request{method: "GET", target: "/v1/sessions/nonsense", key: h.user})

@@ -6,17 +6,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-type movingAnswer struct {
+type migrationResponse struct {
 	Phase              string
 	Origin, Target, At *string
 	Number             *uint64
 	Users, Sessions    int
 }
 
-// TestMovesAreForOperators: nobody else closes a cluster, not even an admin.
-func TestMovesAreForOperators(t *testing.T) {
+// Only the operator can close a cluster; an admin cannot.
+func TestMigration_OperatorOnly(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, r := range []request{
 		{method: "GET", target: "/v1/cluster/migration"}, {method: "POST", target: "/v1/cluster/migration", body: `{"step":"close"}`},
 	} {
@@ -32,30 +32,30 @@ func TestMovesAreForOperators(t *testing.T) {
 	}
 }
 
-func TestAMoveStepByStep(t *testing.T) {
+func TestMigration_Steps(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	get := request{method: "GET", target: "/v1/cluster/migration", operator: true}
 	step := func(body string) request {
 		return request{method: "POST", target: "/v1/cluster/migration", body: body, operator: true}
 	}
-	got := read[movingAnswer](t, h.do(get), 200)
+	got := read[migrationResponse](t, h.do(get), 200)
 	if got.Phase != "open" || got.Origin != nil || got.At != nil || got.Number != nil || got.Target != nil ||
 		got.Users != 3 ||
 		got.Sessions != 3 {
 		t.Errorf("got %+v", got)
 	}
-	got = read[movingAnswer](t, h.do(step(`{"step":"close"}`)), 200)
+	got = read[migrationResponse](t, h.do(step(`{"step":"close"}`)), 200)
 	if got.Phase != "closed" || got.At == nil || got.Number == nil || *got.Number != 1 {
 		t.Errorf("closed: %+v", got)
 	}
 	wantProblem(t, h.do(step(`{"step":"leave","number":7,"target":"new"}`)), 409, session.CodeConflict)
-	got = read[movingAnswer](t, h.do(step(`{"step":"leave","number":1,"target":"new"}`)), 200)
+	got = read[migrationResponse](t, h.do(step(`{"step":"leave","number":1,"target":"new"}`)), 200)
 	if got.Phase != "migrated" || got.Target == nil || *got.Target != "new" {
 		t.Errorf("left: %+v", got)
 	}
 	wantProblem(t, h.do(step(`{"step":"open"}`)), 409, session.CodeConflict)
-	if got = read[movingAnswer](t, h.do(step(`{"step":"open","force":true}`)), 200); got.Phase != "open" {
+	if got = read[migrationResponse](t, h.do(step(`{"step":"open","force":true}`)), 200); got.Phase != "open" {
 		t.Errorf("opened: %+v", got)
 	}
 	wantProblem(
@@ -66,9 +66,9 @@ func TestAMoveStepByStep(t *testing.T) {
 	)
 }
 
-func TestBadMoves(t *testing.T) {
+func TestMigration_InvalidSteps(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, c := range []struct{ body, field string }{
 		{`{}`, "step"},
 		{`{"step":"jump"}`, "step"},

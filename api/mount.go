@@ -15,15 +15,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// mounted is one route of a protocol beside REST.
-type mounted struct {
+// protocolRoute is one route of a protocol other than REST.
+type protocolRoute struct {
 	protocol.Route
-	name       string   // of the protocol
-	operations []string // that have series
+	name       string   // protocol name
+	operations []string // operations that have metric series
 }
 
-// spokenKey is where a request's operation waits for the log line.
-const spokenKey = "hydrastore.operation"
+// operationKey is the Echo context key for the protocol operation to log.
+const operationKey = "hydrastore.operation"
 
 func validateProtocols(protocols []protocol.Protocol) error {
 	var errs []error
@@ -34,7 +34,7 @@ func validateProtocols(protocols []protocol.Protocol) error {
 		}
 		for _, r := range p.Routes {
 			if other, found := taken[r.Path]; found {
-				errs = append(errs, fmt.Errorf("api: the path %s is asked for by %s and by %s", r.Path, other, p.Name))
+				errs = append(errs, fmt.Errorf("api: the path %s is claimed by both %s and %s", r.Path, other, p.Name))
 			}
 			taken[r.Path] = p.Name
 		}
@@ -42,32 +42,31 @@ func validateProtocols(protocols []protocol.Protocol) error {
 	return errors.Join(errs...)
 }
 
-// mount puts the protocols' routes on a router, in every method: whoever comes with a wrong one is told in the
-// protocol's words.
+// mount registers the protocols' routes for all methods, so that a wrong method gets an error in the protocol's format.
 func (h *router) mount(e *echo.Echo, protocols []protocol.Protocol) {
-	h.mounted = map[string]*mounted{}
+	h.mounted = map[string]*protocolRoute{}
 	for _, p := range protocols {
 		for _, r := range p.Routes {
 			if slices.Contains(r.Methods, http.MethodGet) && !slices.Contains(r.Methods, http.MethodHead) {
 				r.Methods = append(slices.Clone(r.Methods), http.MethodHead)
 			}
-			m := &mounted{Route: r, name: p.Name, operations: p.Operations}
-			speak := func(c echo.Context) error { return h.speak(c, m) }
+			m := &protocolRoute{Route: r, name: p.Name, operations: p.Operations}
+			handler := func(c echo.Context) error { return h.speak(c, m) }
 			paths := []string{r.Path}
 			if r.Below {
 				paths = append(paths, r.Path+"/*")
 			}
 			for _, path := range paths {
 				h.mounted[path] = m
-				e.Match(r.Methods, path, speak)
-				e.RouteNotFound(path, speak)
+				e.Match(r.Methods, path, handler)
+				e.RouteNotFound(path, handler)
 			}
 		}
 	}
 }
 
-// speak hands one request to its protocol.
-func (h *router) speak(c echo.Context, m *mounted) error {
+// serveProtocol passes one request to its protocol.
+func (h *router) speak(c echo.Context, m *protocolRoute) error {
 	r := c.Request()
 	if !slices.Contains(m.Methods, r.Method) {
 		allowed := strings.Join(m.Methods, ", ")
@@ -85,7 +84,7 @@ func (h *router) speak(c echo.Context, m *mounted) error {
 	response, err := m.Serve(r.Context(), &protocol.Request{
 		Method: r.Method, Query: r.URL.RawQuery, Header: r.Header, Body: *buffer,
 		ID:     c.Response().Header().Get(httpx.HeaderRequestID),
-		Call:   session.Call{Address: h.addresses.Client(r), UserAgent: session.CutUserAgent(r.UserAgent())},
+		Call:   session.Call{Address: h.addresses.Client(r), UserAgent: session.TruncateUserAgent(r.UserAgent())},
 		Cookie: h.server.cookies.Key(r), SameOrigin: httpx.SameOrigin(r),
 	})
 	if err != nil {
@@ -97,30 +96,30 @@ func (h *router) speak(c echo.Context, m *mounted) error {
 	return h.writeSpoken(c, m, response)
 }
 
-// failureKey is where the code of a failure waits that a protocol has told itself.
+// failureKey is the Echo context key for the code of an error that the protocol rendered itself.
 const failureKey = "hydrastore.failure"
 
 func (h *router) noteFailure(c echo.Context, err error) {
-	_, shown := httpx.ProblemOf(err)
-	h.logDefect(c, shown, err)
-	httpx.SetRetryAfter(c, shown)
-	c.Set(failureKey, shown.Code)
+	_, public := httpx.ProblemOf(err)
+	h.logDefect(c, public, err)
+	httpx.SetRetryAfter(c, public)
+	c.Set(failureKey, public.Code)
 }
 
-// fail answers an error in the protocol's own form.
-func (h *router) failSpoken(c echo.Context, m *mounted, status int, shown *session.Error, err error) error {
-	told := *shown
-	told.Field, told.Message, told.Err = httpx.Redact(told.Field), httpx.Redact(told.Message), nil
-	httpx.SetRetryAfter(c, shown)
-	return h.writeSpoken(c, m, m.Fail(protocol.Failure{Err: err, Shown: &told, Status: status}))
+// writeProtocolError responds with an error in the protocol's format.
+func (h *router) failSpoken(c echo.Context, m *protocolRoute, status int, public *session.Error, err error) error {
+	redacted := *public
+	redacted.Field, redacted.Message, redacted.Err = httpx.Redact(redacted.Field), httpx.Redact(redacted.Message), nil
+	httpx.SetRetryAfter(c, public)
+	return h.writeSpoken(c, m, m.Fail(protocol.Failure{Err: err, Public: &redacted, Status: status}))
 }
 
-func (h *router) writeSpoken(c echo.Context, m *mounted, r protocol.Response) error {
+func (h *router) writeSpoken(c echo.Context, m *protocolRoute, r protocol.Response) error {
 	operation := protocol.OtherOperation
 	if slices.Contains(m.operations, r.Operation) {
 		operation = r.Operation
 	}
-	c.Set(spokenKey, operation)
+	c.Set(operationKey, operation)
 	header := c.Response().Header()
 	if r.Cookie != nil {
 		h.server.cookies.Set(header, c.Request(), r.Cookie)
@@ -132,13 +131,12 @@ func (h *router) writeSpoken(c echo.Context, m *mounted, r protocol.Response) er
 	return h.bodies.Send(c, r.Status, r.Body)
 }
 
-// resultOK is what metrics call an operation without an error.
+// resultOK is the metric label of a successful operation.
 const resultOK = "ok"
 
-// countSpoken counts a protocol's operations: their HTTP statuses tell little, most protocols answer 200 whatever
-// happens.
-func (h *router) countSpoken(c echo.Context, m *mounted, code session.Code) []slog.Attr {
-	operation, _ := c.Get(spokenKey).(string)
+// countOperation counts a protocol operation. HTTP status metrics are not enough: most protocols always return 200.
+func (h *router) countSpoken(c echo.Context, m *protocolRoute, code session.Code) []slog.Attr {
+	operation, _ := c.Get(operationKey).(string)
 	if operation == "" {
 		operation = protocol.OtherOperation
 	}

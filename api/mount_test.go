@@ -18,7 +18,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// parrot repeats what it is told, and fails as it is told.
+// parrot is a protocol that echoes its input and fails on request.
 func parrot() protocol.Protocol {
 	return protocol.Protocol{
 		Name: "parrot", Operations: []string{"say", "lose"},
@@ -36,7 +36,7 @@ func parrot() protocol.Protocol {
 						Message:    "wait",
 						RetryAfter: 1500 * time.Millisecond,
 					}
-				case "refuse":
+				case "reject":
 					return protocol.Response{Status: 200, ContentType: "text/parrot", Body: []byte("no"), Operation: "say",
 						Err: &session.Error{Code: session.CodeThrottled, Message: "too chatty", RetryAfter: time.Second}}, nil
 				case "defect":
@@ -60,7 +60,7 @@ func parrot() protocol.Protocol {
 			Fail: func(f protocol.Failure) protocol.Response {
 				own := strings.HasPrefix(f.Err.Error(), "its own words: ")
 				return protocol.Response{Status: 200, ContentType: "text/squawk", Operation: "lose",
-					Body: fmt.Appendf(nil, "%d %s %s: %s (%v)", f.Status, f.Shown.Code, f.Shown.Field, f.Shown.Message, own)}
+					Body: fmt.Appendf(nil, "%d %s %s: %s (%v)", f.Status, f.Public.Code, f.Public.Field, f.Public.Message, own)}
 			},
 		}},
 	}
@@ -68,8 +68,8 @@ func parrot() protocol.Protocol {
 
 func withParrot(c *api.Config) { c.Protocols = []protocol.Protocol{parrot()} }
 
-// tell sends one request and reads the answer.
-func (h *house) tell(method, body string, headers ...string) (status int, header http.Header, text string) {
+// sendParrot sends one request to the parrot protocol and returns the response.
+func (h *fixture) sendParrot(method, body string, headers ...string) (status int, header http.Header, text string) {
 	h.t.Helper()
 	r := httptest.NewRequest(method, "/parrot?a=b", strings.NewReader(body))
 	for i := 0; i < len(headers); i += 2 {
@@ -83,15 +83,15 @@ func (h *house) tell(method, body string, headers ...string) (status int, header
 	return response.StatusCode, response.Header, string(all)
 }
 
-func TestProtocolIsServed(t *testing.T) {
+func TestProtocol_Served(t *testing.T) {
 	t.Parallel()
-	h := newHouse(
+	h := newFixture(
 		t,
 		withParrot,
 		func(c *api.Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")} },
 	)
 	for _, method := range []string{"POST", "PUT"} {
-		status, header, text := h.tell(
+		status, header, text := h.sendParrot(
 			method,
 			"say",
 			"X-Word",
@@ -110,28 +110,28 @@ func TestProtocolIsServed(t *testing.T) {
 			t.Errorf("got header %v", header)
 		}
 	}
-	if _, _, text := h.tell("POST", ""); !strings.HasSuffix(text, " ") {
+	if _, _, text := h.sendParrot("POST", ""); !strings.HasSuffix(text, " ") {
 		t.Errorf("without a body: got %q", text)
 	}
 }
 
-// TestProtocolFailures: whatever goes wrong, and wherever, is told in the protocol's own form.
-func TestProtocolFailures(t *testing.T) {
+// Every failure, wherever it occurs, is reported in the protocol's format.
+func TestProtocol_Failures(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, withParrot, func(c *api.Config) { c.MaxBodyBytes = 1024 })
-	const defect = "500 internal : a defect of the server; its log has the cause under this request id (false)"
+	h := newFixture(t, withParrot, func(c *api.Config) { c.MaxBodyBytes = 1024 })
+	const internalErr = "500 internal : internal server error; the server log has the cause under this request id (false)"
 	for _, test := range []struct{ method, body, encoding, want string }{
 		{"POST", "fail polly", "", `400 invalid_request word: no parrot says "polly" (true)`},
 		{"POST", "fail " + h.user.Reveal(), "", `400 invalid_request word: no parrot says "hs_[redacted]" (true)`},
 		{"POST", "wait", "", `503 no_quorum : wait (false)`},
-		{"POST", "panic now", "", defect},
-		{"POST", "defect deep", "", defect},
-		{"POST", "say", "gzip", `415 invalid_request Content-Encoding: compressed bodies are not taken (false)`},
+		{"POST", "panic now", "", internalErr},
+		{"POST", "defect deep", "", internalErr},
+		{"POST", "say", "gzip", `415 invalid_request Content-Encoding: compressed bodies are not supported (false)`},
 		{"POST", strings.Repeat("x", 1025), "", `413 too_large body: a body has at most 1024 bytes (false)`},
 		{"GET", "", "", `405 invalid_request : takes POST, PUT only (false)`},
 		{"BREW", "say", "", `405 invalid_request : takes POST, PUT only (false)`},
 	} {
-		status, header, text := h.tell(test.method, test.body, "Content-Encoding", test.encoding)
+		status, header, text := h.sendParrot(test.method, test.body, "Content-Encoding", test.encoding)
 		if status != 200 || text != test.want || header.Get("Content-Type") != "text/squawk" {
 			t.Errorf(
 				"%s %.20q: got %d %s %q, want %q",
@@ -160,17 +160,17 @@ func TestProtocolFailures(t *testing.T) {
 	}
 }
 
-func TestProtocolIsObserved(t *testing.T) {
+func TestProtocol_LogsAndMetrics(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, withParrot)
-	h.tell("POST", "say", "X-Request-Id", "r1")
-	h.tell("POST", "invented by a client")
-	h.tell("POST", "fail polly")
-	h.tell("POST", "panic now")
-	h.tell("GET", "")
-	if status, header, text := h.tell("POST", "refuse"); status != 200 || text != "no" ||
+	h := newFixture(t, withParrot)
+	h.sendParrot("POST", "say", "X-Request-Id", "r1")
+	h.sendParrot("POST", "invented by a client")
+	h.sendParrot("POST", "fail polly")
+	h.sendParrot("POST", "panic now")
+	h.sendParrot("GET", "")
+	if status, header, text := h.sendParrot("POST", "reject"); status != 200 || text != "no" ||
 		header.Get("Retry-After") != "1" {
-		t.Errorf("refused in its own way: got %d %v %q", status, header, text)
+		t.Errorf("rejected by the protocol: got %d %v %q", status, header, text)
 	}
 	var line map[string]any
 	first, _, _ := strings.Cut(h.log.String(), "\n")
@@ -207,15 +207,15 @@ func TestProtocolIsObserved(t *testing.T) {
 	}
 }
 
-// TestProtocolStaysOnThePublicListener: an operator is an admin without a key, and no protocol is asked to know that.
-func TestProtocolStaysOnThePublicListener(t *testing.T) {
+// The operator is an admin without a key, which protocols are not expected to handle.
+func TestProtocol_PublicListenerOnly(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, withParrot)
+	h := newFixture(t, withParrot)
 	wantProblem(t, h.do(request{method: "POST", target: "/parrot", operator: true}), 404, session.CodeNotFound)
-	wantProblem(t, newHouse(t).do(request{method: "POST", target: "/parrot"}), 404, session.CodeNotFound)
+	wantProblem(t, newFixture(t).do(request{method: "POST", target: "/parrot"}), 404, session.CodeNotFound)
 }
 
-func TestProtocolsAreValidated(t *testing.T) {
+func TestProtocol_Validated(t *testing.T) {
 	t.Parallel()
 	for name, protocols := range map[string][]protocol.Protocol{
 		"the same path twice": {parrot(), parrot()},

@@ -2,7 +2,7 @@ package api
 
 import _ "embed"
 
-// document is openapi.yaml, from which the server's interface and the client's types are generated.
+// document is openapi.yaml, from which the server interface and the client types are generated.
 //
 //go:embed openapi.yaml
 var document []byte

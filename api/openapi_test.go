@@ -13,16 +13,16 @@ import (
 	"github.com/labstack/echo/v4"
 )
 
-func TestDocumentIsValid(t *testing.T) {
+func TestOpenAPI_Valid(t *testing.T) {
 	t.Parallel()
 	if err := document(t).Validate(context.Background()); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestDocumentIsServed(t *testing.T) {
+func TestOpenAPI_Served(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	r := h.do(request{method: "GET", target: "/openapi.yaml"})
 	body, err := io.ReadAll(r.Body)
 	if err != nil || r.StatusCode != 200 || !strings.HasPrefix(string(body), "openapi: 3.0.3") {
@@ -30,18 +30,18 @@ func TestDocumentIsServed(t *testing.T) {
 	}
 }
 
-// TestEveryRouteIsDocumented compares the router with the document, both ways. HEAD is where GET is, and OPTIONS at
-// health checks: the document says so in words.
-func TestEveryRouteIsDocumented(t *testing.T) {
+// The router and the document are compared in both directions. The document describes HEAD on GET routes and OPTIONS on
+// health checks in prose only.
+func TestOpenAPI_MatchesRouter(t *testing.T) {
 	t.Parallel()
 	parameter := regexp.MustCompile(`:([a-z_]+)`)
 	served := map[string]bool{}
 	for _, operator := range []bool{false, true} {
-		for _, route := range newHouse(t).server.Handler(operator).(*echo.Echo).Routes() {
+		for _, route := range newFixture(t).server.Handler(operator).(*echo.Echo).Routes() {
 			served[route.Method+" "+parameter.ReplaceAllString(route.Path, "{$1}")] = true
 		}
 	}
-	documented := map[string]bool{echo.RouteNotFound + " /v1/forward-auth": true} // it takes every method
+	documented := map[string]bool{echo.RouteNotFound + " /v1/forward-auth": true} // it accepts every method
 	for path, item := range document(t).Paths.Map() {
 		for method := range item.Operations() {
 			documented[method+" "+path] = true
@@ -58,8 +58,8 @@ func TestEveryRouteIsDocumented(t *testing.T) {
 	}
 }
 
-// TestEveryOperationHasItsErrors: an operation that can fail in a way says so.
-func TestEveryOperationHasItsErrors(t *testing.T) {
+// Every operation documents the errors that it can return.
+func TestOpenAPI_ListsErrors(t *testing.T) {
 	t.Parallel()
 	for path, item := range document(t).Paths.Map() {
 		for method, operation := range item.Operations() {
@@ -75,7 +75,7 @@ func TestEveryOperationHasItsErrors(t *testing.T) {
 			}
 			for _, status := range want {
 				if operation.Responses.Value(status) == nil {
-					t.Errorf("%s %s does not tell of %s", method, path, status)
+					t.Errorf("%s %s does not document %s", method, path, status)
 				}
 			}
 		}

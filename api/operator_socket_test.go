@@ -14,7 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/api"
 )
 
-// socketPath is short: a socket's path has at most 107 bytes.
+// socketPath returns a short path: a socket path has at most 107 bytes.
 func socketPath(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "hs")
@@ -27,7 +27,7 @@ func socketPath(t *testing.T) string {
 
 func TestOperatorSocket(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	path := socketPath(t)
 	l, err := api.ListenOperator(path)
 	if err != nil {
@@ -51,7 +51,7 @@ func TestOperatorSocket(t *testing.T) {
 	}
 	_ = r.Body.Close()
 	if r.StatusCode != 200 {
-		t.Errorf("got %d, want an admin's answer", r.StatusCode)
+		t.Errorf("got %d, want admin access", r.StatusCode)
 	}
 	if _, err := api.ListenOperator(path); err == nil {
 		t.Error("a second process took the socket from the first")
@@ -68,7 +68,7 @@ func TestOperatorSocket(t *testing.T) {
 	}
 }
 
-func TestOperatorSocketTakesOverADeadOne(t *testing.T) {
+func TestOperatorSocket_ReplacesStale(t *testing.T) {
 	t.Parallel()
 	path := socketPath(t)
 	dead, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
@@ -86,7 +86,7 @@ func TestOperatorSocketTakesOverADeadOne(t *testing.T) {
 	}
 }
 
-func TestOperatorSocketSparesAFile(t *testing.T) {
+func TestOperatorSocket_KeepsRegularFile(t *testing.T) {
 	t.Parallel()
 	path := socketPath(t)
 	if err := os.WriteFile(path, []byte("precious"), 0o600); err != nil {
@@ -100,8 +100,8 @@ func TestOperatorSocketSparesAFile(t *testing.T) {
 	}
 }
 
-// TestOperatorSocketSparesABusyProcess: whoever is too busy to take another connection is not dead.
-func TestOperatorSocketSparesABusyProcess(t *testing.T) {
+// A process with a full backlog is not dead.
+func TestOperatorSocket_KeepsBusyProcess(t *testing.T) {
 	t.Parallel()
 	path := socketPath(t)
 	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
@@ -113,7 +113,7 @@ func TestOperatorSocketSparesABusyProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	const enough = 1024
-	for range enough { // fill the queue that nobody empties
+	for range enough { // fill the backlog
 		conn, err := net.DialTimeout("unix", path, 100*time.Millisecond)
 		if err != nil {
 			break

@@ -10,14 +10,14 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 )
 
-// proxied makes connections from trusted proxies those of the clients that their PROXY protocol header (version 2)
-// names. Such a connection must begin with one: if it were optional, a proxy that sends none would pass on what its
-// clients make up. Other connections are left as they are, so that a header on them is no HTTP.
-func proxied(l net.Listener, a httpx.Addresses, patience time.Duration) net.Listener {
+// proxyProtocolListener gives connections from trusted proxies the client address in their PROXY protocol v2 header.
+// The header is mandatory: otherwise a proxy that sends none would forward headers forged by its clients. Other
+// connections are left unchanged, so a PROXY header on them is invalid HTTP.
+func proxied(l net.Listener, a httpx.AddressResolver, headerTimeout time.Duration) net.Listener {
 	return &proxyproto.Listener{
-		Listener: l, ReadHeaderTimeout: patience, ValidateHeader: namesTheClient,
+		Listener: l, ReadHeaderTimeout: headerTimeout, ValidateHeader: validateProxyHeader,
 		ConnPolicy: func(c proxyproto.ConnPolicyOptions) (proxyproto.Policy, error) {
-			if a.IsTrusted(httpx.Peer(c.Upstream.String())) {
+			if a.IsTrusted(httpx.PeerAddr(c.Upstream.String())) {
 				return proxyproto.REQUIRE, nil
 			}
 			return proxyproto.SKIP, nil
@@ -25,13 +25,13 @@ func proxied(l net.Listener, a httpx.Addresses, patience time.Duration) net.List
 	}
 }
 
-// namesTheClient refuses headers that leave the address open: the connection would count as the proxy's own, and what
-// the client says in X-Forwarded-For would be believed. The proxy's own connections (LOCAL) are its health checks.
-func namesTheClient(h *proxyproto.Header) error {
+// validateProxyHeader rejects headers without a client address: the connection would count as the proxy's, and the
+// client's X-Forwarded-For would be trusted. LOCAL connections are the proxy's health checks.
+func validateProxyHeader(h *proxyproto.Header) error {
 	const version = 2
 	switch {
 	case h.Version != version:
-		return errors.New("PROXY protocol: only version 2 is taken")
+		return errors.New("PROXY protocol: only version 2 is supported")
 	case h.Command.IsLocal(), h.TransportProtocol == proxyproto.TCPv4, h.TransportProtocol == proxyproto.TCPv6:
 		return nil
 	}

@@ -18,13 +18,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The parts of a PROXY protocol header, as its specification (section 2.2) has them.
+// Parts of a PROXY protocol header, from section 2.2 of its specification.
 const (
 	proxySignature = "\r\n\r\n\x00\r\nQUIT\n"
 	proxyLocal     = "\x20\x00\x00\x00"
 )
 
-// proxyHeader is version 2, command PROXY, TCP over the addresses' family, with tail after the addresses.
+// proxyHeader builds a version 2 PROXY header for TCP in the addresses' family, followed by tail.
 func proxyHeader(client, server, tail string) string {
 	from, to := netip.MustParseAddrPort(client), netip.MustParseAddrPort(server)
 	family := "\x11"
@@ -38,8 +38,8 @@ func proxyHeader(client, server, tail string) string {
 	return proxySignature + "\x21" + family + string(binary.BigEndian.AppendUint16(nil, uint16(len(body)))) + string(body)
 }
 
-// proxiedHouse is served on this machine; trusted tells who may send headers.
-func proxiedHouse(t *testing.T, trusted string, change ...func(*api.Config)) (address string, seen *atomic.Value) {
+// serveProxied serves a fixture on loopback; trusted is the network that may send PROXY headers.
+func serveProxied(t *testing.T, trusted string, change ...func(*api.Config)) (address string, seen *atomic.Value) {
 	t.Helper()
 	change = append(change, func(c *api.Config) {
 		c.ProxyProtocol, c.TrustedProxies = true, []netip.Prefix{
@@ -47,7 +47,7 @@ func proxiedHouse(t *testing.T, trusted string, change ...func(*api.Config)) (ad
 			netip.MustParsePrefix("198.51.100.0/24"),
 		}
 	})
-	h := newHouse(t, change...)
+	h := newFixture(t, change...)
 	seen = &atomic.Value{}
 	h.service.SetHook(
 		func(_ context.Context, _ string, c session.Call) error { seen.Store(c.Address.String()); return nil },
@@ -58,10 +58,10 @@ func proxiedHouse(t *testing.T, trusted string, change ...func(*api.Config)) (ad
 const plainRequest = "POST /v1/session/touch HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %KEY\r\nConnection: " +
 	"close\r\nX-Forwarded-For: 203.0.113.99\r\n\r\n"
 
-// exchange sends bytes as they are and returns the status of the answer, 0 when the connection is closed without one.
+// exchange sends raw bytes and returns the response status, or 0 if the connection closes without a response.
 func exchange(t *testing.T, c net.Conn, text string) int {
 	t.Helper()
-	if err := c.SetDeadline(time.Now().Add(bound)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.Write([]byte(text)); err != nil {
@@ -75,7 +75,7 @@ func exchange(t *testing.T, c net.Conn, text string) int {
 	return r.StatusCode
 }
 
-// anyKey opens nothing, but is well formed: the service is asked.
+// anyKey returns an unknown but well-formed key, so that the request reaches the service.
 func anyKey(t *testing.T) string {
 	t.Helper()
 	key, err := session.NewKey(strings.NewReader(strings.Repeat("k", 64)))
@@ -92,7 +92,7 @@ func TestProxyProtocol(t *testing.T) {
 		status int
 		client string
 	}
-	refused := outcome{}
+	rejected := outcome{}
 	for name, c := range map[string]struct {
 		trusted, header string
 		want            outcome
@@ -108,16 +108,16 @@ func TestProxyProtocol(t *testing.T) {
 		"a proxy behind the proxy": {"127.0.0.1/32", proxyHeader("198.51.100.1:999", server, ""), outcome{401,
 			"203.0.113.99"}},
 		"the proxy's own connection": {"127.0.0.1/32", proxySignature + proxyLocal, outcome{401, "203.0.113.99"}},
-		"from a trusted one without": {"127.0.0.1/32", "", refused},
-		"version 1":                  {"127.0.0.1/32", "PROXY TCP4 192.0.2.7 192.0.2.200 999 8700\r\n", refused},
-		"a family that nobody knows": {"127.0.0.1/32", proxySignature + "\x21\x00\x00\x00", refused},
+		"from a trusted one without": {"127.0.0.1/32", "", rejected},
+		"version 1":                  {"127.0.0.1/32", "PROXY TCP4 192.0.2.7 192.0.2.200 999 8700\r\n", rejected},
+		"an unknown family":          {"127.0.0.1/32", proxySignature + "\x21\x00\x00\x00", rejected},
 		"UDP": {"127.0.0.1/32", strings.Replace(proxyHeader("192.0.2.7:999", server, ""),
-			"\x21\x11", "\x21\x12", 1), refused},
+			"\x21\x11", "\x21\x12", 1), rejected},
 		"a Unix socket": {"127.0.0.1/32", proxySignature + "\x21\x31\x00\xd8" + strings.Repeat("x",
-			216), refused},
+			216), rejected},
 		"version 3": {"127.0.0.1/32", strings.Replace(proxyHeader("192.0.2.7:999", server, ""),
-			"\x21\x11", "\x31\x11", 1), refused},
-		"too short for its addresses": {"127.0.0.1/32", proxySignature + "\x21\x11\x00\x04abcd", refused},
+			"\x21\x11", "\x31\x11", 1), rejected},
+		"too short for its addresses": {"127.0.0.1/32", proxySignature + "\x21\x11\x00\x04abcd", rejected},
 		"two of them": {"127.0.0.1/32", strings.Repeat(proxyHeader("192.0.2.7:999", server, ""), 2),
 			outcome{400, ""}},
 		"from one who is not trusted":          {"10.0.0.0/8", proxyHeader("192.0.2.7:999", server, ""), outcome{400, ""}},
@@ -125,7 +125,7 @@ func TestProxyProtocol(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			address, seen := proxiedHouse(t, c.trusted)
+			address, seen := serveProxied(t, c.trusted)
 			conn, err := net.Dial("tcp", address)
 			if err != nil {
 				t.Fatal(err)
@@ -140,11 +140,11 @@ func TestProxyProtocol(t *testing.T) {
 	}
 }
 
-// TestProxyProtocolBeforeTLS: the header comes before the handshake, as balancers of TCP send it.
-func TestProxyProtocolBeforeTLS(t *testing.T) {
+// The header precedes the handshake, as TCP load balancers send it.
+func TestProxyProtocol_BeforeTLS(t *testing.T) {
 	t.Parallel()
 	certFile, keyFile, pool := testutil.LoopbackCert(t)
-	address, seen := proxiedHouse(
+	address, seen := serveProxied(
 		t,
 		"127.0.0.1/32",
 		func(c *api.Config) { c.TLSCertFile, c.TLSKeyFile = certFile, keyFile },
@@ -163,11 +163,10 @@ func TestProxyProtocolBeforeTLS(t *testing.T) {
 	}
 }
 
-// TestProxyProtocolWaitsForNobody: a header that does not come keeps a connection no longer than headers of HTTP may,
-// and no other connection at all.
-func TestProxyProtocolWaitsForNobody(t *testing.T) {
+// A missing header holds its connection no longer than the HTTP header timeout, and blocks no other connection.
+func TestProxyProtocol_HeaderTimeout(t *testing.T) {
 	t.Parallel()
-	address, seen := proxiedHouse(t, "127.0.0.1/32", func(c *api.Config) { c.ReadHeaderTimeout = 3 * time.Second })
+	address, seen := serveProxied(t, "127.0.0.1/32", func(c *api.Config) { c.ReadHeaderTimeout = 3 * time.Second })
 	silent, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)

@@ -12,8 +12,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// issued is what an answer that issues a key holds.
-type issued struct {
+// issuedResponse is the body of a response that issues a key.
+type issuedResponse struct {
 	Key, ID, User string
 	AuthTime      string `json:"auth_time"`
 	Methods       []string
@@ -31,9 +31,9 @@ func keyOf(t *testing.T, text string) session.Key {
 
 func TestRotation(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	first := read[issued](t, h.do(request{method: "POST", target: "/v1/session/rotate", key: h.user}), 200)
-	again := read[issued](t, h.do(request{method: "POST", target: "/v1/session/rotate", key: h.user}), 200)
+	h := newFixture(t)
+	first := read[issuedResponse](t, h.do(request{method: "POST", target: "/v1/session/rotate", key: h.user}), 200)
+	again := read[issuedResponse](t, h.do(request{method: "POST", target: "/v1/session/rotate", key: h.user}), 200)
 	if first.Key == h.user.Reveal() || again.Key != first.Key || first.User != "ada" || first.AuthTime == "" ||
 		len(first.Methods) != 1 {
 		t.Errorf("got %+v, then %+v", first, again)
@@ -52,7 +52,7 @@ func TestRotation(t *testing.T) {
 
 func TestReauthentication(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	do := func(key session.Key, body string, headers map[string]string) *http.Response {
 		return h.do(request{method: "POST", target: "/v1/session/reauthenticate", key: key, body: body, headers: headers})
 	}
@@ -63,20 +63,20 @@ func TestReauthentication(t *testing.T) {
 	if p := wantProblem(t, do(h.user, `{"user":"root"}`, nil), 400, session.CodeInvalid); p.Field != "user" {
 		t.Errorf("got field %q", p.Field)
 	}
-	next := read[issued](t, do(h.user, `{"password":"`+password+`"}`, nil), 200)
+	next := read[issuedResponse](t, do(h.user, `{"password":"`+password+`"}`, nil), 200)
 	// A service that presents the user's key needs no password.
-	next = read[issued](t, do(h.trusted, `{}`, map[string]string{"Hydrastore-Session": next.Key}), 200)
+	next = read[issuedResponse](t, do(h.trusted, `{}`, map[string]string{"Hydrastore-Session": next.Key}), 200)
 	if r := h.do(request{method: "GET", target: "/v1/session", key: keyOf(t, next.Key)}); r.StatusCode != 200 {
 		t.Errorf("got %d", r.StatusCode)
 	}
 	wantProblem(t, h.do(request{method: "GET", target: "/v1/session", key: h.user}), 401, session.CodeUnauthenticated)
 }
 
-// A check can ask for a recent proof. The answer is not that of a bad key, or programs would log in instead of asking
-// for a password.
+// A check can require recent authentication. The error differs from that for an invalid key, so that clients prompt for
+// the password instead of logging in again.
 func TestMaxAuthAge(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for target, want := range map[string]int{"/v1/session?max_auth_age=1": 200, "/v1/session?max_auth_age=0": 400,
 		"/v1/session?max_auth_age=x":   400,
 		"/v1/session?max_auth_age=NaN": 400, "/v1/session?max_auth_age=Inf": 400, "/v1/session?max_auth_age=-1": 400,
@@ -94,20 +94,20 @@ func TestMaxAuthAge(t *testing.T) {
 		t.Errorf("got WWW-Authenticate %q", got)
 	}
 	if !h.service.LastUse(h.user).Equal(nodetest.Start()) {
-		t.Error("a refused check was a use")
+		t.Error("a rejected check touched the session")
 	}
 	if r := h.do(request{method: "GET", target: "/v1/session?max_auth_age=120", key: h.user}); r.StatusCode != 200 {
 		t.Errorf("got %d", r.StatusCode)
 	}
 }
 
-// Who rotates with a cookie gets the new key as a cookie; who shows the key gets none.
-func TestRotationRenewsTheCookie(t *testing.T) {
+// Rotating with a cookie sets a new cookie; rotating with a bearer key does not.
+func TestRotation_RenewsCookie(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *api.Config) { c.CookieName = "sid" })
+	h := newFixture(t, func(c *api.Config) { c.CookieName = "sid" })
 	headers := map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal(), "Sec-Fetch-Site": "same-origin"}
 	r := h.do(request{method: "POST", target: "/v1/session/rotate", headers: headers})
-	next := read[issued](t, r, 200)
+	next := read[issuedResponse](t, r, 200)
 	if got := r.Header.Get("Set-Cookie"); !strings.HasPrefix(got, "__Host-sid="+next.Key+";") {
 		t.Errorf("got Set-Cookie %q", got)
 	}
@@ -131,9 +131,9 @@ func TestRotationRenewsTheCookie(t *testing.T) {
 	)
 }
 
-func TestALogInInPlaceOfASession(t *testing.T) {
+func TestLogin_ReplacesSession(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	logIn := func(key session.Key, body string, headers map[string]string) *http.Response {
 		return h.do(request{method: "POST", target: "/v1/sessions", key: key, body: body, headers: headers})
 	}
@@ -147,23 +147,23 @@ func TestALogInInPlaceOfASession(t *testing.T) {
 			headers: map[string]string{"Hydrastore-Session": h.user.Reveal()},
 		},
 	)
-	next := read[issued](t, logIn(h.user, byPassword, nil), 201)
-	if h.service.Opens(h.user) || string(next.Attributes["cart"]) != "[1]" {
-		t.Errorf("the session before is there: %v, attributes %s", h.service.Opens(h.user), next.Attributes)
+	next := read[issuedResponse](t, logIn(h.user, byPassword, nil), 201)
+	if h.service.HasSession(h.user) || string(next.Attributes["cart"]) != "[1]" {
+		t.Errorf("the session before is there: %v, attributes %s", h.service.HasSession(h.user), next.Attributes)
 	}
-	// By a service, for its user; its own session stays, as an admin's does who logs another user in.
-	next = read[issued](t, logIn(h.trusted, `{"user":"ada"}`, map[string]string{"Hydrastore-Session": next.Key}), 201)
-	next = read[issued](t, logIn(h.trusted, byPassword, map[string]string{"Hydrastore-Session": next.Key}), 201)
+	// A service replaces its user's session and keeps its own, as does an admin who logs another user in.
+	next = read[issuedResponse](t, logIn(h.trusted, `{"user":"ada"}`, map[string]string{"Hydrastore-Session": next.Key}), 201)
+	next = read[issuedResponse](t, logIn(h.trusted, byPassword, map[string]string{"Hydrastore-Session": next.Key}), 201)
 	if string(next.Attributes["cart"]) != "[1]" {
 		t.Errorf("attributes %s", next.Attributes)
 	}
-	read[issued](t, logIn(h.admin, byPassword, nil), 201)
-	if !h.service.Opens(h.trusted) || !h.service.Opens(h.admin) || !h.service.Opens(keyOf(t, next.Key)) {
-		t.Error("a session is gone that nobody replaced")
+	read[issuedResponse](t, logIn(h.admin, byPassword, nil), 201)
+	if !h.service.HasSession(h.trusted) || !h.service.HasSession(h.admin) || !h.service.HasSession(keyOf(t, next.Key)) {
+		t.Error("a session that was not replaced is gone")
 	}
-	// What opens nothing replaces nothing; who is no service replaces only its own.
+	// An invalid key replaces nothing. A caller without the service role can replace only its own session.
 	for _, key := range []string{"garbage", h.user.Reveal()} {
-		read[issued](t, logIn(h.trusted, `{"user":"ada"}`, map[string]string{"Hydrastore-Session": key}), 201)
+		read[issuedResponse](t, logIn(h.trusted, `{"user":"ada"}`, map[string]string{"Hydrastore-Session": key}), 201)
 	}
 	wantProblem(
 		t,

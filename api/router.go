@@ -16,16 +16,16 @@ import (
 type router struct {
 	server    *Server
 	operator  bool // behind the operator socket
-	addresses httpx.Addresses
-	bodies    httpx.Budget
+	addresses httpx.AddressResolver
+	bodies    httpx.BodyBudget
 	rest      *rest.Handler
-	series    map[seriesKey]series // of this router's routes; not changed after newRouter
-	mounted   map[string]*mounted  // protocols beside REST, by path; not changed after newRouter
+	series    map[seriesKey]series      // metrics of this router's routes; immutable after newRouter
+	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 }
 
 func newRouter(s *Server, operator bool) *echo.Echo {
 	c := &s.config
-	h := &router{server: s, operator: operator, addresses: s.addresses, bodies: httpx.Budget{Limit: c.MaxHeldBytes}}
+	h := &router{server: s, operator: operator, addresses: s.addresses, bodies: httpx.BodyBudget{Limit: c.MaxHeldBytes}}
 	h.addresses.Unix = operator
 	forward := &forwardauth.Handler{Service: s.service, Addresses: h.addresses, Cookies: s.cookies, LoginPage: c.LoginPage}
 	h.rest = &rest.Handler{
@@ -38,10 +38,10 @@ func newRouter(s *Server, operator bool) *echo.Echo {
 	}
 	e := echo.New()
 	e.HideBanner, e.HidePort = true, true
-	e.Logger.SetOutput(io.Discard) // everything worth a line goes through slog
+	e.Logger.SetOutput(io.Discard) // all logging goes through slog
 	e.IPExtractor = s.addresses.Extract
 	e.SchemeExtractor = echo.ExtractSchemeDirect()
-	e.HTTPErrorHandler = func(error, echo.Context) {} // observe has answered already
+	e.HTTPErrorHandler = func(error, echo.Context) {} // observe has already responded
 	e.Use(h.observe)
 	h.rest.Register(e)
 	if operator {
@@ -53,9 +53,9 @@ func newRouter(s *Server, operator bool) *echo.Echo {
 	return e
 }
 
-// generalOptions makes `OPTIONS /` and `OPTIONS *` questions for /readyz: load balancers ask them when their
-// configuration names no path. net/http would answer the second with 200 whatever state the node is in.
-func generalOptions(next http.Handler) http.Handler {
+// optionsAsReadyz routes `OPTIONS /` and `OPTIONS *` to /readyz: load balancers send them when no path is configured.
+// net/http would return 200 for the latter regardless of the node's state.
+func optionsAsReadyz(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodOptions && (r.URL.Path == "/" || r.URL.Path == "*") {
 			r.URL.Path = rest.PathReadyz

@@ -23,29 +23,29 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Server answers HTTP for one node: the public handler on any number of listeners, and the operator's on the node's own
-// Unix socket. Its methods are safe for concurrent use.
+// Server serves HTTP for one node: the public handler on any number of listeners, and the operator handler on the
+// node's Unix socket. Its methods are safe for concurrent use.
 type Server struct {
 	config       Config
 	service      rest.Service
-	tls          *tls.Config // nil = none
-	addresses    httpx.Addresses
-	cookies      httpx.Cookies
+	tls          *tls.Config // may be nil
+	addresses    httpx.AddressResolver
+	cookies      httpx.CookieManager
 	requestIDs   *requestIDs
 	metrics      *metrics
-	requestLog   *requestlog.Writer // nil = the logger is of another kind
+	requestLog   *requestlog.Writer // nil if the logger does not support the fast path
 	draining     atomic.Bool
-	stopping     context.Context // ends when listeners close
+	stopping     context.Context // canceled when the listeners close
 	connections  *connlimit.Set  // of the public listeners
-	unknownProxy unknownProxy
+	proxyWarning untrustedProxyWarning
 
 	public, operator             http.Handler
 	publicServer, operatorServer *http.Server
 }
 
-// New makes a server that asks service. It neither listens nor starts anything.
+// New returns a server backed by service. It does not listen or start goroutines.
 func New(config Config, service rest.Service) (*Server, error) {
-	cookies := httpx.NewCookies(config.CookieName, cmp.Or(config.DevicePrefix, device.DefaultPrefix))
+	cookies := httpx.NewCookieManager(config.CookieName, cmp.Or(config.DevicePrefix, device.DefaultPrefix))
 	if cookies.Enabled() {
 		browsers := device.New(cookies.Devices, cookies.Cookie, service)
 		config.Protocols = append(slices.Clone(config.Protocols), browsers)
@@ -55,9 +55,9 @@ func New(config Config, service rest.Service) (*Server, error) {
 	}
 	s := &Server{
 		config: config.withDefaults(), service: service,
-		addresses: httpx.NewAddresses(config.TrustedProxies), cookies: cookies,
+		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies,
 	}
-	s.unknownProxy.started = time.Now()
+	s.proxyWarning.started = time.Now()
 	s.requestLog = requestlog.Requests(s.config.Logger)
 	var err error
 	if s.tls, err = config.tls(); err != nil {
@@ -67,7 +67,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 		return nil, err
 	}
 	s.connections = connlimit.New(connlimit.Limits{
-		Total: s.config.MaxConnections, PerSite: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrusted,
+		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrusted,
 	})
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
@@ -82,8 +82,8 @@ func New(config Config, service rest.Service) (*Server, error) {
 	return s, nil
 }
 
-// Handler returns the routes as an http.Handler. Whoever reaches the operator's handler acts as an admin without a
-// key: serve it on a socket that only the node's owner can open.
+// Handler returns the routes as an http.Handler. The operator handler grants admin rights without a key: serve it only
+// on a socket that is restricted to the node's owner.
 func (s *Server) Handler(operator bool) http.Handler {
 	if operator {
 		return s.operator
@@ -91,10 +91,10 @@ func (s *Server) Handler(operator bool) http.Handler {
 	return s.public
 }
 
-// ready says why load balancers should turn away; nil = they should not.
+// ready returns the reason why load balancers should avoid this node, or nil.
 func (s *Server) ready(local bool) error {
 	if s.draining.Load() {
-		return session.Errorf(session.CodeUnavailable, "the node is draining: it stops soon")
+		return session.Errorf(session.CodeUnavailable, "the node is draining and will stop soon")
 	}
 	return s.service.Ready(local)
 }
@@ -102,25 +102,25 @@ func (s *Server) ready(local bool) error {
 func (s *Server) httpServer(handler http.Handler) *http.Server {
 	c := s.config
 	return &http.Server{
-		Handler: generalOptions(handler), DisableGeneralOptionsHandler: true,
+		Handler: optionsAsReadyz(handler), DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout: c.ReadHeaderTimeout, ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
-		IdleTimeout: c.IdleTimeout, MaxHeaderBytes: c.MaxHeaderBytes, ConnState: noteUse,
+		IdleTimeout: c.IdleTimeout, MaxHeaderBytes: c.MaxHeaderBytes, ConnState: trackConnState,
 		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: c.MaxStreams, MaxReadFrameSize: leastFrameBytes,
+			MaxConcurrentStreams: c.MaxStreams, MaxReadFrameSize: minFrameBytes,
 			MaxReceiveBufferPerConnection: windowBytes, MaxReceiveBufferPerStream: windowBytes,
 		},
 	}
 }
 
-// What one HTTP/2 connection may make the server keep before a handler asks for it: one frame, and a window for all its
-// streams together.
+// HTTP/2 limits on the data that one connection can make the server buffer before a handler reads it: one frame, plus
+// one window shared by all streams.
 const (
-	leastFrameBytes = 16 << 10 // the least that RFC 9113 allows
-	windowBytes     = 64 << 10
+	minFrameBytes = 16 << 10 // the minimum that RFC 9113 allows
+	windowBytes   = 64 << 10
 )
 
-// Serve answers the public API on l until Shutdown, then returns nil. It closes l.
+// Serve serves the public API on l until Shutdown, then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener) error {
 	l = s.connections.Listener(socket.Listener{Listener: l})
 	if s.config.ProxyProtocol {
@@ -131,25 +131,28 @@ func (s *Server) Serve(l net.Listener) error {
 	} else {
 		l = lazyconn.Listener(l)
 	}
-	return served(s.publicServer.Serve(l))
+	return serveError(s.publicServer.Serve(l))
 }
 
-// ServeOperator answers the operator's API on l, which must be a Unix socket of mode 0600 (see ListenOperator), until
-// Shutdown, then returns nil. It closes l.
+// ServeOperator serves the operator API on l until Shutdown, then returns nil. l must be a Unix socket with mode 0600
+// (see ListenOperator). It closes l.
 func (s *Server) ServeOperator(l net.Listener) error {
-	return served(s.operatorServer.Serve(connlimit.New(connlimit.Limits{Total: operatorConnections}).Listener(l)))
+	return serveError(s.operatorServer.Serve(connlimit.New(connlimit.Limits{Total: maxOperatorConnections}).Listener(l)))
 }
 
-func served(err error) error {
+func serveError(err error) error {
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
 	return fmt.Errorf("serve the API: %w", err)
 }
 
-// Shutdown stops in the order that lets a load balancer lose no request: /readyz answers 503, DrainDelay passes while
-// everything else is served, then listeners and idle connections close, every answer says Connection: close, and
-// Shutdown waits for the requests under way. When ctx ends first the rest is cut off and the error says so.
+// Shutdown stops the server without losing requests behind a load balancer:
+//  1. /readyz returns 503 while everything else is served for DrainDelay.
+//  2. Listeners and idle connections close, and responses carry Connection: close.
+//  3. Shutdown waits for requests in progress.
+//
+// If ctx ends first, the remaining requests are aborted and Shutdown returns an error.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.draining.Store(true)
 	delay := time.NewTimer(s.config.DrainDelay)
@@ -158,10 +161,10 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-delay.C:
 	case <-ctx.Done():
 	}
-	return errors.Join(stop(ctx, s.publicServer), stop(ctx, s.operatorServer))
+	return errors.Join(shutdownServer(ctx, s.publicServer), shutdownServer(ctx, s.operatorServer))
 }
 
-func stop(ctx context.Context, server *http.Server) error {
+func shutdownServer(ctx context.Context, server *http.Server) error {
 	err := server.Shutdown(ctx)
 	if err == nil {
 		return nil

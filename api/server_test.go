@@ -22,11 +22,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// bound is how long a test waits for a fact before it gives up.
-const bound = time.Minute
+// waitTimeout is how long a test waits for a condition.
+const waitTimeout = time.Minute
 
 // serve starts the public listener; the test ends only when Serve has returned.
-func serve(t *testing.T, h *house) string {
+func serve(t *testing.T, h *fixture) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -35,7 +35,7 @@ func serve(t *testing.T, h *house) string {
 	ended := make(chan error, 1)
 	go func() { ended <- h.server.Serve(l) }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), bound)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		if err := h.server.Shutdown(ctx); err != nil {
 			t.Errorf("shut down: %v", err)
@@ -47,12 +47,12 @@ func serve(t *testing.T, h *house) string {
 	return l.Addr().String()
 }
 
-// TestDrain: readyz says no at once, requests are served through the delay, the one under way is finished and told to
-// close, and only then does Shutdown return.
+// /readyz fails immediately, requests are served during the delay, and the request in progress completes with
+// Connection: close before Shutdown returns.
 func TestDrain(t *testing.T) {
 	t.Parallel()
-	const delay = 3 * time.Second // in which a busy machine, too, asks twice
-	h := newHouse(t, func(c *api.Config) { c.DrainDelay = delay })
+	const delay = 3 * time.Second // enough for two requests on a busy machine
+	h := newFixture(t, func(c *api.Config) { c.DrainDelay = delay })
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func TestDrain(t *testing.T) {
 	})
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
-	ask := func(method, path string) (*http.Response, error) {
+	send := func(method, path string) (*http.Response, error) {
 		r, err := http.NewRequest(method, "http://"+address+path, nil)
 		if err != nil {
 			return nil, err
@@ -84,7 +84,7 @@ func TestDrain(t *testing.T) {
 	}
 	slow := make(chan *http.Response, 1)
 	go func() {
-		r, err := ask("POST", "/v1/session/touch")
+		r, err := send("POST", "/v1/session/touch")
 		if err != nil {
 			t.Errorf("the request under way failed: %v", err)
 			r = nil
@@ -92,18 +92,18 @@ func TestDrain(t *testing.T) {
 		slow <- r
 	}()
 	<-entered
-	if r, err := ask("GET", "/readyz"); err != nil || r.StatusCode != 200 {
+	if r, err := send("GET", "/readyz"); err != nil || r.StatusCode != 200 {
 		t.Fatalf("before: got %v, %v", r, err)
 	}
 
 	begin := time.Now()
 	stopped := make(chan error, 1)
 	go func() { stopped <- h.server.Shutdown(context.Background()) }()
-	testutil.Eventually(t, "readyz says no", func() bool {
-		r, err := ask("GET", "/readyz")
+	testutil.Eventually(t, "readyz fails", func() bool {
+		r, err := send("GET", "/readyz")
 		return err == nil && r.StatusCode == 503
 	})
-	if r, err := ask("GET", "/v1/session"); err != nil || r.StatusCode != 200 || r.Close {
+	if r, err := send("GET", "/v1/session"); err != nil || r.StatusCode != 200 || r.Close {
 		t.Errorf("in the delay: got %v, %v, want it served as ever", r, err)
 	}
 	testutil.Eventually(t, "the listener is closed", func() bool {
@@ -130,10 +130,10 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// TestShutdownGivesUpWithItsContext: a request that does not end is cut off.
-func TestShutdownGivesUpWithItsContext(t *testing.T) {
+// A request that never finishes is aborted.
+func TestShutdown_AbortsOnContextEnd(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *api.Config) { c.DrainDelay = time.Hour })
+	h := newFixture(t, func(c *api.Config) { c.DrainDelay = time.Hour })
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -146,10 +146,10 @@ func TestShutdownGivesUpWithItsContext(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	})
-	answered := make(chan error, 1)
+	responded := make(chan error, 1)
 	go func() {
 		_, err := http.Get("http://" + l.Addr().String() + "/v1/session")
-		answered <- err
+		responded <- err
 	}()
 	<-entered
 	ctx, cancel := context.WithCancel(context.Background())
@@ -157,8 +157,8 @@ func TestShutdownGivesUpWithItsContext(t *testing.T) {
 	if err := h.server.Shutdown(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want context.Canceled", err)
 	}
-	if err := <-answered; err == nil {
-		t.Error("the request was answered")
+	if err := <-responded; err == nil {
+		t.Error("the request got a response")
 	}
 	if err := <-ended; err != nil {
 		t.Errorf("serve: %v", err)
@@ -167,7 +167,7 @@ func TestShutdownGivesUpWithItsContext(t *testing.T) {
 
 func TestReadyz(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, target := range []string{"/livez", "/readyz", "/readyz?for=local"} {
 		if r := h.do(request{method: "GET", target: target}); r.StatusCode != 200 {
 			t.Errorf("%s: got %d", target, r.StatusCode)
@@ -184,10 +184,10 @@ func TestReadyz(t *testing.T) {
 	}
 }
 
-// TestHeaderLimit: below 16 KiB is taken, well above is 431.
+// Headers below 16 KiB are accepted; those well above get 431.
 func TestHeaderLimit(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	address := serve(t, h)
 	for _, test := range []struct{ bytes, status int }{{15 << 10, 200}, {24 << 10, 431}} {
 		conn, err := net.Dial("tcp", address)
@@ -195,7 +195,7 @@ func TestHeaderLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		// The server may answer and close before it has read everything: a failed write is no failure of the test.
+		// The server may respond and close before reading everything, so a failed write is expected.
 		_, _ = fmt.Fprintf(conn, "GET /livez HTTP/1.1\r\nHost: x\r\nX-Filler: %s\r\n\r\n", strings.Repeat("x", test.bytes))
 		r, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
@@ -207,17 +207,16 @@ func TestHeaderLimit(t *testing.T) {
 	}
 }
 
-// TestSlowHeadersAreCutOff.
-func TestSlowHeadersAreCutOff(t *testing.T) {
+func TestServer_ReadHeaderTimeout(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(c *api.Config) { c.ReadHeaderTimeout = 50 * time.Millisecond })
+	h := newFixture(t, func(c *api.Config) { c.ReadHeaderTimeout = 50 * time.Millisecond })
 	conn, err := net.Dial("tcp", serve(t, h))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	_, _ = io.WriteString(conn, "GET /livez HTTP/1.1\r\nHost: ")
-	_ = conn.SetReadDeadline(time.Now().Add(bound))
+	_ = conn.SetReadDeadline(time.Now().Add(waitTimeout))
 	if _, err := io.ReadAll(conn); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the connection was not closed")
 	}
@@ -226,7 +225,7 @@ func TestSlowHeadersAreCutOff(t *testing.T) {
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	certificate, key, pool := testutil.LoopbackCert(t)
-	h := newHouse(t, func(c *api.Config) { c.TLSCertFile, c.TLSKeyFile = certificate, key })
+	h := newFixture(t, func(c *api.Config) { c.TLSCertFile, c.TLSKeyFile = certificate, key })
 	address := serve(t, h)
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}, ForceAttemptHTTP2: true}
 	defer transport.CloseIdleConnections()
@@ -244,19 +243,19 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-func TestConfigIsValidated(t *testing.T) {
+func TestConfig_Validate(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*api.Config){
-		"nothing set":        func(c *api.Config) { *c = api.Config{} },
-		"half a certificate": func(c *api.Config) { c.TLSCertFile = "x" },
-		"no such file":       func(c *api.Config) { c.TLSCertFile, c.TLSKeyFile = "/none", "/none" },
-		"cookie":             func(c *api.Config) { c.CookieName = "a b" },
-		"cookie's prefix":    func(c *api.Config) { c.CookieName = "__Host-" },
-		"negative delay":     func(c *api.Config) { c.DrainDelay = -1 },
-		"body":               func(c *api.Config) { c.MaxBodyBytes = 10 },
-		"PROXY from nobody":  func(c *api.Config) { c.ProxyProtocol = true },
-		"proxy":              func(c *api.Config) { c.TrustedProxies = []netip.Prefix{{}} },
-		"half of metrics":    func(c *api.Config) { c.Registerer = prometheus.NewRegistry() },
+		"nothing set":                   func(c *api.Config) { *c = api.Config{} },
+		"half a certificate":            func(c *api.Config) { c.TLSCertFile = "x" },
+		"no such file":                  func(c *api.Config) { c.TLSCertFile, c.TLSKeyFile = "/none", "/none" },
+		"cookie":                        func(c *api.Config) { c.CookieName = "a b" },
+		"cookie's prefix":               func(c *api.Config) { c.CookieName = "__Host-" },
+		"negative delay":                func(c *api.Config) { c.DrainDelay = -1 },
+		"body":                          func(c *api.Config) { c.MaxBodyBytes = 10 },
+		"PROXY without trusted proxies": func(c *api.Config) { c.ProxyProtocol = true },
+		"proxy":                         func(c *api.Config) { c.TrustedProxies = []netip.Prefix{{}} },
+		"half of metrics":               func(c *api.Config) { c.Registerer = prometheus.NewRegistry() },
 	} {
 		config := api.DefaultConfig()
 		change(&config)

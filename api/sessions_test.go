@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// sessionAnswer is a session as JSON tells it.
-type sessionAnswer struct {
+// sessionResponse is the JSON form of a session.
+type sessionResponse struct {
 	Key, ID, User, Policy string
 	Number                uint64
 	CreatedAt             string  `json:"created_at"`
@@ -30,24 +30,24 @@ type page[T any] struct {
 	NextCursor *string `json:"next_cursor"`
 }
 
-func TestLoginWithPassword(t *testing.T) {
+func TestLogin_Password(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
-	asked := request{
+	h := newFixture(t)
+	requested := request{
 		method:  "POST",
 		target:  "/v1/sessions",
 		body:    `{"user":" ADA ","password":"` + password + `","attributes":{"b":[1, 2],"a":1.50}}`,
 		headers: map[string]string{"User-Agent": "tester/1"},
 	}
-	if p := wantProblem(t, h.do(asked), http.StatusForbidden, session.CodeForbidden); !strings.Contains(
+	if p := wantProblem(t, h.do(requested), http.StatusForbidden, session.CodeForbidden); !strings.Contains(
 		p.Detail,
 		"attributes_write",
 	) {
 		t.Errorf("attributes by the user itself: %q does not name the policy's setting", p.Detail)
 	}
-	asked.key = h.trusted
-	r := h.do(asked)
-	s := read[sessionAnswer](t, r, http.StatusCreated)
+	requested.key = h.trusted
+	r := h.do(requested)
+	s := read[sessionResponse](t, r, http.StatusCreated)
 	key, err := session.ParseKey(s.Key)
 	if err != nil {
 		t.Fatalf("the key cannot be read: %v", err)
@@ -65,29 +65,29 @@ func TestLoginWithPassword(t *testing.T) {
 	if string(s.Attributes["b"]) != "[1,2]" || string(s.Attributes["a"]) != "1.50" {
 		t.Errorf("got attributes %s", s.Attributes)
 	}
-	if !h.service.Opens(key) {
+	if !h.service.HasSession(key) {
 		t.Error("the session is not alive")
 	}
 }
 
-func TestWrongLoginsAreOneAnswer(t *testing.T) {
+func TestLogin_FailuresAreIndistinguishable(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	var details []string
-	for _, body := range []string{`{"user":"ada","password":"wrong"}`, `{"user":"nobody","password":"wrong"}`, `{"user":"ada","password":""}`} {
+	for _, body := range []string{`{"user":"ada","password":"wrong"}`, `{"user":"unknown","password":"wrong"}`, `{"user":"ada","password":""}`} {
 		r := h.do(request{method: "POST", target: "/v1/sessions", body: body})
 		details = append(details, wantProblem(t, r, http.StatusUnauthorized, session.CodeUnauthenticated).Detail)
 	}
 	if details[0] != details[1] || details[1] != details[2] {
-		t.Errorf("the answers differ: %q", details)
+		t.Errorf("the responses differ: %q", details)
 	}
 }
 
-func TestServiceVouches(t *testing.T) {
+func TestLogin_Trusted(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	body := `{"user":"carl","client_ip":"::ffff:203.0.113.7","user_agent":"browser"}`
-	s := read[sessionAnswer](
+	s := read[sessionResponse](
 		t,
 		h.do(request{method: "POST", target: "/v1/sessions", body: body, key: h.trusted}),
 		http.StatusCreated,
@@ -113,13 +113,13 @@ func TestServiceVouches(t *testing.T) {
 	}
 }
 
-// TestALongUserAgentIsCut, wherever it comes from: it is no reason to refuse a log-in.
-func TestALongUserAgentIsCut(t *testing.T) {
+// A long user agent from any source is truncated and does not fail the login.
+func TestLogin_TruncatesUserAgent(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	want := strings.Repeat("x", session.MaxUserAgentBytes)
 	for _, body := range []string{`{"user":"carl","user_agent":"` + want + `y"}`, `{"user":"carl","user_agent":"` + want[1:] + `é"}`} {
-		s := read[sessionAnswer](
+		s := read[sessionResponse](
 			t,
 			h.do(request{method: "POST", target: "/v1/sessions", body: body, key: h.trusted}),
 			http.StatusCreated,
@@ -130,24 +130,24 @@ func TestALongUserAgentIsCut(t *testing.T) {
 	}
 }
 
-func TestIdempotentLogin(t *testing.T) {
+func TestLogin_Idempotent(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	login := func(user string) *http.Response {
 		return h.do(request{method: "POST", target: "/v1/sessions", body: `{"user":"` + user + `"}`, key: h.trusted,
 			headers: map[string]string{"Idempotency-Key": "one intent"}})
 	}
-	first := read[sessionAnswer](t, login("carl"), http.StatusCreated)
-	second := read[sessionAnswer](t, login("carl"), http.StatusCreated)
+	first := read[sessionResponse](t, login("carl"), http.StatusCreated)
+	second := read[sessionResponse](t, login("carl"), http.StatusCreated)
 	if first.ID != second.ID || first.Key == second.Key {
 		t.Errorf("got %s and %s, want one session with two keys", first.ID, second.ID)
 	}
 	wantProblem(t, login("dora"), http.StatusUnprocessableEntity, session.CodeIdempotencyMismatch)
 }
 
-func TestCheckCountsAsUse(t *testing.T) {
+func TestCheck_TouchesSession(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	index := h.do(request{method: "GET", target: "/v1/session", key: h.user}).Header.Get("Hydrastore-Index")
 	for _, test := range []struct {
 		method, target string
@@ -159,7 +159,7 @@ func TestCheckCountsAsUse(t *testing.T) {
 		{"POST", "/v1/session/touch", true},
 	} {
 		h.advance(time.Minute) // past the touch window
-		s := read[sessionAnswer](t, h.do(request{method: test.method, target: test.target, key: h.user}), http.StatusOK)
+		s := read[sessionResponse](t, h.do(request{method: test.method, target: test.target, key: h.user}), http.StatusOK)
 		if s.User != "ada" || len(s.Roles) != 1 || s.Roles[0] != "user" || s.Attributes == nil {
 			t.Errorf("%s: got %+v", test.target, s)
 		}
@@ -171,7 +171,7 @@ func TestCheckCountsAsUse(t *testing.T) {
 
 func TestFreshnessHeaders(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	index := regexp.MustCompile(`^[0-9a-f]{8}-1:\d+$`)
 	known := h.do(request{method: "GET", target: "/v1/session", key: h.admin}).Header.Get("Hydrastore-Index")
 	for _, test := range []struct{ target, age, ageMS string }{
@@ -198,9 +198,9 @@ func TestFreshnessHeaders(t *testing.T) {
 	}
 }
 
-func TestAttributesAreComparedAndSet(t *testing.T) {
+func TestAttributes_CompareAndSet(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	patch := func(body, ifMatch, mediaType string) *http.Response {
 		r := request{
 			method:  "PATCH",
@@ -215,11 +215,11 @@ func TestAttributesAreComparedAndSet(t *testing.T) {
 		return h.do(r)
 	}
 	first := patch(`{"cart":{"n": 1},"theme":"dark"}`, "", "application/json; charset=UTF-8")
-	if got := read[sessionAnswer](t, first, 200); string(got.Attributes["cart"]) != `{"n":1}` {
+	if got := read[sessionResponse](t, first, 200); string(got.Attributes["cart"]) != `{"n":1}` {
 		t.Errorf("got %s", got.Attributes)
 	}
 	version := first.Header.Get("ETag")
-	second := read[sessionAnswer](t, patch(`{"cart":null}`, version, "application/merge-patch+json"), 200)
+	second := read[sessionResponse](t, patch(`{"cart":null}`, version, "application/merge-patch+json"), 200)
 	if len(second.Attributes) != 1 || string(second.Attributes["theme"]) != `"dark"` {
 		t.Errorf("got %s", second.Attributes)
 	}
@@ -229,29 +229,29 @@ func TestAttributesAreComparedAndSet(t *testing.T) {
 		http.StatusPreconditionFailed,
 		session.CodeVersionMismatch,
 	)
-	read[sessionAnswer](t, patch(`{}`, "*", "application/json"), 200)
+	read[sessionResponse](t, patch(`{}`, "*", "application/json"), 200)
 }
 
-func TestLogoutIsIdempotent(t *testing.T) {
+func TestLogout_Idempotent(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	logout := func(key session.Key, headers map[string]string) *http.Response {
 		return h.do(request{method: "DELETE", target: "/v1/session", key: key, headers: headers})
 	}
 	if r := logout(h.user, nil); r.StatusCode != 204 || r.Header.Get("Hydrastore-Index") == "" {
 		t.Errorf("got %d", r.StatusCode)
 	}
-	if h.service.Opens(h.user) {
+	if h.service.HasSession(h.user) {
 		t.Error("the session is still alive")
 	}
 	if r := logout(h.user, nil); r.StatusCode != 204 {
 		t.Errorf("a dead key: got %d, want 204", r.StatusCode)
 	}
 	if r := logout(session.Key{}, map[string]string{"Authorization": "Bearer garbage"}); r.StatusCode != 204 {
-		t.Errorf("a garbled key: got %d, want 204", r.StatusCode)
+		t.Errorf("a malformed key: got %d, want 204", r.StatusCode)
 	}
 	if r := logout(h.trusted, map[string]string{"Hydrastore-Session": "garbage"}); r.StatusCode != 204 {
-		t.Errorf("a garbled key of a user: got %d, want 204", r.StatusCode)
+		t.Errorf("a malformed subject key: got %d, want 204", r.StatusCode)
 	}
 	wantProblem(t, logout(session.Key{}, nil), 401, session.CodeUnauthenticated)
 	wantProblem(
@@ -272,16 +272,16 @@ func TestLogoutIsIdempotent(t *testing.T) {
 		401,
 		session.CodeCallerUnauthenticated,
 	)
-	if !h.service.Opens(h.trusted) {
+	if !h.service.HasSession(h.trusted) {
 		t.Error("the service has lost its own session")
 	}
 }
 
-func TestListGoesOnWhereItStopped(t *testing.T) {
+func TestListSessions_Pagination(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for range 5 {
-		read[sessionAnswer](
+		read[sessionResponse](
 			t,
 			h.do(request{method: "POST", target: "/v1/sessions", body: `{"user":"carl"}`, key: h.trusted}),
 			201,
@@ -290,7 +290,7 @@ func TestListGoesOnWhereItStopped(t *testing.T) {
 	var numbers []uint64
 	target := "/v1/users/CARL/sessions?limit=2"
 	for pages := 0; ; pages++ {
-		got := read[page[sessionAnswer]](t, h.do(request{method: "GET", target: target, key: h.admin}), 200)
+		got := read[page[sessionResponse]](t, h.do(request{method: "GET", target: target, key: h.admin}), 200)
 		for _, s := range got.Items {
 			numbers = append(numbers, s.Number)
 		}
@@ -306,7 +306,7 @@ func TestListGoesOnWhereItStopped(t *testing.T) {
 	}
 	empty := read[map[string]json.RawMessage](
 		t,
-		h.do(request{method: "GET", target: "/v1/sessions?user=nobody", key: h.admin}),
+		h.do(request{method: "GET", target: "/v1/sessions?user=unknown", key: h.admin}),
 		200,
 	)
 	if string(empty["items"]) != "[]" || string(empty["next_cursor"]) != "null" {
@@ -317,10 +317,10 @@ func TestListGoesOnWhereItStopped(t *testing.T) {
 
 func TestRevocations(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	var ids []string
 	for range 4 {
-		s := read[sessionAnswer](
+		s := read[sessionResponse](
 			t,
 			h.do(
 				request{method: "POST", target: "/v1/sessions", body: `{"user":"carl","client_ip":"10.0.0.1"}`, key: h.trusted},
@@ -329,7 +329,7 @@ func TestRevocations(t *testing.T) {
 		)
 		ids = append(ids, s.ID)
 	}
-	if got := read[sessionAnswer](t, h.do(request{method: "GET", target: "/v1/sessions/" + ids[0], key: h.admin}),
+	if got := read[sessionResponse](t, h.do(request{method: "GET", target: "/v1/sessions/" + ids[0], key: h.admin}),
 		200); got.ID != ids[0] {
 		t.Errorf("got %s", got.ID)
 	}
@@ -349,17 +349,17 @@ func TestRevocations(t *testing.T) {
 	if got := revoke("/v1/users/ada/sessions", h.user); got != 1 {
 		t.Errorf("own: got %d, want 1", got)
 	}
-	if got := revoke("/v1/sessions?all=true", h.admin); got != 2 || h.service.Live() != 0 {
-		t.Errorf("all: got %d, %d alive", got, h.service.Live())
+	if got := revoke("/v1/sessions?all=true", h.admin); got != 2 || h.service.SessionCount() != 0 {
+		t.Errorf("all: got %d, %d alive", got, h.service.SessionCount())
 	}
 }
 
-// TestFilterOnIdleTime is one of whole and broken seconds.
-func TestFilterOnIdleTime(t *testing.T) {
+// The filter accepts whole and fractional seconds.
+func TestListSessions_IdleFilter(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, seconds := range []string{"0.001", "60", "1.5"} {
-		got := read[page[sessionAnswer]](
+		got := read[page[sessionResponse]](
 			t,
 			h.do(request{method: "GET", target: "/v1/sessions?idle_longer_than=" + seconds, key: h.admin}),
 			200,
@@ -370,9 +370,9 @@ func TestFilterOnIdleTime(t *testing.T) {
 	}
 }
 
-func TestTextSurvives(t *testing.T) {
+func TestStrings_RoundTrip(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	const agent = "a\"b\\c\u2028ä🙂<script>&\u007f"
 	body, err := json.Marshal(
 		map[string]any{"user": "Ünïcode?№1 %", "user_agent": agent, "attributes": map[string]any{"n\"ame": agent}},
@@ -380,7 +380,7 @@ func TestTextSurvives(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := read[sessionAnswer](
+	s := read[sessionResponse](
 		t,
 		h.do(request{method: "POST", target: "/v1/sessions", body: string(body), key: h.trusted}),
 		201,
@@ -390,7 +390,7 @@ func TestTextSurvives(t *testing.T) {
 		t.Errorf("got %q, %q: %v", s.UserAgent, value, err)
 	}
 	target := "/v1/users/" + strings.NewReplacer("?", "%3F", " ", "%20", "%", "%25").Replace(s.User) + "/sessions"
-	if got := read[page[sessionAnswer]](t, h.do(request{method: "GET", target: target, key: h.admin}), 200); len(
+	if got := read[page[sessionResponse]](t, h.do(request{method: "GET", target: target, key: h.admin}), 200); len(
 		got.Items,
 	) != 1 {
 		t.Errorf("%s: got %d sessions, want 1", target, len(got.Items))

@@ -9,28 +9,28 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 )
 
-// unknownProxyPause is the least time between two warnings of unknownProxy.
-const unknownProxyPause = 10 * time.Minute
+// untrustedProxyWarnInterval is the minimum time between two warnings about an untrusted proxy.
+const untrustedProxyWarnInterval = 10 * time.Minute
 
-// unknownProxy notices a load balancer that is not in api.trusted_proxies. All of its clients have one address then,
-// so that a few wrong passwords of one of them lock out all others. Nothing else would say why.
-type unknownProxy struct {
+// untrustedProxyWarning rate-limits the warning about a load balancer missing from api.trusted_proxies. All its clients
+// then share one address, so a few wrong passwords from one client lock out the others, with no other hint why.
+type untrustedProxyWarning struct {
 	started time.Time    // monotonic
-	next    atomic.Int64 // since started: no warning before
+	next    atomic.Int64 // earliest next warning, relative to started
 }
 
-// notice counts a request that names its client in vain, and now and then writes a warning.
-func (s *Server) notice(r *http.Request) {
+// warnUntrustedProxy counts a request whose X-Forwarded-For is ignored and logs a rate-limited warning.
+func (s *Server) warnUntrustedProxy(r *http.Request) {
 	if r.Header["X-Forwarded-For"] == nil || s.config.ProxyProtocol {
 		return
 	}
-	sender := httpx.Peer(r.RemoteAddr)
+	sender := httpx.PeerAddr(r.RemoteAddr)
 	if !sender.IsValid() || s.addresses.IsTrusted(sender) {
 		return
 	}
-	s.metrics.unbelieved.Inc()
-	now, next := int64(time.Since(s.unknownProxy.started)), s.unknownProxy.next.Load()
-	if now < next || !s.unknownProxy.next.CompareAndSwap(next, now+int64(unknownProxyPause)) {
+	s.metrics.untrustedForwarded.Inc()
+	now, next := int64(time.Since(s.proxyWarning.started)), s.proxyWarning.next.Load()
+	if now < next || !s.proxyWarning.next.CompareAndSwap(next, now+int64(untrustedProxyWarnInterval)) {
 		return
 	}
 	s.config.Logger.Warn("X-Forwarded-For was ignored, because its sender is not in api.trusted_proxies. "+

@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// build compiles a package as seen from the folder, and returns the program.
-func (l *lab) build(ctx context.Context, from, pkg, name string) (string, error) {
+// build compiles a package relative to the directory from and returns the binary's path.
+func (l *testbed) build(ctx context.Context, from, pkg, name string) (string, error) {
 	program := filepath.Join(l.dir, "bin", name)
 	return program, run(ctx, from, "go", "build", "-trimpath", "-o", program, pkg)
 }
 
-// buildHydrastore compiles the sources around this module, or those of the commit after the @ of a peer's name.
-func (l *lab) buildHydrastore(ctx context.Context, name string) (string, error) {
+// buildHydrastore compiles the enclosing module, or the commit after the @ in a target's name.
+func (l *testbed) buildHydrastore(ctx context.Context, name string) (string, error) {
 	_, commit, earlier := strings.Cut(name, "@")
 	if !earlier {
 		return l.build(ctx, "..", "./cmd/hydrastore", name)
@@ -26,7 +26,8 @@ func (l *lab) buildHydrastore(ctx context.Context, name string) (string, error) 
 		return "", err
 	}
 	defer func() {
-		_ = run(context.WithoutCancel(ctx), "..", "git", "worktree", "remove", "--force", sources) // else git prunes it later
+		// on failure, git prunes it later
+		_ = run(context.WithoutCancel(ctx), "..", "git", "worktree", "remove", "--force", sources)
 	}()
 	return l.build(ctx, sources, "./cmd/hydrastore", name)
 }

@@ -11,27 +11,27 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// bulkRow is what many sessions do to a peer.
+// bulkRow is a target's result with a large number of sessions.
 type bulkRow struct {
 	Peer     string  `json:"peer"`
 	Sessions int     `json:"sessions"`
 	Created  float64 `json:"created_per_s"`
-	// Bytes of resident memory for each session at one server, above that of the server without sessions.
+	// Bytes is one server's resident memory per session, above that of the empty server.
 	Bytes float64 `json:"bytes_a_session"`
-	// P99 of checks of other sessions, in milliseconds: before, and while the many, which have ended, are removed.
+	// P99 latency of checks of other sessions, in milliseconds: before and during the mass expiry.
 	P99Before float64 `json:"p99_before_ms"`
 	P99Ending float64 `json:"p99_ending_ms,omitempty"` // 0: not measured
-	// Gone is how many seconds that took.
+	// Gone is the duration of the mass expiry in seconds.
 	Gone float64 `json:"gone_after_s,omitempty"`
-	// Left is the resident memory above that of the server without sessions afterwards, in MiB.
+	// Left is the resident memory afterwards, above that of the empty server, in MiB.
 	Left float64 `json:"left_mib,omitempty"`
 }
 
-// settle is how long servers rest before their memory is read.
-const settle = 8 * time.Second
+// settleTime is how long servers idle before their memory is read.
+const settleTime = 8 * time.Second
 
-// measureBulk fills a peer with sessions, each of a user of its own, weighs them, and lets them end together.
-func measureBulk(ctx context.Context, p *peer, sessions int, fast bool, progress io.Writer) (bulkRow, error) {
+// measureBulk creates sessions, one per user, measures their memory, and expires them all at once.
+func measureBulk(ctx context.Context, p *target, sessions int, fast bool, progress io.Writer) (bulkRow, error) {
 	r := bulkRow{Peer: p.name, Sessions: sessions}
 	empty, err := p.resident()
 	if err != nil {
@@ -51,7 +51,7 @@ func measureBulk(ctx context.Context, p *peer, sessions int, fast bool, progress
 	}
 	r.Created = float64(sessions) / time.Since(begin).Seconds()
 	select {
-	case <-time.After(settle):
+	case <-time.After(settleTime):
 	case <-ctx.Done():
 		return r, ctx.Err()
 	}
@@ -60,7 +60,7 @@ func measureBulk(ctx context.Context, p *peer, sessions int, fast bool, progress
 		return r, err
 	}
 	r.Bytes = float64(full-empty) / float64(sessions)
-	if err := r.measureEnding(ctx, p, one, progress); err != nil || r.Gone == 0 {
+	if err := r.measureExpiry(ctx, p, one, progress); err != nil || r.Gone == 0 {
 		return r, err
 	}
 	left, err := p.resident()
@@ -68,22 +68,22 @@ func measureBulk(ctx context.Context, p *peer, sessions int, fast bool, progress
 	return r, err
 }
 
-// measureEnding checks other sessions before and while the many end, of which one is known.
-func (r *bulkRow) measureEnding(ctx context.Context, p *peer, one session.Key, progress io.Writer) error {
+// measureExpiry measures checks of other sessions before and during the mass expiry. one is a key that must expire.
+func (r *bulkRow) measureExpiry(ctx context.Context, p *target, one session.Key, progress io.Writer) error {
 	const (
-		clients = 64
-		turn    = 5 * time.Second
-		most    = 60 // turns
+		clients  = 64
+		turn     = 5 * time.Second
+		maxTurns = 60
 	)
-	checks, err := worksNamed([]string{"check"})
+	checks, err := workloadsNamed([]string{"check"})
 	if err != nil {
 		return err
 	}
-	l := checks[0].on(p)
+	l := checks[0].driverFor(p)
 	if err := l.Prepare(ctx, clients); err != nil {
 		return err
 	}
-	var before, turns []figures
+	var before, turns []stats
 	for range 3 {
 		seen, err := measure(ctx, p, l, clients, 0, turn)
 		if err != nil {
@@ -91,32 +91,32 @@ func (r *bulkRow) measureEnding(ctx context.Context, p *peer, one session.Key, p
 		}
 		before = append(before, seen)
 	}
-	if r.P99Before = typical(before).P99; p.endBulk == nil {
+	if r.P99Before = typical(before).P99; p.expireBulk == nil {
 		return nil
 	}
-	others, err := p.recorded(ctx)
+	others, err := p.sessionCount(ctx)
 	if err != nil {
 		return err
 	}
 	others -= r.Sessions
-	if err := p.endBulk(ctx); err != nil {
-		return fmt.Errorf("end the sessions: %w", err)
+	if err := p.expireBulk(ctx); err != nil {
+		return fmt.Errorf("expire the sessions: %w", err)
 	}
 	if p.stores[0].Check(ctx, one, session.Linearizable) == nil {
-		return fmt.Errorf("%s still knows a session that should have ended", p.name)
+		return fmt.Errorf("%s still accepts a session that should have expired", p.name)
 	}
 	begin := time.Now()
-	for len(turns) < most {
+	for len(turns) < maxTurns {
 		ending, err := measure(ctx, p, l, clients, 0, turn)
 		if err != nil {
 			return err
 		}
 		turns = append(turns, ending)
-		left, err := p.recorded(ctx)
+		left, err := p.sessionCount(ctx)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(progress, "%s: %d sessions are left, p99 of checks %.1f ms\n", p.name, max(0, left-others), ending.P99)
+		fmt.Fprintf(progress, "%s: %d sessions left, p99 of checks %.1f ms\n", p.name, max(0, left-others), ending.P99)
 		if left <= others {
 			break
 		}
@@ -125,8 +125,8 @@ func (r *bulkRow) measureEnding(ctx context.Context, p *peer, one session.Key, p
 	return nil
 }
 
-// fill creates the sessions with many callers at once, and returns the key of the first.
-func fill(ctx context.Context, p *peer, sessions int, progress io.Writer) (first session.Key, err error) {
+// fill creates the sessions concurrently and returns the first key.
+func fill(ctx context.Context, p *target, sessions int, progress io.Writer) (first session.Key, err error) {
 	const callers = 256
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -158,8 +158,10 @@ func fill(ctx context.Context, p *peer, sessions int, progress io.Writer) (first
 }
 
 func printBulk(w io.Writer, all []bulkRow) {
-	fmt.Fprintln(w, "| servers | sessions | created/s | bytes a session | p99 of checks before | while all end | all gone after |")
-	fmt.Fprintln(w, "| ------- | -------: | --------: | --------------: | -------------------: | ------------: | -------------: |")
+	fmt.Fprintln(w,
+		"| servers | sessions | created/s | bytes a session | p99 of checks before | while all end | all gone after |")
+	fmt.Fprintln(w,
+		"| ------- | -------: | --------: | --------------: | -------------------: | ------------: | -------------: |")
 	for _, r := range all {
 		ending, gone := "not measured", "not measured"
 		if r.P99Ending > 0 {

@@ -19,44 +19,45 @@ import (
 // point is one measurement.
 type point struct{ X, Y float64 }
 
-// curve is how one kind of cost grows.
+// curve is one cost as a function of a parameter.
 type curve struct {
 	Name   string
 	Points []point
 }
 
-// chart is some curves over the same thing that grows.
+// chart is a set of curves over the same parameter.
 type chart struct {
 	Title  string
 	Curves []curve
 }
 
-// What grows. All but one thing stay at these: three nodes, 64 clients, no attributes, some thousand sessions.
+// The parameters. One varies at a time; the others stay at three nodes, 64 clients, no attributes and a few thousand
+// sessions.
 var (
-	growingNodes      = []int{1, 3, 5}
-	growingClients    = []int{1, 4, 16, 64, 256}
-	growingAttributes = []int{10, 100, 1000, 4000}
+	nodeCounts     = []int{1, 3, 5}
+	clientCounts   = []int{1, 4, 16, 64, 256}
+	attributeSizes = []int{10, 100, 1000, 4000}
 )
 
 const (
-	usualNodes   = 3
-	usualClients = 64
-	curveTurns   = 3
+	defaultNodes   = 3
+	defaultClients = 64
+	curveTurns     = 3
 )
 
-// surveyor measures the points of all curves.
-type surveyor struct {
-	lab      *lab
-	turn     time.Duration
-	most     int // sessions
-	progress io.Writer
+// curveRunner measures the points of all curves.
+type curveRunner struct {
+	lab         *testbed
+	turn        time.Duration
+	maxSessions int
+	progress    io.Writer
 }
 
-// draw measures all curves and writes the picture.
-func (o options) draw(ctx context.Context, l *lab, progress io.Writer) error {
-	s := surveyor{lab: l, turn: o.turn, most: o.bulk, progress: progress}
-	if s.most == 0 {
-		s.most = 1_000_000
+// draw measures all curves and writes the SVG.
+func (o options) draw(ctx context.Context, l *testbed, progress io.Writer) error {
+	s := curveRunner{lab: l, turn: o.turn, maxSessions: o.bulk, progress: progress}
+	if s.maxSessions == 0 {
+		s.maxSessions = 1_000_000
 	}
 	all, err := s.charts(ctx)
 	if err != nil {
@@ -69,17 +70,17 @@ func (o options) draw(ctx context.Context, l *lab, progress io.Writer) error {
 	return errors.Join(drawCharts(picture, all), picture.Close())
 }
 
-// charts measures everything.
-func (s *surveyor) charts(ctx context.Context) ([]chart, error) {
+// charts measures all curves.
+func (s *curveRunner) charts(ctx context.Context) ([]chart, error) {
 	nodes := newCosts("µs of CPU by nodes")
 	var rest []chart
-	for _, n := range growingNodes {
-		err := s.withCluster(ctx, n, func(p *peer) error {
-			if err := s.costs(ctx, p, &nodes, n, usualClients, p.stores); err != nil || n != usualNodes {
+	for _, n := range nodeCounts {
+		err := s.withCluster(ctx, n, func(p *target) error {
+			if err := s.costs(ctx, p, &nodes, n, defaultClients, p.stores); err != nil || n != defaultNodes {
 				return err
 			}
 			var err error
-			rest, err = s.onUsualCluster(ctx, p)
+			rest, err = s.onDefaultCluster(ctx, p)
 			return err
 		})
 		if err != nil {
@@ -89,8 +90,8 @@ func (s *surveyor) charts(ctx context.Context) ([]chart, error) {
 	return append(rest, nodes), nil
 }
 
-// withCluster lends a cluster of so many nodes.
-func (s *surveyor) withCluster(ctx context.Context, nodes int, use func(*peer) error) error {
+// withCluster calls use with a temporary cluster of the given size.
+func (s *curveRunner) withCluster(ctx context.Context, nodes int, use func(*target) error) error {
 	l := *s.lab
 	l.nodes, l.dir = nodes, filepath.Join(l.dir, strconv.Itoa(nodes))
 	if err := os.Mkdir(l.dir, 0o700); err != nil {
@@ -105,16 +106,16 @@ func (s *surveyor) withCluster(ctx context.Context, nodes int, use func(*peer) e
 	return use(p)
 }
 
-// onUsualCluster lets clients, attributes and at last sessions grow.
-func (s *surveyor) onUsualCluster(ctx context.Context, p *peer) ([]chart, error) {
+// onDefaultCluster varies clients, attribute size and finally the session count.
+func (s *curveRunner) onDefaultCluster(ctx context.Context, p *target) ([]chart, error) {
 	clients, attributes := newCosts("µs of CPU by clients"), newCosts("µs of CPU by bytes of attributes")
-	for _, n := range growingClients {
+	for _, n := range clientCounts {
 		if err := s.costs(ctx, p, &clients, n, n, p.stores); err != nil {
 			return nil, err
 		}
 	}
-	for _, size := range growingAttributes {
-		if err := s.costs(ctx, p, &attributes, size, usualClients, withAttributes(p.stores, size)); err != nil {
+	for _, size := range attributeSizes {
+		if err := s.costs(ctx, p, &attributes, size, defaultClients, withAttributes(p.stores, size)); err != nil {
 			return nil, err
 		}
 	}
@@ -122,8 +123,8 @@ func (s *surveyor) onUsualCluster(ctx context.Context, p *peer) ([]chart, error)
 	return append(sessions, clients, attributes), err
 }
 
-// growSessions measures cost and memory with ten times as many sessions each time, up to the most.
-func (s *surveyor) growSessions(ctx context.Context, p *peer) ([]chart, error) {
+// growSessions measures cost and memory at each tenfold session count, up to maxSessions.
+func (s *curveRunner) growSessions(ctx context.Context, p *target) ([]chart, error) {
 	costs := newCosts("µs of CPU by sessions")
 	memory := chart{Title: "Bytes of memory for each session, by sessions", Curves: []curve{{Name: "one node"}}}
 	empty, err := p.resident()
@@ -131,14 +132,14 @@ func (s *surveyor) growSessions(ctx context.Context, p *peer) ([]chart, error) {
 		return nil, err
 	}
 	const first, step = 10_000, 10
-	for have, want := 0, min(first, s.most); have < s.most; want = min(want*step, s.most) {
+	for have, want := 0, min(first, s.maxSessions); have < s.maxSessions; want = min(want*step, s.maxSessions) {
 		fmt.Fprintf(s.progress, "%d sessions\n", want)
 		if err := p.grow(ctx, want-have); err != nil {
 			return nil, err
 		}
 		have = want
 		select {
-		case <-time.After(settle):
+		case <-time.After(settleTime):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -148,28 +149,28 @@ func (s *surveyor) growSessions(ctx context.Context, p *peer) ([]chart, error) {
 		}
 		bytes := float64(full-empty) / float64(have)
 		memory.Curves[0].Points = append(memory.Curves[0].Points, point{float64(have), bytes})
-		if err := s.costs(ctx, p, &costs, have, usualClients, p.stores); err != nil {
+		if err := s.costs(ctx, p, &costs, have, defaultClients, p.stores); err != nil {
 			return nil, err
 		}
 	}
 	return []chart{costs, memory}, nil
 }
 
-// newCosts is a chart without points: what a log-in and a check cost.
+// newCosts returns an empty chart for the cost of logins and checks.
 func newCosts(title string) chart {
-	return chart{Title: title, Curves: []curve{{Name: "log-in"}, {Name: "check"}}}
+	return chart{Title: title, Curves: []curve{{Name: "login"}, {Name: "check"}}}
 }
 
 // costs adds a point to each of the chart's curves.
-func (s *surveyor) costs(ctx context.Context, p *peer, c *chart, x, clients int, stores []load.Store) error {
-	for i, work := range []load.Work{load.Create, load.Check} {
+func (s *curveRunner) costs(ctx context.Context, p *target, c *chart, x, clients int, stores []load.Store) error {
+	for i, work := range []load.Workload{load.Create, load.Check} {
 		l := sessionLoad{peer: p.name, Load: &load.Load{
-			Work: work, Stores: stores, Policy: session.DefaultPolicyName, Sessions: 1000,
+			Workload: work, Stores: stores, Policy: session.DefaultPolicyName, Sessions: 1000,
 		}}
-		if err := l.Prepare(ctx, usualClients); err != nil {
+		if err := l.Prepare(ctx, defaultClients); err != nil {
 			return err
 		}
-		var turns []figures
+		var turns []stats
 		for turn := range curveTurns {
 			seen, err := measure(ctx, p, l, clients, turn, s.turn)
 			if err != nil {
@@ -184,26 +185,26 @@ func (s *surveyor) costs(ctx context.Context, p *peer, c *chart, x, clients int,
 	return nil
 }
 
-// attributed makes sessions with an attribute.
-type attributed struct {
+// attributeStore creates sessions with an attribute.
+type attributeStore struct {
 	load.Node
 	value json.RawMessage
 }
 
 // Create implements load.Store.
-func (a attributed) Create(ctx context.Context, user, policy string) (session.Key, error) {
+func (a attributeStore) Create(ctx context.Context, user, policy string) (session.Key, error) {
 	issued, err := a.Login(ctx, session.Login{
-		User: user, Vouched: true, Policy: policy, Attributes: session.Attributes{"data": a.value},
+		User: user, Trusted: true, Policy: policy, Attributes: session.Attributes{"data": a.value},
 	})
 	return issued.Key, err
 }
 
-// withAttributes are the same stores, whose sessions have an attribute of that size.
+// withAttributes wraps stores so that their sessions have an attribute of the given size.
 func withAttributes(stores []load.Store, size int) []load.Store {
 	var all []load.Store
 	for _, s := range stores {
 		value := json.RawMessage(`"` + strings.Repeat("a", size) + `"`)
-		all = append(all, attributed{Node: s.(load.Node), value: value})
+		all = append(all, attributeStore{Node: s.(load.Node), value: value})
 	}
 	return all
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// echo starts a bare Echo handler, which answers Hydrastore's client with fixed bytes: the floor of HTTP in Go.
-func (l *lab) echo(ctx context.Context, p *peer) error {
-	p.does = "the answers of Hydrastore as fixed bytes: what HTTP alone costs"
+// echo starts a bare Echo handler that replies with fixed bytes: the minimum cost of HTTP in Go.
+func (l *testbed) echo(ctx context.Context, p *target) error {
+	p.description = "Hydrastore's responses as fixed bytes: the cost of HTTP alone"
 	program, err := l.build(ctx, ".", "./echo", p.name)
 	if err != nil {
 		return err

@@ -16,15 +16,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// value is what etcd and Redis keep for a session: about as much as Hydrastore answers.
-var value = strings.Repeat("x", 300)
+// sessionValue is what etcd and Redis store per session, about the size of a Hydrastore response.
+var sessionValue = strings.Repeat("x", 300)
 
-// idle is Hydrastore's default idle timeout.
-const idle = 30 * time.Minute
+// idleTimeout is Hydrastore's default idle timeout.
+const idleTimeout = 30 * time.Minute
 
-// etcd starts three members, which flush every entry, as is their default.
-func (l *lab) etcd(ctx context.Context, p *peer) error {
-	p.does = "create: lease + put · check: get + keep-alive · local: serializable get · log-out: revoke the lease"
+// etcd starts three members, which sync every entry by default.
+func (l *testbed) etcd(ctx context.Context, p *target) error {
+	p.description = "create: lease + put · check: get + keep-alive · local: serializable get · logout: revoke the lease"
 	program, err := l.build(ctx, ".", "go.etcd.io/etcd/server/v3", p.name)
 	if err != nil {
 		return err
@@ -54,7 +54,7 @@ func (l *lab) etcd(ctx context.Context, p *peer) error {
 	return err
 }
 
-// etcdStore keeps a session as a key with a lease of its own.
+// etcdStore stores a session as a key with its own lease.
 type etcdStore struct{ *clientv3.Client }
 
 func (s etcdStore) Create(ctx context.Context, user, _ string) (session.Key, error) {
@@ -62,11 +62,11 @@ func (s etcdStore) Create(ctx context.Context, user, _ string) (session.Key, err
 	if err != nil {
 		return key, err
 	}
-	lease, err := s.Grant(ctx, int64(idle.Seconds()))
+	lease, err := s.Grant(ctx, int64(idleTimeout.Seconds()))
 	if err != nil {
 		return key, err
 	}
-	_, err = s.Put(ctx, key.Reveal(), user+value, clientv3.WithLease(lease.ID))
+	_, err = s.Put(ctx, key.Reveal(), user+sessionValue, clientv3.WithLease(lease.ID))
 	return key, err
 }
 
@@ -92,14 +92,14 @@ func (s etcdStore) Logout(ctx context.Context, key session.Key) error {
 	return err
 }
 
-// lease reads the session; its lease comes with it.
+// lease reads the session and returns its lease.
 func (s etcdStore) lease(ctx context.Context, key session.Key, options ...clientv3.OpOption) (clientv3.LeaseID, error) {
 	found, err := s.Get(ctx, key.Reveal(), options...)
 	if err != nil {
 		return 0, err
 	}
 	if len(found.Kvs) == 0 {
-		return 0, errors.New("etcd does not know the session")
+		return 0, errors.New("session not found in etcd")
 	}
 	return clientv3.LeaseID(found.Kvs[0].Lease), nil
 }

@@ -15,30 +15,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// getLoad reads sessions over the Redis protocol as redis-benchmark does: a single thread serves all connections, so
-// that the callers take little of the machine. Each connection sends the next commands when all answers have arrived.
+// getLoad reads sessions over the Redis protocol like redis-benchmark: one thread serves all connections, so the client
+// uses little CPU. Each connection sends its next commands once all replies have arrived.
 type getLoad struct {
 	peer     string
-	urls     []string // of the servers, which are asked alike
-	pipeline int      // commands that are sent together
-	commands [][]byte // one for each session
-	answer   []byte   // to each command
+	urls     []string // of the servers, used evenly
+	pipeline int      // commands per batch
+	commands [][]byte // one per session
+	reply    []byte   // expected for each command
 	conns    []*getConn
 }
 
-// getConn is one connection. It has a file descriptor of its own, which blocks.
+// getConn is one connection, with its own blocking file descriptor.
 type getConn struct {
 	fd       int
-	asked    time.Time
-	received int // bytes of the answers
+	sentAt   time.Time
+	received int // reply bytes
 	buffer   []byte
 }
 
 const sessionsToGet = 1000
 
-// Prepare makes the sessions.
+// Prepare creates the sessions.
 func (g *getLoad) Prepare(ctx context.Context, _ int) error {
-	g.answer = fmt.Appendf(nil, "$%d\r\n%s\r\n", len(value), value)
+	g.reply = fmt.Appendf(nil, "$%d\r\n%s\r\n", len(sessionValue), sessionValue)
 	options, err := redis.ParseURL(g.urls[0])
 	if err != nil {
 		return err
@@ -50,17 +50,17 @@ func (g *getLoad) Prepare(ctx context.Context, _ int) error {
 		for range sessionsToGet / 10 {
 			name := "sess:" + rand.Text()
 			g.commands = append(g.commands, fmt.Appendf(nil, "*2\r\n$3\r\nGET\r\n$%d\r\n%s\r\n", len(name), name))
-			pipe.Set(ctx, name, value, idle)
+			pipe.Set(ctx, name, sessionValue, idleTimeout)
 		}
 		if _, err := pipe.Exec(ctx); err != nil {
-			return fmt.Errorf("make sessions to read: %w", err)
+			return fmt.Errorf("create sessions: %w", err)
 		}
 	}
 	return nil
 }
 
-// run implements caller.
-func (g *getLoad) run(ctx context.Context, clients, _ int, turn time.Duration) (seen figures, count int, err error) {
+// run implements driver.
+func (g *getLoad) run(ctx context.Context, clients, _ int, turn time.Duration) (seen stats, count int, err error) {
 	for len(g.conns) < clients {
 		c, err := g.connect(g.urls[len(g.conns)%len(g.urls)])
 		if err != nil {
@@ -76,7 +76,7 @@ func (g *getLoad) run(ctx context.Context, clients, _ int, turn time.Duration) (
 	begin := time.Now()
 	for i, c := range g.conns[:clients] {
 		event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(i)}
-		if err := errors.Join(unix.EpollCtl(poll, unix.EPOLL_CTL_ADD, c.fd, &event), g.ask(c, i)); err != nil {
+		if err := errors.Join(unix.EpollCtl(poll, unix.EPOLL_CTL_ADD, c.fd, &event), g.send(c, i)); err != nil {
 			return seen, 0, err
 		}
 	}
@@ -91,7 +91,7 @@ func (g *getLoad) run(ctx context.Context, clients, _ int, turn time.Duration) (
 	return seen, count, nil
 }
 
-// serve asks until the deadline, waits for the last answers, and returns how long each took.
+// serve sends commands until the deadline, waits for the last replies, and returns the latencies.
 func (g *getLoad) serve(ctx context.Context, poll, waiting int, deadline time.Time) (took []time.Duration, err error) {
 	events := make([]unix.EpollEvent, waiting)
 	for waiting > 0 {
@@ -112,12 +112,12 @@ func (g *getLoad) serve(ctx context.Context, poll, waiting int, deadline time.Ti
 				continue
 			}
 			now := time.Now()
-			took = append(took, now.Sub(c.asked))
+			took = append(took, now.Sub(c.sentAt))
 			if now.After(deadline) {
 				waiting--
 				continue
 			}
-			if err := g.ask(c, len(took)); err != nil {
+			if err := g.send(c, len(took)); err != nil {
 				return nil, err
 			}
 		}
@@ -125,33 +125,33 @@ func (g *getLoad) serve(ctx context.Context, poll, waiting int, deadline time.Ti
 	return took, nil
 }
 
-// ask sends the next commands. Which sessions they read depends on nth.
-func (g *getLoad) ask(c *getConn, nth int) error {
+// send sends the next commands. nth selects the sessions.
+func (g *getLoad) send(c *getConn, nth int) error {
 	c.buffer, c.received = c.buffer[:0], 0
 	for i := range g.pipeline {
 		c.buffer = append(c.buffer, g.commands[(nth*g.pipeline+i)%len(g.commands)]...)
 	}
-	c.asked = time.Now()
+	c.sentAt = time.Now()
 	_, err := unix.Write(c.fd, c.buffer)
-	c.buffer = slices.Grow(c.buffer[:0], g.pipeline*len(g.answer))
+	c.buffer = slices.Grow(c.buffer[:0], g.pipeline*len(g.reply))
 	return err
 }
 
-// receive reads once, and reports whether all answers have arrived.
+// receive reads once and reports whether all replies have arrived.
 func (g *getLoad) receive(c *getConn) (all bool, err error) {
-	size := g.pipeline * len(g.answer)
+	size := g.pipeline * len(g.reply)
 	n, err := unix.Read(c.fd, c.buffer[c.received:size])
 	if err != nil || n == 0 {
-		return false, errors.Join(errors.New("the connection has ended"), err)
+		return false, errors.Join(errors.New("connection closed"), err)
 	}
 	c.received += n
-	answers := c.buffer[:c.received]
-	if c.received < size && answers[0] == '$' {
+	replies := c.buffer[:c.received]
+	if c.received < size && replies[0] == '$' {
 		return false, nil
 	}
-	for rest := answers; len(rest) > 0; rest = rest[len(g.answer):] {
-		if !bytes.HasPrefix(rest, g.answer) {
-			return false, fmt.Errorf("a wrong answer: %.100q", rest)
+	for rest := replies; len(rest) > 0; rest = rest[len(g.reply):] {
+		if !bytes.HasPrefix(rest, g.reply) {
+			return false, fmt.Errorf("unexpected reply: %.100q", rest)
 		}
 	}
 	return true, nil
@@ -170,10 +170,10 @@ func (g *getLoad) connect(url string) (*getConn, error) {
 	defer conn.Close()
 	if options.Password != "" {
 		fmt.Fprintf(conn, "AUTH %s %s\r\n", options.Username, options.Password)
-		answer := make([]byte, 100)
-		n, err := conn.Read(answer)
-		if !strings.HasPrefix(string(answer[:n]), "+OK") {
-			return nil, errors.Join(fmt.Errorf("log in: %.50q", answer[:n]), err)
+		reply := make([]byte, 100)
+		n, err := conn.Read(reply)
+		if !strings.HasPrefix(string(reply[:n]), "+OK") {
+			return nil, errors.Join(fmt.Errorf("log in: %.50q", reply[:n]), err)
 		}
 	}
 	file, err := conn.(*net.TCPConn).File()

@@ -15,8 +15,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// grow adds sessions to a cluster, each of a user of its own. Log-ins would take an hour for millions. So it takes a
-// backup, adds the sessions to that with the cluster's own rules, and restores it. Keys of earlier sessions stay good.
+// grow adds sessions to a cluster, one per user. Millions of logins would take an hour, so it takes a backup, adds the
+// sessions with the cluster's state machine, and restores the result. Existing keys stay valid.
 func grow(ctx context.Context, operator *client.Client, sessions int) error {
 	file, err := os.CreateTemp("", "hydrastore-bench-*.backup")
 	if err != nil {
@@ -67,7 +67,7 @@ func extendBackup(ctx context.Context, operator *client.Client, sessions int, to
 	return backup.Write(to, read.Info.Cluster, state, encryption.Keyring{})
 }
 
-// logIn applies an entry of the log that logs new users in.
+// logIn applies a log entry that logs in new users.
 func logIn(machine *fsm.Machine, users int) error {
 	const term = 1
 	commands := make([]*fsmpb.Command, users)
@@ -95,7 +95,7 @@ func logIn(machine *fsm.Machine, users int) error {
 	}
 	for _, r := range applied.Batches[0].Results {
 		if r.GetRejection() != nil {
-			return fmt.Errorf("a log-in was refused: %v", r.GetRejection())
+			return fmt.Errorf("login rejected: %v", r.GetRejection())
 		}
 	}
 	return nil

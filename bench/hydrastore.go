@@ -20,14 +20,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Policies of the sessions. The default one writes a use at most once a touch window.
+// Session policies. The default policy writes at most one touch per touch window.
 const (
-	everyUse = "every-use" // touch window 0: every use is written
-	bulk     = "bulk"      // many sessions that end at once
+	everyUse = "every-use" // touch window 0: every touch is written
+	bulk     = "bulk"      // many sessions that expire at once
 )
 
-// hydrastore starts three nodes, or the servers that fit another storage, and asks them as the Go client does.
-func (l *lab) hydrastore(ctx context.Context, p *peer) error {
+// hydrastore starts three nodes, or the servers for another storage backend, and uses the Go client.
+func (l *testbed) hydrastore(ctx context.Context, p *target) error {
 	program, err := l.buildHydrastore(ctx, p.name)
 	if err != nil {
 		return err
@@ -36,15 +36,15 @@ func (l *lab) hydrastore(ctx context.Context, p *peer) error {
 	if err != nil {
 		return err
 	}
-	p.does = "create: log-in by a service · check: GET /v1/session · local: the same with consistency=local"
+	p.description = "create: trusted login · check: GET /v1/session · local: the same with consistency=local"
 	redis, err := l.redisListeners(ctx, program, len(apis))
 	if err != nil {
 		return err
 	}
 	if redis != nil {
-		p.does += " · get, get16: GET over the Redis protocol"
+		p.description += " · get, get16: GET over the Redis protocol"
 	} else {
-		p.does += " · does not speak the Redis protocol"
+		p.description += " · no Redis protocol"
 	}
 	password := rand.Text()
 	for i, api := range apis {
@@ -64,11 +64,11 @@ func (l *lab) hydrastore(ctx context.Context, p *peer) error {
 	return l.logIn(ctx, p, apis, redis, password)
 }
 
-// redisFlag says where a node speaks the Redis protocol.
+// redisFlag sets a node's Redis protocol address.
 const redisFlag = "--protocols-redis-listen="
 
-// redisListeners are addresses for the Redis protocol; nil for an earlier commit that does not speak it.
-func (l *lab) redisListeners(ctx context.Context, program string, n int) ([]string, error) {
+// redisListeners returns addresses for the Redis protocol, or nil for an older commit without it.
+func (l *testbed) redisListeners(ctx context.Context, program string, n int) ([]string, error) {
 	help, err := exec.CommandContext(ctx, program, "server", "--help").Output()
 	if err != nil || !strings.Contains(string(help), strings.TrimSuffix(redisFlag, "=")) {
 		return nil, err
@@ -76,8 +76,8 @@ func (l *lab) redisListeners(ctx context.Context, program string, n int) ([]stri
 	return l.addresses(n)
 }
 
-// hydrastoreFlags says where the servers' APIs listen, and the flags of each that say where sessions live.
-func (l *lab) hydrastoreFlags(ctx context.Context, p *peer) (apis []string, flags [][]string, err error) {
+// hydrastoreFlags returns the servers' API addresses and each server's storage flags.
+func (l *testbed) hydrastoreFlags(ctx context.Context, p *target) (apis []string, flags [][]string, err error) {
 	kind := "--storage-type=" + l.store
 	switch l.store {
 	case "raft":
@@ -98,7 +98,7 @@ func (l *lab) hydrastoreFlags(ctx context.Context, p *peer) (apis []string, flag
 	return apis, [][]string{{kind}, {kind}, {kind}}, err
 }
 
-func (l *lab) clusterFlags(p *peer) (apis []string, flags [][]string, err error) {
+func (l *testbed) clusterFlags(p *target) (apis []string, flags [][]string, err error) {
 	n := l.nodes
 	all, err := l.addresses(3 * n)
 	if err != nil {
@@ -114,16 +114,17 @@ func (l *lab) clusterFlags(p *peer) (apis []string, flags [][]string, err error)
 	return all[:n], flags, err
 }
 
-// gossipKey makes the key that the nodes share, in the form that docs/operations.md describes.
-func (l *lab) gossipKey(name string) (file string, err error) {
+// gossipKey generates the nodes' shared key, in the format that docs/operations.md describes.
+func (l *testbed) gossipKey(name string) (file string, err error) {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // never fails
 	file = filepath.Join(l.dir, name+".gossip.keys")
 	return file, os.WriteFile(file, []byte(base64.StdEncoding.EncodeToString(key)+"\n"), 0o600)
 }
 
-// logIn waits for the admin, makes the policies, and gives each node a client of its own, as behind a load balancer.
-func (l *lab) logIn(ctx context.Context, p *peer, apis, redis []string, password string) error {
+// logIn waits until the admin can log in, creates the policies, and creates one client per node, as a load balancer
+// would spread requests.
+func (l *testbed) logIn(ctx context.Context, p *target, apis, redis []string, password string) error {
 	anyNode, err := client.New(client.Config{Addresses: apis})
 	if err != nil {
 		return err
@@ -139,15 +140,15 @@ func (l *lab) logIn(ctx context.Context, p *peer, apis, redis []string, password
 	anyNode = anyNode.With(admin.Key)
 	for name, change := range map[string]session.PolicyChange{everyUse: {TouchWindow: new(time.Duration)}, bulk: {}} {
 		if _, err := anyNode.PutPolicy(ctx, name, change); err != nil {
-			return fmt.Errorf("make the policy %s: %w", name, err)
+			return fmt.Errorf("create policy %s: %w", name, err)
 		}
 	}
-	p.endBulk = func(ctx context.Context) error {
+	p.expireBulk = func(ctx context.Context) error {
 		soon := time.Second
 		_, err := anyNode.PutPolicy(ctx, bulk, session.PolicyChange{IdleTimeout: &soon})
 		return err
 	}
-	p.recorded = func(ctx context.Context) (int, error) {
+	p.sessionCount = func(ctx context.Context) (int, error) {
 		status, err := anyNode.ClusterStatus(ctx)
 		return status.Sessions, err
 	}
@@ -159,7 +160,7 @@ func (l *lab) logIn(ctx context.Context, p *peer, apis, redis []string, password
 	if redis != nil {
 		app, err := anyNode.CreateApplication(ctx, session.Application{Name: "shop"})
 		if err != nil {
-			return fmt.Errorf("make an application: %w", err)
+			return fmt.Errorf("create application: %w", err)
 		}
 		for _, address := range redis {
 			p.urls = append(p.urls, "redis://"+app.Name+":"+app.Key.Reveal()+"@"+address)
@@ -168,12 +169,12 @@ func (l *lab) logIn(ctx context.Context, p *peer, apis, redis []string, password
 	if p.stores, err = nodes(apis, admin.Key); err != nil || l.store != "raft" {
 		return err
 	}
-	return await(ctx, p.servers, func(ctx context.Context) error { return lead(ctx, anyNode, "node1") })
+	return await(ctx, p.servers, func(ctx context.Context) error { return ensureLeader(ctx, anyNode, "node1") })
 }
 
-// lead makes the named node the leader and fails until it is. Costs depend on which node leads and which is asked, so
-// that clusters that are compared must not differ in it.
-func lead(ctx context.Context, c *client.Client, name string) error {
+// ensureLeader transfers leadership to the named node and returns an error until it leads. Costs depend on which node
+// is the leader, so compared clusters must agree on it.
+func ensureLeader(ctx context.Context, c *client.Client, name string) error {
 	status, err := c.ClusterStatus(ctx)
 	if err != nil {
 		return err
@@ -181,13 +182,13 @@ func lead(ctx context.Context, c *client.Client, name string) error {
 	for _, member := range status.Members {
 		if member.Name == name && member.ID != status.LeaderID {
 			_, err := c.TransferLeadership(ctx, member.ID)
-			return errors.Join(fmt.Errorf("%s does not lead yet", name), err)
+			return errors.Join(fmt.Errorf("%s is not the leader yet", name), err)
 		}
 	}
 	return nil
 }
 
-// nodes are stores without idempotency keys, which the other products do not have either.
+// nodes returns stores without idempotency keys, which the other products lack, too.
 func nodes(apis []string, key session.Key) ([]load.Store, error) {
 	var stores []load.Store
 	for _, api := range apis {

@@ -1,5 +1,4 @@
-// Command bench measures Hydrastore beside etcd, Redis, a bare Echo handler and its own earlier commits. README.md says
-// how to use it.
+// Command bench compares Hydrastore with etcd, Redis, a bare Echo handler and its own earlier commits. See README.md.
 package main
 
 import (
@@ -15,7 +14,7 @@ import (
 func main() {
 	o, err := parse(os.Args[1:], os.Stderr)
 	if err != nil {
-		os.Exit(2) // parse has said why
+		os.Exit(2) // parse has printed the error
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err = o.run(ctx, os.Stdout, os.Stderr)
@@ -26,26 +25,26 @@ func main() {
 	}
 }
 
-// report is what a run found. One of Rows and Bulk is there.
+// report is the result of a run. It has either Rows or Bulk.
 type report struct {
 	Configurations []string  `json:"configurations"`
 	Rows           []row     `json:"rows,omitempty"`
 	Bulk           []bulkRow `json:"bulk,omitempty"`
 }
 
-// run starts the peers, measures them and stops them.
+// run starts, measures and stops the targets.
 func (o options) run(ctx context.Context, out, progress io.Writer) error {
 	dir, err := os.MkdirTemp("", "hydrastore-bench")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	l := &lab{dir: dir, store: o.store, nodes: usualNodes, settings: o.settings}
+	l := &testbed{dir: dir, store: o.store, nodes: defaultNodes, settings: o.settings}
 	if o.curves != "" {
 		return o.draw(ctx, l, progress)
 	}
 	var r report
-	var peers []*peer
+	var peers []*target
 	for _, name := range o.peers {
 		fmt.Fprintln(progress, "building and starting", name)
 		p, err := l.start(ctx, name)
@@ -63,7 +62,7 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 }
 
 // measure fills the report.
-func (o options) measure(ctx context.Context, peers []*peer, r *report, progress io.Writer) error {
+func (o options) measure(ctx context.Context, peers []*target, r *report, progress io.Writer) error {
 	if o.bulk > 0 {
 		for _, p := range peers {
 			seen, err := measureBulk(ctx, p, o.bulk, o.fast, progress)

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestEchoIsMeasured goes the whole way with the smallest peer.
-func TestEchoIsMeasured(t *testing.T) {
+// Runs the whole benchmark with the simplest target.
+func TestRun_Echo(t *testing.T) {
 	t.Parallel()
 	var out, messages bytes.Buffer
 	line := "-peers echo -work create,check,mixed -clients 2 -time 100ms -turn 20ms -o json"
@@ -34,7 +34,7 @@ func TestEchoIsMeasured(t *testing.T) {
 	}
 }
 
-func TestCommandLine(t *testing.T) {
+func TestParse(t *testing.T) {
 	t.Parallel()
 	for line, peers := range map[string][]string{
 		"":                           {"hydrastore", "etcd", "redis", "echo"},
@@ -53,7 +53,7 @@ func TestCommandLine(t *testing.T) {
 		t.Errorf("got %v, %v; want %v", o.settings, err, want)
 	}
 	for line, want := range map[string]string{
-		"-work nap": `no work "nap"`, "-clients 0": `"0" is no number`, "-o xml": "text or json", "-set wal": "NAME=VALUE",
+		"-work nap": `unknown workload "nap"`, "-clients 0": `"0" is not a positive number`, "-o xml": "text or json", "-set wal": "NAME=VALUE",
 	} {
 		var messages bytes.Buffer
 		if _, err := parse(strings.Fields(line), &messages); err == nil || !strings.Contains(messages.String(), want) {
@@ -62,8 +62,8 @@ func TestCommandLine(t *testing.T) {
 	}
 }
 
-// TestGetIsMeasured with the installed Redis.
-func TestGetIsMeasured(t *testing.T) {
+// Uses the installed Redis.
+func TestRun_RedisGet(t *testing.T) {
 	t.Parallel()
 	var out, messages bytes.Buffer
 	line := "-peers redis-single -work get,get16,check -clients 3 -time 100ms -turn 20ms -o json"

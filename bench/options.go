@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// options are the command line.
+// options are the command-line flags.
 type options struct {
 	peers    []string
-	works    []work
+	works    []workload
 	clients  []int
 	time     time.Duration
 	turn     time.Duration
-	bulk     int // sessions; 0 = the table
+	bulk     int // session count; 0 = print the table
 	fast     bool
 	curves   string // file; "" = none
 	store    string
@@ -30,30 +30,31 @@ func parse(args []string, messages io.Writer) (options, error) {
 	var o options
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(messages)
-	peers := flags.String("peers", "", "what to measure, the base of ratios first (default hydrastore,etcd,redis,echo)")
+	peers := flags.String("peers", "", "targets to measure, the baseline first (default hydrastore,etcd,redis,echo)")
 	against := flags.String("against", "", "compare with this earlier commit of Hydrastore")
-	work := flags.String("work", "create,check,extend,local,mixed", "kinds of work")
-	clients := flags.String("clients", "1,64,256", "requests at once")
+	work := flags.String("work", "create,check,extend,local,mixed", "workloads")
+	clients := flags.String("clients", "1,64,256", "concurrent requests")
 	output := flags.String("o", "text", "text or json")
-	flags.DurationVar(&o.time, "time", 4*time.Minute, "how long to measure; longer makes ratios more exact")
-	flags.DurationVar(&o.turn, "turn", 250*time.Millisecond, "length of each peer's turn")
-	flags.IntVar(&o.bulk, "bulk", 0, "in place of the table: memory of this many sessions, checks while all end")
-	flags.BoolVar(&o.fast, "fast", false, "with -bulk: add the sessions by a restore, not by log-ins")
-	flags.StringVar(&o.curves, "curves", "", "in place of the table: draw how cost grows into this SVG file; "+
-		"-bulk is the most sessions")
+	flags.DurationVar(&o.time, "time", 4*time.Minute, "total duration; longer runs give more precise ratios")
+	flags.DurationVar(&o.turn, "turn", 250*time.Millisecond, "length of each target's turn")
+	flags.IntVar(&o.bulk, "bulk", 0,
+		"instead of the table: measure the memory of this many sessions, and checks while they all expire")
+	flags.BoolVar(&o.fast, "fast", false, "with -bulk: add the sessions by a restore, not by logins")
+	flags.StringVar(&o.curves, "curves", "",
+		"instead of the table: plot cost curves to this SVG file; -bulk is the maximum session count")
 	flags.StringVar(&o.store, "store", "raft", "storage.type of Hydrastore: raft, local, redis and others")
-	flags.Func("set", "a further setting of Hydrastore, such as node.log_store=wal; may be repeated", o.set)
+	flags.Func("set", "additional Hydrastore setting, such as node.log_store=wal; repeatable", o.set)
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
-	err := o.choose(*peers, *against, *work, *clients, *output)
+	err := o.parseLists(*peers, *against, *work, *clients, *output)
 	if err != nil {
 		fmt.Fprintln(messages, "bench:", err)
 	}
 	return o, err
 }
 
-// set turns a setting into the flag that hydrastore has for it.
+// set converts a setting to the corresponding hydrastore flag.
 func (o *options) set(setting string) error {
 	name, value, ok := strings.Cut(setting, "=")
 	if !ok {
@@ -64,9 +65,9 @@ func (o *options) set(setting string) error {
 	return nil
 }
 
-// choose reads the lists.
-func (o *options) choose(peers, against, works, clients, output string) (err error) {
-	if o.works, err = worksNamed(strings.Split(works, ",")); err != nil {
+// parseLists parses the list flags and the output format.
+func (o *options) parseLists(peers, against, works, clients, output string) (err error) {
+	if o.works, err = workloadsNamed(strings.Split(works, ",")); err != nil {
 		return err
 	}
 	switch {
@@ -74,7 +75,7 @@ func (o *options) choose(peers, against, works, clients, output string) (err err
 		o.peers = strings.Split(peers, ",")
 	case against != "":
 		o.peers = []string{"hydrastore"}
-	case !slices.ContainsFunc(o.works, func(w work) bool { return w.pipeline == 0 }):
+	case !slices.ContainsFunc(o.works, func(w workload) bool { return w.pipeline == 0 }):
 		o.peers = []string{"redis-single", "hydrastore"}
 	default:
 		o.peers = []string{"hydrastore", "etcd", "redis", "echo"}
@@ -85,12 +86,12 @@ func (o *options) choose(peers, against, works, clients, output string) (err err
 	for _, text := range strings.Split(clients, ",") {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
-			return fmt.Errorf("-clients: %q is no number of clients", text)
+			return fmt.Errorf("-clients: %q is not a positive number", text)
 		}
 		o.clients = append(o.clients, n)
 	}
 	if output != "text" && output != "json" {
-		return fmt.Errorf("-o: use text or json, this is %q", output)
+		return fmt.Errorf("-o: use text or json, got %q", output)
 	}
 	o.json = output == "json"
 	return nil

@@ -15,9 +15,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// redis starts the installed Redis: a master and two replicas, all of which flush every write.
-func (l *lab) redis(ctx context.Context, p *peer) error {
-	p.does = "create: SET EX + WAIT 1 · check: GETEX · local: GET · log-out: DEL + WAIT 1"
+// redis starts the installed Redis: a master and two replicas, which all sync every write.
+func (l *testbed) redis(ctx context.Context, p *target) error {
+	p.description = "create: SET EX + WAIT 1 · check: GETEX · local: GET · logout: DEL + WAIT 1"
 	addresses, err := l.addresses(3)
 	if err != nil {
 		return err
@@ -40,8 +40,8 @@ func (l *lab) redis(ctx context.Context, p *peer) error {
 }
 
 // redisSingle starts a Redis without replicas that keeps everything in memory.
-func (l *lab) redisSingle(ctx context.Context, p *peer) error {
-	p.does = "get, get16: GET"
+func (l *testbed) redisSingle(ctx context.Context, p *target) error {
+	p.description = "get, get16: GET"
 	addresses, err := l.addresses(1)
 	if err != nil {
 		return err
@@ -66,21 +66,22 @@ func (s redisStore) Create(ctx context.Context, user, _ string) (session.Key, er
 	if err != nil {
 		return key, err
 	}
-	return key, s.replicated(ctx, func(pipe redis.Pipeliner) { pipe.Set(ctx, key.Reveal(), user+value, idle) })
+	return key, s.replicated(ctx,
+		func(pipe redis.Pipeliner) { pipe.Set(ctx, key.Reveal(), user+sessionValue, idleTimeout) })
 }
 
 func (s redisStore) Check(ctx context.Context, key session.Key, consistency session.Consistency) error {
 	if consistency == session.Local {
 		return s.Get(ctx, key.Reveal()).Err()
 	}
-	return s.GetEx(ctx, key.Reveal(), idle).Err()
+	return s.GetEx(ctx, key.Reveal(), idleTimeout).Err()
 }
 
 func (s redisStore) Logout(ctx context.Context, key session.Key) error {
 	return s.replicated(ctx, func(pipe redis.Pipeliner) { pipe.Del(ctx, key.Reveal()) })
 }
 
-// replicated does a write and waits on the same connection until one replica has it: then a majority has.
+// replicated performs a write and waits on the same connection until one replica, and so a majority, has it.
 func (s redisStore) replicated(ctx context.Context, write func(redis.Pipeliner)) error {
 	var wait *redis.Cmd
 	_, err := s.Pipelined(ctx, func(pipe redis.Pipeliner) error {

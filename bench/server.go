@@ -13,45 +13,45 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// server is one process that is measured.
+// server is one measured process.
 type server struct {
 	command *exec.Cmd
-	log     string        // file with what it writes
-	ended   chan struct{} // closed when the process is gone
+	log     string        // output file
+	exited  chan struct{} // closed when the process has exited
 }
 
-// startServer runs a program with a log file in dir, until stop or the end of ctx.
+// startServer runs a program with a log file in dir, until stop is called or ctx is done.
 func startServer(ctx context.Context, dir string, env []string, program string, args ...string) (*server, error) {
-	s := &server{log: filepath.Join(dir, "output.log"), ended: make(chan struct{})}
+	s := &server{log: filepath.Join(dir, "output.log"), exited: make(chan struct{})}
 	s.command = exec.CommandContext(ctx, program, args...)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make a server's folder: %w", err)
+		return nil, fmt.Errorf("create server directory: %w", err)
 	}
 	output, err := os.Create(s.log)
 	if err != nil {
-		return nil, fmt.Errorf("make a server's log: %w", err)
+		return nil, fmt.Errorf("create server log: %w", err)
 	}
 	defer output.Close()
 	s.command.Dir, s.command.Env = dir, append(os.Environ(), env...)
 	s.command.Stdout, s.command.Stderr = output, output
-	s.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for this program, which stops the servers
+	s.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // only this program gets Ctrl-C; it stops the servers
 	if err := s.command.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", program, err)
 	}
 	go func() {
-		_ = s.command.Wait() // the log says why
-		close(s.ended)
+		_ = s.command.Wait() // the log has the reason
+		close(s.exited)
 	}()
 	return s, nil
 }
 
-// stop kills the process: nobody wants its data.
+// stop kills the process. Its data is not needed.
 func (s *server) stop() {
-	_ = s.command.Process.Kill() // fails when it has ended
-	<-s.ended
+	_ = s.command.Process.Kill() // fails if it has already exited
+	<-s.exited
 }
 
-// cpu is the processor time of the process so far, user and system, to the nanosecond.
+// cpu returns the process's user and system CPU time, with nanosecond resolution.
 func (s *server) cpu() (time.Duration, error) {
 	const wholeProcess = 2 // CPUCLOCK_SCHED of all threads, as clock_getcpuclockid(3) makes it
 	var used unix.Timespec
@@ -61,7 +61,7 @@ func (s *server) cpu() (time.Duration, error) {
 	return time.Duration(used.Nano()), nil
 }
 
-// resident is the memory that the process occupies, in bytes.
+// resident returns the process's resident memory in bytes.
 func (s *server) resident() (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", s.command.Process.Pid))
 	if err != nil {
@@ -74,17 +74,17 @@ func (s *server) resident() (int64, error) {
 	return pages * int64(os.Getpagesize()), nil
 }
 
-// lastLines are the end of the log.
+// lastLines returns the tail of the log.
 func (s *server) lastLines() string {
 	text, _ := os.ReadFile(s.log)
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	return strings.Join(lines[max(0, len(lines)-5):], "\n")
 }
 
-// await tries until it succeeds, a server ends, or the patience is over.
+// await retries until try succeeds, a server exits, or a minute has passed.
 func await(ctx context.Context, servers []*server, try func(context.Context) error) error {
-	const patience = time.Minute
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	const timeout = time.Minute
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		err := try(ctx)
@@ -93,8 +93,8 @@ func await(ctx context.Context, servers []*server, try func(context.Context) err
 		}
 		for _, s := range servers {
 			select {
-			case <-s.ended:
-				return fmt.Errorf("%s ended:\n%s", s.command.Path, s.lastLines())
+			case <-s.exited:
+				return fmt.Errorf("%s exited:\n%s", s.command.Path, s.lastLines())
 			default:
 			}
 		}

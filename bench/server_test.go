@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestProcessorTimeIsWhatTheKernelSaysAtTheEnd: the clock of a stopped process agrees with its bill.
-func TestProcessorTimeIsWhatTheKernelSaysAtTheEnd(t *testing.T) {
+// The CPU clock of a stopped process matches the usage that the kernel reports at exit.
+func TestServer_CPUTimeMatchesRusage(t *testing.T) {
 	t.Parallel()
 	s, err := startServer(t.Context(), t.TempDir(), nil, "sh", "-c", "while :; do :; done")
 	if err != nil {
@@ -29,7 +29,7 @@ func TestProcessorTimeIsWhatTheKernelSaysAtTheEnd(t *testing.T) {
 	if err := s.command.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	<-s.ended
+	<-s.exited
 	want := s.command.ProcessState.UserTime() + s.command.ProcessState.SystemTime()
 	if off := want - got; off < -time.Millisecond || off > 5*time.Millisecond {
 		t.Errorf("got %v, want %v", got, want)

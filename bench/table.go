@@ -13,8 +13,8 @@ type row struct {
 	Work    string `json:"work"`
 	Clients int    `json:"clients"`
 	Peer    string `json:"peer"`
-	figures
-	// Ratio is the CPU time for each operation over that of the first peer.
+	stats
+	// Ratio is the CPU time per operation relative to the first target.
 	Ratio float64 `json:"ratio"`
 }
 
@@ -24,42 +24,42 @@ func rows(groups []group) []row {
 		for _, c := range g {
 			all = append(all, row{
 				Work: c.work.name, Clients: c.clients, Peer: c.peer.name,
-				figures: typical(c.turns), Ratio: ratio(c.turns, g[0].turns),
+				stats: typical(c.turns), Ratio: ratio(c.turns, g[0].turns),
 			})
 		}
 	}
 	return all
 }
 
-// typical is the middle of each figure by itself.
-func typical(turns []figures) figures {
-	of := func(figure func(figures) float64) float64 {
+// typical returns the interquartile mean of each field.
+func typical(turns []stats) stats {
+	of := func(figure func(stats) float64) float64 {
 		all := make([]float64, len(turns))
 		for i, t := range turns {
 			all[i] = figure(t)
 		}
-		return middle(all)
+		return interquartileMean(all)
 	}
-	return figures{
-		Rate: of(func(f figures) float64 { return f.Rate }),
-		P50:  of(func(f figures) float64 { return f.P50 }),
-		P99:  of(func(f figures) float64 { return f.P99 }),
-		CPU:  of(func(f figures) float64 { return f.CPU }),
+	return stats{
+		Rate: of(func(f stats) float64 { return f.Rate }),
+		P50:  of(func(f stats) float64 { return f.P50 }),
+		P99:  of(func(f stats) float64 { return f.P99 }),
+		CPU:  of(func(f stats) float64 { return f.CPU }),
 	}
 }
 
-// ratio compares turns of the same round, because these had the same neighbours on the machine. In logarithms twice as
-// much and half as much are equally far from equal.
-func ratio(turns, base []figures) float64 {
+// ratio compares turns of the same round, which saw the same background load. It averages logarithms, so that 2x and
+// 0.5x cancel out.
+func ratio(turns, base []stats) float64 {
 	all := make([]float64, min(len(turns), len(base))) // the last round may have been interrupted
 	for i := range all {
 		all[i] = math.Log(turns[i].CPU / base[i].CPU)
 	}
-	return math.Exp(middle(all))
+	return math.Exp(interquartileMean(all))
 }
 
-// middle is the mean of the middle half. Disturbed turns do not move it, as with a median, and it varies less.
-func middle(values []float64) float64 {
+// interquartileMean is the mean of the middle half. Like a median it ignores outliers, but it varies less.
+func interquartileMean(values []float64) float64 {
 	slices.Sort(values)
 	outside := len(values) / 4
 	half := values[outside : len(values)-outside]
@@ -70,7 +70,7 @@ func middle(values []float64) float64 {
 	return sum / float64(len(half))
 }
 
-// digits behind the point that a time in µs needs.
+// digits returns the number of decimals for a time in µs.
 func digits(us float64) int {
 	if us < 20 {
 		return 1
@@ -78,7 +78,7 @@ func digits(us float64) int {
 	return 0
 }
 
-// printTable writes Markdown that people can read as it is.
+// printTable writes an aligned Markdown table.
 func printTable(w io.Writer, all []row) {
 	widest := len("servers")
 	for _, r := range all {

@@ -6,20 +6,20 @@ import (
 	"testing"
 )
 
-// turnsOf makes turns that differ in their CPU time only.
-func turnsOf(cpu ...float64) []figures {
-	turns := make([]figures, len(cpu))
+// turnsOf returns turns that differ only in CPU time.
+func turnsOf(cpu ...float64) []stats {
+	turns := make([]stats, len(cpu))
 	for i := range cpu {
 		turns[i].CPU = cpu[i]
 	}
 	return turns
 }
 
-// TestRatiosAreThoseOfEachRound: a round in which the machine was busy makes both dearer and leaves the ratio as it is.
-func TestRatiosAreThoseOfEachRound(t *testing.T) {
+// A round on a busy machine raises both costs and leaves the ratio unchanged.
+func TestRatio_IsPerRound(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		turns, base []figures
+		turns, base []stats
 		want        float64
 	}{
 		"twice as much, one busy round": {turnsOf(20, 180, 20, 22), turnsOf(10, 90, 10, 11), 2},
@@ -32,28 +32,28 @@ func TestRatiosAreThoseOfEachRound(t *testing.T) {
 	}
 }
 
-func TestTypicalIsTheMiddleOfEachFigureByItself(t *testing.T) {
+func TestTypical_AveragesEachFieldSeparately(t *testing.T) {
 	t.Parallel()
-	got := typical([]figures{
+	got := typical([]stats{
 		{Rate: 1, P50: 30, P99: 5, CPU: 8},
 		{Rate: 2, P50: 10, P99: 5, CPU: 900},
 		{Rate: 4, P50: 20, P99: 6, CPU: 10},
 		{Rate: 99, P50: 20, P99: 7, CPU: 1},
 	})
-	if want := (figures{Rate: 3, P50: 20, P99: 5.5, CPU: 9}); got != want {
+	if want := (stats{Rate: 3, P50: 20, P99: 5.5, CPU: 9}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if got := middle([]float64{7}); got != 7 {
+	if got := interquartileMean([]float64{7}); got != 7 {
 		t.Errorf("of one turn: got %v, want 7", got)
 	}
 }
 
-func TestTheFirstPeerIsTheMeasure(t *testing.T) {
+func TestRows_FirstTargetIsBaseline(t *testing.T) {
 	t.Parallel()
-	ours, theirs := &peer{name: "hydrastore"}, &peer{name: "etcd"}
+	ours, theirs := &target{name: "hydrastore"}, &target{name: "etcd"}
 	g := group{
-		{work: works()[0], clients: 64, peer: ours, turns: turnsOf(100)},
-		{work: works()[0], clients: 64, peer: theirs, turns: turnsOf(250)},
+		{work: workloads()[0], clients: 64, peer: ours, turns: turnsOf(100)},
+		{work: workloads()[0], clients: 64, peer: theirs, turns: turnsOf(250)},
 	}
 	var text strings.Builder
 	printTable(&text, rows([]group{g}))

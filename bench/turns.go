@@ -7,26 +7,26 @@ import (
 	"time"
 )
 
-// plan is what is measured. Peers take short turns, again and again: what else the machine does then meets all of them.
+// plan describes a run. Targets take short alternating turns, so background load affects all of them equally.
 type plan struct {
-	peers    []*peer
-	works    []work
+	peers    []*target
+	works    []workload
 	clients  []int
-	time     time.Duration // of all turns; a round that has begun is finished
+	time     time.Duration // total; a started round is completed
 	turn     time.Duration
 	progress io.Writer
 }
 
-// cell is one line of the table: the turns of one peer at one work with so many clients.
+// cell is one table row: the turns of one target with one workload and client count.
 type cell struct {
-	work    work
+	work    workload
 	clients int
-	peer    *peer
-	load    caller
-	turns   []figures
+	peer    *target
+	load    driver
+	turns   []stats
 }
 
-// group is the cells that are compared with each other. The first one is the measure of the others.
+// group is a set of cells that are compared. The first is the baseline.
 type group []*cell
 
 // groups prepares the sessions for every cell.
@@ -34,12 +34,12 @@ func (p plan) groups(ctx context.Context) ([]group, error) {
 	const callers = 16
 	var all []group
 	for _, w := range p.works {
-		loads := map[*peer]caller{}
+		loads := map[*target]driver{}
 		for _, peer := range p.peers {
-			if !w.suits(peer) {
+			if !w.supportedBy(peer) {
 				continue
 			}
-			loads[peer] = w.on(peer)
+			loads[peer] = w.driverFor(peer)
 			if err := loads[peer].Prepare(ctx, callers); err != nil {
 				return nil, fmt.Errorf("prepare %s for %s: %w", peer.name, w.name, err)
 			}
@@ -59,8 +59,8 @@ func (p plan) groups(ctx context.Context) ([]group, error) {
 	return all, nil
 }
 
-// run gives every cell one turn a round, until the time is over. When ctx ends after the first round, that is the end,
-// too.
+// run gives every cell one turn per round until the time is up. Cancelling ctx after the first round ends the run
+// without an error.
 func (p plan) run(ctx context.Context, groups []group) error {
 	begin := time.Now()
 	for round := 0; round == 0 || time.Since(begin) < p.time; round++ {
@@ -79,14 +79,14 @@ func (p plan) run(ctx context.Context, groups []group) error {
 	return nil
 }
 
-// round goes through the cells forwards and backwards by turns, so that none always has the same place.
+// round alternates between forward and reverse order, so that no cell always runs in the same position.
 func (g group) round(ctx context.Context, round int, turn time.Duration, progress io.Writer) error {
 	for i := range g {
 		c := g[i]
 		if round%2 == 1 {
 			c = g[len(g)-1-i]
 		}
-		// A single client meets every server of a peer, round by round.
+		// A single client uses a different server in each round.
 		seen, err := measure(ctx, c.peer, c.load, c.clients, round, turn)
 		if err != nil {
 			return fmt.Errorf("%s, clients: %d: %w", c.work.name, c.clients, err)

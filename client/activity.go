@@ -8,13 +8,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Activity returns the log-ins and ends of the last day, for admins.
+// Activity returns the last day's logins and session ends. It requires the admin role.
 func (c *Client) Activity(ctx context.Context, options ...Option) (session.Activity, error) {
 	return result(ctx, c, c.request(http.MethodGet, "/v1/activity", options), apiv1.Activity.ToDomain)
 }
 
-// History returns a page of what happened to a user, the newest first, from the audit trail of one node. It is for
-// admins. q.User is needed. Ask again with q.Before = Next for older events, also when a page is empty.
+// History returns a page of a user's events from one node's audit log, newest first. It requires the admin role and
+// q.User. For older events, call it again with q.Before = Next, even if a page is empty.
 func (c *Client) History(ctx context.Context, q session.HistoryQuery, options ...Option) (session.History, error) {
 	r := c.request(http.MethodGet, userPath(q.User)+"/history", options)
 	if !q.Session.IsZero() {
@@ -25,7 +25,7 @@ func (c *Client) History(ctx context.Context, q session.HistoryQuery, options ..
 	return model.ToDomain(), err
 }
 
-// PreviewPolicy tells what PatchPolicy would do to the policy and its sessions, and changes nothing.
+// PreviewPolicy returns the effect that PatchPolicy would have on the policy and its sessions, without applying it.
 func (c *Client) PreviewPolicy(
 	ctx context.Context, name string, ch session.PolicyChange, options ...Option,
 ) (session.PolicyPreview, error) {

@@ -13,7 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestWhatAdminsLookAt(t *testing.T) {
+func TestAdmin_Overview(t *testing.T) {
 	t.Parallel()
 	service, server, admin := newServer(t)
 	ctx := t.Context()
@@ -40,7 +40,7 @@ func TestWhatAdminsLookAt(t *testing.T) {
 	preview, err := root.PreviewPolicy(ctx, session.DefaultPolicyName, session.PolicyChange{IdleTimeout: &idle})
 	if err != nil || preview.Policy.IdleTimeout != idle || preview.Sessions != 2 || preview.EndNow != 1 ||
 		preview.EndSooner != 1 {
-		t.Errorf("preview: %+v, %v", preview, err) // the request itself is a use of the admin's session
+		t.Errorf("preview: %+v, %v", preview, err) // the request itself touches the admin's session
 	}
 	now, err := root.GetPolicy(ctx, session.DefaultPolicyName)
 	if err != nil || now.IdleTimeout != session.DefaultIdleTimeout {
@@ -48,43 +48,43 @@ func TestWhatAdminsLookAt(t *testing.T) {
 	}
 }
 
-// withHistory answers as a node does that keeps an audit trail.
+// withHistory responds like a node with an audit log.
 type withHistory struct {
 	nodetest.Service
-	asked   session.HistoryQuery
+	query   session.HistoryQuery
 	history session.History
 }
 
 func (s *withHistory) History(_ context.Context, _ session.Call, q session.HistoryQuery) (session.History, error) {
-	s.asked = q
+	s.query = q
 	return s.history, nil
 }
 
-func TestHistoryOfAUser(t *testing.T) {
+func TestHistory(t *testing.T) {
 	t.Parallel()
 	service, server, admin := newServer(t)
 	q := session.HistoryQuery{User: "shop/42", Session: session.ID{7}, Before: "cursor", Limit: 3}
 	root := newClient(t, client.Config{Addresses: []string{server.URL}, Key: admin})
 	if got, err := root.History(t.Context(), session.HistoryQuery{User: "ada"}); err != nil || !got.Off {
-		t.Errorf("without audit trail: %+v, %v", got, err)
+		t.Errorf("without an audit log: %+v, %v", got, err)
 	}
 	home := netip.MustParseAddr("192.0.2.7")
 	node := &withHistory{Service: service, history: session.History{
-		Next: "next", Back: nodetest.Start(), Events: []session.HistoryEvent{
+		Next: "next", ReadBackTo: nodetest.Start(), Events: []session.HistoryEvent{
 			{
-				Time: nodetest.Start(), Kind: session.EventLogin, Words: "logged in", User: "shop/42", Session: session.ID{7},
+				Time: nodetest.Start(), Kind: session.EventLogin, Description: "logged in", User: "shop/42", Session: session.ID{7},
 				Number: 3, Policy: "default", ClientAddress: home, UserAgent: "browser", Method: "password", Actor: "shop",
 				ActorAddress: home,
 			},
-			{Time: nodetest.Start(), Kind: session.EventSessionEnded, Words: "logged out", Cause: "idle"},
-			{Time: nodetest.Start(), Kind: "login_failed", Words: "could not log in", Reason: "wrong_password"},
+			{Time: nodetest.Start(), Kind: session.EventSessionEnded, Description: "logged out", Cause: "idle"},
+			{Time: nodetest.Start(), Kind: "login_failed", Description: "could not log in", Reason: "wrong_password"},
 		},
 	}}
 	audited := httptest.NewServer(handler(t, node, false))
 	t.Cleanup(audited.Close)
 	root = newClient(t, client.Config{Addresses: []string{audited.URL}, Key: admin})
 	got, err := root.History(t.Context(), q)
-	if err != nil || !reflect.DeepEqual(got, node.history) || node.asked != q {
-		t.Errorf("asked %+v\ngot  %+v, %v\nwant %+v", node.asked, got, err, node.history)
+	if err != nil || !reflect.DeepEqual(got, node.history) || node.query != q {
+		t.Errorf("query %+v\ngot %+v, %v\nwant %+v", node.query, got, err, node.history)
 	}
 }

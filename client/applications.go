@@ -10,14 +10,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// ListApplications returns all applications in the order of their names.
+// ListApplications returns all applications, sorted by name.
 func (c *Client) ListApplications(ctx context.Context, options ...Option) ([]session.Application, session.Meta, error) {
 	page, meta, err := fetch[apiv1.ApplicationPage](ctx, c, c.request(http.MethodGet, "/v1/applications", options))
 	return page.ToDomain(), meta, err
 }
 
-// CreateApplication makes an application, with its account and a key that opens its space of sessions. Only the name
-// is needed.
+// CreateApplication creates an application with its account and a key for its keyspace. Only the name is required.
 func (c *Client) CreateApplication(
 	ctx context.Context, a session.Application, options ...Option,
 ) (session.NewApplication, error) {
@@ -33,7 +32,7 @@ func (c *Client) GetApplication(
 	return model.ToDomain(), meta, err
 }
 
-// UpdateApplication replaces all that can be chosen of an application but its name.
+// UpdateApplication replaces all settings of the application named a.Name.
 func (c *Client) UpdateApplication(
 	ctx context.Context, a session.Application, options ...Option,
 ) (session.Application, session.Meta, error) {
@@ -42,14 +41,14 @@ func (c *Client) UpdateApplication(
 	return model.ToDomain(), meta, err
 }
 
-// IssueApplicationKey gives an application another key. Earlier ones work on.
+// IssueApplicationKey issues an additional key for an application. Earlier keys stay valid.
 func (c *Client) IssueApplicationKey(
 	ctx context.Context, name string, options ...Option,
 ) (session.NewApplication, error) {
 	return c.newApplication(ctx, c.request(http.MethodPost, applicationPath(name)+"/keys", options))
 }
 
-// DeleteApplication ends an application's keys and sessions and removes it.
+// DeleteApplication revokes an application's keys and sessions and deletes it.
 func (c *Client) DeleteApplication(ctx context.Context, name string, options ...Option) (session.Revoked, error) {
 	return result(ctx, c, c.request(http.MethodDelete, applicationPath(name), options), apiv1.Revoked.ToDomain)
 }
@@ -57,7 +56,7 @@ func (c *Client) DeleteApplication(ctx context.Context, name string, options ...
 func (c *Client) newApplication(ctx context.Context, r *request) (session.NewApplication, error) {
 	issued, err := result(ctx, c, r, apiv1.IssuedApplication.ToDomain)
 	if err == nil && issued.Key.IsZero() {
-		return session.NewApplication{}, unreadable(errors.New("no valid key"))
+		return session.NewApplication{}, errMalformedResponse(errors.New("no valid key"))
 	}
 	return issued, err
 }

@@ -12,44 +12,44 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxAnswerBytes bounds what a node may make the client read.
-const maxAnswerBytes = 32 << 20
+// maxResponseBytes limits the size of a response body.
+const maxResponseBytes = 32 << 20
 
-// answer is a 2xx answer, read to its end.
-type answer struct {
+// rawResponse is a fully read 2xx response.
+type rawResponse struct {
 	header http.Header
 	body   []byte
 }
 
-// failure of one attempt.
+// failure is the error of one attempt.
 type failure struct {
 	*session.Error
-	// repeatable without harm even for requests that are not idempotent: it was certainly not done.
-	notDone bool
-	// unknown: it may have been done.
+	// notApplied means that the request definitely had no effect, so even a non-idempotent one can be retried.
+	notApplied bool
+	// unknown means that the request may have been applied.
 	unknown bool
-	// answered: it is what the node said, not what its silence was taken for.
-	answered bool
+	// fromNode means that the node returned the error, as opposed to a timeout or network failure.
+	fromNode bool
 }
 
-// attempt asks one node once.
-func (c *Client) attempt(ctx context.Context, node string, r *request) (answer, *failure) {
+// attempt sends the request to one node once.
+func (c *Client) attempt(ctx context.Context, node string, r *request) (rawResponse, *failure) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.AttemptTimeout)
 	defer cancel()
 	return c.send(ctx, node, r, nil)
 }
 
 // send is open followed by reading the whole response.
-func (c *Client) send(ctx context.Context, node string, r *request, body io.Reader) (answer, *failure) {
+func (c *Client) send(ctx context.Context, node string, r *request, body io.Reader) (rawResponse, *failure) {
 	response, failed := c.open(ctx, node, r, body) //nolint:bodyclose // readBody closes it
 	if failed != nil {
-		return answer{}, failed
+		return rawResponse{}, failed
 	}
 	text, failed := c.readBody(node, r, response)
-	return answer{header: response.Header, body: text}, failed
+	return rawResponse{header: response.Header, body: text}, failed
 }
 
-// open sends a request with a body of any length, and returns an answer that says yes, unread.
+// open sends a request with a body of any length and returns a successful response without reading it.
 func (c *Client) open(ctx context.Context, node string, r *request, body io.Reader) (*http.Response, *failure) {
 	ctx, connected := watchConnection(ctx)
 	h, err := r.build(ctx, node, c.config.UserAgent)
@@ -63,7 +63,7 @@ func (c *Client) open(ctx context.Context, node string, r *request, body io.Read
 	}
 	response, err := c.http.Do(h)
 	if err != nil {
-		return nil, lost(c.nameOf(node), connected.Load() && r.method != http.MethodGet, err)
+		return nil, transportFailure(c.nodeName(node), connected.Load() && r.method != http.MethodGet, err)
 	}
 	if response.StatusCode/100 == 2 {
 		return response, nil
@@ -72,23 +72,24 @@ func (c *Client) open(ctx context.Context, node string, r *request, body io.Read
 	if failed != nil {
 		return nil, failed
 	}
-	return nil, refused(r, answerError(response, text, c.nameOf(node)))
+	return nil, responseFailure(r, responseError(response, text, c.nodeName(node)))
 }
 
 // readBody reads and closes the body of a response.
 func (c *Client) readBody(node string, r *request, response *http.Response) ([]byte, *failure) {
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
-	if err == nil && len(body) > maxAnswerBytes {
-		err = fmt.Errorf("the answer has more than %d bytes", maxAnswerBytes)
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
+	if err == nil && len(body) > maxResponseBytes {
+		err = fmt.Errorf("the response exceeds %d bytes", maxResponseBytes)
 	}
 	if err != nil {
-		return nil, lost(c.nameOf(node), r.method != http.MethodGet, err)
+		return nil, transportFailure(c.nodeName(node), r.method != http.MethodGet, err)
 	}
 	return body, nil
 }
 
-// watchConnection reports when a request has a connection. From then on the node may have got the request.
+// watchConnection returns a flag that is set once the request has a connection. From then on the node may have received
+// it.
 func watchConnection(ctx context.Context) (context.Context, *atomic.Bool) {
 	connected := new(atomic.Bool)
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -96,34 +97,35 @@ func watchConnection(ctx context.Context) (context.Context, *atomic.Bool) {
 	}), connected
 }
 
-// refused is a request with an answer that says no. A read, unlike a change, has no outcome that could stay unknown.
-func refused(r *request, e *session.Error) *failure {
+// responseFailure classifies an error response. A read, unlike a write, never has an unknown outcome.
+func responseFailure(r *request, e *session.Error) *failure {
 	if e.Code == session.CodeOutcomeUnknown && r.method == http.MethodGet {
 		e.Code = session.CodeUnavailable
 	}
 	return &failure{
-		Error:    e,
-		answered: true,
-		notDone:  certainlyNotDone(e.Code),
-		unknown:  e.Code == session.CodeOutcomeUnknown,
+		Error:      e,
+		fromNode:   true,
+		notApplied: isSafeToRetry(e.Code),
+		unknown:    e.Code == session.CodeOutcomeUnknown,
 	}
 }
 
-// lost is a request without an answer. When it was a change and had a connection, nobody knows what became of it.
-func lost(node string, mayBeDone bool, err error) *failure {
-	// http.Client wraps the URL with its query into the error; the cause is enough.
+// transportFailure classifies a request without a response. If it was a write and had a connection, its outcome is
+// unknown.
+func transportFailure(node string, maybeApplied bool, err error) *failure {
+	// http.Client adds the URL and its query to the error; keep only the cause.
 	var wrapped interface{ Unwrap() error }
 	if errors.As(err, &wrapped) && wrapped.Unwrap() != nil {
 		err = wrapped.Unwrap()
 	}
 	cause := fmt.Errorf("%s: %w", node, err)
-	if mayBeDone {
+	if maybeApplied {
 		return &failure{unknown: true, Error: &session.Error{Code: session.CodeOutcomeUnknown,
-			Message: "the connection was lost or the node was silent before it answered; a change may have been done",
+			Message: "the connection was lost or timed out before the node responded; a change may have been applied",
 			Err:     cause}}
 	}
 	return &failure{
-		notDone: true,
-		Error:   &session.Error{Code: session.CodeUnavailable, Message: lostMessage(err), Err: cause},
+		notApplied: true,
+		Error:      &session.Error{Code: session.CodeUnavailable, Message: transportMessage(err), Err: cause},
 	}
 }

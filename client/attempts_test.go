@@ -14,7 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// slowly gives the answer after that time, or none when the caller goes first.
+// slowly delays a step, unless the request is canceled first.
 func slowly(after time.Duration, then step) step {
 	return func(r *http.Request) (*http.Response, error) {
 		select {
@@ -26,15 +26,15 @@ func slowly(after time.Duration, then step) step {
 	}
 }
 
-// TestWithoutQuorumTheReasonIsTold: nodes wait before they say that there is no quorum. The client asks none again that
-// it could only cut off: the reason would be lost, and the outcome of a change unknown.
-func TestWithoutQuorumTheReasonIsTold(t *testing.T) {
+// Nodes wait before they report a missing quorum. The client does not retry a node that it would have to cancel: that
+// would lose the cause and leave the outcome of a write unknown.
+func TestRetry_ReportsNoQuorum(t *testing.T) {
 	t.Parallel()
-	for name, call := range map[string]func(*client.Client) error{"a read": get, "a change": change} {
+	for name, call := range map[string]func(*client.Client) error{"a read": get, "a change": unsafeWrite} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				nodes := &script{steps: map[string][]step{"a": {slowly(5*time.Second, answers(503, session.CodeNoQuorum))}}}
+				nodes := &script{steps: map[string][]step{"a": {slowly(5*time.Second, responds(503, session.CodeNoQuorum))}}}
 				c := nodes.client(t, func(c *client.Config) { c.Addresses = []string{"http://a"} })
 				if err := call(c); session.CodeOf(err) != session.CodeNoQuorum || nodes.order() != "aaa" {
 					t.Errorf("got %v after %s, want no quorum after three times", err, nodes.order())
@@ -44,20 +44,20 @@ func TestWithoutQuorumTheReasonIsTold(t *testing.T) {
 	}
 }
 
-// TestACutOffAttemptHidesNoReason: a node that was never asked may be cut off; what another said before is still told.
-func TestACutOffAttemptHidesNoReason(t *testing.T) {
+// The first attempt on a node may be canceled; an earlier error from another node is still reported.
+func TestRetry_CanceledAttemptKeepsCause(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		call func(*client.Client) error
 		code session.Code
-	}{"a read": {get, session.CodeNoQuorum}, "a change": {change, session.CodeOutcomeUnknown}} {
+	}{"a read": {get, session.CodeNoQuorum}, "a change": {unsafeWrite, session.CodeOutcomeUnknown}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				nodes := &script{
 					steps: map[string][]step{
-						"a": {slowly(2*time.Second, answers(503, session.CodeNoQuorum))},
-						"b": {silentOnceConnected},
+						"a": {slowly(2*time.Second, responds(503, session.CodeNoQuorum))},
+						"b": {hangsOnceConnected},
 					},
 				}
 				c := nodes.client(
@@ -67,24 +67,24 @@ func TestACutOffAttemptHidesNoReason(t *testing.T) {
 				err := test.call(c)
 				if session.CodeOf(err) != test.code || !strings.Contains(err.Error(), "a sentence") ||
 					!errors.Is(err, context.DeadlineExceeded) {
-					t.Errorf("got %v, want code %s and what the first node said", err, test.code)
+					t.Errorf("got %v, want code %s and the first node's message", err, test.code)
 				}
 			})
 		})
 	}
 }
 
-// silentOnceConnected takes the request and never answers.
-func silentOnceConnected(r *http.Request) (*http.Response, error) {
+// hangsOnceConnected accepts the request and never responds.
+func hangsOnceConnected(r *http.Request) (*http.Response, error) {
 	httptrace.ContextClientTrace(r.Context()).GotConn(httptrace.GotConnInfo{})
-	return silent(r)
+	return hangs(r)
 }
 
-// TestManyRounds: the pauses stay what they are, however often is asked.
-func TestManyRounds(t *testing.T) {
+// The backoff stays within its limits for any number of rounds.
+func TestBackoff_ManyRounds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		nodes := &script{steps: map[string][]step{"a": {answers(503, session.CodeNoQuorum)}}}
+		nodes := &script{steps: map[string][]step{"a": {responds(503, session.CodeNoQuorum)}}}
 		c := nodes.client(
 			t,
 			func(c *client.Config) { c.Addresses, c.Rounds, c.Timeout = []string{"http://a"}, 100, time.Hour },

@@ -10,151 +10,153 @@ import (
 )
 
 const (
-	// cacheRefresh is how often a session in use is checked at the cluster all the same. Such a check counts as a use, and
-	// brings changed attributes.
+	// cacheRefresh is how often a cached session in use is checked with the cluster anyway. That check touches the session
+	// and picks up changed attributes.
 	cacheRefresh = time.Minute
-	// cacheShare of the time that a session has left may pass between two such checks.
-	cacheShare = 10
-	// cacheEntries bounds the sessions that a Cache knows. Beyond, it begins anew.
-	cacheEntries = 1 << 17
-	// clockDrift of the log's time against this machine's, in one session.EventBeat, at most.
-	clockDrift = time.Millisecond
+	// cacheTTLDivisor limits the time between two such checks to this fraction of the session's remaining lifetime.
+	cacheTTLDivisor = 10
+	// maxCacheEntries limits the size of a Cache. At the limit, the cache is cleared.
+	maxCacheEntries = 1 << 17
+	// maxClockDrift is the assumed maximum drift between log time and the local clock per event heartbeat.
+	maxClockDrift = time.Millisecond
 )
 
-// Cache answers for keys that it has seen from memory, until it hears that their sessions have ended. It follows the
-// cluster's events for that: Run must run beside it. When it hears nothing, it asks the cluster each time.
+// Cache serves repeated checks from memory until an event invalidates the session. Run must be running to receive the
+// cluster's events. Without a live event stream, every check goes to the cluster.
 //
-// After a log-out a key is refused in about the time that a message takes. Where the connection breaks at that very
-// moment it is refused session.EventSilence and a second later at the latest.
+// After a logout, a key is rejected within about one network delay. If the connection breaks at that moment, it is
+// rejected after at most session.EventStreamTimeout plus one second.
 type Cache struct {
 	client *Client
 
-	mu    sync.Mutex
-	until time.Time // so long the memory may be believed
-	// The first word on how far the stream had come: when it came, and the log's time in it. lag is how much later than
-	// that the fastest message since came.
-	began, first time.Time
-	lag          time.Duration
-	known        map[cachedKey]cached
-	of           map[session.ID][]cachedKey
-	// Sessions (by id) and users (by name) to which something has happened a short while ago.
-	gone map[any]time.Time
+	mu         sync.Mutex
+	validUntil time.Time // entries are trusted until then
+	// The local and the log time of the first heartbeat. lag is the delay of the fastest message since, relative to that
+	// one.
+	firstReceived, firstLogTime time.Time
+	lag                         time.Duration
+	entries                     map[cachedKey]cacheEntry
+	keysBySession               map[session.ID][]cachedKey
+	// Recently invalidated sessions (by ID) and users (by name).
+	invalidated map[any]time.Time
 }
 
-// cachedKey is a key as it was presented: a session can be bound to its address.
+// cachedKey is a key hash and the address it came from, because a session can be bound to an address.
 type cachedKey struct {
 	hash    session.KeyHash
 	address netip.Addr
 }
 
-type cached struct {
+type cacheEntry struct {
 	session.Checked
-	until time.Time
+	expiresAt time.Time
 }
 
-// NewCache makes a cache for a service, whose own key is in Config.Key.
+// NewCache returns a cache for a service whose key is in Config.Key.
 func (c *Client) NewCache() *Cache {
-	k := &Cache{client: c, gone: map[any]time.Time{}}
-	k.forget()
+	k := &Cache{client: c, invalidated: map[any]time.Time{}}
+	k.reset()
 	return k
 }
 
-// Run follows the events. It ends with ctx, or when the service's key does.
+// Run processes events until ctx is canceled or the service's key becomes invalid.
 func (k *Cache) Run(ctx context.Context) error {
-	events := k.client.Follow(session.Follow{})
+	events := k.client.Subscribe(session.SubscribeOptions{})
 	defer events.Close()
 	for {
 		batch, err := events.Next(ctx)
 		if err != nil {
 			k.mu.Lock()
 			defer k.mu.Unlock()
-			k.until = time.Time{}
+			k.validUntil = time.Time{}
 			return err
 		}
-		k.hear(batch, time.Now())
+		k.applyBatch(batch, time.Now())
 	}
 }
 
-// Check answers for a user's key, as Client.Check does with For.
+// Check checks a user's key, like Client.Check with For.
 func (k *Cache) Check(ctx context.Context, p session.Presented) (session.Checked, error) {
-	at, asked := cachedKey{p.Key.Hash(), p.Address}, time.Now()
+	at, requestedAt := cachedKey{p.Key.Hash(), p.Address}, time.Now()
 	k.mu.Lock()
-	known, ok := k.known[at]
-	believed := ok && asked.Before(k.until) && asked.Before(known.until)
+	known, ok := k.entries[at]
+	fresh := ok && requestedAt.Before(k.validUntil) && requestedAt.Before(known.expiresAt)
 	k.mu.Unlock()
-	if believed {
+	if fresh {
 		return known.Checked, nil
 	}
 	checked, err := k.client.Check(ctx, For(p))
 	if err == nil {
-		k.keep(at, checked, asked)
+		k.store(at, checked, requestedAt)
 	}
 	return checked, err
 }
 
-// keep remembers an answer, unless something has happened to the session since the question.
-func (k *Cache) keep(at cachedKey, c session.Checked, asked time.Time) {
-	pause := cacheRefresh
+// store caches a result, unless the session was invalidated after the request started.
+func (k *Cache) store(at cachedKey, c session.Checked, requestedAt time.Time) {
+	ttl := cacheRefresh
 	if !c.ExpiresAt.IsZero() {
-		pause = min(pause, c.ExpiresAt.Sub(c.At)/cacheShare)
+		ttl = min(ttl, c.ExpiresAt.Sub(c.At)/cacheTTLDivisor)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.gone[c.ID].Before(asked) || !k.gone[c.User].Before(asked) {
+	if !k.invalidated[c.ID].Before(requestedAt) || !k.invalidated[c.User].Before(requestedAt) {
 		return
 	}
-	if len(k.known) >= cacheEntries {
-		k.forget()
+	if len(k.entries) >= maxCacheEntries {
+		k.reset()
 	}
-	if _, again := k.known[at]; !again {
-		k.of[c.ID] = append(k.of[c.ID], at)
+	if _, again := k.entries[at]; !again {
+		k.keysBySession[c.ID] = append(k.keysBySession[c.ID], at)
 	}
-	k.known[at] = cached{c, asked.Add(pause)}
+	k.entries[at] = cacheEntry{c, requestedAt.Add(ttl)}
 }
 
-func (k *Cache) forget() { k.known, k.of = map[cachedKey]cached{}, map[session.ID][]cachedKey{} }
+func (k *Cache) reset() {
+	k.entries, k.keysBySession = map[cachedKey]cacheEntry{}, map[session.ID][]cachedKey{}
+}
 
-// hear takes in what the cluster tells.
-func (k *Cache) hear(b session.EventBatch, now time.Time) {
+// applyBatch processes a batch of events and extends the cache's validity.
+func (k *Cache) applyBatch(b session.EventBatch, now time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for i := range b.Events {
-		k.drop(&b.Events[i], now)
+		k.invalidate(&b.Events[i], now)
 	}
 	if b.At.IsZero() {
 		return
 	}
-	if k.began.IsZero() {
-		k.began, k.first = now, b.At
+	if k.firstReceived.IsZero() {
+		k.firstReceived, k.firstLogTime = now, b.At
 	}
-	// A message that was long on its way says less of now.
-	lag := now.Sub(k.began) - b.At.Sub(k.first)
-	k.lag = min(k.lag+clockDrift, lag)
-	k.until = now.Add(session.EventSilence - (lag - k.lag))
-	for what, at := range k.gone {
+	// A delayed message extends the validity by less.
+	lag := now.Sub(k.firstReceived) - b.At.Sub(k.firstLogTime)
+	k.lag = min(k.lag+maxClockDrift, lag)
+	k.validUntil = now.Add(session.EventStreamTimeout - (lag - k.lag))
+	for what, at := range k.invalidated {
 		if now.Sub(at) > k.client.config.Timeout {
-			delete(k.gone, what)
+			delete(k.invalidated, what)
 		}
 	}
 }
 
-// drop forgets whom an event is about: the session, or all of the user's.
-func (k *Cache) drop(e *session.Event, now time.Time) {
+// invalidate removes the event's session, or all sessions of its user.
+func (k *Cache) invalidate(e *session.Event, now time.Time) {
 	switch {
 	case e.Kind == session.EventReset:
-		k.forget()
+		k.reset()
 	case e.Kind == session.EventLogin || e.Kind == session.EventSession || e.Kind == session.EventReady:
 	case !e.Session.IsZero():
-		k.gone[e.Session] = now
-		for _, at := range k.of[e.Session] {
-			delete(k.known, at)
+		k.invalidated[e.Session] = now
+		for _, at := range k.keysBySession[e.Session] {
+			delete(k.entries, at)
 		}
-		delete(k.of, e.Session)
+		delete(k.keysBySession, e.Session)
 	default:
-		k.gone[e.User], k.gone[e.FormerUser] = now, now
-		for at, c := range k.known {
+		k.invalidated[e.User], k.invalidated[e.FormerUser] = now, now
+		for at, c := range k.entries {
 			if c.User == e.User || c.User == e.FormerUser {
-				delete(k.known, at)
+				delete(k.entries, at)
 			}
 		}
 	}

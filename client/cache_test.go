@@ -9,16 +9,16 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestACacheAsksOnceAndHearsOfTheEnd: checks are answered from memory, until the session has ended.
-func TestACacheAsksOnceAndHearsOfTheEnd(t *testing.T) {
+// Checks are served from memory until the session ends.
+func TestCache_ServesUntilRevoked(t *testing.T) {
 	t.Parallel()
 	service, server, admin := newServer(t)
 	proxy := service.AddUser(t, "proxy", password, session.RoleService)
 	ada := session.Presented{Key: service.AddUser(t, "ada", password)}
-	asked := make(chan struct{}, 1<<16)
+	requested := make(chan struct{}, 1<<16)
 	service.SetHook(func(_ context.Context, method string, _ session.Call) error {
 		if method == "Check" {
-			asked <- struct{}{}
+			requested <- struct{}{}
 		}
 		return nil
 	})
@@ -31,10 +31,10 @@ func TestACacheAsksOnceAndHearsOfTheEnd(t *testing.T) {
 		_, err := cache.Check(t.Context(), ada)
 		return err
 	}
-	// From the first word of the stream on, nobody is asked.
-	for before := -1; len(asked) != before; {
-		if before = len(asked); before > 1<<15 {
-			t.Fatal("the cluster is asked each time")
+	// After the first heartbeat, checks no longer reach the cluster.
+	for before := -1; len(requested) != before; {
+		if before = len(requested); before > 1<<15 {
+			t.Fatal("every check reaches the cluster")
 		}
 		time.Sleep(time.Millisecond)
 		if err := check(); err != nil {
@@ -53,6 +53,6 @@ func TestACacheAsksOnceAndHearsOfTheEnd(t *testing.T) {
 	}
 	stop()
 	if err := <-ended; err == nil {
-		t.Error("the cache follows nobody any more, and does not say so")
+		t.Error("the cache lost its subscription without reporting it")
 	}
 }

@@ -31,7 +31,7 @@ func TestSealedAttributes(t *testing.T) {
 	)
 	issued, err := shop.Login(
 		ctx,
-		session.Login{User: "ada", Vouched: true, Sealed: session.Attributes{"token": json.RawMessage(`"t"`)}},
+		session.Login{User: "ada", Trusted: true, Sealed: session.Attributes{"token": json.RawMessage(`"t"`)}},
 	)
 	if err != nil || string(issued.Sealed["token"]) != `"t"` || len(issued.Attributes) != 0 {
 		t.Fatalf("got %s and %s, %v", issued.Sealed, issued.Attributes, err)
@@ -50,7 +50,7 @@ func TestSealedAttributes(t *testing.T) {
 		t.Errorf("an admin is shown %s, %v", seen.Sealed, err)
 	}
 	renewed := httptest.NewServer(handler(t, nodetest.New(t, nodetest.Options{
-		SafePassword: "another safe password", PreviousSafePassword: []string{safePassword}, Before: service,
+		Passphrase: "another safe password", PreviousPassphrases: []string{safePassword}, Before: service,
 	}), false))
 	t.Cleanup(renewed.Close)
 	root = newClient(t, client.Config{Addresses: []string{renewed.URL}, Key: admin})
@@ -71,7 +71,7 @@ func TestSessions(t *testing.T) {
 
 	issued, err := shop.Login(
 		ctx,
-		session.Login{User: "Ada+Ö", Vouched: true, ClientAddress: netip.MustParseAddr("203.0.113.7"), UserAgent: "browser",
+		session.Login{User: "Ada+Ö", Trusted: true, ClientAddress: netip.MustParseAddr("203.0.113.7"), UserAgent: "browser",
 			Attributes: session.Attributes{"cart": json.RawMessage(`[17,4]`), "big": json.RawMessage("12345678901234567890")}},
 	)
 	if err != nil {
@@ -105,7 +105,7 @@ func TestSessions(t *testing.T) {
 	)
 	used := func() bool { return service.LastUse(issued.Key).Equal(service.Now()) }
 	advance(t, service, time.Minute) // past the touch window
-	if _, err := shop.Check(ctx, subject, client.Look()); err != nil || used() {
+	if _, err := shop.Check(ctx, subject, client.Peek()); err != nil || used() {
 		t.Errorf("a look was a use: %v", err)
 	}
 	checked, err := shop.Check(ctx, subject)
@@ -141,7 +141,7 @@ func TestSessions(t *testing.T) {
 	if got, err := root.GetSession(ctx, issued.ID); err != nil || got.ID != issued.ID {
 		t.Errorf("got %v, %v", got.ID, err)
 	}
-	if _, err := shop.Logout(ctx, subject); err != nil || service.Opens(issued.Key) {
+	if _, err := shop.Logout(ctx, subject); err != nil || service.HasSession(issued.Key) {
 		t.Errorf("still alive: %v", err)
 	}
 	if _, err := root.GetSession(ctx, issued.ID); session.CodeOf(err) != session.CodeNotFound {
@@ -163,10 +163,10 @@ func TestRotation(t *testing.T) {
 	}
 	again, err := ada.Rotate(ctx)
 	if err != nil || again.Key != issued.Key {
-		t.Errorf("the second answer has another key, or %v", err)
+		t.Errorf("the second response has another key, or %v", err)
 	}
 	if checked, err := ada.Check(ctx); err != nil || !checked.Rotate {
-		t.Errorf("who has the old key is not told: %+v, %v", checked, err)
+		t.Errorf("the holder of the old key is not notified: %+v, %v", checked, err)
 	}
 	next := ada.With(issued.Key)
 	advance(t, service, 5*time.Second)
@@ -191,22 +191,22 @@ func TestRotation(t *testing.T) {
 		t,
 		client.Config{Addresses: []string{server.URL}, Key: service.AddUser(t, "shop", password, session.RoleService)},
 	)
-	vouched, err := shop.Reauthenticate(ctx, session.Proof{Vouched: true}, client.For(session.Presented{Key: proved.Key}))
-	if err != nil || vouched.ID != issued.ID {
-		t.Errorf("got %+v, %v", vouched.Session, err)
+	trusted, err := shop.Reauthenticate(ctx, session.Proof{Trusted: true}, client.For(session.Presented{Key: proved.Key}))
+	if err != nil || trusted.ID != issued.ID {
+		t.Errorf("got %+v, %v", trusted.Session, err)
 	}
 	if _, err := next.Check(ctx); session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("got %v", err)
 	}
 }
 
-// ofOneNode answers as a node does that keeps its own sessions.
-type ofOneNode struct {
+// nodeLocalService responds like a node with node-local sessions.
+type nodeLocalService struct {
 	nodetest.Service
 	node string
 }
 
-func (s ofOneNode) ListSessions(
+func (s nodeLocalService) ListSessions(
 	ctx context.Context, c session.Call, f session.Filter, p session.Page,
 ) (session.SessionList, error) {
 	list, err := s.Service.ListSessions(ctx, c, f, p)
@@ -214,19 +214,19 @@ func (s ofOneNode) ListSessions(
 	return list, err
 }
 
-func (s ofOneNode) ListUsers(ctx context.Context, c session.Call, p session.Page) (session.UserList, error) {
+func (s nodeLocalService) ListUsers(ctx context.Context, c session.Call, p session.Page) (session.UserList, error) {
 	list, err := s.Service.ListUsers(ctx, c, p)
 	list.Node = s.node
 	return list, err
 }
 
-func (s ofOneNode) GetUser(ctx context.Context, c session.Call, name string) (session.UserResult, error) {
+func (s nodeLocalService) GetUser(ctx context.Context, c session.Call, name string) (session.UserResult, error) {
 	user, err := s.Service.GetUser(ctx, c, name)
 	user.Node = s.node
 	return user, err
 }
 
-func (s ofOneNode) RevokeUserSessions(
+func (s nodeLocalService) RevokeUserSessions(
 	ctx context.Context, c session.Call, user string, which session.UserSessions,
 ) (session.Revoked, error) {
 	revoked, err := s.Service.RevokeUserSessions(ctx, c, user, which)
@@ -234,15 +234,14 @@ func (s ofOneNode) RevokeUserSessions(
 	return revoked, err
 }
 
-func (s ofOneNode) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
+func (s nodeLocalService) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
 	status, err := s.Service.ClusterStatus(ctx, c)
 	status.SessionsOf = s.node
 	return status, err
 }
 
-// TestSessionsOfOneNode: every list and count says whose sessions they are where each node keeps its own, and nothing
-// where they are the cluster's.
-func TestSessionsOfOneNode(t *testing.T) {
+// Every list and count names the node if sessions are node-local, and omits it otherwise.
+func TestLists_NodeLocalSessions(t *testing.T) {
 	t.Parallel()
 	service, server, admin := newServer(t)
 	ctx := context.Background()
@@ -252,7 +251,7 @@ func TestSessionsOfOneNode(t *testing.T) {
 		list, err1 := c.ListSessions(ctx, session.Filter{}, session.Page{})
 		users, err2 := c.ListUsers(ctx, session.Page{})
 		user, err3 := c.GetUser(ctx, users.Items[0].Name)
-		revoked, err4 := c.RevokeUserSessions(ctx, "nobody", session.UserSessions{})
+		revoked, err4 := c.RevokeUserSessions(ctx, "unknown", session.UserSessions{})
 		status, err5 := c.ClusterStatus(ctx)
 		if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 			t.Fatal(err)
@@ -270,16 +269,16 @@ func TestSessionsOfOneNode(t *testing.T) {
 			t.Errorf("%s: of %q, want all of the cluster's", what, node)
 		}
 	}
-	own := httptest.NewServer(handler(t, ofOneNode{service, "n7"}, false))
-	t.Cleanup(own.Close)
-	for what, node := range nodes(own.URL) {
+	httpClient := httptest.NewServer(handler(t, nodeLocalService{service, "n7"}, false))
+	t.Cleanup(httpClient.Close)
+	for what, node := range nodes(httpClient.URL) {
 		if node != "n7" {
 			t.Errorf("%s: of %q, want n7", what, node)
 		}
 	}
 }
 
-func TestListsAndRevocations(t *testing.T) {
+func TestSessions_ListAndRevoke(t *testing.T) {
 	t.Parallel()
 	_, server, admin := newServer(t)
 	ctx := context.Background()
@@ -288,7 +287,7 @@ func TestListsAndRevocations(t *testing.T) {
 	var last session.Issued
 	for range many {
 		var err error
-		if last, err = c.Login(ctx, session.Login{User: "carl", Vouched: true,
+		if last, err = c.Login(ctx, session.Login{User: "carl", Trusted: true,
 			ClientAddress: netip.MustParseAddr("10.0.0.1")}); err != nil {
 			t.Fatal(err)
 		}
@@ -304,7 +303,7 @@ func TestListsAndRevocations(t *testing.T) {
 		t.Errorf("got %d sessions, want %d", count, many)
 	}
 	for range c.Sessions(ctx, session.Filter{}) {
-		break // a caller may stop
+		break // a caller may stop early
 	}
 	filter := session.Filter{
 		User:           "carl",
@@ -339,7 +338,7 @@ func TestListsAndRevocations(t *testing.T) {
 	}
 }
 
-func TestUsersAndPolicies(t *testing.T) {
+func TestAdmin_UsersAndPolicies(t *testing.T) {
 	t.Parallel()
 	_, server, admin := newServer(t)
 	ctx := context.Background()
@@ -423,7 +422,7 @@ func TestUsersAndPolicies(t *testing.T) {
 		InactivityTimeout: time.Hour, NoTickle: true,
 		BindAddress: session.BindStrict, PermanentAllowed: true, LongerIdleAllowed: true, RotateGrace: grace,
 		KeyFormat: hex32, DeviceBound: offer, Version: policy.Version,
-		PolicyLimits: session.PolicyLimits{OnLimit: session.OnLimitRefuse, PermanentCounted: true},
+		PolicyLimits: session.PolicyLimits{OnLimit: session.OnLimitReject, PermanentCounted: true},
 	}
 	if err != nil || policy.Policy != want {
 		t.Errorf("got %+v, %v", policy, err)
@@ -437,7 +436,7 @@ func TestUsersAndPolicies(t *testing.T) {
 	if err != nil || policy.Policy != want {
 		t.Errorf("got %+v, %v", policy, err)
 	}
-	two, most, total, evict, single := 2, 50, 1024, session.OnLimitOldest, true
+	two, limit, total, evict, single := 2, 50, 1024, session.OnLimitOldest, true
 	want.PolicyLimits = session.PolicyLimits{
 		MaxSessionsPerUser:    2,
 		MaxSessionsPerAddress: 50,
@@ -447,7 +446,7 @@ func TestUsersAndPolicies(t *testing.T) {
 		PermanentCounted:      true,
 	}
 	policy, err = c.PatchPolicy(ctx, "web", session.PolicyChange{LimitsChange: session.LimitsChange{
-		MaxSessionsPerUser: &two, MaxSessionsPerAddress: &most, MaxSessions: &total, OnLimit: &evict,
+		MaxSessionsPerUser: &two, MaxSessionsPerAddress: &limit, MaxSessions: &total, OnLimit: &evict,
 		SingleSession: &single}})
 	want.Version = policy.Version
 	if err != nil || policy.Policy != want {
@@ -458,7 +457,7 @@ func TestUsersAndPolicies(t *testing.T) {
 	}
 	permanent := session.Login{
 		User:          "ada",
-		Vouched:       true,
+		Trusted:       true,
 		Policy:        "web",
 		Permanent:     true,
 		ClientAddress: netip.MustParseAddr("203.0.113.7"),
@@ -476,7 +475,7 @@ func TestUsersAndPolicies(t *testing.T) {
 		ended.Count != 1 {
 		t.Errorf("got %+v, %v", ended, err)
 	}
-	if made, err := c.Login(ctx, session.Login{User: "ada", Vouched: true, IdleTimeout: &idle}); err != nil ||
+	if made, err := c.Login(ctx, session.Login{User: "ada", Trusted: true, IdleTimeout: &idle}); err != nil ||
 		made.IdleTimeout != idle ||
 		made.Permanent {
 		t.Errorf("a session with its own idle timeout: got %+v, %v", made.Session, err)
@@ -521,7 +520,7 @@ func TestCluster(t *testing.T) {
 
 func TestOperatorSocket(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "hs") // a socket's path has at most 107 bytes
+	dir, err := os.MkdirTemp("", "hs") // a socket path has at most 107 bytes
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -544,7 +543,7 @@ func TestOperatorSocket(t *testing.T) {
 	}
 }
 
-func TestConfigIsValidated(t *testing.T) {
+func TestConfig_Validate(t *testing.T) {
 	t.Parallel()
 	for _, config := range []client.Config{
 		{}, {Addresses: []string{""}}, {Addresses: []string{":80"}}, {Addresses: []string{"ftp://a"}},
@@ -559,12 +558,12 @@ func TestConfigIsValidated(t *testing.T) {
 	}
 }
 
-// TestAServiceTellsItsOwnEndFromItsUsers: only one of the two means that the user is logged out.
-func TestAServiceTellsItsOwnEndFromItsUsers(t *testing.T) {
+// Only one of the two errors means that the user is logged out.
+func TestFor_DistinguishesCallerAndUserErrors(t *testing.T) {
 	t.Parallel()
 	service, server, _ := newServer(t)
-	own := service.AddUser(t, "shop", password, session.RoleService)
-	shop := newClient(t, client.Config{Addresses: []string{server.URL}, Key: own})
+	httpClient := service.AddUser(t, "shop", password, session.RoleService)
+	shop := newClient(t, client.Config{Addresses: []string{server.URL}, Key: httpClient})
 	ada := client.For(session.Presented{Key: service.AddUser(t, "ada", password)})
 	bob := service.AddUser(t, "bob", password)
 	if _, err := shop.Logout(t.Context(), client.As(bob)); err != nil {
@@ -582,9 +581,8 @@ func TestAServiceTellsItsOwnEndFromItsUsers(t *testing.T) {
 	}
 }
 
-// TestPlainHTTPToOtherMachinesIsWrittenOut: nobody sends keys and passwords over the network unencrypted by leaving
-// something out.
-func TestPlainHTTPToOtherMachinesIsWrittenOut(t *testing.T) {
+// Omitting the scheme never sends keys and passwords over the network unencrypted.
+func TestConfig_RemoteHTTPMustBeExplicit(t *testing.T) {
 	t.Parallel()
 	for address, ok := range map[string]bool{
 		"node1:8700": false, "192.0.2.1:8700": false, "[2001:db8::1]:8700": false, "localhost.example.com:8700": false,

@@ -10,16 +10,16 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Client asks a cluster. It is safe for concurrent use; clients made by With share its connections.
+// Client is a client for a cluster. It is safe for concurrent use; clients returned by With share its connections.
 type Client struct {
 	config Config
 	http   *http.Client
 	nodes  []string // base URLs
-	// preferred is the index of the node that is asked first: the last one that answered.
+	// preferred is the index of the node to try first: the last one that responded.
 	preferred *atomic.Uint32
 }
 
-// New makes a client. It connects when it is used.
+// New returns a client. It connects on first use.
 func New(config Config) (*Client, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -40,11 +40,11 @@ func (c *Client) With(key session.Key) *Client {
 	return &other
 }
 
-// Close drops idle connections. The client may still be used.
+// Close closes idle connections. The client remains usable.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// nameOf is how errors name a node: behind a socket its base URL says nothing.
-func (c *Client) nameOf(node string) string {
+// nodeName returns a node's name for errors: the socket path if one is used, or else the base URL.
+func (c *Client) nodeName(node string) string {
 	if c.config.Socket != "" {
 		return c.config.Socket
 	}
@@ -52,19 +52,19 @@ func (c *Client) nameOf(node string) string {
 }
 
 func newHTTPClient(config Config) *http.Client {
-	var own http.Client
+	var httpClient http.Client
 	if config.HTTPClient != nil {
-		own = *config.HTTPClient
+		httpClient = *config.HTTPClient
 	} else {
-		own.Transport = newTransport(config)
+		httpClient.Transport = newTransport(config)
 	}
-	// keys go to the named nodes only
-	own.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return &own
+	// send keys only to the configured nodes
+	httpClient.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &httpClient
 }
 
-// newTransport keeps connections shorter than the server does (90 s), so that a request seldom meets one that is being
-// closed.
+// newTransport closes idle connections earlier than the server does (90 s), so that a request rarely uses one that is
+// being closed.
 func newTransport(config Config) *http.Transport {
 	const (
 		dialTimeout = 2 * time.Second

@@ -15,42 +15,44 @@ import (
 )
 
 const (
-	// DefaultTimeout bounds a call with everything that is repeated in it.
+	// DefaultTimeout limits a call, including all retries.
 	DefaultTimeout = 20 * time.Second
-	// DefaultAttemptTimeout bounds one request to one node. It exceeds the node's own request timeout of 5 s, so that only
-	// a node that hangs is given up.
+	// DefaultAttemptTimeout limits one request to one node. It exceeds the node's request timeout of 5 s, so that only a
+	// hung node is abandoned.
 	DefaultAttemptTimeout = 7 * time.Second
-	// DefaultRounds is how often each node is asked.
+	// DefaultRounds is the number of attempts per node.
 	DefaultRounds = 4
-	// DefaultConnections are kept open to each node.
+	// DefaultConnections is the number of idle connections kept per node.
 	DefaultConnections = 256
 )
 
 // Config is copied by New.
 type Config struct {
-	// Addresses of the nodes, the preferred one first: http(s)://host:port, or host:port. At least one, unless Socket is
-	// set. For other machines, http:// must be written out: keys and passwords cross the network unencrypted then.
+	// Addresses lists the nodes, preferred one first, as http(s)://host:port or host:port. At least one is required unless
+	// Socket is set. Plain HTTP to another machine needs an explicit http://, because it sends keys and passwords
+	// unencrypted.
 	Addresses []string
-	// Socket is the path of a node's Unix socket for operators, in place of Addresses: calls act as an admin without a
+	// Socket is the path of a node's operator socket, as an alternative to Addresses. Calls have admin rights without a
 	// key.
 	Socket string
-	// Key is the caller's own session key; As and With give another. The zero Key asks without one.
+	// Key is the caller's session key; As and With override it. The zero Key sends no key.
 	Key session.Key
-	// TLS makes addresses without a scheme https, and says whom to trust. nil = http, and for https the system's roots.
+	// TLS makes https the default scheme and sets the trusted roots. If nil, the default is http, and https uses the
+	// system roots.
 	TLS *tls.Config
 	// HTTPClient replaces the transport built from TLS and Connections. Redirects are never followed.
 	HTTPClient *http.Client
-	// Timeout bounds a call, repetitions and pauses included. Default DefaultTimeout; a deadline of the context that is
-	// nearer wins.
+	// Timeout limits a call, including retries and backoff. Default DefaultTimeout; an earlier context deadline takes
+	// precedence.
 	Timeout time.Duration
-	// AttemptTimeout bounds one request. Default DefaultAttemptTimeout.
+	// AttemptTimeout limits one request. Default DefaultAttemptTimeout.
 	AttemptTimeout time.Duration
-	// Rounds is how often each node is asked at most. Default DefaultRounds; 1 with one address repeats nothing.
+	// Rounds is the maximum number of attempts per node. Default DefaultRounds; 1 with a single address disables retries.
 	Rounds int
-	// Connections kept open to each node. Default DefaultConnections.
+	// Connections is the number of idle connections kept per node. Default DefaultConnections.
 	Connections int
-	// NoIdempotencyKeys leaves out the Idempotency-Key of log-ins that do not name one. They cost the cluster less memory,
-	// and are not repeated after an unknown outcome.
+	// NoIdempotencyKeys disables generated Idempotency-Keys for logins. Such logins use less cluster memory but are not
+	// retried after an unknown outcome.
 	NoIdempotencyKeys bool
 	// UserAgent is sent with each request. Default "hydrastore-client".
 	UserAgent string
@@ -72,7 +74,7 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// Validate tells everything that is wrong.
+// Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
 	_, err := c.nodes()
 	if c.Timeout < 0 || c.AttemptTimeout < 0 || c.Rounds < 0 || c.Connections < 0 {
@@ -81,7 +83,7 @@ func (c Config) Validate() error {
 	return err
 }
 
-// nodes gives the base URL of each node, without a slash at the end.
+// nodes returns the base URL of each node, without a trailing slash.
 func (c Config) nodes() ([]string, error) {
 	switch {
 	case c.Socket != "" && len(c.Addresses) > 0:
@@ -113,7 +115,7 @@ func (c Config) baseURL(address string) (string, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" ||
 		strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
-		return "", fmt.Errorf("client: %q is no address of a node: write host:port or https://host:port", written)
+		return "", fmt.Errorf("client: %q is not a node address: write host:port or https://host:port", written)
 	}
 	if written != address && u.Port() == "" && strings.Trim(written, "0123456789") != "" {
 		return "", fmt.Errorf(
@@ -124,9 +126,9 @@ func (c Config) baseURL(address string) (string, error) {
 		)
 	}
 	if written != address && u.Port() == "" {
-		return "", fmt.Errorf("client: %q is no address of a node: write host:port, such as localhost:%s", written, written)
+		return "", fmt.Errorf("client: %q is not a node address: write host:port, such as localhost:%s", written, written)
 	}
-	if u.Scheme == "http" && written != address && !isThisMachine(u.Hostname()) {
+	if u.Scheme == "http" && written != address && !isLoopback(u.Hostname()) {
 		return "", fmt.Errorf(
 			"client: %q is on another machine: write https://%s, or http://%s if keys and passwords may cross the network "+
 				"unencrypted",
@@ -138,7 +140,7 @@ func (c Config) baseURL(address string) (string, error) {
 	return u.Scheme + "://" + u.Host, nil
 }
 
-func isThisMachine(host string) bool {
+func isLoopback(host string) bool {
 	address, err := netip.ParseAddr(host)
 	return strings.EqualFold(host, "localhost") || err == nil && address.Unmap().IsLoopback()
 }

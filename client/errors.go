@@ -15,29 +15,29 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// lostMessage says why a node did not answer, where it is the address or the certificate that must be changed.
-func lostMessage(err error) string {
-	var authority x509.UnknownAuthorityError
+// transportMessage explains a transport error, with advice if the address or certificate is wrong.
+func transportMessage(err error) string {
+	var unknownCA x509.UnknownAuthorityError
 	var name x509.HostnameError
 	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return "the node takes http, not https: write http:// before its address, or give the node a certificate"
-	case errors.As(err, &authority):
+	case errors.As(err, &unknownCA):
 		return "the node's certificate is signed by an authority that is not trusted here"
 	case errors.As(err, &name):
-		return "the node's certificate is for other names than the address: ask for one of its names"
+		return "the node's certificate is for other names than the address: connect to one of its names"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return "the node's certificate has expired or is not valid yet: renew it, or set this machine's clock"
 	}
-	return "the node cannot be reached or was silent"
+	return "the node is unreachable or did not respond"
 }
 
-// codeOf maps an answer back to a code: the one place where HTTP becomes codes. A problem document names its code; the
-// status speaks for what load balancers answer in a node's place, and for codes of a newer server.
-func codeOf(status int, told apiv1.ProblemCode) session.Code {
-	if told.Valid() {
-		return session.Code(told)
+// codeOf maps an HTTP response to an error code. A problem document names its code. The status is the fallback for
+// responses from load balancers and for unknown codes from a newer server.
+func codeOf(status int, problemCode apiv1.ProblemCode) session.Code {
+	if problemCode.Valid() {
+		return session.Code(problemCode)
 	}
 	switch status {
 	case http.StatusUnauthorized:
@@ -57,7 +57,7 @@ func codeOf(status int, told apiv1.ProblemCode) session.Code {
 	case http.StatusTooManyRequests:
 		return session.CodeOverloaded
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		// A node may have got the request: some proxies answer 503 to a connection that was lost after it was sent.
+		// A node may have received the request: some proxies return 503 when the connection is lost after sending it.
 		return session.CodeOutcomeUnknown
 	}
 	if status >= http.StatusBadRequest && status < http.StatusInternalServerError {
@@ -66,8 +66,8 @@ func codeOf(status int, told apiv1.ProblemCode) session.Code {
 	return session.CodeInternal
 }
 
-// certainlyNotDone tells the codes after which any request may be sent again, here or elsewhere.
-func certainlyNotDone(code session.Code) bool {
+// isSafeToRetry reports whether any request may be retried after this code, on any node.
+func isSafeToRetry(code session.Code) bool {
 	switch code {
 	case session.CodeOverloaded,
 		session.CodeNoQuorum,
@@ -79,12 +79,12 @@ func certainlyNotDone(code session.Code) bool {
 	return false
 }
 
-// answerError reads the error that an answer tells of.
-func answerError(r *http.Response, body []byte, node string) *session.Error {
+// responseError parses an error response.
+func responseError(r *http.Response, body []byte, node string) *session.Error {
 	var problem apiv1.Problem
 	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if mediaType != "application/problem+json" || json.Unmarshal(body, &problem) != nil {
-		problem = apiv1.Problem{Detail: fmt.Sprintf("answered %s, without a problem document", r.Status)}
+		problem = apiv1.Problem{Detail: fmt.Sprintf("returned %s without a problem document", r.Status)}
 		if r.StatusCode == http.StatusBadRequest && r.Request.URL.Scheme == "http" && bytes.Contains(body, []byte("HTTPS")) {
 			problem.Detail = "the node takes https only: write https:// before its address"
 		}
@@ -99,7 +99,7 @@ func answerError(r *http.Response, body []byte, node string) *session.Error {
 	}
 }
 
-// retryAfter prefers the exact form; of the header only the form in seconds is read.
+// retryAfter prefers the exact value from the body. It supports only the seconds form of the header.
 func retryAfter(header http.Header, exact apiv1.Seconds) time.Duration {
 	const limit = time.Hour
 	if d := time.Duration(exact); d > 0 && d <= limit {

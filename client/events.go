@@ -13,61 +13,62 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxEventBytes bounds one line of a stream.
+// maxEventBytes limits one line of an event stream.
 const maxEventBytes = 64 << 10
 
-// Follow follows what the cluster does. When the node that tells it fails, or falls silent for session.EventSilence,
-// the next one goes on where it stopped: every event comes once, in order. Only an error that another node would
-// repeat, such as that of a key that has ended, ends the stream; Next returns it, and the end of its context.
+// Subscribe returns a stream of the cluster's events. If a node fails or sends nothing for session.EventStreamTimeout,
+// the stream resumes on the next node: every event is delivered once, in order. Next fails only if its context ends or
+// with an error that every node would return, such as an invalid key.
 //
-// Whoever answers from memory by what the stream says may do so for session.EventSilence after a batch with a time At,
-// and asks the cluster from then on until the next one.
-func (c *Client) Follow(f session.Follow, options ...Option) session.EventStream {
-	return &follower{client: c, begin: f, options: options}
+// A cache that relies on the stream may serve from memory for session.EventStreamTimeout after a batch with a time At.
+// After that it must query the cluster until the next such batch.
+func (c *Client) Subscribe(f session.SubscribeOptions, options ...Option) session.EventStream {
+	return &subscription{client: c, position: f, options: options}
 }
 
-// follower implements session.EventStream over streams of many nodes.
-type follower struct {
-	client  *Client
-	options []Option
-	begin   session.Follow // where the next stream begins
-	failed  int            // streams in a row that have told nothing
+// subscription implements session.EventStream with failover between nodes.
+type subscription struct {
+	client   *Client
+	options  []Option
+	position session.SubscribeOptions // where the next stream starts
+	failures int                      // consecutive streams that delivered nothing
 
-	node  uint32 // that tells
-	body  *stream
-	lines *bufio.Scanner // nil = there is no stream
+	node  uint32 // index of the current node
+	body  *idleTimeoutReader
+	lines *bufio.Scanner // nil = no open stream
 }
 
 // Next implements session.EventStream.
-func (f *follower) Next(ctx context.Context) (session.EventBatch, error) {
+func (f *subscription) Next(ctx context.Context) (session.EventBatch, error) {
 	for {
-		var met *failure
+		var failed *failure
 		if f.lines == nil {
-			met = f.open(ctx)
+			failed = f.open(ctx)
 		}
-		if met == nil {
+		if failed == nil {
 			batch, err := f.read(ctx)
 			if err == nil {
-				f.failed = 0
+				f.failures = 0
 				return batch, nil
 			}
-			met = err
+			failed = err
 		}
 		f.Close()
 		if err := ctx.Err(); err != nil {
-			return session.EventBatch{}, session.AsError("follow events", err)
+			return session.EventBatch{}, session.AsError("subscribe to events", err)
 		}
-		if isFinal(met.Code) {
-			return session.EventBatch{}, met.Error
+		if isFinal(failed.Code) {
+			return session.EventBatch{}, failed.Error
 		}
-		f.client.next(f.node)
-		if f.failed++; f.failed%len(f.client.nodes) == 0 && !pause(ctx, f.failed/len(f.client.nodes), met.RetryAfter) {
-			return session.EventBatch{}, met.Error
+		f.client.failOver(f.node)
+		if f.failures++; f.failures%len(f.client.nodes) == 0 && !backoff(ctx, f.failures/len(f.client.nodes),
+			failed.RetryAfter) {
+			return session.EventBatch{}, failed.Error
 		}
 	}
 }
 
-// isFinal reports whether every node would say the same.
+// isFinal reports whether every node would return the same error.
 func isFinal(code session.Code) bool {
 	switch code {
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeInvalid, session.CodeNotFound:
@@ -76,27 +77,27 @@ func isFinal(code session.Code) bool {
 	return false
 }
 
-// Close implements session.EventStream. Next would go on with a new stream.
-func (f *follower) Close() {
+// Close implements session.EventStream. A later Next opens a new stream.
+func (f *subscription) Close() {
 	if f.body != nil {
 		_ = f.body.Close()
 	}
 	f.body, f.lines = nil, nil
 }
 
-// open asks the preferred node for a stream. It outlives the context, which bounds each Next alone.
-func (f *follower) open(ctx context.Context) *failure {
+// open opens a stream on the preferred node. The stream outlives ctx, which limits only one call of Next.
+func (f *subscription) open(ctx context.Context) *failure {
 	r := f.client.request(http.MethodGet, "/v1/events", f.options)
-	r.flag("state", f.begin.State)
-	if f.begin.After != "" {
-		r.header("Last-Event-Id", string(f.begin.After))
+	r.flag("state", f.position.State)
+	if f.position.After != "" {
+		r.header("Last-Event-Id", string(f.position.After))
 	}
 	f.node = f.client.preferred.Load()
 	open, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, cancel)()
-	body, met := f.client.openStream(open, f.client.nodes[f.node], r, session.EventSilence)
-	if met != nil {
-		return met
+	body, failed := f.client.openStream(open, f.client.nodes[f.node], r, session.EventStreamTimeout)
+	if failed != nil {
+		return failed
 	}
 	f.body = body
 	f.lines = bufio.NewScanner(f.body)
@@ -104,41 +105,41 @@ func (f *follower) open(ctx context.Context) *failure {
 	return nil
 }
 
-// message is what stands between two empty lines of a stream.
+// message is one server-sent message: the lines up to a blank line.
 type message struct{ name, id, data, comment string }
 
-// read returns the next event, or the next word on how far the stream has come.
-func (f *follower) read(ctx context.Context) (batch session.EventBatch, met *failure) {
+// read returns the next event or heartbeat.
+func (f *subscription) read(ctx context.Context) (batch session.EventBatch, failed *failure) {
 	defer context.AfterFunc(ctx, f.body.cancel)()
 	for {
-		m, err := f.message()
+		m, err := f.readMessage()
 		if err != nil {
-			return batch, lost(f.client.nameOf(f.client.nodes[f.node]), false, err)
+			return batch, transportFailure(f.client.nodeName(f.client.nodes[f.node]), false, err)
 		}
 		switch {
 		case m.name == "end":
-			return batch, endOf(m.data)
+			return batch, streamEndFailure(m.data)
 		case m.name != "":
 			batch.Events = make([]session.Event, 1)
 			if err := json.Unmarshal([]byte(m.data), &batch.Events[0]); err != nil {
-				return session.EventBatch{}, lost(f.client.nameOf(f.client.nodes[f.node]), false, err)
+				return session.EventBatch{}, transportFailure(f.client.nodeName(f.client.nodes[f.node]), false, err)
 			}
 		case m.comment != "":
 			if batch.At, err = time.Parse(time.RFC3339, m.comment); err != nil {
-				continue // a comment of somebody on the way
+				continue // a comment added by a proxy
 			}
 			batch.Through = session.EventID(m.id)
 		default:
 			continue
 		}
-		if m.id != "" { // while the state is told there is none: a stream that is lost there begins again
-			f.begin.After = session.EventID(m.id)
+		if m.id != "" { // the initial state has no IDs, so a stream lost during it restarts
+			f.position.After = session.EventID(m.id)
 		}
 		return batch, nil
 	}
 }
 
-func (f *follower) message() (m message, err error) {
+func (f *subscription) readMessage() (m message, err error) {
 	for f.lines.Scan() {
 		field, value, _ := strings.Cut(f.lines.Text(), ":")
 		value = strings.TrimPrefix(value, " ")
@@ -161,13 +162,13 @@ func (f *follower) message() (m message, err error) {
 	return m, err
 }
 
-// endOf is the failure that a node gives as the reason for the end of a stream.
-func endOf(data string) *failure {
+// streamEndFailure parses the error with which a node ended a stream.
+func streamEndFailure(data string) *failure {
 	var p apiv1.Problem
 	if err := json.Unmarshal([]byte(data), &p); err != nil {
 		return &failure{Error: &session.Error{Code: session.CodeUnavailable, Message: "the node has ended the stream"}}
 	}
 	e := &session.Error{Code: session.Code(p.Code), Message: p.Detail, Field: p.Field}
 	e.RetryAfter = time.Duration(p.RetryAfterS)
-	return &failure{Error: e, answered: true}
+	return &failure{Error: e, fromNode: true}
 }

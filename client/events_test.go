@@ -8,14 +8,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestFollowGoesOnAtAnotherNode: connections break again and again, and every event comes once, in order.
-func TestFollowGoesOnAtAnotherNode(t *testing.T) {
+// Connections break repeatedly, and every event is delivered once, in order.
+func TestSubscribe_ResumesOnAnotherNode(t *testing.T) {
 	t.Parallel()
 	service, one, admin := newServer(t)
 	other := httptest.NewServer(handler(t, service, false))
 	t.Cleanup(other.Close)
 	c := newClient(t, client.Config{Addresses: []string{one.URL, other.URL}, Key: admin})
-	s := c.Follow(session.Follow{State: true})
+	s := c.Subscribe(session.SubscribeOptions{State: true})
 	defer s.Close()
 	next := func() session.Event {
 		t.Helper()
@@ -32,7 +32,7 @@ func TestFollowGoesOnAtAnotherNode(t *testing.T) {
 	want := func(kind session.EventKind, id session.ID, cause string) {
 		t.Helper()
 		e := next()
-		for e.Kind == session.EventReady { // each new stream begins with it
+		for e.Kind == session.EventReady { // each new stream starts with it
 			e = next()
 		}
 		if e.Kind != kind || e.Session != id || e.Cause != cause {
@@ -47,7 +47,7 @@ func TestFollowGoesOnAtAnotherNode(t *testing.T) {
 		t.Fatalf("got %+v, want ready", e)
 	}
 	for i := range 10 {
-		issued, err := service.Service.Login(t.Context(), session.Call{Key: admin}, session.Login{User: "ada", Vouched: true})
+		issued, err := service.Service.Login(t.Context(), session.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +70,7 @@ func TestFollowGoesOnAtAnotherNode(t *testing.T) {
 			if len(batch.Events) > 0 && batch.Events[0].Kind == session.EventLogin {
 				t.Fatalf("got %+v", batch)
 			}
-			continue // the end of the key's own session may be told
+			continue // the end of the caller's session may be delivered
 		}
 		if session.CodeOf(err) != session.CodeUnauthenticated {
 			t.Errorf("the key has ended: got %v", err)

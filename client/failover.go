@@ -9,63 +9,62 @@ import (
 )
 
 const (
-	firstPause = 50 * time.Millisecond
-	maxPause   = time.Second
+	initialBackoff = 50 * time.Millisecond
+	maxBackoff     = time.Second
 )
 
-// do sends r to one node after the other, from the preferred one on, until one answers for good. Between rounds it
-// pauses.
-func (c *Client) do(ctx context.Context, r *request) (answer, error) {
+// do sends r to each node in turn, starting with the preferred one, until one gives a final response. It backs off
+// between rounds.
+func (c *Client) do(ctx context.Context, r *request) (rawResponse, error) {
 	if r.err != nil {
-		return answer{}, r.err
+		return rawResponse{}, r.err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
-	var met history
+	var attempts attemptLog
 	for round := range c.config.Rounds {
-		if round > 0 && !pause(ctx, round, met.last.RetryAfter) {
+		if round > 0 && !backoff(ctx, round, attempts.last.RetryAfter) {
 			break
 		}
-		asked := false
+		attempted := false
 		for range c.nodes {
 			at := c.preferred.Load()
-			if !met.mayAnswer(ctx, at) {
-				c.next(at)
+			if !attempts.hasTimeFor(ctx, at) {
+				c.failOver(at)
 				continue
 			}
-			asked = true
+			attempted = true
 			started := time.Now()
 			a, failed := c.attempt(ctx, c.nodes[at], r)
 			switch {
 			case failed == nil:
 				return a, nil
-			case met.maybeDone && r.gone && failed.Code == session.CodeNotFound:
-				return answer{}, nil // an earlier attempt did it
-			case ctx.Err() != nil, !failed.notDone && !(failed.unknown && r.idempotent):
-				return answer{}, met.end(ctx, r, failed)
+			case attempts.maybeApplied && r.notFoundOK && failed.Code == session.CodeNotFound:
+				return rawResponse{}, nil // an earlier attempt deleted it
+			case ctx.Err() != nil, !failed.notApplied && !(failed.unknown && r.idempotent):
+				return rawResponse{}, attempts.finalError(ctx, r, failed)
 			}
-			met.add(at, failed, time.Since(started))
-			c.next(at)
+			attempts.add(at, failed, time.Since(started))
+			c.failOver(at)
 		}
-		if !asked {
+		if !attempted {
 			break
 		}
 	}
-	return answer{}, met.end(ctx, r, met.last)
+	return rawResponse{}, attempts.finalError(ctx, r, attempts.last)
 }
 
-// next prefers the node behind at, unless another call has moved on already.
-func (c *Client) next(at uint32) { c.preferred.CompareAndSwap(at, (at+1)%uint32(len(c.nodes))) }
+// failOver prefers the node after at, unless another call has already moved on.
+func (c *Client) failOver(at uint32) { c.preferred.CompareAndSwap(at, (at+1)%uint32(len(c.nodes))) }
 
-// pause waits before a new round, at least as long as the last answer asked for; false when the context would not live
-// to see it.
-func pause(ctx context.Context, round int, asked time.Duration) bool {
-	wait := maxPause
-	const doublings = 10 // enough to reach maxPause, and far from what a Duration can hold
+// backoff waits before a new round, at least for minWait. It returns false if the context would end first.
+func backoff(ctx context.Context, round int, minWait time.Duration) bool {
+	wait := maxBackoff
+	const doublings = 10 // reaches maxBackoff without overflowing a Duration
 	if round <= doublings {
-		wait = min(firstPause<<(round-1), maxPause)
+		wait = min(initialBackoff<<(round-1), maxBackoff)
 	}
-	wait = max(wait/2+rand.N(wait), asked) // jitter: clients that failed together must not come back together
+	wait = max(wait/2+rand.N(wait), minWait) // jitter keeps clients that failed together from retrying together
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < wait {
 		return false
 	}

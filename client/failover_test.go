@@ -19,8 +19,8 @@ import (
 
 func unreachable(*http.Request) (*http.Response, error) { return nil, errors.New("connection refused") }
 
-// silent never answers.
-func silent(r *http.Request) (*http.Response, error) {
+// hangs never responds.
+func hangs(r *http.Request) (*http.Response, error) {
 	<-r.Context().Done()
 	return nil, r.Context().Err()
 }
@@ -30,8 +30,8 @@ func get(c *client.Client) error {
 	return err
 }
 
-// change is one that must not be repeated.
-func change(c *client.Client) error {
+// unsafeWrite sends a write that must not be retried.
+func unsafeWrite(c *client.Client) error {
 	_, err := c.AddMember(context.Background(), "x:1")
 	return err
 }
@@ -41,141 +41,143 @@ func remove(c *client.Client) error {
 	return err
 }
 
-// TestWhatIsRepeated plays answers of the nodes a, b and c and looks at who was asked and how the call ended.
-func TestWhatIsRepeated(t *testing.T) {
+// This test scripts the responses of nodes a, b and c, and checks the attempts and the result.
+func TestRetry_Rules(t *testing.T) {
 	t.Parallel()
-	noQuorum, unknown := answers(503, session.CodeNoQuorum), answers(504, session.CodeOutcomeUnknown)
+	noQuorum, unknown := responds(503, session.CodeNoQuorum), responds(504, session.CodeOutcomeUnknown)
 	tests := []struct {
-		name  string
-		call  func(*client.Client) error
-		steps map[string][]step
-		asked string
-		code  session.Code // "" = success
+		name      string
+		call      func(*client.Client) error
+		steps     map[string][]step
+		requested string
+		code      session.Code // "" = success
 	}{
-		{"the first answers", get, map[string][]step{"a": {succeeds}}, "a", ""},
+		{"the first responds", get, map[string][]step{"a": {succeeds}}, "a", ""},
 		{
 			"nodes cannot be reached",
-			change,
+			unsafeWrite,
 			map[string][]step{"a": {unreachable}, "b": {unreachable}, "c": {succeeds}},
 			"abc",
 			"",
 		},
 		{
 			"certainly not done",
-			change,
-			map[string][]step{"a": {noQuorum}, "b": {answers(503, session.CodeOverloaded)}, "c": {succeeds}},
+			unsafeWrite,
+			map[string][]step{"a": {noQuorum}, "b": {responds(503, session.CodeOverloaded)}, "c": {succeeds}},
 			"abc",
 			"",
 		},
 		{
 			"a load balancer without nodes",
-			change,
-			map[string][]step{"a": {answers(503, session.CodeUnavailable)}, "b": {succeeds}},
+			unsafeWrite,
+			map[string][]step{"a": {responds(503, session.CodeUnavailable)}, "b": {succeeds}},
 			"ab",
 			"",
 		},
 		{
 			"a change through a proxy that lost the node",
-			change,
-			map[string][]step{"a": {answers(503, "")}},
+			unsafeWrite,
+			map[string][]step{"a": {responds(503, "")}},
 			"a",
 			session.CodeOutcomeUnknown,
 		},
 		{
 			"a read through a proxy that lost the node",
 			get,
-			map[string][]step{"a": {answers(503, "")}, "b": {answers(502, "")}, "c": {succeeds}},
+			map[string][]step{"a": {responds(503, "")}, "b": {responds(502, "")}, "c": {succeeds}},
 			"abc",
 			"",
 		},
 		{
 			"a read through proxies that lost all nodes",
 			get,
-			map[string][]step{"a": {answers(503, "")}, "b": {answers(502, "")}, "c": {answers(504, "")}},
+			map[string][]step{"a": {responds(503, "")}, "b": {responds(502, "")}, "c": {responds(504, "")}},
 			"abcabcabcabc",
 			session.CodeUnavailable,
 		},
 		{
-			"a removal of which no key is left to ask",
+			"a removal that leaves no valid key for the retry",
 			remove,
-			map[string][]step{"a": {unknown}, "b": {answers(401, session.CodeUnauthenticated)}},
+			map[string][]step{"a": {unknown}, "b": {responds(401, session.CodeUnauthenticated)}},
 			"ab",
 			session.CodeOutcomeUnknown,
 		},
 		{"a touch of a session that has ended", func(c *client.Client) error {
 			_, err := c.Touch(context.Background())
 			return err
-		}, map[string][]step{"a": {unknown}, "b": {answers(401, session.CodeUnauthenticated)}}, "ab",
+		}, map[string][]step{"a": {unknown}, "b": {responds(401, session.CodeUnauthenticated)}}, "ab",
 			session.CodeUnauthenticated},
 		{"a service whose own key has ended", func(c *client.Client) error {
 			_, err := c.Check(context.Background(), client.For(session.Presented{}))
 			return err
-		}, map[string][]step{"a": {answers(401, session.CodeCallerUnauthenticated)}}, "a", session.CodeCallerUnauthenticated},
+		}, map[string][]step{
+			"a": {responds(401, session.CodeCallerUnauthenticated)},
+		}, "a", session.CodeCallerUnauthenticated},
 		{
 			"in the second round",
-			change,
+			unsafeWrite,
 			map[string][]step{"a": {noQuorum, succeeds}, "b": {noQuorum}, "c": {noQuorum}},
 			"abca",
 			"",
 		},
 		{
 			"never",
-			change,
+			unsafeWrite,
 			map[string][]step{"a": {noQuorum}, "b": {noQuorum}, "c": {noQuorum}},
 			"abcabcabcabc",
 			session.CodeNoQuorum,
 		},
 		{
 			"two are down and the third has no quorum",
-			change,
+			unsafeWrite,
 			map[string][]step{"a": {noQuorum}, "b": {unreachable}, "c": {unreachable}},
 			"abcabcabcabc",
 			session.CodeNoQuorum,
 		},
-		{"a change of unknown outcome", change, map[string][]step{"a": {unknown}}, "a", session.CodeOutcomeUnknown},
+		{"a change of unknown outcome", unsafeWrite, map[string][]step{"a": {unknown}}, "a", session.CodeOutcomeUnknown},
 		{
 			"a change through a broken proxy",
-			change,
-			map[string][]step{"a": {answers(502, "")}},
+			unsafeWrite,
+			map[string][]step{"a": {responds(502, "")}},
 			"a",
 			session.CodeOutcomeUnknown,
 		},
 		{
 			"a change through a slow proxy",
-			change,
-			map[string][]step{"a": {answers(504, "")}},
+			unsafeWrite,
+			map[string][]step{"a": {responds(504, "")}},
 			"a",
 			session.CodeOutcomeUnknown,
 		},
-		{"a defect", get, map[string][]step{"a": {answers(500, session.CodeInternal)}}, "a", session.CodeInternal},
+		{"an internal error", get, map[string][]step{"a": {responds(500, session.CodeInternal)}}, "a", session.CodeInternal},
 		{"a read of unknown outcome", get, map[string][]step{"a": {unknown}, "b": {succeeds}}, "ab", ""},
 		{
 			"an index that is not reached",
 			get,
-			map[string][]step{"a": {answers(504, session.CodeIndexTimeout)}, "b": {succeeds}},
+			map[string][]step{"a": {responds(504, session.CodeIndexTimeout)}, "b": {succeeds}},
 			"ab",
 			"",
 		},
-		{"data too old", get, map[string][]step{"a": {answers(503, session.CodeTooStale)}, "b": {succeeds}}, "ab", ""},
+		{"data too old", get, map[string][]step{"a": {responds(503, session.CodeTooStale)}, "b": {succeeds}}, "ab", ""},
 		{"a removal of unknown outcome", remove, map[string][]step{"a": {unknown}, "b": {succeeds}}, "ab", ""},
 		{
 			"a removal that was done",
 			remove,
-			map[string][]step{"a": {unknown}, "b": {answers(404, session.CodeNotFound)}},
+			map[string][]step{"a": {unknown}, "b": {responds(404, session.CodeNotFound)}},
 			"ab",
 			"",
 		},
 		{
 			"a removal of nothing",
 			remove,
-			map[string][]step{"a": {answers(404, session.CodeNotFound)}},
+			map[string][]step{"a": {responds(404, session.CodeNotFound)}},
 			"a",
 			session.CodeNotFound,
 		},
 		{
 			"a removal of nothing, later",
 			remove,
-			map[string][]step{"a": {noQuorum}, "b": {answers(404, session.CodeNotFound)}},
+			map[string][]step{"a": {noQuorum}, "b": {responds(404, session.CodeNotFound)}},
 			"ab",
 			session.CodeNotFound,
 		},
@@ -189,14 +191,14 @@ func TestWhatIsRepeated(t *testing.T) {
 		{
 			"a bad key",
 			get,
-			map[string][]step{"a": {answers(401, session.CodeUnauthenticated)}},
+			map[string][]step{"a": {responds(401, session.CodeUnauthenticated)}},
 			"a",
 			session.CodeUnauthenticated,
 		},
-		{"a conflict", change, map[string][]step{"a": {answers(409, session.CodeConflict)}}, "a", session.CodeConflict},
-		{"no problem document", get, map[string][]step{"a": {answers(418, "")}}, "a", session.CodeInvalid},
-		{"a code of a newer server", get, map[string][]step{"a": {answers(503, "too_hot")}, "b": {succeeds}}, "ab", ""},
-		{"no JSON", get, map[string][]step{"a": {answers(200, "")}}, "a", session.CodeInternal},
+		{"a conflict", unsafeWrite, map[string][]step{"a": {responds(409, session.CodeConflict)}}, "a", session.CodeConflict},
+		{"no problem document", get, map[string][]step{"a": {responds(418, "")}}, "a", session.CodeInvalid},
+		{"a code of a newer server", get, map[string][]step{"a": {responds(503, "too_hot")}, "b": {succeeds}}, "ab", ""},
+		{"no JSON", get, map[string][]step{"a": {responds(200, "")}}, "a", session.CodeInternal},
 		{"a replacement", func(c *client.Client) error {
 			_, err := c.PutPolicy(context.Background(), "p", session.PolicyChange{})
 			return err
@@ -220,18 +222,18 @@ func TestWhatIsRepeated(t *testing.T) {
 				if session.CodeOf(err) != test.code {
 					t.Errorf("got %v, want code %q", err, test.code)
 				}
-				if got := nodes.order(); got != test.asked {
-					t.Errorf("asked %s, want %s", got, test.asked)
+				if got := nodes.order(); got != test.requested {
+					t.Errorf("tried %s, want %s", got, test.requested)
 				}
 			})
 		})
 	}
 }
 
-// TestErrorsAreTheServices: code, field, sentence and the time to wait come through; the request id is in the cause.
-func TestErrorsAreTheServices(t *testing.T) {
+// Code, field, message and retry delay are preserved; the request ID is in the cause.
+func TestErrors_PreserveDetails(t *testing.T) {
 	t.Parallel()
-	nodes := &script{steps: map[string][]step{"a": {answers(403, session.CodeForbidden, "Retry-After", "3")}}}
+	nodes := &script{steps: map[string][]step{"a": {responds(403, session.CodeForbidden, "Retry-After", "3")}}}
 	var e *session.Error
 	if err := get(nodes.client(t)); !errors.As(err, &e) {
 		t.Fatalf("got %v", err)
@@ -242,10 +244,10 @@ func TestErrorsAreTheServices(t *testing.T) {
 	}
 }
 
-// TestAThrottledLoginIsToldAtOnce: other nodes count together with this one, so asking them helps nobody.
-func TestAThrottledLoginIsToldAtOnce(t *testing.T) {
+// All nodes share the throttle, so trying another one is useless.
+func TestLogin_ThrottledIsNotRetried(t *testing.T) {
 	t.Parallel()
-	throttled := answers(429, session.CodeThrottled, "Retry-After", "30")
+	throttled := responds(429, session.CodeThrottled, "Retry-After", "30")
 	nodes := &script{steps: map[string][]step{"a": {throttled}, "b": {succeeds}, "c": {succeeds}}}
 	var e *session.Error
 	if err := get(nodes.client(t)); !errors.As(err, &e) || e.Code != session.CodeThrottled ||
@@ -253,12 +255,11 @@ func TestAThrottledLoginIsToldAtOnce(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if nodes.order() != "a" {
-		t.Errorf("asked %q, want only a", nodes.order())
+		t.Errorf("tried %q, want only a", nodes.order())
 	}
 }
 
-// TestThePreferredNodeIsTheLastThatAnswered.
-func TestThePreferredNodeIsTheLastThatAnswered(t *testing.T) {
+func TestFailover_PrefersLastResponder(t *testing.T) {
 	t.Parallel()
 	nodes := &script{
 		steps: map[string][]step{"a": {unreachable, succeeds}, "b": {succeeds, succeeds, unreachable}, "c": {succeeds}},
@@ -270,26 +271,26 @@ func TestThePreferredNodeIsTheLastThatAnswered(t *testing.T) {
 		}
 	}
 	if got := nodes.order(); got != "abbbcc" {
-		t.Errorf("asked %s", got)
+		t.Errorf("tried %s", got)
 	}
 }
 
-// TestLoginIsRepeatedUnderOneKey, drawn by the client unless the caller names one or wants none.
-func TestLoginIsRepeatedUnderOneKey(t *testing.T) {
+// The client generates the key unless the caller supplies or disables it.
+func TestLogin_RetriesWithSameIdempotencyKey(t *testing.T) {
 	t.Parallel()
-	unknown, refused := answers(504, session.CodeOutcomeUnknown), answers(401, session.CodeUnauthenticated)
+	unknown, rejected := responds(504, session.CodeOutcomeUnknown), responds(401, session.CodeUnauthenticated)
 	login := func(c *client.Client, named string) error {
 		_, err := c.Login(context.Background(), session.Login{User: "ada", Password: password, IdempotencyKey: named})
 		return err
 	}
-	nodes := &script{steps: map[string][]step{"a": {unknown}, "b": {refused}}}
+	nodes := &script{steps: map[string][]step{"a": {unknown}, "b": {rejected}}}
 	if err := login(nodes.client(t), ""); session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("got %v", err)
 	}
 	if nodes.order() != "ab" || len(nodes.keys[0]) < 16 || nodes.keys[0] != nodes.keys[1] {
-		t.Errorf("asked %s with %q", nodes.order(), nodes.keys)
+		t.Errorf("tried %s with %q", nodes.order(), nodes.keys)
 	}
-	named := &script{steps: map[string][]step{"a": {refused}}}
+	named := &script{steps: map[string][]step{"a": {rejected}}}
 	if err := login(named.client(t), "mine"); session.CodeOf(err) != session.CodeUnauthenticated ||
 		named.keys[0] != "mine" {
 		t.Errorf("got %v with %q", err, named.keys)
@@ -301,34 +302,35 @@ func TestLoginIsRepeatedUnderOneKey(t *testing.T) {
 	}
 }
 
-// TestPausesBetweenRounds grow, are bounded, and are never shorter than the nodes ask for.
-func TestPausesBetweenRounds(t *testing.T) {
+// The backoff grows, is capped, and is never shorter than Retry-After.
+func TestBackoff(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		headers     []string
-		least, most time.Duration
+		headers        []string
+		minimum, limit time.Duration
 	}{
-		"on its own": {nil, 175 * time.Millisecond, 525 * time.Millisecond},
-		"as asked":   {[]string{"Retry-After", "2"}, 6 * time.Second, 6 * time.Second},
+		"on its own":   {nil, 175 * time.Millisecond, 525 * time.Millisecond},
+		"as requested": {[]string{"Retry-After", "2"}, 6 * time.Second, 6 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				no := answers(503, session.CodeNoQuorum, test.headers...)
+				no := responds(503, session.CodeNoQuorum, test.headers...)
 				begin := time.Now()
 				err := get((&script{steps: map[string][]step{"a": {no}, "b": {no}, "c": {no}}}).client(t))
-				if took := time.Since(begin); session.CodeOf(err) != session.CodeNoQuorum || took < test.least || took > test.most {
-					t.Errorf("took %v, want between %v and %v: %v", took, test.least, test.most, err)
+				if took := time.Since(begin); session.CodeOf(err) != session.CodeNoQuorum || took < test.minimum ||
+					took > test.limit {
+					t.Errorf("took %v, want between %v and %v: %v", took, test.minimum, test.limit, err)
 				}
 			})
 		})
 	}
 }
 
-// TestItEndsWithItsContext, at once when the pause that is asked for would outlast it.
-func TestItEndsWithItsContext(t *testing.T) {
+// A call ends with its context, or immediately if the requested delay would outlast it.
+func TestRetry_EndsWithContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		hanging := &script{steps: map[string][]step{"a": {silent}, "b": {silent}, "c": {silent}}}
+		hanging := &script{steps: map[string][]step{"a": {hangs}, "b": {hangs}, "c": {hangs}}}
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		begin := time.Now()
@@ -338,9 +340,9 @@ func TestItEndsWithItsContext(t *testing.T) {
 			t.Errorf("after %v: got %v", took, err)
 		}
 		if got := hanging.order(); got != "ab" {
-			t.Errorf("asked %s: a node that hangs must be given up before the call", got)
+			t.Errorf("tried %s: a hung node must time out before the call does", got)
 		}
-		busy := answers(503, session.CodeOverloaded, "Retry-After", "3600")
+		busy := responds(503, session.CodeOverloaded, "Retry-After", "3600")
 		begin = time.Now()
 		err = get((&script{steps: map[string][]step{"a": {busy}, "b": {busy}, "c": {busy}}}).client(t))
 		if took := time.Since(begin); took != 0 || session.CodeOf(err) != session.CodeOverloaded {
@@ -349,37 +351,35 @@ func TestItEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// TestLostConnections over real ones: a change whose connection breaks midway may have been done and is not repeated; a
-// read is.
-func TestLostConnections(t *testing.T) {
+// Over real connections: a write whose connection breaks midway may have been applied and is not retried; a read is.
+func TestRetry_LostConnections(t *testing.T) {
 	t.Parallel()
-	var asked atomic.Int32
+	var requested atomic.Int32
 	breaking := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		asked.Add(1)
+		requested.Add(1)
 		panic(http.ErrAbortHandler)
 	}))
 	t.Cleanup(breaking.Close)
-	closed, err := testutil.FreeAddress() // which refuses, and is nobody's in the meantime
+	closed, err := testutil.FreeAddress() // a reserved port with no listener
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, good, admin := newServer(t)
 	config := client.Config{Addresses: []string{closed, breaking.URL, good.URL}, Key: admin}
-	if err := get(newClient(t, config)); err != nil || asked.Load() != 1 {
-		t.Errorf("a read: got %v after %d", err, asked.Load())
+	if err := get(newClient(t, config)); err != nil || requested.Load() != 1 {
+		t.Errorf("a read: got %v after %d", err, requested.Load())
 	}
-	err = change(newClient(t, config))
-	if session.CodeOf(err) != session.CodeOutcomeUnknown || asked.Load() != 2 {
-		t.Errorf("a change: got %v after %d", err, asked.Load())
+	err = unsafeWrite(newClient(t, config))
+	if session.CodeOf(err) != session.CodeOutcomeUnknown || requested.Load() != 2 {
+		t.Errorf("a change: got %v after %d", err, requested.Load())
 	}
 	if strings.Contains(err.Error(), admin.Reveal()) {
 		t.Error("the error holds the key")
 	}
 }
 
-// TestLoginThroughALostAnswer: the node has made the session, its answer is lost, and the repetition finds that
-// session.
-func TestLoginThroughALostAnswer(t *testing.T) {
+// The node creates the session, its response is lost, and the retry returns that session.
+func TestLogin_LostResponse(t *testing.T) {
 	t.Parallel()
 	service, good, admin := newServer(t)
 	inner := handler(t, service, false)
@@ -388,18 +388,18 @@ func TestLoginThroughALostAnswer(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	t.Cleanup(lossy.Close)
-	before := service.Live()
+	before := service.SessionCount()
 	issued, err := newClient(
 		t,
 		client.Config{Addresses: []string{lossy.URL, good.URL}, Key: admin},
-	).Login(context.Background(), session.Login{User: "ada", Vouched: true})
-	if err != nil || service.Live() != before+1 || !service.Opens(issued.Key) {
-		t.Errorf("got %v, %d sessions more", err, service.Live()-before)
+	).Login(context.Background(), session.Login{User: "ada", Trusted: true})
+	if err != nil || service.SessionCount() != before+1 || !service.HasSession(issued.Key) {
+		t.Errorf("got %v, %d sessions more", err, service.SessionCount()-before)
 	}
 }
 
-// TestRedirectsAreNotFollowed: a key goes to the nodes that were named.
-func TestRedirectsAreNotFollowed(t *testing.T) {
+// Keys are sent only to the configured nodes.
+func TestClient_IgnoresRedirects(t *testing.T) {
 	t.Parallel()
 	followed := false
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { followed = true }))
@@ -411,8 +411,7 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	}
 }
 
-// TestHugeAnswersAreCutOff.
-func TestHugeAnswersAreCutOff(t *testing.T) {
+func TestClient_LimitsResponseSize(t *testing.T) {
 	t.Parallel()
 	endless := func(*http.Request) (*http.Response, error) {
 		return &http.Response{StatusCode: 200, Header: http.Header{}, Body: io.NopCloser(zeros{})}, nil

@@ -26,7 +26,7 @@ const (
 func newServer(t *testing.T) (*nodetest.Server, *httptest.Server, session.Key) {
 	t.Helper()
 	service := nodetest.New(t, nodetest.Options{
-		SafePassword: safePassword, Age: 678 * time.Millisecond,
+		Passphrase: safePassword, Age: 678 * time.Millisecond,
 		Others: []session.Member{{ID: "n2", Role: session.NonVoter, LastContact: 1500 * time.Millisecond, FormatLevel: 1}},
 	})
 	admin := service.AddUser(t, "root", password, session.RoleAdmin)
@@ -35,7 +35,7 @@ func newServer(t *testing.T) (*nodetest.Server, *httptest.Server, session.Key) {
 	return service, server, admin
 }
 
-// advance moves the service's time on.
+// advance moves the service's clock forward.
 func advance(t *testing.T, s *nodetest.Server, d time.Duration) {
 	t.Helper()
 	if err := s.Log.Advance(d); err != nil {
@@ -64,12 +64,12 @@ func newClient(t *testing.T, config client.Config) *client.Client {
 	return c
 }
 
-// script plays the nodes: it answers each request with the next step of the node that is asked.
+// script simulates nodes: it responds to each request with the next step of the target node.
 type script struct {
-	mu    sync.Mutex
-	steps map[string][]step // by host; the last one is repeated
-	asked []string          // "host METHOD"
-	keys  []string          // Idempotency-Key of each
+	mu       sync.Mutex
+	steps    map[string][]step // by host; the last one is repeated
+	requests []string          // "host METHOD"
+	keys     []string          // Idempotency-Key of each
 }
 
 type step func(*http.Request) (*http.Response, error)
@@ -88,7 +88,7 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 	if len(steps) > 1 {
 		s.steps[r.URL.Host] = steps[1:]
 	}
-	s.asked = append(s.asked, r.URL.Host)
+	s.requests = append(s.requests, r.URL.Host)
 	s.keys = append(s.keys, r.Header.Get("Idempotency-Key"))
 	s.mu.Unlock()
 	return steps[0](r)
@@ -109,11 +109,11 @@ func (s *script) client(t *testing.T, change ...func(*client.Config)) *client.Cl
 func (s *script) order() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return strings.Join(s.asked, "")
+	return strings.Join(s.requests, "")
 }
 
-// answers with a status and a body; a code makes it a problem document.
-func answers(status int, code session.Code, headers ...string) step {
+// responds returns a step with the given status. A code makes the body a problem document.
+func responds(status int, code session.Code, headers ...string) step {
 	return func(*http.Request) (*http.Response, error) {
 		header := http.Header{"Content-Type": {"text/html"}, "X-Request-Id": {"r1"}}
 		body := "<html>"
@@ -133,7 +133,7 @@ func answers(status int, code session.Code, headers ...string) step {
 	}
 }
 
-// succeeds with an empty object, whatever is asked.
+// succeeds responds to any request with an empty object.
 func succeeds(*http.Request) (*http.Response, error) {
 	return &http.Response{
 		StatusCode: 200,

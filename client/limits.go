@@ -10,12 +10,12 @@ import (
 
 const limitsPath = "/v1/limits"
 
-// GetLimits returns what caps the whole cluster.
+// GetLimits returns the cluster-wide limits.
 func (c *Client) GetLimits(ctx context.Context, options ...Option) (session.ClusterLimitsResult, error) {
 	return result(ctx, c, c.request(http.MethodGet, limitsPath, options), apiv1.Limits.ToDomain)
 }
 
-// PatchLimits changes it; nil fields stay.
+// PatchLimits updates the cluster-wide limits; nil fields are left unchanged.
 func (c *Client) PatchLimits(
 	ctx context.Context, ch session.ClusterLimitsChange, options ...Option,
 ) (session.ClusterLimitsResult, error) {

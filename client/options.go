@@ -8,14 +8,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Option changes one call. One that the route does not take is refused by the server with session.CodeInvalid.
+// Option modifies one call. The server rejects an option that the route does not support with session.CodeInvalid.
 type Option func(*request)
 
-// As asks with another key of the caller's own.
+// As uses key as the caller's key for this call.
 func As(key session.Key) Option { return func(r *request) { r.key = key } }
 
-// For presents a user's key, with a service's own in Config.Key, on calls about the called session. They fail with
-// session.CodeCallerUnauthenticated when the service's own key is not good: that says nothing about the user.
+// For presents a user's key on calls about the current session, with the service's key in Config.Key. If the service's
+// key is invalid, the call fails with session.CodeCallerUnauthenticated, which implies nothing about the user.
 func For(p session.Presented) Option {
 	return func(r *request) {
 		r.header("Hydrastore-Session", p.Key.Reveal())
@@ -28,26 +28,26 @@ func For(p session.Presented) Option {
 	}
 }
 
-// Local reads the memory of whichever node answers. Such a read extends no session.
+// Local reads from the responding node's local state. Such a read does not touch the session.
 func Local() Option { return func(r *request) { r.query("consistency", "local") } }
 
-// MinIndex reads from whichever node answers, once it has applied that index: Meta.Index of an earlier call.
+// MinIndex reads from any node once it has applied the given index, the Meta.Index of an earlier call.
 func MinIndex(token session.IndexToken) Option {
 	return func(r *request) { r.query("min_index", string(token)) }
 }
 
-// Look makes a Check that does not count as a use.
-func Look() Option { return func(r *request) { r.query("touch", "false") } }
+// Peek makes Check leave the session untouched.
+func Peek() Option { return func(r *request) { r.query("touch", "false") } }
 
-// MaxAuthAge makes a Check fail with session.CodeReauthenticate when the user proved who it is longer ago.
+// MaxAuthAge makes Check fail with session.CodeReauthenticate if the user authenticated more than d ago.
 func MaxAuthAge(d time.Duration) Option {
 	return func(r *request) { r.query("max_auth_age", apiv1.Seconds(d).String()) }
 }
 
-// IfMatch makes a change only if version is the current one; else it fails with session.CodeVersionMismatch.
+// IfMatch applies a write only if version is current; otherwise it fails with session.CodeVersionMismatch.
 func IfMatch(version uint64) Option {
 	return func(r *request) {
 		r.header("If-Match", `"`+strconv.FormatUint(version, 10)+`"`)
-		r.idempotent = false // done once, it would fail the second time
+		r.idempotent = false // a retry after success would fail
 	}
 }

@@ -14,7 +14,7 @@ func setPage(r *request, p session.Page) {
 	r.query("cursor", p.Cursor)
 }
 
-// pages walks a list that comes page by page.
+// pages iterates over a paginated list.
 func pages[T any](next func(session.Page) (items []T, cursor string, err error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		page := session.Page{Limit: session.MaxPageSize}

@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// ListPolicies returns all policies in the order of their names.
+// ListPolicies returns all policies, sorted by name.
 func (c *Client) ListPolicies(ctx context.Context, options ...Option) (session.PolicyList, error) {
 	return result(ctx, c, c.request(http.MethodGet, "/v1/policies", options), apiv1.PolicyPage.ToDomain)
 }
@@ -27,7 +27,7 @@ func (c *Client) PutPolicy(
 	return result(ctx, c, r.json(apiv1.FromPolicyChange(ch)), apiv1.Policy.ToDomain)
 }
 
-// PatchPolicy changes a policy; nil fields stay.
+// PatchPolicy updates a policy; nil fields are left unchanged.
 func (c *Client) PatchPolicy(
 	ctx context.Context, name string, ch session.PolicyChange, options ...Option,
 ) (session.PolicyResult, error) {
@@ -35,9 +35,9 @@ func (c *Client) PatchPolicy(
 	return result(ctx, c, r.json(apiv1.FromPolicyChange(ch)), apiv1.Policy.ToDomain)
 }
 
-// DeletePolicy removes a policy that nobody uses.
+// DeletePolicy deletes a policy that is not in use.
 func (c *Client) DeletePolicy(ctx context.Context, name string, options ...Option) (session.Meta, error) {
-	return c.deletion(ctx, policyPath(name), options)
+	return c.deleteResource(ctx, policyPath(name), options)
 }
 
 func policyPath(name string) string { return "/v1/policies/" + url.PathEscape(name) }

@@ -11,19 +11,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// request is one call to be sent to one node after the other.
+// request is one call, which may be sent to several nodes in turn.
 type request struct {
 	method     string
 	path       string // escaped
 	key        session.Key
 	headers    http.Header
 	parameters url.Values
-	body       []byte // nil = none
+	body       []byte // may be nil
 	err        error  // encoding the body failed; the request is not sent
-	// idempotent requests may be repeated although an earlier one may have been done.
+	// idempotent requests may be retried after an unknown outcome.
 	idempotent bool
-	// gone is how a repeated deletion succeeds: it finds nothing because the first one was done.
-	gone bool
+	// notFoundOK treats "not found" on a retried deletion as success, because an earlier attempt was applied.
+	notFoundOK bool
 }
 
 func (c *Client) request(method, path string, options []Option) *request {
@@ -87,7 +87,7 @@ func (r *request) ifMatch(version *uint64) *request {
 	return r
 }
 
-// build makes a fresh http.Request for one node.
+// build creates a new http.Request for one node.
 func (r *request) build(ctx context.Context, base, userAgent string) (*http.Request, error) {
 	target := base + r.path
 	if len(r.parameters) > 0 {

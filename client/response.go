@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// read decodes the body, if to is not nil, and the Meta that stands in the headers.
-func (a answer) read(to any) (session.Meta, error) {
+// decode returns the Meta from the headers and, if to is not nil, decodes the body into it.
+func (a rawResponse) decode(to any) (session.Meta, error) {
 	meta := session.Meta{Index: session.IndexToken(a.header.Get("Hydrastore-Index")), Age: -1}
 	if ms, err := strconv.ParseInt(a.header.Get("Hydrastore-Age-Ms"), 10, 64); err == nil {
 		meta.Age = time.Duration(ms) * time.Millisecond
@@ -20,15 +20,15 @@ func (a answer) read(to any) (session.Meta, error) {
 		return meta, nil
 	}
 	if err := json.Unmarshal(a.body, to); err != nil {
-		return meta, unreadable(err)
+		return meta, errMalformedResponse(err)
 	}
 	return meta, nil
 }
 
-func unreadable(err error) error {
+func errMalformedResponse(err error) error {
 	return &session.Error{
 		Code:    session.CodeInternal,
-		Message: "the answer cannot be read: is this a node of Hydrastore, and not too old?",
+		Message: "malformed response: check that this is a Hydrastore node with a compatible version",
 		Err:     err,
 	}
 }
@@ -37,7 +37,7 @@ func unreadable(err error) error {
 func fetch[M any](ctx context.Context, c *Client, r *request) (model M, meta session.Meta, err error) {
 	a, err := c.do(ctx, r)
 	if err == nil {
-		meta, err = a.read(&model)
+		meta, err = a.decode(&model)
 	}
 	return model, meta, err
 }
@@ -52,18 +52,18 @@ func result[M, T any](ctx context.Context, c *Client, r *request, toDomain func(
 	return toDomain(model, meta), nil
 }
 
-// change sends a request whose answer has no body.
-func (c *Client) change(ctx context.Context, r *request) (session.Meta, error) {
+// write sends a request whose response has no body.
+func (c *Client) write(ctx context.Context, r *request) (session.Meta, error) {
 	a, err := c.do(ctx, r)
 	if err != nil {
 		return session.Meta{}, err
 	}
-	return a.read(nil)
+	return a.decode(nil)
 }
 
-// deletion sends a DELETE of one named thing.
-func (c *Client) deletion(ctx context.Context, path string, options []Option) (session.Meta, error) {
+// deleteResource sends a DELETE for one resource.
+func (c *Client) deleteResource(ctx context.Context, path string, options []Option) (session.Meta, error) {
 	r := c.request(http.MethodDelete, path, options)
-	r.gone = true
-	return c.change(ctx, r)
+	r.notFoundOK = true
+	return c.write(ctx, r)
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestWrongSchemesAndCertificates: the error says what to change, not what the handshake met.
-func TestWrongSchemesAndCertificates(t *testing.T) {
+// The error says what to change, instead of quoting the handshake failure.
+func TestTLS_ExplainsErrors(t *testing.T) {
 	t.Parallel()
-	answer := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
-	plain, secure := httptest.NewUnstartedServer(answer), httptest.NewUnstartedServer(answer)
+	resp := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
+	plain, secure := httptest.NewUnstartedServer(resp), httptest.NewUnstartedServer(resp)
 	for _, s := range []*httptest.Server{plain, secure} {
 		s.Config.ErrorLog = log.New(io.Discard, "", 0)
 		t.Cleanup(s.Close)

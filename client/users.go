@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// CreateUser makes a user.
+// CreateUser creates a user.
 func (c *Client) CreateUser(ctx context.Context, u session.NewUser, options ...Option) (session.UserResult, error) {
 	r := c.request(http.MethodPost, "/v1/users", options).json(apiv1.FromNewUser(u))
 	return result(ctx, c, r, apiv1.User.ToDomain)
@@ -21,7 +21,7 @@ func (c *Client) GetUser(ctx context.Context, name string, options ...Option) (s
 	return result(ctx, c, c.request(http.MethodGet, userPath(name), options), apiv1.User.ToDomain)
 }
 
-// UpdateUser changes a user; nil fields stay. ch.IfMatch does the same as the option IfMatch.
+// UpdateUser updates a user; nil fields are left unchanged. ch.IfMatch is equivalent to the option IfMatch.
 func (c *Client) UpdateUser(
 	ctx context.Context, name string, ch session.UserChange, options ...Option,
 ) (session.UserResult, error) {
@@ -29,12 +29,12 @@ func (c *Client) UpdateUser(
 	return result(ctx, c, r, apiv1.User.ToDomain)
 }
 
-// DeleteUser removes a user and ends its sessions.
+// DeleteUser deletes a user and revokes their sessions.
 func (c *Client) DeleteUser(ctx context.Context, name string, options ...Option) (session.Meta, error) {
-	return c.deletion(ctx, userPath(name), options)
+	return c.deleteResource(ctx, userPath(name), options)
 }
 
-// Unlock lets a user or an address log in again at once, though passwords were wrong.
+// Unlock clears the failed-login throttle of a user or an address.
 func (c *Client) Unlock(ctx context.Context, w session.WrongPasswords, options ...Option) (session.Unlocked, error) {
 	r := c.request(http.MethodDelete, "/v1/throttle", options)
 	r.query("user", w.User)
@@ -51,7 +51,7 @@ func (c *Client) ListUsers(ctx context.Context, p session.Page, options ...Optio
 	return result(ctx, c, r, apiv1.UserPage.ToDomain)
 }
 
-// Users goes through all users in the order of their names. An error is the last thing that it yields.
+// Users iterates over all users, sorted by name. It stops after yielding an error.
 func (c *Client) Users(ctx context.Context, options ...Option) iter.Seq2[session.User, error] {
 	return pages(func(p session.Page) ([]session.User, string, error) {
 		list, err := c.ListUsers(ctx, p, options...)

@@ -11,50 +11,48 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// peers is what this node has heard of the others outside the log: claims that
-// they made about themselves, and when they last gave a sign of life. All of it
-// is a hint. A wrong address does no harm, since whoever answers there must prove
-// in the handshake that it is the node that was asked for.
+// peers holds what this node has learned about other nodes outside the log: the records they announced (claims) and
+// their last contact. All of it is a hint. A wrong address is harmless, because the handshake verifies the peer's node
+// id.
 type peers struct {
 	opened time.Time
 
-	mu     sync.RWMutex
-	claims map[string]*clusterpb.Member // never changed once here
-	seen   map[string]time.Time
-	gossip map[string]bool // whom gossip has alive
-	asking map[string]bool // whose claims are being checked
+	mu        sync.RWMutex
+	claims    map[string]*clusterpb.Member // values are immutable
+	seen      map[string]time.Time
+	gossip    map[string]bool // nodes that gossip reports alive
+	verifying map[string]bool // nodes whose claim is being verified
 }
 
 func newPeers() *peers {
 	return &peers{
-		opened: time.Now(),
-		claims: map[string]*clusterpb.Member{},
-		seen:   map[string]time.Time{},
-		gossip: map[string]bool{},
-		asking: map[string]bool{},
+		opened:    time.Now(),
+		claims:    map[string]*clusterpb.Member{},
+		seen:      map[string]time.Time{},
+		gossip:    map[string]bool{},
+		verifying: map[string]bool{},
 	}
 }
 
-// ask reports whether nobody checks a claim of id yet, and notes that somebody does, until asked.
-func (p *peers) ask(id string) bool {
+// beginVerify marks a claim of id as being verified, until endVerify. It returns false if one already is.
+func (p *peers) beginVerify(id string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.asking[id] {
+	if p.verifying[id] {
 		return false
 	}
-	p.asking[id] = true
+	p.verifying[id] = true
 	return true
 }
 
-func (p *peers) asked(id string) {
+func (p *peers) endVerify(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.asking, id)
+	delete(p.verifying, id)
 }
 
-// claim takes in what a node says about itself; of two claims the one of the
-// later start counts.
-func (p *peers) claim(m *clusterpb.Member) {
+// recordClaim stores the record that a node announced. The higher incarnation wins.
+func (p *peers) recordClaim(m *clusterpb.Member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if old := p.claims[m.GetId()]; old == nil || old.GetIncarnation() <= m.GetIncarnation() {
@@ -62,22 +60,22 @@ func (p *peers) claim(m *clusterpb.Member) {
 	}
 }
 
-// claimOf returns what id last said about itself, or nil.
+// claimOf returns the last record that id announced, or nil.
 func (p *peers) claimOf(id string) *clusterpb.Member {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.claims[id]
 }
 
-// alive notes a sign of life.
-func (p *peers) alive(id string) {
+// markAlive records a contact with id.
+func (p *peers) markAlive(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.seen[id] = time.Now()
 }
 
-// gossiping notes whom gossip has alive now.
-func (p *peers) gossiping(ids map[string]bool) {
+// setGossipAlive records the nodes that gossip currently reports alive.
+func (p *peers) setGossipAlive(ids map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.gossip = ids
@@ -86,23 +84,22 @@ func (p *peers) gossiping(ids map[string]bool) {
 	}
 }
 
-// gossips reports whether gossip has id alive.
-func (p *peers) gossips(id string) bool {
+// isGossipAlive reports whether gossip considers id alive.
+func (p *peers) isGossipAlive(id string) bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.gossip[id]
 }
 
-// lastSeen returns the newest sign of life; zero if there was none.
+// lastSeen returns the time of the last contact with id, or zero.
 func (p *peers) lastSeen(id string) time.Time {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.seen[id]
 }
 
-// silence returns how long id has given no sign of life, counted from the start
-// of this node at the earliest.
-func (p *peers) silence(id string) time.Duration {
+// sinceLastSeen returns the time since the last contact with id, or since this node started if there was none.
+func (p *peers) sinceLastSeen(id string) time.Duration {
 	seen := p.lastSeen(id)
 	if seen.IsZero() {
 		seen = p.opened
@@ -110,17 +107,16 @@ func (p *peers) silence(id string) time.Duration {
 	return time.Since(seen)
 }
 
-// keep forgets all but the given nodes.
-func (p *peers) keep(ids map[string]bool) {
+// retain drops all nodes except the given ones.
+func (p *peers) retain(ids map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	maps.DeleteFunc(p.claims, func(id string, _ *clusterpb.Member) bool { return !ids[id] })
 	maps.DeleteFunc(p.seen, func(id string, _ time.Time) bool { return !ids[id] })
 }
 
-// latest returns what a node said about itself at its latest start, as far as is known: to this node or in the log. nil
-// if nothing is.
-func (c *Cluster) latest(id string) *clusterpb.Member {
+// latestRecord returns the newest known record of a node, from a claim or from the log, or nil.
+func (c *Cluster) latestRecord(id string) *clusterpb.Member {
 	record, claim := c.table.get(id), c.peers.claimOf(id)
 	if claim != nil && claim.GetIncarnation() >= record.GetIncarnation() {
 		return claim
@@ -128,10 +124,9 @@ func (c *Cluster) latest(id string) *clusterpb.Member {
 	return record
 }
 
-// addressOf returns the best known peer address of a member: what it said about
-// itself at its latest start, else where it was when it was admitted.
+// addressOf returns the best known peer address of a member: from its latest record, or else its address at admission.
 func (c *Cluster) addressOf(id string) (string, bool) {
-	if m := c.latest(id); m.GetPeerAddress() != "" {
+	if m := c.latestRecord(id); m.GetPeerAddress() != "" {
 		return m.GetPeerAddress(), true
 	}
 	if s, member := c.server(id); member {
@@ -140,8 +135,8 @@ func (c *Cluster) addressOf(id string) (string, bool) {
 	return "", false
 }
 
-// registeredAddress returns a member's peer address by the log alone, without
-// hints: what its record says, else where it was when it was admitted.
+// registeredAddress returns a member's peer address according to the log, ignoring hints: from its record, or else its
+// address at admission.
 func (c *Cluster) registeredAddress(s raft.Server) string {
 	if addr := c.table.get(string(s.ID)).GetPeerAddress(); addr != "" {
 		return addr
@@ -149,24 +144,21 @@ func (c *Cluster) registeredAddress(s raft.Server) string {
 	return admittedAt(s)
 }
 
-// serverAddress is what Raft's configuration keeps as a server's address as long
-// as it is a member: its id and where it was when it was admitted. It is never
-// changed: Raft 1.7.3 replicates with data that it changes then without its lock
-// (replication.go, updateLastAppended reads followerReplication.peer). A member
-// that moves changes its record. The id keeps two servers apart of which one was
-// admitted at an address that the other had left.
+// serverAddress returns the address stored in the Raft configuration: the node id plus the address at admission. It
+// never changes, because Raft 1.7.3 has a data race on address changes (replication.go: updateLastAppended reads
+// followerReplication.peer without the lock). A member that changes address updates its record instead. The id
+// distinguishes two servers when one is admitted at the other's former address.
 func serverAddress(id, addr string) raft.ServerAddress {
 	return link.ExpectNode(id, raft.ServerAddress(addr))
 }
 
-// admittedAt returns where a server was when it was admitted.
+// admittedAt returns the address that a server had at admission.
 func admittedAt(s raft.Server) string { return link.Expected(s.Address).Addr }
 
-// ServerAddr is raft.ServerAddressProvider's: where to dial a server, and who
-// must answer there.
+// ServerAddr implements raft.ServerAddressProvider. The result holds the address to dial and the node id to expect.
 func (c *Cluster) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	if string(id) == c.NodeID() {
-		return raft.ServerAddress(c.PeerAddress()), nil // what Raft tells the others
+		return raft.ServerAddress(c.PeerAddress()), nil // the address Raft advertises
 	}
 	addr, ok := c.addressOf(string(id))
 	if !ok {

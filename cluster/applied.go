@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// appliedIndex publishes how far the state machine has come and wakes those who
-// wait for it. raft.AppliedIndex will not do: it means queued, not applied.
+// appliedIndex publishes the state machine's applied index and wakes its waiters. raft.AppliedIndex is unsuitable: it
+// means queued, not applied.
 type appliedIndex struct {
 	index atomic.Uint64
 
@@ -20,7 +20,7 @@ type appliedIndex struct {
 // load returns the index up to which everything is applied.
 func (a *appliedIndex) load() uint64 { return a.index.Load() }
 
-// advance publishes index, which must not be below the present one.
+// advance publishes index, which must not be below the current one.
 func (a *appliedIndex) advance(index uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -30,21 +30,20 @@ func (a *appliedIndex) advance(index uint64) {
 	}
 }
 
-// wait returns nil when index is applied, ErrClosed when that will not happen
-// any more, or the context's error.
+// wait returns nil once index is applied, ErrClosed after close, or the context's error.
 func (a *appliedIndex) wait(ctx context.Context, index uint64) error {
 	if a.index.Load() >= index {
 		return nil
 	}
 	w := a.enqueue(index)
 	if w == nil {
-		return a.verdict(index)
+		return a.result(index)
 	}
 	select {
 	case <-w.done:
-		return a.verdict(index)
+		return a.result(index)
 	case <-ctx.Done():
-		a.forget(w)
+		a.removeWaiter(w)
 		return context.Cause(ctx)
 	}
 }
@@ -60,22 +59,22 @@ func (a *appliedIndex) enqueue(index uint64) *waiter {
 	return w
 }
 
-func (a *appliedIndex) verdict(index uint64) error {
+func (a *appliedIndex) result(index uint64) error {
 	if a.index.Load() >= index {
 		return nil
 	}
 	return ErrClosed
 }
 
-func (a *appliedIndex) forget(w *waiter) {
+func (a *appliedIndex) removeWaiter(w *waiter) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if w.place >= 0 {
-		heap.Remove(&a.waiters, w.place)
+	if w.heapIndex >= 0 {
+		heap.Remove(&a.waiters, w.heapIndex)
 	}
 }
 
-// close ends all waits.
+// close releases all waiters.
 func (a *appliedIndex) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -86,34 +85,34 @@ func (a *appliedIndex) close() {
 }
 
 type waiter struct {
-	index uint64
-	done  chan struct{}
-	place int // in the heap; -1 when out of it
+	index     uint64
+	done      chan struct{}
+	heapIndex int // -1 when not in the heap
 }
 
-// waiterHeap has the lowest index first.
+// waiterHeap is a min-heap ordered by index.
 type waiterHeap []*waiter
 
 func (h waiterHeap) Len() int           { return len(h) }
 func (h waiterHeap) Less(i, j int) bool { return h[i].index < h[j].index }
 func (h waiterHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].place, h[j].place = i, j
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 
-// Push is heap.Interface's.
+// Push implements heap.Interface.
 func (h *waiterHeap) Push(x any) {
 	w := x.(*waiter)
-	w.place = len(*h)
+	w.heapIndex = len(*h)
 	*h = append(*h, w)
 }
 
-// Pop is heap.Interface's.
+// Pop implements heap.Interface.
 func (h *waiterHeap) Pop() any {
 	old := *h
 	w := old[len(old)-1]
 	old[len(old)-1] = nil
 	*h = old[:len(old)-1]
-	w.place = -1
+	w.heapIndex = -1
 	return w
 }

@@ -15,25 +15,24 @@ import (
 )
 
 const (
-	// maxPromotionLag is how many entries a node may be behind and still count as
-	// keeping up.
+	// maxPromotionLag is how many entries a node may lag and still count as caught up.
 	maxPromotionLag = 250
-	// tidyInterval is how often a leader looks for removals left half done.
-	tidyInterval = time.Second
+	// cleanupInterval is how often the leader checks for unfinished removals.
+	cleanupInterval = time.Second
 )
 
-// pilot runs raft-autopilot while this node leads: it watches the members,
-// promotes non-voters that keep up, and has dead members removed.
+// pilot runs raft-autopilot while this node is the leader. It monitors members, promotes caught-up non-voters and
+// removes dead members.
 type pilot struct {
-	c     *Cluster
-	state atomic.Pointer[autopilot.State] // nil while this node does not lead
-	dying sync.WaitGroup                  // removals under way
+	c        *Cluster
+	state    atomic.Pointer[autopilot.State] // nil unless this node is the leader
+	removals sync.WaitGroup                  // in progress
 }
 
 func newPilot(c *Cluster) *pilot { return &pilot{c: c} }
 
-// fly returns when ctx ends and everything it began has ended.
-func (p *pilot) fly(ctx context.Context) {
+// run blocks until ctx is done and all its goroutines have exited.
+func (p *pilot) run(ctx context.Context) {
 	update, reconcile := p.intervals()
 	ap := autopilot.New(pilotRaft{p.c.raft.Load(), p.c, ctx}, &delegate{p, ctx},
 		autopilot.WithLogger(newRaftLogger(p.c.ctx, p.c.log, "autopilot")),
@@ -41,10 +40,10 @@ func (p *pilot) fly(ctx context.Context) {
 		autopilot.WithUpdateInterval(update),
 		autopilot.WithReconcileInterval(reconcile))
 	ap.Start(ctx)
-	tick := time.NewTicker(tidyInterval)
+	tick := time.NewTicker(cleanupInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		p.c.tidy(ctx)
+		p.c.finishRemovals(ctx)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -52,27 +51,26 @@ func (p *pilot) fly(ctx context.Context) {
 	}
 	_, done := ap.IsRunning()
 	<-done
-	p.dying.Wait()
+	p.removals.Wait()
 	p.state.Store(nil)
 }
 
-// intervals of looking at the members and of acting on what was seen: several
-// looks in the time a node must be stable, but no more than that needs.
+// intervals returns how often autopilot polls members and how often it reconciles. It polls a few times per
+// stabilization period.
 func (p *pilot) intervals() (update, reconcile time.Duration) {
 	update = min(max(p.c.cfg.PromoteAfter/4, 200*time.Millisecond), autopilot.DefaultUpdateInterval)
 	return update, 2 * update
 }
 
-// pilotRaft is Raft as autopilot uses it.
+// pilotRaft adapts Raft for autopilot.
 type pilotRaft struct {
 	*raft.Raft
 	c   *Cluster
 	ctx context.Context
 }
 
-// AddVoter promotes a member, as one change among the others. Autopilot decides
-// by what it saw a moment ago; a node that was removed since must not come back
-// with a vote that nobody will ever cast.
+// AddVoter promotes a member under the membership lock. Autopilot decides on slightly stale state, and a node that was
+// removed since must not be added back as a voter.
 func (p pilotRaft) AddVoter(
 	id raft.ServerID,
 	addr raft.ServerAddress,
@@ -80,34 +78,34 @@ func (p pilotRaft) AddVoter(
 	timeout time.Duration,
 ) raft.IndexFuture {
 	if err := p.c.lockChanges(p.ctx); err != nil {
-		return notMade{err}
+		return errorFuture{err}
 	}
 	defer p.c.unlockChanges()
 	s, member := p.c.server(string(id))
 	if !member || s.Address != addr || p.c.table.isRemoved(string(id)) {
-		return notMade{newError(CodeConflict, "node %s has gone or moved meanwhile", id)}
+		return errorFuture{newError(CodeConflict, "node %s was removed or changed its address in the meantime", id)}
 	}
 	f := p.Raft.AddVoter(id, addr, prevIndex, timeout)
-	_ = f.Error() // the change ends here; autopilot asks for its outcome again
+	_ = f.Error() // wait under the lock; autopilot reads the result again
 	return f
 }
 
-// notMade is the outcome of a change that was not made.
-type notMade struct{ err error }
+// errorFuture is a raft.IndexFuture that has already failed.
+type errorFuture struct{ err error }
 
 // Error implements raft.Future.
-func (n notMade) Error() error { return n.err }
+func (n errorFuture) Error() error { return n.err }
 
 // Index implements raft.IndexFuture.
-func (notMade) Index() uint64 { return 0 }
+func (errorFuture) Index() uint64 { return 0 }
 
-// memberHealth is what the leader knows of a member.
+// memberHealth is the leader's view of a member.
 type memberHealth struct {
 	healthy             bool
 	lastIndex, lastTerm uint64
 }
 
-// health returns what this node, if it leads, knows of a member.
+// health returns the health of a member. Only the leader knows it.
 func (p *pilot) health(id string) (memberHealth, bool) {
 	state := p.state.Load()
 	if state == nil {
@@ -117,43 +115,42 @@ func (p *pilot) health(id string) (memberHealth, bool) {
 	if !ok {
 		return memberHealth{}, false
 	}
-	return memberHealth{s.Health.Healthy && p.c.keepsUp(s.Server.ID), s.Stats.LastIndex, s.Stats.LastTerm}, true
+	return memberHealth{s.Health.Healthy && p.c.isCaughtUp(s.Server.ID), s.Stats.LastIndex, s.Stats.LastTerm}, true
 }
 
-// keepsUp reports whether a member holds this leader's log but for the newest entries, and goes on taking them. Only
-// then can the next write rely on its vote as soon as another member is lost.
-func (c *Cluster) keepsUp(id raft.ServerID) bool {
+// isCaughtUp reports whether a member has all but the newest entries of this leader's log and still acknowledges
+// appends. Only such a member can complete the quorum immediately when another member fails.
+func (c *Cluster) isCaughtUp(id raft.ServerID) bool {
 	if string(id) == c.NodeID() {
 		return true
 	}
 	r := c.raft.Load()
 	index, at := c.transport.Acknowledged(id, r.CurrentTerm())
-	lately := 2 * (c.cfg.ElectionTimeout + c.cfg.CommitTimeout)
-	return index > 0 && index+maxPromotionLag >= r.LastIndex() && time.Since(at) < lately
+	maxAge := 2 * (c.cfg.ElectionTimeout + c.cfg.CommitTimeout)
+	return index > 0 && index+maxPromotionLag >= r.LastIndex() && time.Since(at) < maxAge
 }
 
-// delegate is autopilot's view of this node.
+// delegate implements autopilot.ApplicationIntegration.
 type delegate struct {
 	*pilot
 	ctx context.Context
 }
 
-// AutopilotConfig is autopilot's, as are the methods below.
+// AutopilotConfig returns the autopilot settings.
 func (d *delegate) AutopilotConfig() *autopilot.Config {
 	return &autopilot.Config{
 		CleanupDeadServers:      d.c.cfg.DeadAfter > 0,
-		LastContactThreshold:    aliveFor(d.c.cfg.ElectionTimeout),
+		LastContactThreshold:    livenessWindow(d.c.cfg.ElectionTimeout),
 		MaxTrailingLogs:         maxPromotionLag,
 		MinQuorum:               uint(d.c.cfg.BootstrapExpect),
 		ServerStabilizationTime: d.c.cfg.PromoteAfter,
 	}
 }
 
-// NotifyState keeps the newest state for Members.
+// NotifyState stores the latest state for Members.
 func (d *delegate) NotifyState(s *autopilot.State) { d.state.Store(s) }
 
-// KnownServers lists exactly the configuration, so that autopilot finds no server
-// that it would call stale and remove by rules of its own.
+// KnownServers returns exactly the Raft configuration, so that autopilot never removes a server as stale.
 func (d *delegate) KnownServers() map[raft.ServerID]*autopilot.Server {
 	known := map[raft.ServerID]*autopilot.Server{}
 	for _, s := range d.c.servers() {
@@ -172,7 +169,7 @@ func (d *delegate) status(id string) autopilot.NodeStatus {
 	return autopilot.NodeFailed
 }
 
-// FetchServerStats asks all servers for the end of their logs.
+// FetchServerStats queries every server for its last log index and term.
 func (d *delegate) FetchServerStats(
 	ctx context.Context,
 	servers map[raft.ServerID]*autopilot.Server,
@@ -182,7 +179,7 @@ func (d *delegate) FetchServerStats(
 		wg  sync.WaitGroup
 		out = map[raft.ServerID]*autopilot.ServerStats{}
 	)
-	for _, s := range d.c.servers() { // also those that seem dead: an answer revives them
+	for _, s := range d.c.servers() { // including dead ones: a response marks them alive
 		wg.Go(func() {
 			stats, err := d.fetch(ctx, string(s.ID))
 			if err != nil {
@@ -200,17 +197,17 @@ func (d *delegate) FetchServerStats(
 func (d *delegate) fetch(ctx context.Context, id string) (*autopilot.ServerStats, error) {
 	a := new(clusterpb.Stats)
 	if id == d.c.NodeID() {
-		own, err := d.c.stats(ctx, link.Identity{}, nil)
+		local, err := d.c.stats(ctx, link.Identity{}, nil)
 		if err != nil {
 			return nil, err
 		}
-		a = own
+		a = local
 	} else {
 		addr, ok := d.c.addressOf(id)
 		if !ok {
 			return nil, ErrUnknownNode
 		}
-		if err := d.c.ask(ctx, link.Peer{Addr: addr, NodeID: id}, link.PurposeRPC, methodStats, new(clusterpb.Stats),
+		if err := d.c.callProto(ctx, link.Peer{Addr: addr, NodeID: id}, link.PurposeRPC, methodStats, new(clusterpb.Stats),
 			a); err != nil {
 			return nil, err
 		}
@@ -218,20 +215,19 @@ func (d *delegate) fetch(ctx context.Context, id string) (*autopilot.ServerStats
 	return &autopilot.ServerStats{LastTerm: a.GetLastTerm(), LastIndex: a.GetLastIndex()}, nil
 }
 
-// RemoveFailedServer removes a member that has been dead for long enough, in the
-// background, as autopilot asks.
+// RemoveFailedServer removes a long-dead member. It works in the background, as autopilot requires.
 func (d *delegate) RemoveFailedServer(s *autopilot.Server) {
-	d.dying.Go(func() {
+	d.removals.Go(func() {
 		ctx, cancel := context.WithTimeout(d.ctx, changeTimeout)
 		defer cancel()
 		err := d.c.removeDead(ctx, string(s.ID))
 		if err != nil && !errors.Is(err, ErrNotLeader) && d.ctx.Err() == nil {
-			d.c.log.Warn("a member that has been dead for long is not removed yet; trying again", "member", s.ID, "error", err)
+			d.c.log.Warn("cannot remove a dead member yet; retrying", "member", s.ID, "error", err)
 		}
 	})
 }
 
-// removeDead removes a member that does not answer, unless too few voters would stay.
+// removeDead removes an unresponsive member, unless too few voters would remain.
 func (c *Cluster) removeDead(ctx context.Context, id string) error {
 	if err := c.lockChanges(ctx); err != nil {
 		return err
@@ -240,14 +236,13 @@ func (c *Cluster) removeDead(ctx context.Context, id string) error {
 	if _, member := c.server(id); !member || !c.isDead(ctx, id, c.cfg.DeadAfter) {
 		return nil
 	}
-	// By the rule for a living member: never below bootstrap_expect on its own.
-	return c.expel(ctx, id, false)
+	// Use the rule for live members: automatic removal never goes below bootstrap_expect.
+	return c.removeLocked(ctx, id, false)
 }
 
-// promoter makes two of autopilot's rules stricter: a node is promoted only when
-// this leader has seen it stable for all of Config.PromoteAfter (autopilot lets a
-// new leader promote at once), and only members that have been silent for
-// Config.DeadAfter are removed (autopilot removes whatever is not alive now).
+// promoter tightens two autopilot rules. A node is promoted only after this leader has seen it stable for
+// Config.PromoteAfter (autopilot lets a new leader promote immediately). A member is removed only after being
+// unreachable for Config.DeadAfter (autopilot removes any member that is currently down).
 type promoter struct {
 	autopilot.StablePromoter
 	c *Cluster
@@ -257,7 +252,7 @@ type promoter struct {
 func (p *promoter) CalculatePromotionsAndDemotions(_ *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
 	var changes autopilot.RaftChanges
 	for id, server := range s.Servers {
-		known := p.c.table.get(string(id)) != nil // a node of a half-done join waits for its record
+		known := p.c.table.get(string(id)) != nil // missing after an unfinished join
 		if known && server.State == autopilot.RaftNonVoter && server.Health.IsStable(time.Now(), p.c.cfg.PromoteAfter) {
 			changes.Promotions = append(changes.Promotions, id)
 		}
@@ -265,15 +260,15 @@ func (p *promoter) CalculatePromotionsAndDemotions(_ *autopilot.Config, s *autop
 	return changes
 }
 
-// FilterFailedServerRemovals keeps the members that are long dead.
+// FilterFailedServerRemovals limits removals to members that have been unreachable for Config.DeadAfter.
 func (p *promoter) FilterFailedServerRemovals(
 	_ *autopilot.Config,
 	_ *autopilot.State,
 	failed *autopilot.FailedServers,
 ) *autopilot.FailedServers {
-	young := func(s *autopilot.Server) bool { return p.c.peers.silence(string(s.ID)) < p.c.cfg.DeadAfter }
+	recentlySeen := func(s *autopilot.Server) bool { return p.c.peers.sinceLastSeen(string(s.ID)) < p.c.cfg.DeadAfter }
 	return &autopilot.FailedServers{
-		FailedNonVoters: slices.DeleteFunc(failed.FailedNonVoters, young),
-		FailedVoters:    slices.DeleteFunc(failed.FailedVoters, young),
+		FailedNonVoters: slices.DeleteFunc(failed.FailedNonVoters, recentlySeen),
+		FailedVoters:    slices.DeleteFunc(failed.FailedVoters, recentlySeen),
 	}
 }

@@ -38,7 +38,7 @@ func benchCluster(b *testing.B) (leader *cluster.Cluster, follower *cluster.Clus
 	return leader, follower
 }
 
-// BenchmarkReadIndex: the leader asks the voters itself.
+// The leader queries the voters.
 func BenchmarkReadIndex(b *testing.B) {
 	leader, _ := benchCluster(b)
 	for b.Loop() {
@@ -48,7 +48,7 @@ func BenchmarkReadIndex(b *testing.B) {
 	}
 }
 
-// BenchmarkReadIndexShared: many callers share the rounds.
+// Many callers share the rounds.
 func BenchmarkReadIndexShared(b *testing.B) {
 	leader, _ := benchCluster(b)
 	b.ResetTimer()
@@ -63,7 +63,7 @@ func BenchmarkReadIndexShared(b *testing.B) {
 	})
 }
 
-// BenchmarkReadIndexWithVote: a follower's own vote makes the majority.
+// A follower's vote completes the majority.
 func BenchmarkReadIndexWithVote(b *testing.B) {
 	leader, follower := benchCluster(b)
 	for b.Loop() {
@@ -74,7 +74,7 @@ func BenchmarkReadIndexWithVote(b *testing.B) {
 	}
 }
 
-// BenchmarkPropose: entries of 512 bytes from 64 callers.
+// 64 callers propose entries of 512 bytes.
 func BenchmarkPropose(b *testing.B) {
 	leader, _ := benchCluster(b)
 	data := make([]byte, 512)

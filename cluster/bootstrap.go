@@ -17,61 +17,62 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// Bounds of the search for fellows.
+// Timing and limits of peer discovery.
 const (
-	probeInterval = 200 * time.Millisecond // between rounds, plus up to half of it at random
-	newsInterval  = 10 * time.Millisecond  // between rounds of which the first had news
-	mostHaste     = 32                     // rounds that news bring at once; each one that was waited for allows one more
-	probeTimeout  = 2 * time.Second        // for one answer
-	joinTimeout   = 15 * time.Second       // for one attempt to be let in
-	maxKnown      = 64                     // nodes without a cluster remembered
-	knownFor      = 30 * time.Second       // without hearing of them again
+	probeInterval    = 200 * time.Millisecond // between rounds, plus up to 50% jitter
+	minProbeInterval = 10 * time.Millisecond  // between rounds after a state change
+	maxFastRounds    = 32                     // burst of early rounds; each full wait refills one
+	probeTimeout     = 2 * time.Second        // per probe
+	joinTimeout      = 15 * time.Second       // per join attempt
+	maxKnownPeers    = 64                     // remembered nodes without a cluster
+	knownPeerTTL     = 30 * time.Second       // since the last contact
 )
 
-// bootstrap is the life of a node before it belongs to a cluster. DESIGN.md tells the
-// protocol; in short: the nodes ask each other where they stand; when
-// bootstrap_expect of them see exactly each other, the one with the lowest id
-// proposes them as the cluster; each stores that durably and never another; when
-// a node has heard from all of them that they have stored it, the cluster exists.
+// bootstrap drives a node until it belongs to a cluster. DESIGN.md describes the protocol. In short:
+//
+//  1. The nodes probe each other's state.
+//  2. When bootstrap_expect nodes see the same candidates, the one with the lowest id proposes them as the cluster.
+//  3. Each node stores that proposal durably and never accepts another.
+//  4. The cluster exists once a node learns that all candidates have stored it.
 type bootstrap struct {
 	c *Cluster
 
-	unanswered *unanswered // addresses of the join list
-	refused    *unanswered // clusters that do not let this node in, by their ids
+	unreachable *failureTracker // addresses of the join list
+	rejections  *failureTracker // clusters that rejected this node, by id
 
-	said []string // what this round has to tell an operator; guarded by mu
+	reasons []string // this round's status messages; guarded by mu
 
-	mu         sync.Mutex // held across the store of a proposal, so that only one is accepted
+	mu         sync.Mutex // held while storing a proposal, so that only one is accepted
 	candidates []candidate
 	known      map[string]knownPeer
-	invited    []string // addresses to ask beside Config.Join
+	invited    []string // addresses to probe in addition to Config.Join
 
-	// entering is the cluster that is being asked to let this node in; nil if none is. Meanwhile this node agrees to no
-	// bootstrap. It is changed under mu. Handshakes read it without mu, because they must not wait for the disk.
-	entering atomic.Pointer[string]
+	// joining is the id of the cluster that this node is trying to join, or nil. While it is set, the node accepts no
+	// proposal. It is written under mu. Handshakes read it without mu, because they must not wait for the disk.
+	joining atomic.Pointer[string]
 
-	news  chan struct{} // of this node or of another one: the next round need not wait
-	haste int           // rounds that news may bring; where nodes are set up wrongly it does not end. Used by run only
+	wakeup     chan struct{} // starts the next round early after a state change
+	fastRounds int           // early rounds left, since misconfigured nodes change forever; used by run only
 }
 
 type knownPeer struct {
 	candidate
-	heard    time.Time
-	progress string // where it said that it stands; "" = it has not been heard, only heard of
+	lastSeen time.Time
+	progress string // its reported state; "" if known only through other nodes
 }
 
 func newBootstrap(c *Cluster) *bootstrap {
 	return &bootstrap{
-		c:          c,
-		unanswered: newUnanswered(),
-		refused:    newUnanswered(),
-		known:      map[string]knownPeer{},
-		news:       make(chan struct{}, 1),
-		haste:      mostHaste,
+		c:           c,
+		unreachable: newFailureTracker(),
+		rejections:  newFailureTracker(),
+		known:       map[string]knownPeer{},
+		wakeup:      make(chan struct{}, 1),
+		fastRounds:  maxFastRounds,
 	}
 }
 
-// run searches until this node belongs to a cluster, and returns nil then.
+// run probes peers until this node belongs to a cluster, then returns nil.
 func (b *bootstrap) run(ctx context.Context) error {
 	for {
 		done, err := b.round(ctx)
@@ -88,57 +89,56 @@ func (b *bootstrap) run(ctx context.Context) error {
 func (b *bootstrap) pause(ctx context.Context) error {
 	rest := time.After(probeInterval + rand.N(probeInterval/2))
 	select {
-	case <-time.After(newsInterval):
+	case <-time.After(minProbeInterval):
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	news := b.news
-	if b.haste == 0 {
-		news = nil
+	wakeup := b.wakeup
+	if b.fastRounds == 0 {
+		wakeup = nil
 	}
 	select {
-	case <-news:
-		b.haste--
+	case <-wakeup:
+		b.fastRounds--
 	case <-rest:
-		b.haste = min(b.haste+1, mostHaste)
+		b.fastRounds = min(b.fastRounds+1, maxFastRounds)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	return nil
 }
 
-// spread lets the next round come at once.
-func (b *bootstrap) spread() {
+// wake starts the next round early.
+func (b *bootstrap) wake() {
 	select {
-	case b.news <- struct{}{}:
-	default: // it does already
+	case b.wakeup <- struct{}{}:
+	default: // already signaled
 	}
 }
 
-// say adds a sentence to what this round tells an operator.
-func (b *bootstrap) say(format string, args ...any) {
+// addReason adds a message to this round's status.
+func (b *bootstrap) addReason(format string, args ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.said = append(b.said, fmt.Sprintf(format, args...))
+	b.reasons = append(b.reasons, fmt.Sprintf(format, args...))
 }
 
-// tell publishes what was said in this round.
-func (b *bootstrap) tell() {
+// publishReasons publishes this round's messages as the node's status reason.
+func (b *bootstrap) publishReasons() {
 	b.mu.Lock()
-	said := b.said
-	b.said = nil
+	reasons := b.reasons
+	b.reasons = nil
 	b.mu.Unlock()
-	slices.Sort(said) // answers come in any order
-	b.c.reason.set("%s", strings.Join(slices.Compact(said), "; "))
+	slices.Sort(reasons) // responses arrive in any order
+	b.c.reason.set("%s", strings.Join(slices.Compact(reasons), "; "))
 }
 
-// round asks everyone once and takes the step that the answers allow. Its error
-// is fatal: the disk did not take the identity, or the cluster does not take a
-// node with these terms.
+// round probes all targets once and takes the next step that the responses allow. An error is fatal: the identity could
+// not be stored, or the cluster's shared settings differ.
 func (b *bootstrap) round(ctx context.Context) (joined bool, err error) {
-	defer b.tell()
-	answers := b.probeAll(ctx)
-	for _, a := range answers {
+	defer b.publishReasons()
+	responses := b.probeAll(ctx)
+	for _, a := range responses {
 		if p := fromProposal(a.GetProposal()); p.has(b.self().ID) {
 			if _, err := b.accept(p); err != nil {
 				return false, err
@@ -146,17 +146,17 @@ func (b *bootstrap) round(ctx context.Context) (joined bool, err error) {
 		}
 	}
 	if p := b.c.ident.get().Proposal; p != nil {
-		return b.complete(ctx, p, answers)
+		return b.complete(ctx, p, responses)
 	}
-	switch clusters := existing(answers); len(clusters) {
+	switch clusters := existingClusters(responses); len(clusters) {
 	case 0:
-		return false, b.propose(answers)
+		return false, b.propose(responses)
 	case 1:
 		for id, members := range clusters {
-			return b.enter(ctx, id, members)
+			return b.join(ctx, id, members)
 		}
 	default:
-		b.say(
+		b.addReason(
 			"the join addresses belong to different clusters (%s): list nodes of one cluster only",
 			strings.Join(slices.Sorted(maps.Keys(clusters)), ", "),
 		)
@@ -164,48 +164,47 @@ func (b *bootstrap) round(ctx context.Context) (joined bool, err error) {
 	return false, nil
 }
 
-// complete finishes the bootstrap that this node has agreed to, when all others say
-// that they have agreed too; those who have not are sent the proposal.
+// complete finishes the bootstrap once all other candidates have accepted the same proposal. It sends the proposal to
+// those that have not.
 func (b *bootstrap) complete(
-	ctx context.Context, p *proposedCluster, answers map[string]*clusterpb.Probe,
+	ctx context.Context, p *proposedCluster, responses map[string]*clusterpb.Probe,
 ) (bool, error) {
 	var missing []string
 	for _, peer := range p.Peers {
 		if peer.ID == b.self().ID {
 			continue
 		}
-		a, answered := answers[peer.ID]
+		a, responded := responses[peer.ID]
 		switch agreed := cmp.Or(a.GetClusterId(), a.GetProposal().GetClusterId()); {
-		case answered && agreed == p.ClusterID:
+		case responded && agreed == p.ClusterID:
 			continue
-		case answered && agreed != "":
-			b.say(
-				"node %s has agreed to cluster %s and this node to %s, so neither can come to be: stop these nodes, empty their "+
-					"data folders and start them again",
+		case responded && agreed != "":
+			b.addReason(
+				"node %s accepted cluster %s and this node accepted %s, so neither can form: stop these nodes, empty their data "+
+					"directories and restart them",
 				peer.ID,
 				agreed,
 				p.ClusterID,
 			)
 			return false, nil
-		case answered:
+		case responded:
 			b.offer(ctx, peer, p)
 		}
 		missing = append(missing, peer.PeerAddress)
 	}
 	if len(missing) > 0 {
-		b.say("waiting for %s to agree to cluster %s", strings.Join(missing, ", "), p.ClusterID)
+		b.addReason("waiting for %s to agree to cluster %s", strings.Join(missing, ", "), p.ClusterID)
 		return false, nil
 	}
 	return true, b.c.ident.update(func(id *identity) { id.ClusterID = p.ClusterID })
 }
 
-// offer sends the proposal to a node that has none. What comes of it shows in
-// the next round.
+// offer sends the proposal to a node that has none. The next round observes the result.
 func (b *bootstrap) offer(ctx context.Context, to candidate, p *proposedCluster) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var a clusterpb.AcceptResponse
-	err := b.c.ask(
+	err := b.c.callProto(
 		ctx,
 		link.Peer{Addr: to.PeerAddress, NodeID: to.ID},
 		link.PurposeBootstrap,
@@ -214,15 +213,14 @@ func (b *bootstrap) offer(ctx context.Context, to candidate, p *proposedCluster)
 		&a,
 	)
 	if err != nil {
-		b.c.log.Debug("offer of a proposal failed", "member", to.ID, "address", to.PeerAddress, "error", err)
+		b.c.log.Debug("cannot send the bootstrap proposal", "member", to.ID, "address", to.PeerAddress, "error", err)
 	}
 }
 
-// existing returns the clusters that the answers name, each with those of its
-// nodes that answered.
-func existing(answers map[string]*clusterpb.Probe) map[string][]*clusterpb.Peer {
+// existingClusters groups the responding nodes by the cluster they belong to.
+func existingClusters(responses map[string]*clusterpb.Probe) map[string][]*clusterpb.Peer {
 	clusters := map[string][]*clusterpb.Peer{}
-	for _, a := range answers {
+	for _, a := range responses {
 		if id := a.GetClusterId(); id != "" {
 			clusters[id] = append(clusters[id], a.GetPeer())
 		}
@@ -230,51 +228,51 @@ func existing(answers map[string]*clusterpb.Probe) map[string][]*clusterpb.Peer 
 	return clusters
 }
 
-// enter asks the cluster that exists to let this node in, by any of its nodes.
-// While it asks, this node agrees to no bootstrap: it would belong to two clusters.
-func (b *bootstrap) enter(ctx context.Context, clusterID string, members []*clusterpb.Peer) (bool, error) {
+// join tries to join an existing cluster through any of its nodes. Meanwhile this node accepts no proposal, because it
+// could end up in two clusters.
+func (b *bootstrap) join(ctx context.Context, clusterID string, members []*clusterpb.Peer) (bool, error) {
 	if !b.reserve(clusterID) {
-		return false, nil // a proposal was agreed to meanwhile
+		return false, nil // a proposal was accepted in the meantime
 	}
 	defer b.release()
 	for _, m := range members {
-		err := b.enterBy(ctx, clusterID, m)
+		err := b.joinVia(ctx, clusterID, m)
 		if err == nil {
 			return true, b.c.ident.update(func(id *identity) { id.ClusterID = clusterID })
 		}
-		if errors.Is(err, ErrTerms) {
-			return false, err // its settings do not change while it runs
+		if errors.Is(err, ErrSettingsMismatch) {
+			return false, err // settings cannot change without a restart
 		}
-		b.say("cluster %s at %s did not let this node in: %v", clusterID, m.GetPeerAddress(), err)
-		if why, warn := b.refused.failed(clusterID, err); warn {
-			b.c.log.Warn("the cluster does not let this node in", "address", m.GetPeerAddress(), "cause", why)
+		b.addReason("cannot join cluster %s at %s: %v", clusterID, m.GetPeerAddress(), err)
+		if cause, warn := b.rejections.failed(clusterID, err); warn {
+			b.c.log.Warn("cannot join the cluster", "address", m.GetPeerAddress(), "cause", cause)
 		}
 	}
 	return false, nil
 }
 
-// reserve keeps bootstraps away until release, unless one is agreed to already.
+// reserve blocks proposals until release. It returns false if one is already accepted.
 func (b *bootstrap) reserve(clusterID string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.c.ident.get().Proposal != nil {
 		return false
 	}
-	b.entering.Store(&clusterID)
+	b.joining.Store(&clusterID)
 	return true
 }
 
 func (b *bootstrap) release() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.entering.Store(nil)
+	b.joining.Store(nil)
 }
 
-func (b *bootstrap) enterBy(ctx context.Context, clusterID string, member *clusterpb.Peer) error {
+func (b *bootstrap) joinVia(ctx context.Context, clusterID string, member *clusterpb.Peer) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	var a clusterpb.AnnounceResponse
-	err := b.c.ask(
+	err := b.c.callProto(
 		ctx,
 		link.Peer{Addr: member.GetPeerAddress(), NodeID: member.GetId()},
 		link.PurposeBootstrap,
@@ -283,35 +281,35 @@ func (b *bootstrap) enterBy(ctx context.Context, clusterID string, member *clust
 		&a,
 	)
 	if err == nil && a.GetClusterId() != clusterID {
-		err = newError(CodeConflict, "it answered for cluster %s", a.GetClusterId())
+		err = newError(CodeConflict, "the response is from cluster %s", a.GetClusterId())
 	}
 	return err
 }
 
-// bootstrap proposes a cluster if this node is the one to do so.
-func (b *bootstrap) propose(answers map[string]*clusterpb.Probe) error {
+// propose proposes a cluster if all candidates agree and this node has the lowest id.
+func (b *bootstrap) propose(responses map[string]*clusterpb.Probe) error {
 	expect := b.c.cfg.BootstrapExpect
-	list := b.view(answers)
+	list := b.selectCandidates(responses)
 	b.mu.Lock()
 	if !slices.Equal(b.candidates, list) {
 		b.candidates = list
-		b.spread()
+		b.wake()
 	}
 	b.mu.Unlock()
 	switch {
 	case expect == 0:
-		b.say("waiting for a cluster to join at %s", strings.Join(b.c.cfg.Join, ", "))
+		b.addReason("waiting for a cluster to join at %s", strings.Join(b.c.cfg.Join, ", "))
 		return nil
 	case len(list) < expect:
-		b.say("waiting for %d nodes to found a cluster, %d are here", expect, len(list))
+		b.addReason("waiting for %d nodes to found a cluster, %d are here", expect, len(list))
 		return nil
 	case list[0].ID != b.self().ID:
-		b.say("waiting for node %s to propose a cluster", list[0].ID)
+		b.addReason("waiting for node %s to propose a cluster", list[0].ID)
 		return nil
 	}
 	for _, peer := range list[1:] {
-		if !slices.Equal(fromPeers(answers[peer.ID].GetCandidates()), list) {
-			b.say("waiting for node %s to see the same %d nodes", peer.ID, expect)
+		if !slices.Equal(fromPeers(responses[peer.ID].GetCandidates()), list) {
+			b.addReason("waiting for node %s to see the same %d nodes", peer.ID, expect)
 			return nil
 		}
 	}
@@ -319,17 +317,17 @@ func (b *bootstrap) propose(answers map[string]*clusterpb.Probe) error {
 	return err
 }
 
-// view returns the nodes with which this one would found a cluster: of itself
-// and of those who answered and are free, the ones with the lowest ids.
-func (b *bootstrap) view(answers map[string]*clusterpb.Probe) []candidate {
+// selectCandidates returns the nodes with which this node would form a cluster: the lowest ids among itself and the
+// responders that have no proposal or cluster.
+func (b *bootstrap) selectCandidates(responses map[string]*clusterpb.Probe) []candidate {
 	expect := b.c.cfg.BootstrapExpect
 	list := []candidate{b.self()}
-	for id, a := range answers {
+	for id, a := range responses {
 		switch {
 		case a.GetProposal() != nil || a.GetClusterId() != "":
 		case int(a.GetBootstrapExpect()) != expect:
 			b.c.log.Warn(
-				"no cluster can be formed with a node that has another cluster.bootstrap_expect: give all nodes the same",
+				"cannot form a cluster with a node whose cluster.bootstrap_expect differs: use the same value on all nodes",
 				"member",
 				id,
 				"address",
@@ -347,8 +345,8 @@ func (b *bootstrap) view(answers map[string]*clusterpb.Probe) []candidate {
 	return list[:min(len(list), max(expect, 1))]
 }
 
-// accept stores a proposal if none is stored, and returns the one that is; nil
-// if this node does not agree, or not now.
+// accept stores p unless a proposal is already stored, and returns the stored one. It returns nil if p is invalid or
+// this node is joining a cluster.
 func (b *bootstrap) accept(p *proposedCluster) (*proposedCluster, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -356,31 +354,31 @@ func (b *bootstrap) accept(p *proposedCluster) (*proposedCluster, error) {
 	if id.Proposal != nil || id.ClusterID != "" {
 		return id.Proposal, nil
 	}
-	if b.entering.Load() != nil {
+	if b.joining.Load() != nil {
 		return nil, nil
 	}
-	if err := b.check(p); err != nil {
-		b.c.log.Warn("this node does not form a cluster as another node proposed; it waits for the next proposal",
+	if err := b.validate(p); err != nil {
+		b.c.log.Warn("rejected a bootstrap proposal; waiting for the next one",
 			"error", err)
 		return nil, nil
 	}
 	if err := b.c.ident.update(func(id *identity) { id.Proposal = p }); err != nil {
 		return nil, err
 	}
-	b.spread()
-	b.c.log.Info("agreed to found a cluster", "cluster", p.ClusterID, "nodes", len(p.Peers))
+	b.wake()
+	b.c.log.Info("accepted a bootstrap proposal", "cluster", p.ClusterID, "nodes", len(p.Peers))
 	return p, nil
 }
 
-// check reports what is wrong with a proposal, seen from this node.
-func (b *bootstrap) check(p *proposedCluster) error {
+// validate checks a proposal against this node's configuration.
+func (b *bootstrap) validate(p *proposedCluster) error {
 	switch {
 	case p.ClusterID == "" || len(p.ClusterID) > link.MaxIDBytes:
 		return fmt.Errorf("its cluster id has %d bytes, must have 1 to %d", len(p.ClusterID), link.MaxIDBytes)
 	case len(p.Peers) != b.c.cfg.BootstrapExpect:
 		return fmt.Errorf("it lists %d nodes, bootstrap_expect is %d here", len(p.Peers), b.c.cfg.BootstrapExpect)
 	case !slices.Contains(p.Peers, b.self()):
-		return errors.New("it does not list this node with its present name and address")
+		return errors.New("it does not list this node with its current name and address")
 	}
 	return nil
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 )
 
-// openAlone opens a node that expects n nodes to found a cluster. The test's end
-// shuts it down.
+// openAlone opens a node that expects n nodes at bootstrap. It is shut down when the test ends.
 func openAlone(t *testing.T, n int) *Cluster {
 	t.Helper()
 	cfg := DefaultConfig()
@@ -24,7 +23,7 @@ func openAlone(t *testing.T, n int) *Cluster {
 	cfg.GossipKeys = [][]byte{[]byte("the key of tests")}
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	cfg.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
-	c, err := Open(cfg, new(scribe))
+	c, err := Open(cfg, new(recordingFSM))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,22 +48,22 @@ func awaitLeading(t *testing.T, c *Cluster) {
 	t.Fatal("the node does not lead")
 }
 
-// TestNewsHastensSoManyRoundsOnly: of two nodes with one id, from a copied data folder, each answer is news.
-func TestNewsHastensSoManyRoundsOnly(t *testing.T) {
+// With two nodes of one id, from a copied data directory, every response looks like a state change.
+func TestBootstrap_LimitsFastRounds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBootstrap(nil)
 		rounds := func(d time.Duration) (n int) {
 			for end := time.Now().Add(d); time.Now().Before(end); n++ {
-				b.spread()
+				b.wake()
 				if err := b.pause(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 			}
 			return n
 		}
-		if n, want := rounds(mostHaste*newsInterval), mostHaste; n != want {
-			t.Errorf("%d rounds at first, want %d: nobody waits where there is news", n, want)
+		if n, want := rounds(maxFastRounds*minProbeInterval), maxFastRounds; n != want {
+			t.Errorf("%d rounds at first, want %d: a state change starts a round early", n, want)
 		}
 		if n, most := rounds(time.Minute), int(2*time.Minute/probeInterval); n > most {
 			t.Errorf("%d rounds in a minute of nothing but news, want at most %d", n, most)
@@ -72,8 +71,8 @@ func TestNewsHastensSoManyRoundsOnly(t *testing.T) {
 	})
 }
 
-// TestADeadNodeIsForgotten: nodes that know of one by each other alone do not keep it known for ever.
-func TestADeadNodeIsForgotten(t *testing.T) {
+// Nodes must not keep a dead peer known forever by reporting it to each other.
+func TestBootstrap_ExpiresDeadPeer(t *testing.T) {
 	t.Parallel()
 	b := openAlone(t, 3).bootstrap
 	dead := candidate{ID: "dead", Name: "dead", PeerAddress: "127.0.0.1:1"}
@@ -81,33 +80,32 @@ func TestADeadNodeIsForgotten(t *testing.T) {
 		Peer:       toPeer(candidate{ID: "other", Name: "other", PeerAddress: "127.0.0.1:2"}),
 		Discovered: toPeers([]candidate{dead}),
 	}
-	wantTold := func(want bool, when string) {
+	wantReported := func(want bool, when string) {
 		t.Helper()
-		told := false
-		for _, p := range b.report().Discovered {
-			told = told || p.Id == dead.ID
+		got := false
+		for _, p := range b.probeState().Discovered {
+			got = got || p.Id == dead.ID
 		}
-		if told != want {
-			t.Errorf("%s: others are told of it %v, want %v", when, told, want)
+		if got != want {
+			t.Errorf("%s: reported to others = %v, want %v", when, got, want)
 		}
 	}
-	b.hear(other)
+	b.recordProbe(other)
 	if _, known := b.known[dead.ID]; !known {
-		t.Error("it is not asked")
+		t.Error("it is not probed")
 	}
-	wantTold(false, "heard of by another")
-	b.hear(&clusterpb.Probe{Peer: toPeer(dead)})
-	wantTold(true, "heard")
+	wantReported(false, "learned from another node")
+	b.recordProbe(&clusterpb.Probe{Peer: toPeer(dead)})
+	wantReported(true, "direct contact")
 	k := b.known[dead.ID]
-	k.heard = k.heard.Add(-knownFor - time.Second)
+	k.lastSeen = k.lastSeen.Add(-knownPeerTTL - time.Second)
 	b.known[dead.ID] = k
-	b.hear(other)
-	wantTold(false, "dead for long, and told by another who has not forgotten it yet")
+	b.recordProbe(other)
+	wantReported(false, "long dead, but still reported by another node")
 }
 
-// TestNoBootstrapWhileEntering: a node that a cluster is letting in agrees to no
-// bootstrap, since both might come true.
-func TestNoBootstrapWhileEntering(t *testing.T) {
+// A joining node accepts no proposal, because both could succeed.
+func TestBootstrap_RejectsProposalWhileJoining(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 2)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
@@ -118,10 +116,10 @@ func TestNoBootstrapWhileEntering(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	entered := make(chan bool, 1)
 	go func() {
-		in, _ := c.bootstrap.enter(ctx, "existing", []*clusterpb.Peer{{Id: "member", PeerAddress: silent.Addr().String()}})
+		in, _ := c.bootstrap.join(ctx, "existing", []*clusterpb.Peer{{Id: "member", PeerAddress: silent.Addr().String()}})
 		entered <- in
 	}()
-	conn, err := silent.Accept() // the node is asking, and gets no answer yet
+	conn, err := silent.Accept() // the join request is pending
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,23 +130,22 @@ func TestNoBootstrapWhileEntering(t *testing.T) {
 		Peers:     []candidate{{ID: "0", Name: "0", PeerAddress: "127.0.0.1:1"}, c.bootstrap.self()},
 	}
 	if stored, err := c.bootstrap.accept(p); stored != nil || err != nil || c.ident.get().Proposal != nil {
-		t.Errorf("accept while entering = %v, %v; want a refusal", stored, err)
+		t.Errorf("accept while joining = %v, %v; want a rejection", stored, err)
 	}
 	cancel()
 	if <-entered {
-		t.Error("the node was let in by nobody")
+		t.Error("the node joined without being admitted")
 	}
 	if stored, err := c.bootstrap.accept(p); stored != p || err != nil {
 		t.Errorf("accept afterwards = %v, %v; want the proposal", stored, err)
 	}
-	if in, err := c.bootstrap.enter(t.Context(), "existing", nil); in || err != nil {
+	if in, err := c.bootstrap.join(t.Context(), "existing", nil); in || err != nil {
 		t.Errorf("enter after a proposal was agreed to = %v, %v; want false", in, err)
 	}
 }
 
-// TestCrashWithinTheFirstConfiguration: raft.BootstrapCluster had stored the term
-// and not yet the configuration.
-func TestCrashWithinTheFirstConfiguration(t *testing.T) {
+// raft.BootstrapCluster stored the term but not the configuration.
+func TestSeed_ResumesAfterCrash(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
 	p := &proposedCluster{ClusterID: "made", Peers: []candidate{c.bootstrap.self()}}
@@ -164,9 +161,8 @@ func TestCrashWithinTheFirstConfiguration(t *testing.T) {
 	awaitLeading(t, c)
 }
 
-// TestForeignProposalIsNoConfiguration: a node joined a cluster although it holds
-// the list of a bootstrap that came to nothing.
-func TestForeignProposalIsNoConfiguration(t *testing.T) {
+// The node joined a cluster while holding the proposal of a failed bootstrap.
+func TestSeed_IgnoresProposalOfOtherCluster(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
 	p := &proposedCluster{ClusterID: "never made", Peers: []candidate{c.bootstrap.self()}}
@@ -181,14 +177,14 @@ func TestForeignProposalIsNoConfiguration(t *testing.T) {
 	}
 }
 
-// TestNothingStartsBehindAShutdown: Raft or gossip that comes up just when the node stops would run on without it.
-func TestNothingStartsBehindAShutdown(t *testing.T) {
+// Raft or gossip that starts while the node is stopping would keep running.
+func TestStart_AbortsDuringShutdown(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
 	if err := c.ident.update(func(id *identity) { id.ClusterID = "ours" }); err != nil {
 		t.Fatal(err)
 	}
-	c.cancel() // Shutdown has looked for both, and there were none
+	c.cancel() // Shutdown has run and found neither
 	if err := c.startRaft(); err == nil || c.raft.Load().State() != raft.Shutdown {
 		t.Errorf("Raft: got %v, and it is %v", err, c.raft.Load().State())
 	}

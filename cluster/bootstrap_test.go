@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	os.Exit(testutil.VerifyNoLeaks(m))
 }
 
-func TestBootstrapOfThree(t *testing.T) {
+func TestBootstrap_ThreeNodes(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
 	id := nodes[0].ClusterID()
@@ -44,7 +44,7 @@ func TestBootstrapOfThree(t *testing.T) {
 	}
 }
 
-func TestBootstrapOfOne(t *testing.T) {
+func TestBootstrap_SingleNode(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil, testConfig(t)).start()
 	index := write(t, 1, n)
@@ -56,12 +56,12 @@ func TestBootstrapOfOne(t *testing.T) {
 	}
 }
 
-func TestBootstrapWaitsForTheLateOne(t *testing.T) {
+func TestBootstrap_WaitsForLateNode(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]int{{0, 1, 2}, {2, 0, 1}, {1, 2, 0}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
 			t.Parallel()
-			nodes := trio(t, nil)
+			nodes := threeNodes(t, nil)
 			nodes[order[0]].start()
 			nodes[order[1]].start()
 			testutil.Eventually(t, "two nodes that have found each other", func() bool {
@@ -79,11 +79,10 @@ func TestBootstrapWaitsForTheLateOne(t *testing.T) {
 	}
 }
 
-// TestBootstrapByOneAddress: it is enough that the others list one node, which lists
-// nobody else.
-func TestBootstrapByOneAddress(t *testing.T) {
+// It is enough that the others list one node, whose own join list is empty.
+func TestBootstrap_SingleSeedAddress(t *testing.T) {
 	t.Parallel()
-	nodes := trio(t, nil)
+	nodes := threeNodes(t, nil)
 	hub := nodes[1]
 	for _, n := range nodes {
 		n.kill()
@@ -94,12 +93,11 @@ func TestBootstrapByOneAddress(t *testing.T) {
 	write(t, 1, nodes...)
 }
 
-// TestBootstrapAmidKeyRotation: half-way through a change of keys the nodes hold the
-// same keys and begin their rings with different ones.
-func TestBootstrapAmidKeyRotation(t *testing.T) {
+// Halfway through a key rotation, the nodes hold the same keys but have different primary keys.
+func TestBootstrap_DuringKeyRotation(t *testing.T) {
 	t.Parallel()
 	before, after := []byte("the key of today"), []byte("the one tomorrow")
-	nodes := trio(t, nil)
+	nodes := threeNodes(t, nil)
 	for i, n := range nodes {
 		n.kill()
 		n.cfg.GossipKeys = [][]byte{before, after}
@@ -137,7 +135,7 @@ func writeIdentity(t *testing.T, n *node, id map[string]any) {
 	}
 }
 
-// proposalOf returns a proposal of these nodes as the identity file has it.
+// proposalOf returns a proposal of these nodes in the format of the identity file.
 func proposalOf(id string, nodes ...*node) map[string]any {
 	peers := []map[string]any{}
 	for _, n := range nodes {
@@ -147,13 +145,12 @@ func proposalOf(id string, nodes ...*node) map[string]any {
 	return map[string]any{"cluster_id": id, "peers": peers}
 }
 
-// TestBootstrapResumes stops the bootstrap at every point between two durable steps: the
-// first agreed nodes have stored the proposal, and the first known nodes know
-// that all have.
-func TestBootstrapResumes(t *testing.T) {
+// The bootstrap is interrupted between every two durable steps: the first agreed nodes have stored the proposal, and
+// the first known nodes know that all have.
+func TestBootstrap_Resumes(t *testing.T) {
 	t.Parallel()
 	for _, step := range []struct{ agreed, known int }{{1, 0}, {2, 0}, {3, 0}, {3, 1}, {3, 2}, {3, 3}} {
-		nodes := trio(t, nil)
+		nodes := threeNodes(t, nil)
 		for i, n := range nodes {
 			n.kill()
 			id := identityOf(t, n)
@@ -180,11 +177,10 @@ func TestBootstrapResumes(t *testing.T) {
 	}
 }
 
-// TestContradictingProposals: nodes that agreed to different proposals found
-// nothing, and say so.
-func TestContradictingProposals(t *testing.T) {
+// Nodes that accepted different proposals form no cluster and report why.
+func TestBootstrap_ConflictingProposals(t *testing.T) {
 	t.Parallel()
-	nodes := trio(t, nil)
+	nodes := threeNodes(t, nil)
 	for i, n := range nodes[:2] {
 		n.kill()
 		id := identityOf(t, n)
@@ -196,8 +192,8 @@ func TestContradictingProposals(t *testing.T) {
 		n.start()
 	}
 	for _, n := range nodes[:2] {
-		testutil.Eventually(t, "the contradiction told", func() bool {
-			return strings.Contains(n.Status().Reason, "empty their data folders")
+		testutil.Eventually(t, "the conflict is reported", func() bool {
+			return strings.Contains(n.Status().Reason, "empty their data directories")
 		})
 		if n.ClusterID() != "" {
 			t.Errorf("node %s founded cluster %s", n.cfg.Name, n.ClusterID())
@@ -205,9 +201,8 @@ func TestContradictingProposals(t *testing.T) {
 	}
 }
 
-// TestTwoClustersDoNotMerge starts two clusters again with each other's addresses
-// only, and a new node with the addresses of both.
-func TestTwoClustersDoNotMerge(t *testing.T) {
+// Two clusters restart with only each other's addresses, and a new node starts with the addresses of both.
+func TestBootstrap_ClustersDoNotMerge(t *testing.T) {
 	t.Parallel()
 	one, two := bootstrapped(t, nil), bootstrapped(t, nil)
 	write(t, 1, one...)
@@ -237,7 +232,7 @@ func TestTwoClustersDoNotMerge(t *testing.T) {
 	cfg.BootstrapExpect = 0
 	cfg.Join = []string{one[0].PeerAddress(), two[0].PeerAddress()}
 	lost := open(t, nil, cfg).start()
-	testutil.Eventually(t, "the new node says that it cannot choose", func() bool {
+	testutil.Eventually(t, "the new node reports the ambiguity", func() bool {
 		return strings.Contains(lost.Status().Reason, "different clusters")
 	})
 	for _, n := range one {
@@ -255,17 +250,16 @@ func TestTwoClustersDoNotMerge(t *testing.T) {
 	}
 }
 
-// TestClusterNamesDiffer: nodes of differently named clusters do not found one
-// together.
-func TestClusterNamesDiffer(t *testing.T) {
+// Nodes with different cluster names do not form a cluster.
+func TestBootstrap_ClusterNameMismatch(t *testing.T) {
 	t.Parallel()
-	nodes := several(t, nil, 2)
+	nodes := newNodes(t, nil, 2)
 	nodes[1].kill()
 	nodes[1].cfg.ClusterName = "other"
 	nodes[1].reopen()
 	nodes[0].start()
 	nodes[1].start()
-	testutil.Eventually(t, "the difference told", func() bool {
+	testutil.Eventually(t, "the mismatch is reported", func() bool {
 		return strings.Contains(nodes[0].Status().Reason, "named") || strings.Contains(nodes[1].Status().Reason, "named")
 	})
 	for _, n := range nodes {
@@ -275,66 +269,70 @@ func TestClusterNamesDiffer(t *testing.T) {
 	}
 }
 
-// TestNameInUse: a name belongs to a living member.
-func TestNameInUse(t *testing.T) {
+// A live member keeps its name.
+func TestJoin_NameInUse(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
 	cfg := testConfig(t)
 	cfg.Name, cfg.BootstrapExpect, cfg.Join = nodes[0].cfg.Name, 0, []string{nodes[1].PeerAddress()}
-	rival := open(t, nil, cfg).start()
+	holder := open(t, nil, cfg).start()
 	testutil.Eventually(
 		t,
-		"the conflict told",
-		func() bool { return strings.Contains(rival.Status().Reason, "give this node another name") },
+		"the conflict is reported",
+		func() bool { return strings.Contains(holder.Status().Reason, "give this node another name") },
 	)
 	if got := len(nodes[0].Members()); got != 3 {
 		t.Errorf("%d members, want 3", got)
 	}
 }
 
-// TestOtherTermsAreRefused: a node that wants to join and has other terms ends, and is no member. One that restarts
-// with other terms stays one, and all see them.
-func TestOtherTermsAreRefused(t *testing.T) {
+// A joining node with different shared settings stops and is not admitted. A member that restarts with different
+// settings stays a member, and all nodes see them.
+func TestJoin_RejectsSettingsMismatch(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
 	cfg := testConfig(t)
-	cfg.Name, cfg.BootstrapExpect, cfg.Join, cfg.Terms = "late", 0, []string{nodes[1].PeerAddress()}, "colour: red"
+	cfg.Name, cfg.BootstrapExpect, cfg.Join, cfg.SharedSettings = "late", 0, []string{
+		nodes[1].PeerAddress(),
+	}, "colour: red"
 	ended := make(chan error, 1)
 	cfg.Fatal = func(err error) { ended <- err }
 	open(t, nil, cfg).start()
 	select {
 	case err := <-ended:
-		if !errors.Is(err, cluster.ErrTerms) || !strings.Contains(err.Error(), "colour: red") {
+		if !errors.Is(err, cluster.ErrSettingsMismatch) || !strings.Contains(err.Error(), "colour: red") {
 			t.Errorf("ended with %v, want ErrTerms that names them", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("the newcomer goes on")
 	}
 	if got := len(nodes[0].Members()); got != 3 {
 		t.Errorf("%d members, want 3", got)
 	}
 	nodes[2].kill()
-	nodes[2].cfg.Terms = "colour: red"
+	nodes[2].cfg.SharedSettings = "colour: red"
 	nodes[2].reopen()
 	nodes[2].start()
 	testutil.Eventually(t, "the terms of the restarted node known", func() bool {
 		return slices.ContainsFunc(
 			nodes[0].Members(),
-			func(m cluster.Member) bool { return m.ID == nodes[2].NodeID() && m.Terms == "colour: red" },
+			func(m cluster.Member) bool { return m.ID == nodes[2].NodeID() && m.SharedSettings == "colour: red" },
 		)
 	})
 }
 
-func TestConfigValidate(t *testing.T) {
+func TestConfig_Validate(t *testing.T) {
 	t.Parallel()
 	good := testConfig(t)
 	if err := good.Validate(); err != nil {
 		t.Fatalf("defaults: %v", err)
 	}
 	for name, spoil := range map[string]func(*cluster.Config){
-		"data folder":       func(c *cluster.Config) { c.Dir = "" },
-		"fatal handler":     func(c *cluster.Config) { c.Fatal = nil },
-		"terms":             func(c *cluster.Config) { c.Terms = strings.Repeat("x", cluster.MaxTermsBytes+1) },
+		"data directory": func(c *cluster.Config) { c.Dir = "" },
+		"fatal handler":  func(c *cluster.Config) { c.Fatal = nil },
+		"terms": func(c *cluster.Config) {
+			c.SharedSettings = strings.Repeat("x", cluster.MaxSharedSettingsBytes+1)
+		},
 		"node name":         func(c *cluster.Config) { c.Name = strings.Repeat("x", cluster.MaxNameBytes+1) },
 		"cluster name":      func(c *cluster.Config) { c.ClusterName = "" },
 		"bootstrap_expect":  func(c *cluster.Config) { c.BootstrapExpect = cluster.MaxBootstrapExpect + 1 },

@@ -8,15 +8,15 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// serveProbe answers where this node stands.
+// serveProbe responds with this node's bootstrap state.
 func (b *bootstrap) serveProbe(_ context.Context, from link.Identity, q *clusterpb.Probe) (*clusterpb.Probe, error) {
 	if q.GetPeer().GetId() != from.NodeID {
-		return nil, newError(CodeInvalid, "the question names another node than the one that proved itself")
+		return nil, newError(CodeInvalid, "the probe's node id differs from the authenticated one")
 	}
 	if q.GetClusterName() == b.c.cfg.ClusterName && b.c.ClusterID() == "" {
-		b.hear(q)
+		b.recordProbe(q)
 	}
-	return b.report(), nil
+	return b.probeState(), nil
 }
 
 // serveAccept stores a proposal.
@@ -35,7 +35,7 @@ func (b *bootstrap) serveAccept(
 	return &clusterpb.AcceptResponse{Proposal: toProposal(stored)}, nil
 }
 
-// serveInvite makes this node ask at the address of a cluster that wants it.
+// serveInvite adds the address of an inviting cluster to the probe targets.
 func (b *bootstrap) serveInvite(
 	_ context.Context, _ link.Identity, q *clusterpb.InviteRequest,
 ) (*clusterpb.InviteResponse, error) {
@@ -55,7 +55,7 @@ func (b *bootstrap) serveInvite(
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !slices.Contains(b.invited, q.GetPeerAddress()) && len(b.invited) < maxKnown {
+	if !slices.Contains(b.invited, q.GetPeerAddress()) && len(b.invited) < maxKnownPeers {
 		b.invited = append(b.invited, q.GetPeerAddress())
 	}
 	return &clusterpb.InviteResponse{NodeId: b.c.NodeID()}, nil

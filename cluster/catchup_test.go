@@ -13,59 +13,58 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// follower watches what the other nodes send to one of them, and can keep the log from it.
-type follower struct {
-	mu       sync.Mutex
-	id       string
-	starved  bool
-	answered int // heartbeats since the last time it took a part of the log
-	most     int // the greatest number of them
+// followerSpy observes the messages sent to one node and can withhold log entries from it.
+type followerSpy struct {
+	mu          sync.Mutex
+	id          string
+	dropAppends bool
+	heartbeats  int // since the last append
+	maxSeen     int // maximum of heartbeats
 }
 
-func (f *follower) Request(m transport.Message) error {
+func (f *followerSpy) Request(m transport.Message) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.starved && string(m.ToID) == f.id && m.Kind == transport.KindAppendEntries {
+	if f.dropAppends && string(m.ToID) == f.id && m.Kind == transport.KindAppendEntries {
 		return errors.New("kept from it")
 	}
 	return nil
 }
 
-func (f *follower) Response(m transport.Message) error {
+func (f *followerSpy) Response(m transport.Message) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
 	case string(m.ToID) != f.id:
 	case m.Kind == transport.KindHeartbeat:
-		f.answered++
-		f.most = max(f.most, f.answered)
+		f.heartbeats++
+		f.maxSeen = max(f.maxSeen, f.heartbeats)
 	case m.Kind == transport.KindAppendEntries:
-		f.answered = 0
+		f.heartbeats = 0
 	}
 	return nil
 }
 
-func (f *follower) starve(is bool) {
+func (f *followerSpy) setDropAppends(is bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.starved = is
+	f.dropAppends = is
 }
 
-// mostHeartbeats returns how many heartbeats the follower answered at most between two parts of the log, since the last
-// call.
-func (f *follower) mostHeartbeats() int {
+// maxHeartbeats returns the most heartbeats that the follower acknowledged between two appends since the last call.
+func (f *followerSpy) maxHeartbeats() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	most := f.most
-	f.answered, f.most = 0, 0
+	most := f.maxSeen
+	f.heartbeats, f.maxSeen = 0, 0
 	return most
 }
 
-// watched returns a cluster of three, its leader, and a follower of it.
-func watched(t *testing.T, net *network) (nodes []*node, leader, away *node, f *follower) {
+// clusterWithSpy returns a three-node cluster, its leader, and an observed follower.
+func clusterWithSpy(t *testing.T, net *network) (nodes []*node, leader, away *node, f *followerSpy) {
 	t.Helper()
-	f = new(follower)
-	nodes = trio(t, net)
+	f = new(followerSpy)
+	nodes = threeNodes(t, net)
 	for _, n := range nodes {
 		n.kill()
 		n.raft = f
@@ -81,52 +80,52 @@ func watched(t *testing.T, net *network) (nodes []*node, leader, away *node, f *
 	return nodes, leader, away, f
 }
 
-// TestTheLogComesWithTheFirstHeartbeats: a member is away for long enough that Raft alone would leave it without the
-// log for seconds after its return. Raft's pauses double from 10 ms, so the one that begins after 5 s lasts 5 s.
-func TestTheLogComesWithTheFirstHeartbeats(t *testing.T) {
+// The member is down so long that Raft alone would not replicate to it for seconds after its return. Raft's backoff
+// doubles from 10 ms, so the pause that begins after 5 s lasts 5 s.
+func TestReplication_ResumesPromptlyAfterOutage(t *testing.T) {
 	t.Parallel()
 	const awayFor = 6 * time.Second
 	net := newNetwork()
-	nodes, _, away, f := watched(t, net)
+	nodes, _, away, f := clusterWithSpy(t, net)
 	net.isolate(away)
 	left := time.Now()
 	testutil.Eventually(t, "it was away for long", func() bool {
 		write(t, 1, others(nodes, away)...)
 		return time.Since(left) > awayFor
 	})
-	f.mostHeartbeats()
+	f.maxHeartbeats()
 	net.heal(away)
 	index := write(t, 2, others(nodes, away)...)
 	if err := away.WaitApplied(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}
-	if n := f.mostHeartbeats(); n > 10 {
-		t.Errorf("it answered %d heartbeats before the log came", n)
+	if n := f.maxHeartbeats(); n > 10 {
+		t.Errorf("it acknowledged %d heartbeats before replication resumed", n)
 	}
 }
 
-// TestAMemberWithoutTheLogIsNotHealthy: it answers, and is a few entries behind for good.
-func TestAMemberWithoutTheLogIsNotHealthy(t *testing.T) {
+// The follower responds, but stays a few entries behind.
+func TestMembers_StalledFollowerIsUnhealthy(t *testing.T) {
 	t.Parallel()
-	nodes, _, behind, f := watched(t, nil)
+	nodes, _, behind, f := clusterWithSpy(t, nil)
 	keepsUp := func() bool { return healthy(leaderOf(t, nodes...), behind) }
 	testutil.Eventually(t, "it keeps up", keepsUp)
-	f.starve(true)
+	f.setDropAppends(true)
 	write(t, 1, nodes...)
-	testutil.Eventually(t, "the leader says that it does not", func() bool { return !keepsUp() })
-	f.starve(false)
+	testutil.Eventually(t, "the leader reports the follower unhealthy", func() bool { return !keepsUp() })
+	f.setDropAppends(false)
 	testutil.Eventually(t, "it keeps up again", keepsUp)
 }
 
-// healthy is what a node says of a member.
+// healthy reports whether at considers member healthy.
 func healthy(at, member *node) bool {
 	members := at.Members()
 	i := slices.IndexFunc(members, func(m cluster.Member) bool { return m.ID == member.NodeID() })
 	return members[i].Healthy
 }
 
-// TestNobodyHandsOverToAMemberThatIsAway: Raft refuses writes during a transfer, so none begins that cannot end.
-func TestNobodyHandsOverToAMemberThatIsAway(t *testing.T) {
+// Raft rejects writes during a transfer, so a transfer must not start unless it can finish.
+func TestTransferLeadership_SkipsUnreachableMember(t *testing.T) {
 	t.Parallel()
 	net := newNetwork()
 	nodes := bootstrapped(t, net)
@@ -140,10 +139,10 @@ func TestNobodyHandsOverToAMemberThatIsAway(t *testing.T) {
 		return !healthy(leader, away)
 	})
 	err := leader.TransferLeadership(t.Context(), away.NodeID())
-	if !errors.Is(err, cluster.ErrConflict) || !strings.Contains(err.Error(), "does not answer") {
+	if !errors.Is(err, cluster.ErrConflict) || !strings.Contains(err.Error(), "unreachable") {
 		t.Errorf("transfer to a member that is away: %v", err)
 	}
-	succeeds(t, "the other member that is here takes over", func() error {
+	eventuallySucceeds(t, "the other member that is here takes over", func() error {
 		if leaderOf(t, rest...) != leader {
 			return nil
 		}

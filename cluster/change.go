@@ -9,10 +9,10 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// handOver makes another voter leader, and returns when this node leads no more. Without an id it takes the voter that
-// holds most of the log. It never takes a voter that does not answer: Raft refuses writes during a transfer, so none
-// may begin that cannot end.
-func (c *Cluster) handOver(ctx context.Context, id string) error {
+// transferLeadership makes another voter the leader and returns once this node has stepped down. An empty id selects
+// the most up-to-date voter. Unresponsive voters are never selected: Raft rejects writes during a transfer, so a
+// transfer must not start unless it can finish.
+func (c *Cluster) transferLeadership(ctx context.Context, id string) error {
 	r := c.raft.Load()
 	if r == nil {
 		return ErrNoCluster
@@ -22,7 +22,7 @@ func (c *Cluster) handOver(ctx context.Context, id string) error {
 	}
 	if id == "" {
 		if id = c.successor(); id == "" {
-			return newError(CodeConflict, "no other voter answers that could take over")
+			return newError(CodeConflict, "no other voter is reachable to take over")
 		}
 	}
 	s, ok := c.server(id)
@@ -30,23 +30,23 @@ func (c *Cluster) handOver(ctx context.Context, id string) error {
 		return newError(CodeUnknownNode, "no member has the id %q", id)
 	}
 	if s.Suffrage != raft.Voter {
-		return newError(CodeInvalid, "node %s has no vote and cannot lead", id)
+		return newError(CodeInvalid, "node %s is not a voter and cannot become leader", id)
 	}
-	if c.transport.Silent(s.ID, c.Term()) {
-		return newError(CodeConflict, "node %s does not answer and cannot take over", id)
+	if c.transport.Unreachable(s.ID, c.Term()) {
+		return newError(CodeConflict, "node %s is unreachable and cannot take over", id)
 	}
 	return c.transferResult(c.await(ctx, func() error { return r.LeadershipTransferToServer(s.ID, s.Address).Error() }))
 }
 
-// successor returns the voter that is to lead when this node hands over; "" if no other one answers.
+// successor returns the most up-to-date responsive voter other than this node, or "".
 func (c *Cluster) successor() (id string) {
-	most, term := uint64(0), c.Term()
+	bestIndex, term := uint64(0), c.Term()
 	for _, v := range c.voters() {
-		if v == c.NodeID() || c.transport.Silent(raft.ServerID(v), term) {
+		if v == c.NodeID() || c.transport.Unreachable(raft.ServerID(v), term) {
 			continue
 		}
-		if index, _ := c.transport.Acknowledged(raft.ServerID(v), term); id == "" || index > most {
-			id, most = v, index
+		if index, _ := c.transport.Acknowledged(raft.ServerID(v), term); id == "" || index > bestIndex {
+			id, bestIndex = v, index
 		}
 	}
 	return id
@@ -57,12 +57,12 @@ func (c *Cluster) transferResult(err error) error {
 		return nil
 	}
 	if _, leading := c.Leading(); !leading {
-		return codeError(CodeNotLeader, err, "leadership is not here")
+		return wrapError(CodeNotLeader, err, "this node is not the leader")
 	}
-	return codeError(CodeConflict, err, "the other node did not take over; this one still leads")
+	return wrapError(CodeConflict, err, "leadership transfer failed; this node is still the leader")
 }
 
-// serveChange makes a change for another node.
+// serveChange handles a membership change forwarded by another node.
 func (c *Cluster) serveChange(
 	ctx context.Context, _ link.Identity, q *clusterpb.ChangeRequest,
 ) (*clusterpb.ChangeRequest, error) {
@@ -77,36 +77,34 @@ func (c *Cluster) change(ctx context.Context, q *clusterpb.ChangeRequest) error 
 	defer cancel()
 	switch q.GetKind() {
 	case clusterpb.ChangeRequest_REMOVE:
-		return c.evict(ctx, q.GetId())
+		return c.removeMember(ctx, q.GetId())
 	case clusterpb.ChangeRequest_TRANSFER:
-		return c.handOver(ctx, q.GetId())
+		return c.transferLeadership(ctx, q.GetId())
 	default:
-		return newError(CodeInvalid, "unknown change %v: a newer release asks", q.GetKind())
+		return newError(CodeInvalid, "unknown change %v, probably from a newer release", q.GetKind())
 	}
 }
 
-// changeAtLeader makes a change wherever the leader is.
+// changeAtLeader runs a change on the leader, forwarding it if necessary.
 func (c *Cluster) changeAtLeader(ctx context.Context, q *clusterpb.ChangeRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	return c.atLeader(ctx,
 		func(ctx context.Context) error { return c.change(ctx, q) },
 		func(ctx context.Context, to link.Peer) error {
-			return c.ask(ctx, to, link.PurposeRPC, methodChange, q, new(clusterpb.ChangeRequest))
+			return c.callProto(ctx, to, link.PurposeRPC, methodChange, q, new(clusterpb.ChangeRequest))
 		})
 }
 
-// RemoveMember removes a member for good, at any node: the leader does it. It is
-// refused (ErrQuorum) when the remaining voters that are alive would be no
-// majority, or the voters fewer than bootstrap_expect; the latter does not count
-// when the member is dead already. Removing a removed member again succeeds.
+// RemoveMember removes a member permanently. It can be called on any node and runs on the leader. It returns ErrQuorum
+// if the remaining live voters would not be a majority, or if removing a live member would leave fewer voters than
+// bootstrap_expect. It is idempotent.
 func (c *Cluster) RemoveMember(ctx context.Context, id string) error {
 	return c.changeAtLeader(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_REMOVE, Id: id})
 }
 
-// TransferLeadership makes the voter with the given id leader, or with "" the
-// voter that is most up to date, at any node. It returns when the leader has
-// handed over; who leads next shows in Leadership.
+// TransferLeadership makes the given voter the leader, or the most up-to-date voter if id is "". It can be called on
+// any node and returns once the old leader has stepped down. Leadership reports the new leader.
 func (c *Cluster) TransferLeadership(ctx context.Context, id string) error {
 	if l, _ := c.Leadership(); id != "" && l.NodeID == id {
 		return nil
@@ -114,8 +112,7 @@ func (c *Cluster) TransferLeadership(ctx context.Context, id string) error {
 	return c.changeAtLeader(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_TRANSFER, Id: id})
 }
 
-// configure makes one change of the configuration and waits until it is
-// committed and applied here.
+// configure makes one configuration change and waits until it is committed and applied locally.
 func (c *Cluster) configure(ctx context.Context, change func(*raft.Raft, time.Duration) raft.IndexFuture) error {
 	r := c.raft.Load()
 	if r == nil {
@@ -130,13 +127,12 @@ func (c *Cluster) configure(ctx context.Context, change func(*raft.Raft, time.Du
 		return err
 	}
 	if f.Index() == 0 {
-		return codeError(CodeNotLeader, err, "configuration not changed")
+		return wrapError(CodeNotLeader, err, "configuration not changed")
 	}
-	return codeError(CodeOutcomeUnknown, err, "change of the configuration")
+	return wrapError(CodeOutcomeUnknown, err, "configuration change")
 }
 
-// await runs wait, which may block for longer than ctx, on a goroutine that
-// Shutdown waits for.
+// await runs wait, which may outlast ctx, on a goroutine that Shutdown waits for.
 func (c *Cluster) await(ctx context.Context, wait func() error) error {
 	if !c.proposals.enter() {
 		return ErrClosed
@@ -150,7 +146,7 @@ func (c *Cluster) await(ctx context.Context, wait func() error) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return codeError(CodeOutcomeUnknown, context.Cause(ctx), "no outcome in time")
+		return wrapError(CodeOutcomeUnknown, context.Cause(ctx), "timed out waiting for the outcome")
 	}
 }
 

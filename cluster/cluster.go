@@ -1,8 +1,7 @@
-// Package cluster makes several nodes apply one log in one order: consensus,
-// membership, bootstrap and the peer port. It knows nothing of what the log says.
+// Package cluster replicates one ordered log across several nodes. It provides consensus, membership, bootstrap and the
+// peer port, and treats log entries as opaque.
 //
-// DESIGN.md beside this file tells the flows, the goroutines and locks, the
-// protocol of bootstrap, and why a read index is safe.
+// DESIGN.md describes the flows, the goroutines and locks, the bootstrap protocol, and why the read index is safe.
 package cluster
 
 import (
@@ -22,74 +21,72 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 )
 
-// Cluster is one node's part in one replicated state machine. Its methods may be
-// called from any goroutine, unless they say otherwise.
+// Cluster is one node of a replicated state machine. Its methods are safe for concurrent use unless noted otherwise.
 type Cluster struct {
-	cfg  Config
-	name string
-	run  string // drawn at each start
-	log  *slog.Logger
+	cfg   Config
+	name  string
+	runID string // random, generated at each start
+	log   *slog.Logger
 
 	store *storage.Storage
 	ident *identityStore
 	link  *link.Link
 
-	machine    *machine
-	table      *memberTable
-	applied    *appliedIndex
-	readable   *readable
-	leadership *leadershipState
-	peers      *peers
-	reason     *statusReason
-	confirmer  *readindex.Confirmer
-	bootstrap  *bootstrap
-	pilot      *pilot
+	machine     *machine
+	table       *memberTable
+	applied     *appliedIndex
+	readBarrier *readBarrier
+	leadership  *leadershipState
+	peers       *peers
+	reason      *statusReason
+	confirmer   *readindex.Confirmer
+	bootstrap   *bootstrap
+	pilot       *pilot
 
-	raft      atomic.Pointer[raft.Raft]   // nil before bootstrap
-	transport *transport.Transport        // set with raft
-	reports   *transport.Notifications    // set with raft
-	gossip    atomic.Pointer[gossip.Pool] // nil before bootstrap
-	ready     chan struct{}               // closed when raft is set
-	lastSpace atomic.Pointer[uint64]      // free bytes of the disk as last measured; nil = unknown
+	raft          atomic.Pointer[raft.Raft]   // nil before bootstrap
+	transport     *transport.Transport        // set with raft
+	notifications *transport.Notifications    // set with raft
+	gossip        atomic.Pointer[gossip.Pool] // nil before bootstrap
+	ready         chan struct{}               // closed when raft is set
+	diskFree      atomic.Pointer[uint64]      // free bytes at the last measurement; nil if unknown
 
-	proposals     gate          // futures that are waited for
-	changes       chan struct{} // held by who changes the membership
+	proposals     gate          // pending futures
+	changes       chan struct{} // membership lock
 	transferGuard transferGuard
 
-	ctx        context.Context // ends when the node closes
-	cancel     context.CancelFunc
-	background sync.WaitGroup // goroutines that end with ctx
-	retire     chan struct{}  // closed when the cluster has removed this node
-	retireOnce sync.Once
-	fatalOnce  sync.Once
-	closing    sync.Once
-	closed     chan struct{} // closed when Shutdown is done
-	closeErr   error         // set before closed closes
+	ctx         context.Context // canceled when the node closes
+	cancel      context.CancelFunc
+	background  sync.WaitGroup // goroutines that exit with ctx
+	removed     chan struct{}  // closed when the cluster has removed this node
+	removedOnce sync.Once
+	fatalOnce   sync.Once
+	closing     sync.Once
+	closed      chan struct{} // closed when Shutdown has finished
+	closeErr    error         // set before closed is closed
 }
 
-// Open readies a node: it checks cfg, opens the data folder with the node's
-// identity, log and snapshots, and listens on the peer port. Nothing is sent or
-// answered before Start. The caller must Shutdown what Open returned.
+// Open validates cfg, opens the data directory (identity, log and snapshots) and listens on the peer port. The node
+// sends and serves nothing until Start. The caller must call Shutdown on the result.
 func Open(cfg Config, sm StateMachine) (*Cluster, error) {
 	if err := cfg.Validate(); err != nil {
-		return nil, codeError(CodeInvalid, err, "cluster configuration")
+		return nil, wrapError(CodeInvalid, err, "cluster configuration")
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	cfg.Faults = cmp.Or(cfg.Faults, new(Faults))
 	c := &Cluster{
-		cfg:        cfg,
-		run:        newID(),
-		log:        cfg.Logger,
-		table:      newMemberTable(),
-		applied:    new(appliedIndex),
-		readable:   new(readable),
-		leadership: newLeadershipState(),
-		peers:      newPeers(),
-		reason:     &statusReason{log: cfg.Logger},
-		ready:      make(chan struct{}),
-		changes:    make(chan struct{}, 1),
-		retire:     make(chan struct{}),
-		closed:     make(chan struct{}),
+		cfg:         cfg,
+		runID:       newID(),
+		log:         cfg.Logger,
+		table:       newMemberTable(),
+		applied:     new(appliedIndex),
+		readBarrier: new(readBarrier),
+		leadership:  newLeadershipState(),
+		peers:       newPeers(),
+		reason:      &statusReason{log: cfg.Logger},
+		ready:       make(chan struct{}),
+		changes:     make(chan struct{}, 1),
+		removed:     make(chan struct{}),
+		closed:      make(chan struct{}),
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if err := c.open(sm); err != nil {
@@ -110,7 +107,7 @@ func (c *Cluster) open(sm StateMachine) error {
 	}
 	hasState, err := raft.HasExistingState(c.store.Log(), c.store.Stable(), c.store.Snapshots())
 	if err != nil {
-		return fmt.Errorf("read the state of Raft: %w", err)
+		return fmt.Errorf("read Raft state: %w", err)
 	}
 	if c.ident, err = openIdentity(c.cfg.Dir, hasState); err != nil {
 		return err
@@ -127,14 +124,15 @@ func (c *Cluster) open(sm StateMachine) error {
 		return err
 	}
 	c.machine = &machine{
-		before: c.cfg.Faults.Apply,
-		sm:     sm, self: c.NodeID(), clusterID: c.ClusterID, table: c.table, applied: c.applied, readable: c.readable,
+		beforeApply: c.cfg.Faults.Apply,
+		sm:          sm, self: c.NodeID(), clusterID: c.ClusterID, table: c.table, applied: c.applied,
+		readBarrier: c.readBarrier,
 		established: c.onEstablished, configured: c.onConfigured, committed: c.onCommitted,
 		fatal: c.fatal,
 	}
 	c.confirmer = &readindex.Confirmer{
 		Self: c.NodeID(), Timeout: c.cfg.ElectionTimeout,
-		Leading: c.Leading, Commit: c.readableIndex, Voters: c.voters, QueryTerm: c.askTerm,
+		Leading: c.Leading, Commit: c.readBarrierIndex, Voters: c.voters, QueryTerm: c.queryTerm,
 	}
 	c.bootstrap = newBootstrap(c)
 	c.pilot = newPilot(c)
@@ -142,7 +140,7 @@ func (c *Cluster) open(sm StateMachine) error {
 	return nil
 }
 
-// openPeerPort finds the gossip keys and listens for the other nodes.
+// openPeerPort loads the gossip keys and listens for other nodes.
 func (c *Cluster) openPeerPort(hasState bool) error {
 	keysFrom, err := c.openGossipKeys(hasState)
 	if err != nil {
@@ -158,38 +156,37 @@ func (c *Cluster) openPeerPort(hasState bool) error {
 	return err
 }
 
-// linkIdentity is what this node says in handshakes.
+// linkIdentity returns the identity that this node presents in handshakes.
 func (c *Cluster) linkIdentity() link.Identity {
 	id := c.ident.get()
 	return link.Identity{NodeID: id.NodeID, ClusterID: id.ClusterID}
 }
 
-// allowBeforeJoin lets nodes in that know already that this node belongs to their cluster, while it does not know yet.
-// They are the other nodes of the bootstrap that it has agreed to, and the members of a cluster that is admitting it.
-// Raft takes its connections when it runs. Calls wait for that as well: see afterBootstrap.
+// allowBeforeJoin admits peers that already count this node as a member before it knows so itself: the other candidates
+// of its accepted proposal, and the members of the cluster it is joining. Raft accepts these connections once it runs.
+// RPCs wait for that too; see afterBootstrap.
 func (c *Cluster) allowBeforeJoin(remote link.Identity, p link.Purpose) bool {
-	entering := c.bootstrap.entering.Load() // before the identity, which has the id when this is taken back
+	joining := c.bootstrap.joining.Load() // read first: the cluster id is set before this is cleared
 	id := c.ident.get()
 	switch {
-	case id.ClusterID != "": // since the handshake began
+	case id.ClusterID != "": // set since the handshake began
 		return remote.ClusterID == id.ClusterID
 	case id.Proposal.has(remote.NodeID) && remote.ClusterID == id.Proposal.ClusterID:
 		return true
 	}
-	return p == link.PurposeRPC && entering != nil && remote.ClusterID == *entering
+	return p == link.PurposeRPC && joining != nil && remote.ClusterID == *joining
 }
 
-// Handle registers an RPC method that the other members can Call. All methods
-// must be registered before Start. Names beginning with "cluster." are taken.
-// A call that comes before this node takes part in the cluster waits for that.
+// Handle registers an RPC method that other members can Call. It must be called before Start. The prefix "cluster." is
+// reserved. Calls that arrive before this node has joined wait until it has.
 func (c *Cluster) Handle(method string, h link.Handler) {
 	c.link.Handle(method, link.PurposeRPC, c.afterBootstrap(h))
 }
 
-// HandleQuickly registers what answers a method from memory, without waiting,
-// where it can: see link.QuickHandler. Handle's handler answers all other calls.
-func (c *Cluster) HandleQuickly(method string, h link.QuickHandler) {
-	c.link.HandleQuickly(method, func(from link.Identity, payload []byte) ([]byte, bool) {
+// HandleInline registers a non-blocking fast path for a method; see link.InlineHandler. Calls that it declines go to
+// the handler registered with Handle.
+func (c *Cluster) HandleInline(method string, h link.InlineHandler) {
+	c.link.HandleInline(method, func(from link.Identity, payload []byte) ([]byte, bool) {
 		select {
 		case <-c.ready:
 		default:
@@ -202,11 +199,9 @@ func (c *Cluster) HandleQuickly(method string, h link.QuickHandler) {
 	})
 }
 
-// Start begins to answer peers and to take part: a node that belongs to a
-// cluster starts Raft and gossip; another one looks for its fellows in the
-// background, until a cluster is made or lets it in (see Ready). It returns when
-// the background work runs; for a node with data that includes reading the
-// snapshot. ctx bounds nothing else. It may be called once.
+// Start begins serving peers. A node that belongs to a cluster starts Raft and gossip. Any other node probes for peers
+// in the background until it forms or joins a cluster (see Ready). Start returns once the background work is running,
+// which includes restoring the snapshot. ctx applies to Start only. Start must be called at most once.
 func (c *Cluster) Start(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
@@ -214,10 +209,10 @@ func (c *Cluster) Start(ctx context.Context) error {
 	id := c.ident.get()
 	if id.Removed {
 		c.link.Serve()
-		c.reason.set("the cluster has removed this node: empty its data folder and start it as a new node")
+		c.reason.set("the cluster has removed this node: empty its data directory and start it as a new node")
 		return nil
 	}
-	if err := c.refuseStart(ctx); err != nil {
+	if err := c.checkDuplicateID(ctx); err != nil {
 		return err
 	}
 	if id.ClusterID == "" {
@@ -232,7 +227,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	return nil
 }
 
-// joinCluster searches until this node belongs to a cluster, and starts Raft.
+// joinCluster runs the bootstrap until this node belongs to a cluster, then starts Raft.
 func (c *Cluster) joinCluster(ctx context.Context) {
 	err := c.bootstrap.run(ctx)
 	if ctx.Err() != nil {
@@ -248,42 +243,39 @@ func (c *Cluster) joinCluster(ctx context.Context) {
 	}
 }
 
-// goBackground runs f on a goroutine that ends with the node.
+// goBackground runs f on a goroutine whose context is canceled at shutdown.
 func (c *Cluster) goBackground(f func(context.Context)) {
 	c.background.Go(func() { f(c.ctx) })
 }
 
-// fatal ends this node's part: see Config.Fatal. It never waits for Raft.
+// fatal stops the state machine and calls Config.Fatal, once. It never waits for Raft.
 func (c *Cluster) fatal(err error) {
 	c.fatalOnce.Do(func() {
-		if c.machine != nil { // else the disk failed while it was opened
+		if c.machine != nil { // nil if the disk failed during Open
 			c.machine.stop()
 		}
 		c.cfg.Fatal(err)
 	})
 }
 
-// NodeID returns this node's id: random, made once, kept with the data.
+// NodeID returns this node's id, which is generated randomly once and stored in the data directory.
 func (c *Cluster) NodeID() string { return c.ident.nodeID() }
 
-// Incarnation returns how often this node has been started; it grows by one,
-// durably, before anything is sent.
+// Incarnation returns how many times this node has started. It is incremented durably before anything is sent.
 func (c *Cluster) Incarnation() uint64 { return c.ident.get().Incarnation }
 
 // ClusterID returns the id of the cluster this node belongs to; "" before bootstrap.
 func (c *Cluster) ClusterID() string { return c.ident.get().ClusterID }
 
-// PeerAddress returns the address under which others reach the peer port.
+// PeerAddress returns the advertised address of the peer port.
 func (c *Cluster) PeerAddress() string { return c.link.Addr() }
 
 // Ready is closed when this node belongs to a cluster and runs Raft.
 func (c *Cluster) Ready() <-chan struct{} { return c.ready }
 
-// Leadership returns the newest leadership that this node has applied, and a
-// channel that is closed when it changes: with each established entry, and when
-// this node gains or loses Raft leadership. A node that has won an election
-// knows no leader until its own established entry is applied; a follower may
-// name a leader that is gone.
+// Leadership returns the latest leadership that this node has applied, and a channel that is closed on the next change:
+// when an established entry is applied, or when this node gains or loses Raft leadership. A node that has won an
+// election reports no leader until its established entry is applied. A follower may report a stale leader.
 func (c *Cluster) Leadership() (Leadership, <-chan struct{}) {
 	l, changed := c.leadership.get()
 	r := c.raft.Load()
@@ -303,24 +295,21 @@ func (c *Cluster) Leading() (epoch uint64, ok bool) {
 	return l.Epoch, true
 }
 
-// leads reports whether Raft leads in the term epoch.
+// leads reports whether this node is the Raft leader in the term epoch.
 func (c *Cluster) leads(epoch uint64) bool {
 	r := c.raft.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == epoch
 }
 
-// ReadIndex returns an index such that a state machine that has applied it shows
-// every write acknowledged anywhere before the call began, and the epoch in which
-// that was confirmed. It succeeds on the leader only, and asks the voters for
-// their term, in rounds that concurrent calls share.
+// ReadIndex returns an index that covers every write acknowledged on any node before the call began, and the epoch in
+// which it was confirmed. It succeeds only on the leader, which queries the voters for their terms. Concurrent calls
+// share these rounds.
 //
-// votes are testimonies that the caller has already: a follower that asks on
-// behalf of reads sends its own Term, taken after the last of these reads began,
-// and the leader passes it on under the id that the follower proved. Votes of
-// nodes that are no voters are ignored. With enough of them no round is needed.
+// votes are confirmations that the caller already has. A follower that requests a read index sends its Term, read after
+// the last of its reads began, and the leader passes it here under the follower's authenticated id. Votes of non-voters
+// are ignored. If the votes form a majority, no round is needed.
 //
-// The error is ErrNotLeader if this node does not lead or has learned of a later
-// term, or the context's.
+// It returns ErrNotLeader if this node is not the leader or has seen a later term, or the context's error.
 func (c *Cluster) ReadIndex(ctx context.Context, votes ...Vote) (index, epoch uint64, err error) {
 	if index, epoch, err = c.confirmer.Confirm(ctx, votes); errors.Is(err, readindex.ErrNotLeader) {
 		err = ErrNotLeader
@@ -328,14 +317,13 @@ func (c *Cluster) ReadIndex(ctx context.Context, votes ...Vote) (index, epoch ui
 	return index, epoch, err
 }
 
-// ReadIndexNow is ReadIndex for a caller that has votes enough. With too few it
-// returns false, and does not wait for more.
+// ReadIndexNow is a non-blocking ReadIndex. It returns false unless votes and this node form a majority.
 func (c *Cluster) ReadIndexNow(votes ...Vote) (index, epoch uint64, ok bool) {
 	return c.confirmer.ConfirmNow(votes)
 }
 
-// Term returns Raft's current term, which is durable before this node grants a
-// vote in it. 0 before bootstrap. It never blocks.
+// Term returns the current Raft term, or 0 before bootstrap. A term is durable before this node votes in it. Term never
+// blocks.
 func (c *Cluster) Term() uint64 {
 	if r := c.raft.Load(); r != nil {
 		return r.CurrentTerm()
@@ -343,10 +331,9 @@ func (c *Cluster) Term() uint64 {
 	return 0
 }
 
-// WaitApplied waits until the state machine has applied everything up to index,
-// which must come from ReadIndex, a Proposal or AppliedIndex of some node: the
-// log also holds entries that no state machine ever sees. The error is the
-// context's, or ErrClosed.
+// WaitApplied waits until the state machine has applied everything up to index. The index must come from ReadIndex, a
+// Proposal or some node's AppliedIndex, because the log also holds entries that the state machine never sees. It
+// returns the context's error or ErrClosed.
 func (c *Cluster) WaitApplied(ctx context.Context, index uint64) error {
 	return c.applied.wait(ctx, index)
 }
@@ -355,8 +342,8 @@ func (c *Cluster) WaitApplied(ctx context.Context, index uint64) error {
 // applied. Everything up to it is visible when this returns.
 func (c *Cluster) AppliedIndex() uint64 { return c.applied.load() }
 
-// CommitIndex returns the last index that this node knows to be committed. It may
-// name an entry that the state machine never sees; do not wait for it.
+// CommitIndex returns the last index that this node knows to be committed. The state machine may never see that entry,
+// so do not pass it to WaitApplied.
 func (c *Cluster) CommitIndex() uint64 {
 	if r := c.raft.Load(); r != nil {
 		return r.CommitIndex()
@@ -364,14 +351,14 @@ func (c *Cluster) CommitIndex() uint64 {
 	return 0
 }
 
-// readableIndex returns the last index known to be committed that a read has to wait for.
-func (c *Cluster) readableIndex() uint64 { return c.readable.last(c.CommitIndex()) }
+// readBarrierIndex returns the last committed index that a read must wait for.
+func (c *Cluster) readBarrierIndex() uint64 { return c.readBarrier.last(c.CommitIndex()) }
 
-// AddCommands counts commands that the state machine has applied, for
-// Config.SnapshotCommands: only the state machine knows how many an entry holds.
+// AddCommands counts applied commands toward Config.SnapshotCommands. Only the state machine knows how many commands an
+// entry holds.
 func (c *Cluster) AddCommands(n int) { c.store.Trigger().AddCommands(n) }
 
-// Storage returns what the disk has done so far; each call begins a new maximum.
+// Storage returns disk statistics. Each call resets the maximum.
 func (c *Cluster) Storage() storage.Stats { return c.store.Stats() }
 
 // Link returns the counters of the peer port.

@@ -12,127 +12,105 @@ import (
 	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
-// Limits that are not settings: changing them needs a reason from a measurement.
+// Fixed limits. Change them only on the basis of a measurement.
 const (
-	// MaxEntryBytes bounds the data of one proposal. Larger entries hold up
-	// heartbeats on the replication stream.
+	// MaxEntryBytes limits the data of one proposal. Larger entries delay heartbeats on the replication stream.
 	MaxEntryBytes = 512 << 10
-	// MaxTermsBytes bounds what all members must have alike.
-	MaxTermsBytes = 256
-	// MaxNameBytes bounds a node's name.
+	// MaxSharedSettingsBytes limits Config.SharedSettings.
+	MaxSharedSettingsBytes = 256
+	// MaxNameBytes limits a node's name.
 	MaxNameBytes = 128
-	// MaxBootstrapExpect bounds how many nodes a cluster can be made with.
+	// MaxBootstrapExpect limits the initial size of a cluster.
 	MaxBootstrapExpect = 9
-	// maxAppendEntries is how many log entries one AppendEntries carries at most.
+	// maxAppendEntries limits the log entries in one AppendEntries request.
 	maxAppendEntries = 64
-	// maxRemovedIDs is how many ids of removed nodes the cluster remembers; the
-	// oldest are forgotten first.
+	// maxRemovedIDs is how many ids of removed nodes the cluster retains. The oldest are dropped first.
 	maxRemovedIDs = 1024
 )
 
-// Config says how a node takes part in its cluster. Take DefaultConfig and
-// change what differs. It is copied by Open and not looked at again.
+// Config configures a node. Start from DefaultConfig. Open copies it, so later changes have no effect.
 type Config struct {
-	// Dir is the folder that holds identity, log and snapshots of this node.
-	// It is made if missing. It must belong to this node alone.
+	// Dir is the directory for this node's identity, log and snapshots. It is created if missing and must not be shared.
 	Dir string
 
-	// Standalone makes this node a cluster of one that stays so: it opens no port,
-	// needs no gossip key, and no other node can join. Its data folder may be that
-	// of a node that is alone in its cluster, and may become that again. Default
-	// false.
+	// Standalone makes this node a permanent single-node cluster: it opens no port, needs no gossip key, and no node can
+	// join. A data directory can switch between standalone mode and a regular single-node cluster. Default false.
 	Standalone bool
 
-	// Name is the node's name for people; unique in the cluster. Default: the
-	// node id.
+	// Name is the node's human-readable name, unique in the cluster. Default: the node id.
 	Name string
 
-	// ClusterName is the name that certificates carry (node.<ClusterName>) and
-	// that bootstrap and join compare, so that nodes of differently named clusters
-	// never mix. Default "hydrastore".
+	// ClusterName appears in certificates (node.<ClusterName>) and is compared during bootstrap and join, so that nodes of
+	// differently named clusters never mix. Default "hydrastore".
 	ClusterName string
 
-	// APIAddress is announced to the other members, for clients. It is not
-	// listened on here.
+	// APIAddress is the client address announced to the other members. This package does not listen on it.
 	APIAddress string
 
 	// FormatLevel is the highest format level that this node's software
 	// supports; announced to the other members.
 	FormatLevel uint32
 
-	// Terms is a setting that all members must have alike, in the words of the
-	// application, at most MaxTermsBytes; announced to the other members. A node
-	// that wants to join with other terms than the leader's is refused, and ends
-	// with ErrTerms by Fatal. What it means when members differ, which restart with
-	// other terms, is for the application to judge. Default: none.
-	Terms string
+	// SharedSettings describes the application settings that must match on all members, in at most MaxSharedSettingsBytes.
+	// It is announced to the other members. A joining node whose value differs from the leader's is rejected and calls
+	// Fatal with ErrSettingsMismatch. If a member restarts with a different value, the application decides what to do.
+	// Default: none.
+	SharedSettings string
 
-	// PeerListen is the host:port on which Raft and peer RPC listen. Port 0
-	// takes a free one. Default "127.0.0.1:8701".
+	// PeerListen is the host:port for Raft and peer RPC. Port 0 picks a free port. Default "127.0.0.1:8701".
 	PeerListen string
 
-	// PeerAdvertise is the host:port under which the other members reach this
-	// node. Default: PeerListen as bound.
+	// PeerAdvertise is the host:port at which other members reach this node. Default: the bound PeerListen address.
 	PeerAdvertise string
 
-	// GossipListen is the host:port of gossip (TCP and UDP). Port 0 takes a free
-	// one. Default "127.0.0.1:8702".
+	// GossipListen is the host:port for gossip (TCP and UDP). Port 0 picks a free port. Default "127.0.0.1:8702".
 	GossipListen string
 
-	// GossipAdvertise is the host:port under which gossip reaches this node.
-	// Default: GossipListen as bound.
+	// GossipAdvertise is the host:port at which gossip reaches this node. Default: the bound GossipListen address.
 	GossipAdvertise string
 
-	// GossipKeys is the ring of gossip keys (16, 24 or 32 bytes each): the first
-	// encrypts, all decrypt. Without TLS the first also proves a peer's right to
-	// speak on the peer port. The same on all nodes. Default: those in the file
-	// gossip.keys of Dir, where a node that is alone draws one.
+	// GossipKeys is the gossip keyring (16, 24 or 32 bytes per key): the first key encrypts, all keys decrypt. Without TLS
+	// the first key also authenticates peers on the peer port. It must be the same on all nodes. Default: the file
+	// gossip.keys in Dir, which a single node generates.
 	GossipKeys [][]byte
 
-	// Join lists peer addresses of other nodes, asked when this node belongs to
-	// no cluster yet. Its own address in it does no harm. It may be empty where
-	// other nodes list this one, or invite it (Cluster.Join).
+	// Join lists the peer addresses to probe while this node belongs to no cluster. It may include this node's address. It
+	// may be empty if other nodes list this one or invite it (Cluster.Join).
 	Join []string
 
-	// BootstrapExpect is how many nodes a new cluster is made with, and the
-	// number of voters below which no node is removed. The same on all nodes.
-	// 1 makes a cluster of this node alone if no address in Join answers for
-	// one; 0 never makes a cluster, only joins one. Default 1.
+	// BootstrapExpect is the initial size of a new cluster, and the number of voters below which no node is removed. It
+	// must be the same on all nodes. 1 forms a single-node cluster unless an address in Join belongs to a cluster; 0 only
+	// joins and never forms one. Default 1.
 	BootstrapExpect int
 
-	// TLS gives the operator's certificates, by which peers prove themselves. nil:
-	// they prove the gossip key. The peers' traffic is encrypted in both cases.
+	// TLS holds the operator's certificates for authenticating peers. If nil, peers authenticate with the gossip key. Peer
+	// traffic is encrypted either way.
 	TLS *TLSFiles
 
-	// ElectionTimeout is how long a follower hears nothing from the leader
-	// before it stands for election; the heartbeat and lease timeouts equal it.
-	// Lower: faster recovery from a dead leader (500 ms: 1.3 s at the 95th
-	// percentile), but elections from longer pauses (garbage collection, disk
-	// flushes, an overloaded machine). Default 500 ms.
+	// ElectionTimeout is how long a follower waits without leader contact before it starts an election. The heartbeat and
+	// lease timeouts equal it. Lower values recover faster from a dead leader (500 ms: 1.3 s at the 95th percentile), but
+	// pauses (garbage collection, disk flushes, overload) trigger more elections. Default 500 ms.
 	ElectionTimeout time.Duration
 
-	// CommitTimeout is how often an idle leader repeats its commit index to its
-	// followers. They are told of each commit at once (transport.TellCommit); this
-	// is for when that message is lost. Lower: more messages when idle. Default
-	// 50 ms.
+	// CommitTimeout is how often an idle leader repeats its commit index. Followers are notified of each commit
+	// immediately (transport.NotifyCommit); this is the fallback if that message is lost. Lower values send more messages
+	// when idle. Default 50 ms.
 	CommitTimeout time.Duration
 
-	// EnqueueTimeout bounds how long Propose waits for a place in Raft's queue.
-	// Default 1 s.
+	// EnqueueTimeout limits how long Propose waits when Raft's queue is full. Default 1 s.
 	EnqueueTimeout time.Duration
 
-	// LogStore chooses the log's store: "boltdb" or "wal". Default "boltdb".
+	// LogStore selects the log store: "boltdb" or "wal". Default "boltdb".
 	LogStore string
 	// EncryptionKeys encrypt the log and the snapshots on this node's disk. Default: no encryption.
 	EncryptionKeys encryption.Keyring
 
-	// WriteTimeout is how long one write to the log may take before this node
-	// stops as failed (Fatal), so that a hung disk does not lead. Default 10 s.
+	// WriteTimeout is how long one log write may take before this node calls Fatal, so that a node with a hung disk cannot
+	// stay leader. Default 10 s.
 	WriteTimeout time.Duration
 
-	// SnapshotBytes and SnapshotCommands: a snapshot is taken when the log has
-	// grown by either since the last one; commands are what AddCommands counts.
-	// Lower: shorter start and catch-up, more writing. Defaults 64 MiB and
+	// SnapshotBytes and SnapshotCommands trigger a snapshot when the log has grown by either amount since the last one.
+	// AddCommands counts the commands. Lower values speed up start and catch-up but write more. Defaults 64 MiB and
 	// 1,000,000.
 	SnapshotBytes    uint64
 	SnapshotCommands uint64
@@ -140,34 +118,29 @@ type Config struct {
 	// SnapshotRetain is how many snapshots are kept. Default 2.
 	SnapshotRetain int
 
-	// TrailingBytes is how much of the log stays behind a snapshot, so that a
-	// follower which was away shortly catches up by log and not by snapshot.
-	// Default 32 MiB.
+	// TrailingBytes is how much log is retained before a snapshot, so that a briefly disconnected follower can catch up
+	// without one. Default 32 MiB.
 	TrailingBytes uint64
 
-	// PromoteAfter is how long a new node must keep up without a fault before it
-	// gets a vote. Default 5 s.
+	// PromoteAfter is how long a new node must stay healthy before it becomes a voter. Default 5 s.
 	PromoteAfter time.Duration
 
-	// DeadAfter is how long a member must have been out of reach before it is
-	// removed, while quorum stays and at least BootstrapExpect voters remain.
-	// Default 72 h; 0: never.
+	// DeadAfter is how long a member must be unreachable before it is removed, provided that quorum and at least
+	// BootstrapExpect voters remain. 0 disables removal. Default 72 h.
 	DeadAfter time.Duration
 
-	// Fatal is called at most once, from any goroutine, when this node cannot go
-	// on: the state machine failed, the disk failed or hung, Raft is stuck. The
-	// process must end; until it does, nothing is applied and nothing proposed.
-	// Required.
+	// Fatal is called at most once, from any goroutine, when this node cannot continue: the state machine failed, the disk
+	// failed or hung, or Raft is stuck. The process must exit; until then nothing is applied or proposed. Required.
 	Fatal func(error)
 
-	// Logger receives what operators should know. Default: slog.Default().
+	// Logger receives operational messages. Default: slog.Default().
 	Logger *slog.Logger
 
-	// Faults lets tests cut and delay. nil: none.
+	// Faults injects faults in tests. It may be nil.
 	Faults *Faults
 }
 
-// DefaultConfig returns the defaults that the fields of Config name.
+// DefaultConfig returns the defaults documented in Config.
 func DefaultConfig() Config {
 	return Config{
 		ClusterName:      "hydrastore",
@@ -188,13 +161,12 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate reports every setting that cannot work, in one error that joins a
-// sentence for each.
+// Validate returns one joined error that lists every invalid setting.
 func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if c.Dir == "" {
-		bad("data folder: must be set")
+		bad("data directory: must be set")
 	}
 	if c.Fatal == nil {
 		bad("fatal handler: must be set")
@@ -202,8 +174,8 @@ func (c Config) Validate() error {
 	if len(c.Name) > MaxNameBytes {
 		bad("node name: %d bytes, at most %d", len(c.Name), MaxNameBytes)
 	}
-	if len(c.Terms) > MaxTermsBytes {
-		bad("terms: %d bytes, at most %d", len(c.Terms), MaxTermsBytes)
+	if len(c.SharedSettings) > MaxSharedSettingsBytes {
+		bad("shared settings: %d bytes, at most %d", len(c.SharedSettings), MaxSharedSettingsBytes)
 	}
 	if c.ClusterName == "" || len(c.ClusterName) > MaxNameBytes {
 		bad("cluster name: must have 1 to %d bytes", MaxNameBytes)
@@ -212,7 +184,7 @@ func (c Config) Validate() error {
 		bad("bootstrap_expect: %d, must be 0 to %d", c.BootstrapExpect, MaxBootstrapExpect)
 	}
 	if c.Standalone && (len(c.Join) > 0 || c.BootstrapExpect != 1) {
-		bad("a standalone node has no others: leave join empty and bootstrap_expect 1")
+		bad("a standalone node has no peers: leave join empty and bootstrap_expect 1")
 	}
 	if c.LogStore != storage.LogStoreBoltDB && c.LogStore != storage.LogStoreWAL {
 		bad("log store %q: must be %s or %s", c.LogStore, storage.LogStoreBoltDB, storage.LogStoreWAL)

@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// copyOf makes a node at an address of its own from a copy of n's data folder. n does not run.
+// copyOf creates a node at a new address from a copy of n's data directory. n must be stopped.
 func copyOf(t *testing.T, n *node) *node {
 	t.Helper()
 	c := &node{t: t, cfg: n.cfg, net: n.net, dead: true}
@@ -23,9 +23,8 @@ func copyOf(t *testing.T, n *node) *node {
 	return c
 }
 
-// TestACopyOfADataFolderIsRefused: a node's folder was copied, and both start. Whoever is there first stays a member.
-// The node itself has its place again when the copy is gone.
-func TestACopyOfADataFolderIsRefused(t *testing.T) {
+// A node and a copy of its directory both start. The first stays a member. The original rejoins once the copy is gone.
+func TestDuplicateID_RejectsCopiedDataDir(t *testing.T) {
 	t.Parallel()
 	for name, known := range map[string]bool{"at its start": true, "by the others": false} {
 		t.Run(name, func(t *testing.T) {
@@ -43,11 +42,11 @@ func TestACopyOfADataFolderIsRefused(t *testing.T) {
 			}
 
 			if !known {
-				net.part([]*node{second}, []*node{n}) // it does not reach the node itself
+				net.partition([]*node{second}, []*node{n}) // the copy cannot reach the original
 			}
-			refused := refusedAs(t, second, !known)
-			if !errors.Is(refused, cluster.ErrCopy) {
-				t.Errorf("the second process with the node's id: %v, want ErrCopy", refused)
+			rejected := startDuplicate(t, second, !known)
+			if !errors.Is(rejected, cluster.ErrDuplicateID) {
+				t.Errorf("the second process with the node's id: %v, want ErrCopy", rejected)
 			}
 			if at := addressAt(leaderOf(t, nodes...), n); at != n.PeerAddress() {
 				t.Errorf("the leader has the node at %s, want %s", at, n.PeerAddress())
@@ -61,7 +60,7 @@ func TestACopyOfADataFolderIsRefused(t *testing.T) {
 			second.kill()
 			net.heal(nil)
 			second.cfg.Fatal = testConfig(t).Fatal
-			second.reopen() // a second time: it has counted more starts than the node
+			second.reopen() // now its incarnation exceeds the original's
 			second.start()
 			testutil.Eventually(
 				t,
@@ -84,8 +83,8 @@ func TestACopyOfADataFolderIsRefused(t *testing.T) {
 	}
 }
 
-// refusedAs starts a copy and returns why it ends. late: the others have to tell it.
-func refusedAs(t *testing.T, second *node, late bool) error {
+// startDuplicate starts a copy and returns the error that stops it. If late, only the other members can detect it.
+func startDuplicate(t *testing.T, second *node, late bool) error {
 	t.Helper()
 	fatal := make(chan error, 1)
 	second.cfg.Fatal = func(err error) { fatal <- err }
@@ -99,12 +98,12 @@ func refusedAs(t *testing.T, second *node, late bool) error {
 	select {
 	case err := <-fatal:
 		return err
-	case <-time.After(patience):
-		return errors.New("it was not refused")
+	case <-time.After(testTimeout):
+		return errors.New("the copy was not rejected")
 	}
 }
 
-// addressAt is where a node has a member.
+// addressAt returns member's address as known to at.
 func addressAt(at, member *node) string {
 	for _, m := range at.Members() {
 		if m.ID == member.NodeID() {

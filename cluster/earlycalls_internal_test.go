@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// member opens the peer port of a node that belongs to the cluster already.
+// member opens the peer port of a node that already belongs to the cluster.
 func member(t *testing.T, clusterID string) *link.Link {
 	t.Helper()
 	l, err := link.Open(link.Config{
@@ -27,8 +27,8 @@ func member(t *testing.T, clusterID string) *link.Link {
 	return l
 }
 
-// TestCallsWaitForTheClusterID: a member calls a node that belongs to its cluster and does not know that yet.
-func TestCallsWaitForTheClusterID(t *testing.T) {
+// A member calls a node that does not yet know that it belongs to the cluster.
+func TestHandle_WaitsForClusterID(t *testing.T) {
 	t.Parallel()
 	for name, learn := range map[string]func(*testing.T, *Cluster, *link.Link, func()){
 		"at bootstrap": func(t *testing.T, c *Cluster, m *link.Link, call func()) {
@@ -48,10 +48,10 @@ func TestCallsWaitForTheClusterID(t *testing.T) {
 				call()
 				return &clusterpb.AnnounceResponse{ClusterId: "ours"}, nil
 			}
-			m.Handle(methodAnnounce, link.PurposeBootstrap, serve(admit))
+			m.Handle(methodAnnounce, link.PurposeBootstrap, protoHandler(admit))
 			m.Serve()
 			members := []*clusterpb.Peer{{Id: "member", PeerAddress: m.Addr()}}
-			if in, err := c.bootstrap.enter(t.Context(), "ours", members); !in || err != nil {
+			if in, err := c.bootstrap.join(t.Context(), "ours", members); !in || err != nil {
 				t.Fatalf("enter = %v, %v", in, err)
 			}
 		},
@@ -62,19 +62,19 @@ func TestCallsWaitForTheClusterID(t *testing.T) {
 			c.Handle("echo", func(_ context.Context, _ link.Identity, payload []byte) ([]byte, error) { return payload, nil })
 			c.link.Serve()
 			m := member(t, "ours")
-			answered := make(chan struct{})
-			var answer []byte
+			responded := make(chan struct{})
+			var response []byte
 			var failure error
 			learn(t, c, m, func() {
 				go func() {
-					defer close(answered)
+					defer close(responded)
 					to := link.Peer{Addr: c.PeerAddress(), NodeID: c.NodeID()}
-					answer, failure = m.CallExpect(t.Context(), to, link.PurposeRPC, "echo", []byte("hello"))
+					response, failure = m.CallExpect(t.Context(), to, link.PurposeRPC, "echo", []byte("hello"))
 				}()
-				for c.Link().HandlersRunning == 0 { // the call is here, and waits
+				for c.Link().HandlersRunning == 0 { // until the call has arrived and is waiting
 					select {
-					case <-answered:
-						t.Errorf("answered before the node knows its cluster: %q, %v", answer, failure)
+					case <-responded:
+						t.Errorf("responded before the node knew its cluster: %q, %v", response, failure)
 						return
 					case <-time.After(time.Millisecond):
 					}
@@ -83,8 +83,8 @@ func TestCallsWaitForTheClusterID(t *testing.T) {
 			if err := c.startRaft(); err != nil {
 				t.Fatal(err)
 			}
-			if <-answered; string(answer) != "hello" || failure != nil {
-				t.Errorf("call = %q, %v; want the answer", answer, failure)
+			if <-responded; string(response) != "hello" || failure != nil {
+				t.Errorf("call = %q, %v; want the response", response, failure)
 			}
 		})
 	}

@@ -5,56 +5,52 @@ import (
 	"fmt"
 )
 
-// Code names a failure in a form that stays the same across releases and nodes.
-// Codes travel in peer RPC answers.
+// Code identifies a failure and is stable across releases and nodes. Peer RPC responses carry it.
 type Code string
 
-// The codes of this package's errors.
+// Error codes.
 const (
-	// CodeNotLeader: this node does not lead, or not in the epoch asked for. The
-	// proposal or change is certainly not in the log.
+	// CodeNotLeader means that this node is not the leader, or not in the requested epoch. The proposal or change is
+	// definitely not in the log.
 	CodeNotLeader Code = "not_leader"
-	// CodeOutcomeUnknown: leadership was lost, or the answer was, while a change
-	// was under way; it may or may not take effect.
+	// CodeOutcomeUnknown means that leadership or the response was lost during a change, which may or may not take effect.
 	CodeOutcomeUnknown Code = "outcome_unknown"
-	// CodeNoLeader: no leader is known or reachable within the time given.
+	// CodeNoLeader means that no leader was known or reachable before the deadline.
 	CodeNoLeader Code = "no_leader"
-	// CodeNoCluster: this node belongs to no cluster yet.
+	// CodeNoCluster means that this node does not belong to a cluster yet.
 	CodeNoCluster Code = "no_cluster"
-	// CodeClosed: this Cluster has been shut down.
+	// CodeClosed means that this Cluster has been shut down.
 	CodeClosed Code = "closed"
-	// CodeUnknownNode: no member has this id.
+	// CodeUnknownNode means that no member has this id.
 	CodeUnknownNode Code = "unknown_node"
-	// CodeRemoved: the node with this id has been removed from the cluster; it
-	// can come back only with an empty data folder, under a new id.
+	// CodeRemoved means that the node was removed from the cluster. It can rejoin only with an empty data directory, under
+	// a new id.
 	CodeRemoved Code = "removed"
-	// CodeQuorum: the change would cost the cluster its quorum, or leave fewer
-	// voters than bootstrap_expect.
+	// CodeQuorum means that the change would lose quorum or leave fewer voters than bootstrap_expect.
 	CodeQuorum Code = "quorum"
-	// CodeConflict: the change contradicts a live member or another cluster (a
-	// name or address in use, another cluster id).
+	// CodeConflict means that the change conflicts with a live member or another cluster: a name or address is in use, or
+	// the cluster id differs.
 	CodeConflict Code = "conflict"
-	// CodeTerms: the node that wants to join has other terms than the cluster; see
-	// Config.Terms.
-	CodeTerms Code = "terms"
-	// CodeCopy: another process runs with the id of this node; the data folder of one of them is a copy.
-	CodeCopy Code = "copy"
-	// CodeInvalid: the request itself is wrong.
+	// CodeSettingsMismatch means that the joining node's Config.SharedSettings differ from the cluster's.
+	CodeSettingsMismatch Code = "terms"
+	// CodeDuplicateID means that another process runs with this node's id, from a copied data directory.
+	CodeDuplicateID Code = "copy"
+	// CodeInvalid means that the request is invalid.
 	CodeInvalid Code = "invalid"
 )
 
-// Error is a failure with a stable code. Every error that this package returns
-// for a reason of the cluster, and not of the caller's context, is or wraps one.
+// Error is a failure with a stable code. Every cluster-related error of this package is or wraps one; context errors do
+// not.
 type Error struct {
-	// Code is what programs look at.
+	// Code is the machine-readable cause.
 	Code Code
-	// Message is for people; it says what to do next where that is known.
+	// Message is human-readable and says what to do next, if known.
 	Message string
 	// Err is the cause, if any.
 	Err error
 }
 
-// Error returns the message, and the cause behind it.
+// Error returns the message followed by the cause.
 func (e *Error) Error() string {
 	if e.Err != nil {
 		return fmt.Sprintf("%s: %v", e.Message, e.Err)
@@ -72,20 +68,22 @@ func (e *Error) Is(target error) bool {
 	return errors.As(target, &t) && t.Code == e.Code
 }
 
-// The errors to compare with, by errors.Is.
+// Sentinel errors for use with errors.Is.
 var (
-	ErrNotLeader      = &Error{Code: CodeNotLeader, Message: "this node is not the leader"}
-	ErrOutcomeUnknown = &Error{Code: CodeOutcomeUnknown, Message: "the outcome is unknown"}
-	ErrNoLeader       = &Error{Code: CodeNoLeader, Message: "no leader is known"}
-	ErrNoCluster      = &Error{Code: CodeNoCluster, Message: "this node belongs to no cluster yet"}
-	ErrClosed         = &Error{Code: CodeClosed, Message: "the cluster is shut down on this node"}
-	ErrUnknownNode    = &Error{Code: CodeUnknownNode, Message: "no member has this id"}
-	ErrRemoved        = &Error{Code: CodeRemoved, Message: "this node has been removed from the cluster"}
-	ErrTerms          = &Error{Code: CodeTerms, Message: "this node has other terms than the cluster"}
-	ErrCopy           = &Error{Code: CodeCopy, Message: "another process runs with the id of this node"}
-	ErrQuorum         = &Error{Code: CodeQuorum, Message: "the change would cost the quorum"}
-	ErrConflict       = &Error{Code: CodeConflict, Message: "the change contradicts a live member"}
-	ErrInvalid        = &Error{Code: CodeInvalid, Message: "the request is invalid"}
+	ErrNotLeader        = &Error{Code: CodeNotLeader, Message: "this node is not the leader"}
+	ErrOutcomeUnknown   = &Error{Code: CodeOutcomeUnknown, Message: "the outcome is unknown"}
+	ErrNoLeader         = &Error{Code: CodeNoLeader, Message: "no leader is known"}
+	ErrNoCluster        = &Error{Code: CodeNoCluster, Message: "this node belongs to no cluster yet"}
+	ErrClosed           = &Error{Code: CodeClosed, Message: "the cluster is shut down on this node"}
+	ErrUnknownNode      = &Error{Code: CodeUnknownNode, Message: "no member has this id"}
+	ErrRemoved          = &Error{Code: CodeRemoved, Message: "this node has been removed from the cluster"}
+	ErrSettingsMismatch = &Error{
+		Code: CodeSettingsMismatch, Message: "this node's shared settings differ from the cluster's",
+	}
+	ErrDuplicateID = &Error{Code: CodeDuplicateID, Message: "another process runs with the id of this node"}
+	ErrQuorum      = &Error{Code: CodeQuorum, Message: "the change would lose quorum"}
+	ErrConflict    = &Error{Code: CodeConflict, Message: "the change conflicts with a live member"}
+	ErrInvalid     = &Error{Code: CodeInvalid, Message: "the request is invalid"}
 )
 
 // newError returns an *Error with a formatted message.
@@ -93,7 +91,7 @@ func newError(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// codeError returns an *Error with a formatted message and a cause.
-func codeError(code Code, cause error, format string, args ...any) *Error {
+// wrapError returns an *Error with a formatted message and a cause.
+func wrapError(code Code, cause error, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...), Err: cause}
 }

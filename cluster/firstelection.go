@@ -8,16 +8,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Where there can be no leader yet, nobody waits for one: of a cluster that has just been made the node that proposed
-// it stands for election at once, and so does a node that is the only voter when it starts. It is an election like any
-// other, with its pre-vote, and if it comes to nothing the timeouts of all nodes go on as ever.
+// A node skips the election timeout when no leader can exist yet: if it proposed the newly formed cluster, or if it is
+// the only voter. The election is a normal one, with pre-vote. If it fails, the usual timeouts apply.
 
-// headroom is what the timeouts of a node that may stand at once have too much until it does.
-const headroom = time.Nanosecond
+// timeoutPadding is added to Raft's timeouts at start, so that campaignNow can shorten them.
+const timeoutPadding = time.Nanosecond
 
-// campaignAtOnce makes Raft look now whether it hears a leader, and stand for election where it does not: that is what
-// it does when its timeouts become shorter, by however little.
-func (c *Cluster) campaignAtOnce(r *raft.Raft) error {
+// campaignNow makes Raft check for a leader immediately and start an election if there is none. Raft does so whenever
+// its timeouts are shortened, by any amount.
+func (c *Cluster) campaignNow(r *raft.Raft) error {
 	reload := r.ReloadableConfig()
 	reload.HeartbeatTimeout, reload.ElectionTimeout = c.cfg.ElectionTimeout, c.cfg.ElectionTimeout
 	if err := r.ReloadConfig(reload); err != nil {
@@ -26,9 +25,9 @@ func (c *Cluster) campaignAtOnce(r *raft.Raft) error {
 	return nil
 }
 
-// mayCampaignAtOnce tells whether there can be no leader that this node would have to wait for. justBorn: its log holds
-// the first configuration and nothing else.
-func (c *Cluster) mayCampaignAtOnce(justBootstrapped bool) bool {
+// mayCampaignNow reports whether no other leader can exist. justBootstrapped means that the log holds only the initial
+// configuration.
+func (c *Cluster) mayCampaignNow(justBootstrapped bool) bool {
 	if justBootstrapped && c.ident.get().Proposal.Peers[0].ID == c.NodeID() {
 		return true
 	}

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// longWait is an election timeout that no test would sit through: an election that comes sooner did not wait for it.
-const longWait = 10 * patience
+// longWait is an election timeout longer than any test, so an earlier election cannot have waited for it.
+const longWait = 10 * testTimeout
 
-func TestANewbornClusterElectsAtOnce(t *testing.T) {
+func TestElection_ImmediateAfterBootstrap(t *testing.T) {
 	t.Parallel()
-	nodes := several(t, nil, 3)
+	nodes := newNodes(t, nil, 3)
 	for _, n := range nodes {
 		n.kill()
 		n.cfg.ElectionTimeout = longWait
@@ -21,7 +21,7 @@ func TestANewbornClusterElectsAtOnce(t *testing.T) {
 	waitReady(t, nodes...)
 }
 
-func TestALoneVoterLeadsAtOnce(t *testing.T) {
+func TestElection_ImmediateForSoleVoter(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	cfg.BootstrapExpect, cfg.ElectionTimeout = 1, longWait

@@ -11,42 +11,40 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The first byte of every command in the log says whose it is.
+// The first byte of every log command is its kind.
 const (
 	kindApplication byte = 1
 	kindInternal    byte = 2
-	kindMaintenance byte = 3 // the application's too, but no read waits for it
+	kindMaintenance byte = 3 // an application entry that reads do not wait for
 )
 
-// errHalted answers every entry after the state machine failed.
+// errHalted is the result of every entry after the state machine has failed.
 var errHalted = errors.New("the state machine has failed on this node")
 
-// machine stands between Raft and the StateMachine: it takes the cluster's own
-// entries out of the stream, hands the rest on, keeps count of the applied index
-// (configuration entries included) and adds a section of its own to snapshots.
+// machine adapts the StateMachine to Raft. It applies the cluster's internal entries, forwards the rest, tracks the
+// applied index (including configuration entries) and adds a header to snapshots.
 //
-// Raft calls its methods on one goroutine; only halted is read by others.
+// Raft calls its methods on one goroutine. Other goroutines access only halted.
 type machine struct {
-	sm        StateMachine
-	self      string
-	clusterID func() string
-	table     *memberTable
-	applied   *appliedIndex
-	readable  *readable
-	// established and configured tell the Cluster what was applied.
+	sm          StateMachine
+	self        string
+	clusterID   func() string
+	table       *memberTable
+	applied     *appliedIndex
+	readBarrier *readBarrier
+	// established and configured notify the Cluster of applied entries.
 	established func(Leadership)
 	configured  func(raft.Configuration)
-	// committed tells that everything up to an index is committed, before it is
-	// applied. nil: nobody asks.
-	committed func(index uint64)
-	before    func() // of tests; nil: none
-	fatal     func(error)
+	// committed is called with the commit index before the entries are applied. It may be nil.
+	committed   func(index uint64)
+	beforeApply func() // test hook; may be nil
+	fatal       func(error)
 
 	halted atomic.Bool
 	index  uint64 // of the last applied entry
 	term   uint64
 	leader Leadership
-	batch  []Entry // reused; entries wait here for the StateMachine
+	batch  []Entry // reused buffer of entries for the StateMachine
 }
 
 var _ raft.BatchingFSM = (*machine)(nil)
@@ -54,19 +52,19 @@ var _ raft.BatchingFSM = (*machine)(nil)
 // Apply applies one entry. Raft calls ApplyBatch instead.
 func (m *machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies committed entries. Its answers are nil or an error.
+// ApplyBatch applies committed entries. Each result is nil or an error.
 //
-// Entries up to the applied index are passed over: after a snapshot that is older
-// than the present state Raft sends again what came after that snapshot.
+// Entries up to the applied index are skipped: after installing a snapshot older than the current state, Raft resends
+// the entries that follow it.
 func (m *machine) ApplyBatch(logs []*raft.Log) []any {
-	if m.before != nil {
-		m.before()
+	if m.beforeApply != nil {
+		m.beforeApply()
 	}
-	m.readable.scan(logs)
+	m.readBarrier.scan(logs)
 	if m.committed != nil {
 		m.committed(logs[len(logs)-1].Index)
 	}
-	answers := make([]any, len(logs))
+	responses := make([]any, len(logs))
 	for _, l := range logs {
 		if m.halted.Load() {
 			break
@@ -84,17 +82,16 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 		m.halt(fmt.Errorf("apply log entries up to %d: %w", m.index, err))
 	}
 	if m.halted.Load() {
-		for i := range answers {
-			answers[i] = errHalted
+		for i := range responses {
+			responses[i] = errHalted
 		}
-		return answers
+		return responses
 	}
 	m.applied.advance(max(m.index, m.applied.load()))
-	return answers
+	return responses
 }
 
-// applyOne applies an entry of the cluster's own, or puts one of the
-// application's into the batch.
+// applyOne applies an internal entry, or adds an application entry to the batch.
 func (m *machine) applyOne(l *raft.Log) error {
 	if l.Type == raft.LogConfiguration {
 		m.configured(raft.DecodeConfiguration(l.Data))
@@ -117,7 +114,7 @@ func (m *machine) applyOne(l *raft.Log) error {
 	}
 }
 
-// flush hands the waiting entries to the StateMachine.
+// flush passes the batched entries to the StateMachine.
 func (m *machine) flush() error {
 	if len(m.batch) == 0 || m.halted.Load() {
 		return nil
@@ -141,13 +138,12 @@ func (m *machine) applyInternal(l *raft.Log) error {
 	case *clusterpb.Internal_MemberRemove:
 		m.table.remove(e.MemberRemove.GetId())
 	default:
-		return errors.New("unknown entry of the cluster: a newer release wrote it")
+		return errors.New("unknown internal entry: a newer release wrote it")
 	}
 	return nil
 }
 
-// establish records a leader. The StateMachine hears of it before anyone who
-// waits for the leadership does.
+// establish records a leader. The StateMachine is notified before any goroutine that waits for leadership.
 func (m *machine) establish(l Leadership) {
 	l.Self = l.NodeID == m.self
 	m.leader = l
@@ -155,16 +151,16 @@ func (m *machine) establish(l Leadership) {
 	m.established(l)
 }
 
-// stop applies nothing from now on.
+// stop prevents any further entry from being applied.
 func (m *machine) stop() { m.halted.Store(true) }
 
-// halt ends this node because the state machine failed.
+// halt stops this node after a state machine failure.
 func (m *machine) halt(err error) {
 	m.stop()
 	m.fatal(err)
 }
 
-// Snapshot fixes the state of both sections.
+// Snapshot captures the cluster's and the application's state.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.halted.Load() {
 		return nil, errHalted
@@ -176,9 +172,8 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	return &snapshot{header: m.header(), app: app}, nil
 }
 
-// Restore takes over a snapshot, unless it is older than the present state: Raft
-// may install one whose entries are all applied here (it does not compare), and
-// readers must not see the state go back.
+// Restore installs a snapshot unless it is older than the current state. Raft may install one whose entries are all
+// applied already, and readers must not see the state go backward.
 func (m *machine) Restore(source io.ReadCloser) error {
 	h, err := readHeader(source)
 	if err != nil {
@@ -199,7 +194,7 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	if l := h.GetLeadership(); l.GetEpoch() > 0 {
 		m.establish(Leadership{NodeID: l.GetNodeId(), Epoch: l.GetEpoch()})
 	}
-	m.readable.restored(m.index)
+	m.readBarrier.restored(m.index)
 	m.applied.advance(max(m.index, m.applied.load()))
 	return nil
 }

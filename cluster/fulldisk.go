@@ -8,47 +8,47 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
 
-// A node ends when it cannot write its log. In a cluster of several the others go on. A node that is alone keeps some
-// space back instead: it takes no new data when its disk is nearly full. What is left is for what must go on, such as
-// uses of sessions, log-outs and the removal of what has ended.
+// A node exits when it cannot write its log. In a multi-node cluster the others continue. A single node instead
+// reserves some space and rejects new data when its disk is nearly full. The reserve is for essential writes such as
+// touches, logouts and the removal of expired data.
 
 const (
-	// spaceReserve is how much of the disk is kept back.
+	// spaceReserve is the reserved disk space in bytes.
 	spaceReserve = 16 << 20
-	// spaceWatch is how often a node looks how much space there is.
-	spaceWatch = 100 * time.Millisecond
+	// spacePollInterval is how often a node measures its free space.
+	spacePollInterval = 100 * time.Millisecond
 )
 
-// FullDisk says that this node should take no new data, because its disk is nearly full and it is the only voter; nil
-// while it may. It never blocks.
+// FullDisk returns an error if this node should reject new data because it is the only voter and its disk is nearly
+// full. It never blocks.
 func (c *Cluster) FullDisk() error {
-	free := c.lastSpace.Load()
+	free := c.diskFree.Load()
 	if free == nil || *free >= spaceReserve || len(c.voters()) > 1 {
 		return nil
 	}
-	return fmt.Errorf("the disk of the data folder %s is full: %d MiB are free, %d are kept back",
+	return fmt.Errorf("the disk of the data directory %s is full: %d MiB are free, %d are reserved",
 		c.cfg.Dir, *free>>20, spaceReserve>>20)
 }
 
-// DiskFree is how much this node may still write to its data folder's disk, in bytes; nil = unknown. It never blocks.
-func (c *Cluster) DiskFree() *uint64 { return c.lastSpace.Load() }
+// DiskFree returns the free bytes on the data directory's disk, or nil if unknown. It never blocks.
+func (c *Cluster) DiskFree() *uint64 { return c.diskFree.Load() }
 
-// watchSpace measures the free space and tells operators. It has a goroutine of its own, because a network disk that
-// hangs may not answer.
+// watchSpace polls the free space and logs changes of state. It has its own goroutine, because the call can block on a
+// hung network disk.
 func (c *Cluster) watchSpace(ctx context.Context) {
-	tick := time.NewTicker(spaceWatch)
+	tick := time.NewTicker(spacePollInterval)
 	defer tick.Stop()
 	full := false
 	for {
 		if free, known := c.freeBytes(); known {
-			c.lastSpace.Store(&free)
+			c.diskFree.Store(&free)
 		}
 		err := c.FullDisk()
 		switch {
 		case err != nil && !full:
-			c.log.Error("this node takes no log-ins and no new data until there is space; it goes on reading", "error", err)
+			c.log.Error("disk nearly full; rejecting logins and new data until space is freed; reads continue", "error", err)
 		case err == nil && full:
-			c.log.Info("there is space again, this node takes new data", "dir", c.cfg.Dir)
+			c.log.Info("disk space is available again; accepting new data", "dir", c.cfg.Dir)
 		}
 		full = err != nil
 		select {

@@ -15,18 +15,18 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 )
 
-// gossipKeysFile is the name of the file in the data folder that holds the gossip keys of a node whose configuration
-// has none, one a line, as ParseGossipKeys reads them. A node that joins needs a copy.
+// gossipKeysFile is the file in the data directory that holds the gossip keys if none are configured, one per line, in
+// the format of ParseGossipKeys. A joining node needs a copy.
 const gossipKeysFile = "gossip.keys"
 
-// NewGossipKey draws a key of 32 bytes, in the form that ParseGossipKeys reads.
+// NewGossipKey generates a 32-byte key in the format of ParseGossipKeys.
 func NewGossipKey() string {
 	key := make([]byte, 32)
 	rand.Read(key) // never fails
 	return base64.StdEncoding.EncodeToString(key)
 }
 
-// ParseGossipKeys decodes keys from base64. No error of it holds a key.
+// ParseGossipKeys decodes base64 keys. Its errors never contain a key.
 func ParseGossipKeys(texts []string) ([][]byte, error) {
 	keys := make([][]byte, len(texts))
 	for i, text := range texts {
@@ -40,26 +40,26 @@ func ParseGossipKeys(texts []string) ([][]byte, error) {
 	return keys, nil
 }
 
-// CheckGossipKeys returns an error when the operator must give this node a key before it can start: it is to meet other
-// nodes, and neither the configuration nor the data folder has keys. A node that is alone draws its own.
+// CheckGossipKeys returns an error if the node is configured to have peers but neither the configuration nor the data
+// directory has keys. A single node generates its own key.
 func (c Config) CheckGossipKeys() error {
-	if len(c.GossipKeys) > 0 || c.alone() {
+	if len(c.GossipKeys) > 0 || c.isSingleNode() {
 		return nil
 	}
 	if _, err := os.Stat(filepath.Join(c.Dir, gossipKeysFile)); !errors.Is(err, fs.ErrNotExist) {
-		return nil // Open judges what is there
+		return nil // Open validates the file
 	}
 	if c.BootstrapExpect == 0 {
 		return newError(CodeInvalid, "a node that joins a cluster needs the cluster's key: copy the file that "+
-			"gossip.keys_file names on another node (if that sets none: gossip.keys in its data folder), "+
-			"and set gossip.keys_file to the copy")
+			"gossip.keys_file names on another node (by default gossip.keys in its data directory), and set gossip.keys_file "+
+			"to the copy")
 	}
 	return newError(CodeInvalid, "the nodes of a cluster share a key, and none is set: "+
 		"make one with `hydrastore cluster key > FILE`, and set gossip.keys_file to a copy of FILE on each node")
 }
 
-// alone reports whether the configuration names no other node.
-func (c Config) alone() bool {
+// isSingleNode reports whether the configuration names no other node.
+func (c Config) isSingleNode() bool {
 	for _, addr := range c.Join {
 		if addr != c.PeerListen && addr != c.PeerAdvertise {
 			return false
@@ -68,8 +68,8 @@ func (c Config) alone() bool {
 	return c.BootstrapExpect == 1
 }
 
-// openGossipKeys completes the configuration with the keys in the data folder, and draws one for a node that is alone.
-// hasState says whether Raft has state in the folder. keysFrom is where the operator finds the keys.
+// openGossipKeys loads the keys from the data directory if none are configured, and generates one for a single node.
+// hasState is whether the directory holds Raft state. keysFrom is the key file's path, for error messages.
 func (c *Cluster) openGossipKeys(hasState bool) (keysFrom string, err error) {
 	if len(c.cfg.GossipKeys) > 0 {
 		return "", nil
@@ -80,30 +80,30 @@ func (c *Cluster) openGossipKeys(hasState bool) (keysFrom string, err error) {
 	path := filepath.Join(c.cfg.Dir, gossipKeysFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		text, err = c.drawGossipKey(path, hasState)
+		text, err = c.generateGossipKey(path, hasState)
 		if err != nil {
 			return "", err
 		}
 	}
 	if err != nil {
-		// Not as the cause, or it would be taken for the whole folder's.
-		return "", newError(CodeInvalid, "the key between nodes cannot be read: %v; "+
-			"let the node's user read the file, or set gossip.keys_file", err)
+		// Do not wrap err: callers would attribute it to the whole directory.
+		return "", newError(CodeInvalid,
+			"cannot read the gossip keys: %v; let the node's user read the file, or set gossip.keys_file", err)
 	}
 	keys, err := ParseGossipKeys(strings.Fields(string(text)))
 	if err == nil && len(keys) == 0 {
 		err = errors.New("it holds no key")
 	}
 	if err != nil {
-		return "", codeError(CodeInvalid, err, "%s is damaged: copy it from another node of the cluster; "+
-			"if there is none, delete it, and this node draws a new key", path)
+		return "", wrapError(CodeInvalid, err, "%s is corrupt: copy it from another node of the cluster; if there is none, "+
+			"delete it, and this node generates a new key", path)
 	}
 	c.cfg.GossipKeys = keys
 	return path, nil
 }
 
-// drawGossipKey writes a new key to path, unless other nodes have one already that this node must share.
-func (c *Cluster) drawGossipKey(path string, hasState bool) ([]byte, error) {
+// generateGossipKey writes a new key to path. It fails if this node has peers, whose key it must share.
+func (c *Cluster) generateGossipKey(path string, hasState bool) ([]byte, error) {
 	if hasState {
 		switch servers, err := c.lastServers(); {
 		case err != nil:
@@ -115,13 +115,13 @@ func (c *Cluster) drawGossipKey(path string, hasState bool) ([]byte, error) {
 	}
 	text := []byte(NewGossipKey() + "\n")
 	if err := replaceFile(c.cfg.Dir, gossipKeysFile, text); err != nil {
-		return nil, fmt.Errorf("store the key between nodes: %w", err)
+		return nil, fmt.Errorf("store the gossip key: %w", err)
 	}
-	c.log.Info("drew a key for the traffic between nodes; a node that is to join needs a copy", "file", path)
+	c.log.Info("generated a gossip key; a joining node needs a copy", "file", path)
 	return text, nil
 }
 
-// lastServers returns the servers of the newest configuration on this disk, before Raft runs.
+// lastServers returns the servers of the latest configuration on disk. It is used before Raft runs.
 func (c *Cluster) lastServers() ([]raft.Server, error) {
 	snapshots, err := c.store.Snapshots().List()
 	if err != nil {

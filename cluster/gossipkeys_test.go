@@ -12,10 +12,10 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// keysFileOf is where a node without configured keys has its own.
+// keysFileOf returns the key file of a node without configured keys.
 func keysFileOf(cfg cluster.Config) string { return filepath.Join(cfg.Dir, "gossip.keys") }
 
-// keyless returns the configuration of a node that is alone and was given no key.
+// keyless returns the configuration of a single node without keys.
 func keyless(t *testing.T) cluster.Config {
 	t.Helper()
 	cfg := testConfig(t)
@@ -32,9 +32,8 @@ func readFile(t *testing.T, name string) string {
 	return string(text)
 }
 
-// TestALoneNodeDrawsItsKey: it keeps the key over restarts, for itself, and a node that gets a copy can join. Without
-// the copy a node stays outside.
-func TestALoneNodeDrawsItsKey(t *testing.T) {
+// The key is private and survives restarts. A node can join with a copy of it, but not without.
+func TestGossipKeys_SingleNodeGeneratesKey(t *testing.T) {
 	t.Parallel()
 	first := open(t, nil, keyless(t)).start()
 	write(t, 1, first)
@@ -50,36 +49,36 @@ func TestALoneNodeDrawsItsKey(t *testing.T) {
 	}
 
 	join := func(key string) (*node, *logLines) {
-		cfg, book := keyless(t), new(logLines)
+		cfg, logs := keyless(t), new(logLines)
 		cfg.Join, cfg.BootstrapExpect, cfg.Logger = []string{
 			first.cfg.PeerListen,
 		}, 0, slog.New(
-			slog.NewTextHandler(book, nil),
+			slog.NewTextHandler(logs, nil),
 		)
 		if err := os.WriteFile(keysFileOf(cfg), []byte(key), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return open(t, nil, cfg).start(), book
+		return open(t, nil, cfg).start(), logs
 	}
-	stranger, book := join(cluster.NewGossipKey())
+	outsider, logs := join(cluster.NewGossipKey())
 	testutil.Eventually(
 		t,
-		"the stranger is told which file to change",
-		func() bool { return strings.Contains(book.String(), keysFileOf(stranger.cfg)) },
+		"the node with the wrong key logs which file to change",
+		func() bool { return strings.Contains(logs.String(), keysFileOf(outsider.cfg)) },
 	)
-	if stranger.ClusterID() != "" {
+	if outsider.ClusterID() != "" {
 		t.Error("a node with a key of its own was let in")
 	}
 	second, _ := join(drawn)
 	waitReady(t, first, second)
 	write(t, 2, first, second)
 
-	// Once others share the key, no new one can take its place.
+	// Once other nodes share the key, it cannot be regenerated.
 	first.kill()
 	if err := os.Remove(keysFileOf(first.cfg)); err != nil {
 		t.Fatal(err)
 	}
-	staysOut(t, first.cfg, "copy the file from another node")
+	wantOpenError(t, first.cfg, "copy the file from another node")
 	if err := os.WriteFile(keysFileOf(first.cfg), []byte(drawn), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -88,9 +87,8 @@ func TestALoneNodeDrawsItsKey(t *testing.T) {
 	write(t, 3, first, second)
 }
 
-// TestALostKeyOfALoneNode: nobody else has it, so another one does as well. A data folder of a release that drew none
-// is the same case.
-func TestALostKeyOfALoneNode(t *testing.T) {
+// No other node has the key, so a new one works as well. The same applies to a data directory that never had one.
+func TestGossipKeys_SingleNodeReplacesLostKey(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil, keyless(t)).start()
 	write(t, 1, n)
@@ -107,17 +105,17 @@ func TestALostKeyOfALoneNode(t *testing.T) {
 	}
 }
 
-func TestNodesThatNeedAKey(t *testing.T) {
+func TestGossipKeys_Required(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		file  string // "" = none, "/" = a folder, which cannot be read
+		file  string // "" = none, "/" = a directory, which cannot be read
 		join  bool
 		wants string
 	}{
 		"others to join": {join: true, wants: "hydrastore cluster key"},
 		"unreadable":     {file: "/", wants: "gossip.keys_file"},
-		"damaged":        {file: "half a k", wants: "is damaged"},
-		"empty":          {file: "\n", wants: "is damaged"},
+		"corrupt":        {file: "half a k", wants: "is corrupt"},
+		"empty":          {file: "\n", wants: "is corrupt"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -139,13 +137,13 @@ func TestNodesThatNeedAKey(t *testing.T) {
 			if err := cfg.CheckGossipKeys(); (err != nil) != tc.join {
 				t.Errorf("check of the configuration: %v, want an error %v", err, tc.join)
 			}
-			staysOut(t, cfg, tc.wants)
+			wantOpenError(t, cfg, tc.wants)
 		})
 	}
 }
 
-// staysOut opens a node that must not start and looks for the next step in its error.
-func staysOut(t *testing.T, cfg cluster.Config, wants string) {
+// wantOpenError checks that opening a node fails with an error that names the next step.
+func wantOpenError(t *testing.T, cfg cluster.Config, wants string) {
 	t.Helper()
 	c, err := cluster.Open(cfg, new(register))
 	if err == nil {

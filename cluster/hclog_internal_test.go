@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestLinesOfLibrariesNameNothingTwice: Raft gives its lines a node and a time, and so do we.
-func TestLinesOfLibrariesNameNothingTwice(t *testing.T) {
+// Both Raft and the server add a node and a time to each line.
+func TestRaftLogger_NoDuplicateKeys(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	log := newRaftLogger(t.Context(), slog.New(slog.NewJSONHandler(&out, nil)).With("node", "ours"), "raft")
@@ -21,12 +21,12 @@ func TestLinesOfLibrariesNameNothingTwice(t *testing.T) {
 	}
 }
 
-// TestAStoppingNodeReportsNoErrorsOfLibraries: they are connections that it has closed itself.
-func TestAStoppingNodeReportsNoErrorsOfLibraries(t *testing.T) {
+// Library errors during shutdown concern connections that the node closed itself.
+func TestRaftLogger_QuietDuringShutdown(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	life, end := context.WithCancel(t.Context())
-	log := newRaftLogger(life, slog.New(slog.NewTextHandler(&out, nil)), "raft")
+	nodeCtx, end := context.WithCancel(t.Context())
+	log := newRaftLogger(nodeCtx, slog.New(slog.NewTextHandler(&out, nil)), "raft")
 	log.Error("while it runs")
 	end()
 	log.Error("use of closed network connection")

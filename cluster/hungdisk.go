@@ -9,37 +9,37 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A disk can hang for seconds and work again. Raft's main loop waits for the disk meanwhile. A leader would go on
-// sending heartbeats and take no writes, until WriteTimeout ends the process. So it asks another voter to lead, by the
-// message that ends a transfer of leadership: that takes no part of the main loop.
+// A disk can hang for seconds and then recover, blocking Raft's main loop meanwhile. A leader would keep sending
+// heartbeats but accept no writes until WriteTimeout stops the process. It therefore sends TimeoutNow to another voter,
+// which does not involve the main loop.
 
 const (
-	// diskWatch is how often a node looks whether its disk answers.
-	diskWatch = 100 * time.Millisecond
-	// minDiskPatience is the least time that a write may take before the disk counts as hung.
-	minDiskPatience = time.Second
+	// diskPollInterval is how often a node checks for a hung write.
+	diskPollInterval = 100 * time.Millisecond
+	// minHungDiskTimeout is the lower bound of hungDiskTimeout.
+	minHungDiskTimeout = time.Second
 )
 
-// diskPatience is how long a write may take before another node is to lead. Disks that many share stall for some
-// hundred milliseconds now and then.
-func diskPatience(electionTimeout time.Duration) time.Duration {
-	return max(minDiskPatience, 2*electionTimeout)
+// hungDiskTimeout returns how long a write may take before the leader yields. Shared disks occasionally stall for a few
+// hundred milliseconds.
+func hungDiskTimeout(electionTimeout time.Duration) time.Duration {
+	return max(minHungDiskTimeout, 2*electionTimeout)
 }
 
-// HungDisk says which write this node's disk has not finished for a second or more; nil while the disk works. It never
-// blocks.
+// HungDisk returns an error naming a write that has been pending for hungDiskTimeout (at least a second), or nil. It
+// never blocks.
 func (c *Cluster) HungDisk() error {
-	w, waiting := c.store.Waiting()
+	w, waiting := c.store.OldestPendingWrite()
 	took := time.Since(w.Since)
-	if !waiting || took < diskPatience(c.cfg.ElectionTimeout) {
+	if !waiting || took < hungDiskTimeout(c.cfg.ElectionTimeout) {
 		return nil
 	}
-	return fmt.Errorf("the disk does not answer: it was to %s %v ago", w.Op, took.Round(time.Second/10))
+	return fmt.Errorf("the disk is not responding: trying to %s for %v", w.Op, took.Round(time.Second/10))
 }
 
-// watchDisk hands leadership over when the disk hangs, and tells operators.
+// watchDisk logs a hung disk and yields leadership while it lasts.
 func (c *Cluster) watchDisk(ctx context.Context) {
-	tick := time.NewTicker(diskWatch)
+	tick := time.NewTicker(diskPollInterval)
 	defer tick.Stop()
 	hung := false
 	for {
@@ -51,21 +51,21 @@ func (c *Cluster) watchDisk(ctx context.Context) {
 		err := c.HungDisk()
 		switch {
 		case err != nil && !hung:
-			c.log.Error("this node writes nothing until its disk works again",
+			c.log.Error("the disk is hung; this node cannot write until it recovers",
 				"error", err, "dir", c.cfg.Dir, "stops_after", c.cfg.WriteTimeout)
 		case err == nil && hung:
-			c.log.Info("the disk answers again", "dir", c.cfg.Dir)
+			c.log.Info("the disk has recovered", "dir", c.cfg.Dir)
 		}
 		if hung = err != nil; hung {
-			c.standAside(ctx)
+			c.yieldLeadership(ctx)
 		}
 	}
 }
 
-// standAside lets another voter stand for election, if this node leads and nobody else does yet.
-func (c *Cluster) standAside(ctx context.Context) {
+// yieldLeadership makes another voter start an election, if this node is the leader and no later term exists.
+func (c *Cluster) yieldLeadership(ctx context.Context) {
 	r := c.raft.Load()
-	if r.State() != raft.Leader || c.outvoted(ctx) {
+	if r.State() != raft.Leader || c.seesLaterTerm(ctx) {
 		return
 	}
 	id := c.successor()
@@ -73,20 +73,20 @@ func (c *Cluster) standAside(ctx context.Context) {
 	if !member {
 		return
 	}
-	c.log.Warn("another node is to lead, because this one's disk hangs", "member", id)
+	c.log.Warn("transferring leadership because the disk is hung", "member", id)
 	from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.NodeID())}
 	if err := c.transport.TimeoutNow(s.ID, s.Address, &raft.TimeoutNowRequest{RPCHeader: from},
 		new(raft.TimeoutNowResponse)); err != nil {
-		c.log.Warn("the node that is to lead does not answer; asking again", "member", id, "error", err)
+		c.log.Warn("the successor is not responding; retrying", "member", id, "error", err)
 	}
-	select { // for the outcome of its election
+	select { // wait for the election
 	case <-time.After(c.cfg.ElectionTimeout):
 	case <-ctx.Done():
 	}
 }
 
-// outvoted reports whether a voter is in a later term than this node.
-func (c *Cluster) outvoted(ctx context.Context) bool {
+// seesLaterTerm reports whether any voter is in a later term than this node.
+func (c *Cluster) seesLaterTerm(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.ElectionTimeout)
 	defer cancel()
 	term := c.Term()
@@ -94,7 +94,7 @@ func (c *Cluster) outvoted(ctx context.Context) bool {
 	later := make(chan bool, len(voters))
 	for _, id := range voters {
 		go func() {
-			other, err := c.askTerm(ctx, id)
+			other, err := c.queryTerm(ctx, id)
 			later <- err == nil && other > term
 		}()
 	}

@@ -8,11 +8,10 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// TestALeaderWithAHungDiskStandsAside: its disk hangs for longer than this test waits, and the node does not end
-// meanwhile.
-func TestALeaderWithAHungDiskStandsAside(t *testing.T) {
+// The leader's disk hangs for the whole test, without reaching the write timeout.
+func TestHungDisk_LeaderYields(t *testing.T) {
 	t.Parallel()
-	nodes := trio(t, nil)
+	nodes := threeNodes(t, nil)
 	disks := map[*node]*stallingDisk{}
 	for _, n := range nodes {
 		n.kill()
@@ -33,7 +32,7 @@ func TestALeaderWithAHungDiskStandsAside(t *testing.T) {
 	t.Logf("another node took a write after %v", time.Since(began))
 	testutil.Eventually(t, "the node names its disk", func() bool {
 		err := hung.HungDisk()
-		return err != nil && strings.Contains(err.Error(), "disk does not answer: it was to append to the log")
+		return err != nil && strings.Contains(err.Error(), "disk is not responding: trying to append to the log")
 	})
 
 	close(disks[hung].release)

@@ -13,37 +13,36 @@ import (
 	"sync/atomic"
 )
 
-// identityFile is the name of the file in the data folder that says who this
-// node is. It is text so that an operator can read it, and it must never be
-// copied to another node: two nodes with one id break the cluster's promises.
+// identityFile is the file in the data directory that identifies this node. It is text so that operators can read it.
+// It must never be copied to another node: two nodes with one id break the cluster's guarantees.
 const identityFile = "identity.json"
 
-// identityVersion is the format of the file.
+// identityVersion is the file's format version.
 const identityVersion = 1
 
-// identity is what a node remembers of itself outside the log.
+// identity is the node state stored outside the log.
 type identity struct {
 	Version     int    `json:"version"`
 	NodeID      string `json:"node_id"`
 	Incarnation uint64 `json:"incarnation"`
-	// PeerAddress is where the others reached this node since its last start.
+	// PeerAddress is the address advertised since the last start.
 	PeerAddress string `json:"peer_address,omitempty"`
 
 	// ClusterID is set once, at bootstrap or join, and never changes.
 	ClusterID string `json:"cluster_id,omitempty"`
-	// Proposal is the proposal that this node has agreed to; it accepts no other.
+	// Proposal is the bootstrap proposal that this node has accepted. It accepts no other.
 	Proposal *proposedCluster `json:"proposal,omitempty"`
-	// Seeded says that Raft has state of this cluster on this disk. A node that
-	// is seeded and finds an empty log has lost it and must not vote.
+	// Seeded means that this disk holds Raft state of this cluster. A seeded node with an empty log has lost data and must
+	// not vote.
 	Seeded bool `json:"seeded,omitempty"`
-	// Removed says that the cluster has removed this node.
+	// Removed means that the cluster has removed this node.
 	Removed bool `json:"removed,omitempty"`
 }
 
-// proposedCluster is the exact list of nodes with which a cluster begins.
+// proposedCluster lists the initial nodes of a cluster.
 type proposedCluster struct {
 	ClusterID string      `json:"cluster_id"`
-	Peers     []candidate `json:"peers"` // by id
+	Peers     []candidate `json:"peers"` // sorted by id
 }
 
 // candidate is one node of a proposal.
@@ -65,17 +64,17 @@ func (p *proposedCluster) has(id string) bool {
 	return false
 }
 
-// identityStore keeps the identity in memory and on disk. A change is on disk
-// before it can be seen in memory; reading never waits for the disk.
+// identityStore keeps the identity in memory and on disk. A change is durable before it becomes visible. Reads never
+// wait for the disk.
 type identityStore struct {
-	dir string
-	now atomic.Pointer[identity]
+	dir     string
+	current atomic.Pointer[identity]
 
-	mu sync.Mutex // one change at a time, held across the write
+	mu sync.Mutex // serializes updates; held during the write
 }
 
-// openIdentity reads the identity in dir, or makes one, and counts this start.
-// hasState says whether Raft has state in the folder, which must agree with it.
+// openIdentity reads or creates the identity in dir and increments its incarnation. hasState is whether dir holds Raft
+// state, which must be consistent with the identity.
 func openIdentity(dir string, hasState bool) (*identityStore, error) {
 	s := &identityStore{dir: dir}
 	var id identity
@@ -85,8 +84,8 @@ func openIdentity(dir string, hasState bool) (*identityStore, error) {
 		if hasState {
 			return nil, newError(
 				CodeInvalid,
-				"data folder %s has a Raft log but no %s: restore the file from this node's own copy, or empty the folder and "+
-					"start as a new node",
+				"data directory %s has a Raft log but no %s: restore the file from this node's backup, or empty the directory "+
+					"and start as a new node",
 				dir,
 				identityFile,
 			)
@@ -99,7 +98,7 @@ func openIdentity(dir string, hasState bool) (*identityStore, error) {
 			return nil, err
 		}
 	}
-	s.now.Store(&id)
+	s.current.Store(&id)
 	return s, s.update(func(id *identity) { id.Incarnation++ })
 }
 
@@ -107,10 +106,10 @@ func (s *identityStore) decode(raw []byte, hasState bool) (identity, error) {
 	path := filepath.Join(s.dir, identityFile)
 	var id identity
 	if err := json.Unmarshal(raw, &id); err != nil {
-		return id, codeError(
+		return id, wrapError(
 			CodeInvalid,
 			err,
-			"%s is damaged: restore it from this node's own copy, or empty the folder and start as a new node",
+			"%s is corrupt: restore it from this node's backup, or empty the directory and start as a new node",
 			path,
 		)
 	}
@@ -126,22 +125,21 @@ func (s *identityStore) decode(raw []byte, hasState bool) (identity, error) {
 	if id.Seeded && !hasState {
 		return id, newError(
 			CodeInvalid,
-			"data folder %s has an identity but its Raft log is gone: a node that forgot what it voted for must not vote; "+
-				"empty the folder and start as a new node",
+			"data directory %s has an identity but no Raft log: a node that lost its voting record must not vote; empty the "+
+				"directory and start as a new node",
 			s.dir,
 		)
 	}
 	return id, nil
 }
 
-// get returns a copy; its Proposal is shared and never changed.
-func (s *identityStore) get() identity { return *s.now.Load() }
+// get returns a copy of the identity. Its Proposal is shared and immutable.
+func (s *identityStore) get() identity { return *s.current.Load() }
 
 // nodeID returns the node's id, which never changes.
-func (s *identityStore) nodeID() string { return s.now.Load().NodeID }
+func (s *identityStore) nodeID() string { return s.current.Load().NodeID }
 
-// update changes the identity, durably. After an error nothing has changed in
-// memory; on disk either may be found at the next start.
+// update changes the identity durably. After an error, memory is unchanged and the disk may hold either version.
 func (s *identityStore) update(change func(*identity)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,7 +148,7 @@ func (s *identityStore) update(change func(*identity)) error {
 	if err := s.write(next); err != nil {
 		return fmt.Errorf("store identity: %w", err)
 	}
-	s.now.Store(&next)
+	s.current.Store(&next)
 	return nil
 }
 
@@ -162,8 +160,8 @@ func (s *identityStore) write(id identity) error {
 	return replaceFile(s.dir, identityFile, append(raw, '\n'))
 }
 
-// replaceFile writes a new file of mode 0600, flushes it, renames it over the old one and flushes the
-// folder, so that a crash leaves the old or the new content, whole.
+// replaceFile replaces a file atomically: it writes and syncs a temporary file of mode 0600, renames it and syncs the
+// directory.
 func replaceFile(dir, name string, content []byte) error {
 	f, err := os.CreateTemp(dir, name+".*.tmp")
 	if err != nil {
@@ -193,5 +191,5 @@ func syncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// newID returns a random id of 130 bits: letters and digits in lower case.
+// newID returns a random 130-bit id of lowercase letters and digits.
 func newID() string { return strings.ToLower(rand.Text()) }

@@ -18,31 +18,31 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// scribe is a StateMachine that writes down what it is told.
-type scribe struct {
-	told   []string
+// recordingFSM is a StateMachine that records its calls.
+type recordingFSM struct {
+	calls  []string
 	failAt uint64
 }
 
-func (s *scribe) Apply(entries []Entry) error {
+func (s *recordingFSM) Apply(entries []Entry) error {
 	for _, e := range entries {
 		if e.Index == s.failAt {
 			return errors.New("unknown command")
 		}
-		s.told = append(s.told, fmt.Sprintf("%d/%d %s", e.Index, e.Term, e.Data))
+		s.calls = append(s.calls, fmt.Sprintf("%d/%d %s", e.Index, e.Term, e.Data))
 	}
 	return nil
 }
 
-func (s *scribe) Established(l Leadership) {
-	s.told = append(s.told, fmt.Sprintf("%s leads in %d, self %v", l.NodeID, l.Epoch, l.Self))
+func (s *recordingFSM) Established(l Leadership) {
+	s.calls = append(s.calls, fmt.Sprintf("%s leads in %d, self %v", l.NodeID, l.Epoch, l.Self))
 }
 
-func (s *scribe) Snapshot() (Snapshot, error) { return text(fmt.Sprint(s.told)), nil }
+func (s *recordingFSM) Snapshot() (Snapshot, error) { return text(fmt.Sprint(s.calls)), nil }
 
-func (s *scribe) Restore(r io.Reader, index, term uint64) error {
+func (s *recordingFSM) Restore(r io.Reader, index, term uint64) error {
 	raw, err := io.ReadAll(r)
-	s.told = []string{fmt.Sprintf("restored %d/%d %s", index, term, raw)}
+	s.calls = []string{fmt.Sprintf("restored %d/%d %s", index, term, raw)}
 	return err
 }
 
@@ -65,12 +65,12 @@ func (*sink) ID() string      { return "" }
 func (*sink) Close() error    { return nil }
 func (s *sink) Cancel() error { s.canceled = true; return nil }
 
-// testMachine returns a machine of node "a" over sm, and what it called fatal.
+// testMachine returns a machine for node "a" over sm, and the fatal errors it reports.
 func testMachine(sm StateMachine) (*machine, *[]error) {
 	var fatal []error
 	return &machine{
 		sm: sm, self: "a", clusterID: func() string { return "c1" }, table: newMemberTable(), applied: new(appliedIndex),
-		readable:    new(readable),
+		readBarrier: new(readBarrier),
 		established: func(Leadership) {}, configured: func(raft.Configuration) {},
 		fatal: func(err error) { fatal = append(fatal, err) },
 	}, &fatal
@@ -98,9 +98,9 @@ func establishedLog(t *testing.T, index, term uint64, id string) *raft.Log {
 	)
 }
 
-func TestMachineAppliesInOrder(t *testing.T) {
+func TestMachine_AppliesInOrder(t *testing.T) {
 	t.Parallel()
-	s := new(scribe)
+	s := new(recordingFSM)
 	m, fatal := testMachine(s)
 	m.ApplyBatch([]*raft.Log{
 		establishedLog(t, 2, 1, "a"),
@@ -111,8 +111,8 @@ func TestMachineAppliesInOrder(t *testing.T) {
 		{Index: 8, Term: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{})},
 	})
 	want := []string{"a leads in 1, self true", "3/1 x", "4/1 y", "b leads in 2, self false", "7/2 z"}
-	if !slices.Equal(s.told, want) {
-		t.Errorf("told %q, want %q", s.told, want)
+	if !slices.Equal(s.calls, want) {
+		t.Errorf("calls = %q, want %q", s.calls, want)
 	}
 	if got := m.applied.load(); got != 8 {
 		t.Errorf("applied index %d, want 8: the configuration entry counts", got)
@@ -122,7 +122,7 @@ func TestMachineAppliesInOrder(t *testing.T) {
 	}
 }
 
-func TestMachineStopsOnFailure(t *testing.T) {
+func TestMachine_StopsOnFailure(t *testing.T) {
 	t.Parallel()
 	for name, poison := range map[string]*raft.Log{
 		"state machine":    command(4, 1, "y"),
@@ -130,15 +130,15 @@ func TestMachineStopsOnFailure(t *testing.T) {
 		"unknown internal": {Index: 4, Term: 1, Type: raft.LogCommand, Data: []byte{kindInternal}},
 		"broken internal":  {Index: 4, Term: 1, Type: raft.LogCommand, Data: []byte{kindInternal, 0xff}},
 	} {
-		s := &scribe{failAt: 4}
+		s := &recordingFSM{failAt: 4}
 		m, fatal := testMachine(s)
 		m.ApplyBatch([]*raft.Log{command(3, 1, "x")})
-		answers := m.ApplyBatch([]*raft.Log{poison})
-		if len(*fatal) != 1 || answers[0] == nil {
-			t.Errorf("%s: fatal %v, answer %v", name, *fatal, answers[0])
+		responses := m.ApplyBatch([]*raft.Log{poison})
+		if len(*fatal) != 1 || responses[0] == nil {
+			t.Errorf("%s: fatal %v, result %v", name, *fatal, responses[0])
 		}
-		if answer := m.Apply(command(5, 1, "z")); answer == nil || m.applied.load() != 3 || len(s.told) != 1 {
-			t.Errorf("%s: entries are applied after the failure: %v", name, s.told)
+		if response := m.Apply(command(5, 1, "z")); response == nil || m.applied.load() != 3 || len(s.calls) != 1 {
+			t.Errorf("%s: entries are applied after the failure: %v", name, s.calls)
 		}
 		if _, err := m.Snapshot(); err == nil {
 			t.Errorf("%s: a snapshot is taken after the failure", name)
@@ -146,9 +146,9 @@ func TestMachineStopsOnFailure(t *testing.T) {
 	}
 }
 
-func TestSnapshotCarriesMembersAndLeadership(t *testing.T) {
+func TestSnapshot_IncludesMembersAndLeadership(t *testing.T) {
 	t.Parallel()
-	m, _ := testMachine(new(scribe))
+	m, _ := testMachine(new(recordingFSM))
 	put := func(index uint64, id string) *raft.Log {
 		return internalLog(
 			t,
@@ -175,7 +175,7 @@ func TestSnapshotCarriesMembersAndLeadership(t *testing.T) {
 		t.Error("two snapshots of one state differ")
 	}
 
-	s := new(scribe)
+	s := new(recordingFSM)
 	n, _ := testMachine(s)
 	n.self = "z"
 	if err := n.Restore(io.NopCloser(bytes.NewReader(first))); err != nil {
@@ -187,12 +187,12 @@ func TestSnapshotCarriesMembersAndLeadership(t *testing.T) {
 	if n.table.get("a").GetName() != "name of a" || n.table.get("b") != nil || !n.table.isRemoved("b") {
 		t.Errorf("member table %v, removed %v", n.table.all(), n.table.removedIDs())
 	}
-	if want := "a leads in 1, self false"; len(s.told) != 2 || s.told[1] != want {
-		t.Errorf("told %q, want a restore and then %q", s.told, want)
+	if want := "a leads in 1, self false"; len(s.calls) != 2 || s.calls[1] != want {
+		t.Errorf("calls = %q, want a restore and then %q", s.calls, want)
 	}
 	n.ApplyBatch([]*raft.Log{command(7, 1, "again"), command(8, 1, "new")})
-	if want := "8/1 new"; len(s.told) != 3 || s.told[2] != want {
-		t.Errorf("after the restore: %q, want only %q", s.told[2:], want)
+	if want := "8/1 new"; len(s.calls) != 3 || s.calls[2] != want {
+		t.Errorf("after the restore: %q, want only %q", s.calls[2:], want)
 	}
 }
 
@@ -210,11 +210,10 @@ func takeSnapshot(t *testing.T, m *machine) []byte {
 	return out.Bytes()
 }
 
-// TestOldSnapshotDoesNotTurnBackTime: Raft installs a snapshot without a look at
-// what is applied already.
-func TestOldSnapshotDoesNotTurnBackTime(t *testing.T) {
+// Raft installs a snapshot without checking the applied index.
+func TestRestore_IgnoresOlderSnapshot(t *testing.T) {
 	t.Parallel()
-	s := new(scribe)
+	s := new(recordingFSM)
 	m, _ := testMachine(s)
 	m.ApplyBatch([]*raft.Log{command(2, 1, "x")})
 	old := takeSnapshot(t, m)
@@ -223,14 +222,14 @@ func TestOldSnapshotDoesNotTurnBackTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.ApplyBatch([]*raft.Log{command(3, 1, "y"), command(4, 1, "z")})
-	if want := []string{"2/1 x", "3/1 y", "4/1 z"}; !slices.Equal(s.told, want) {
-		t.Errorf("told %q, want %q", s.told, want)
+	if want := []string{"2/1 x", "3/1 y", "4/1 z"}; !slices.Equal(s.calls, want) {
+		t.Errorf("calls = %q, want %q", s.calls, want)
 	}
 }
 
-func TestRestoreRefusesWhatIsNotItsOwn(t *testing.T) {
+func TestRestore_RejectsForeignSnapshot(t *testing.T) {
 	t.Parallel()
-	m, _ := testMachine(new(scribe))
+	m, _ := testMachine(new(recordingFSM))
 	m.ApplyBatch([]*raft.Log{command(2, 1, "x")})
 	good := takeSnapshot(t, m)
 	newer := new(bytes.Buffer)
@@ -241,12 +240,12 @@ func TestRestoreRefusesWhatIsNotItsOwn(t *testing.T) {
 	for name, raw := range map[string][]byte{
 		"empty": nil, "no magic": []byte("HELLO, I AM NO SNAPSHOT"), "cut": good[:14], "huge": huge, "newer": newer.Bytes(),
 	} {
-		n, _ := testMachine(new(scribe))
+		n, _ := testMachine(new(recordingFSM))
 		if err := n.Restore(io.NopCloser(bytes.NewReader(raw))); err == nil {
 			t.Errorf("%s: restored", name)
 		}
 	}
-	foreign, _ := testMachine(new(scribe))
+	foreign, _ := testMachine(new(recordingFSM))
 	foreign.clusterID = func() string { return "c2" }
 	if err := foreign.Restore(io.NopCloser(bytes.NewReader(good))); err == nil {
 		t.Error("a snapshot of another cluster was restored")
@@ -258,7 +257,7 @@ type brokenApp struct{}
 func (brokenApp) WriteTo(io.Writer) (int64, error) { return 0, errors.New("broken") }
 func (brokenApp) Release()                         {}
 
-func TestFailedSnapshotIsCanceled(t *testing.T) {
+func TestSnapshot_CancelsSinkOnFailure(t *testing.T) {
 	t.Parallel()
 	var out sink
 	if err := (&snapshot{header: new(clusterpb.SnapshotHeader), app: brokenApp{}}).Persist(&out); err == nil ||
@@ -267,14 +266,14 @@ func TestFailedSnapshotIsCanceled(t *testing.T) {
 	}
 }
 
-func TestAppliedIndexWakesWaiters(t *testing.T) {
+func TestAppliedIndex_WakesWaiters(t *testing.T) {
 	t.Parallel()
 	var a appliedIndex
 	results := make(chan error, 3)
 	for _, index := range []uint64{5, 7, 9} {
 		go func() { results <- a.wait(t.Context(), index) }()
 	}
-	for waiting := 0; waiting < 3; { // all must wait before the index moves
+	for waiting := 0; waiting < 3; { // all must be waiting before the index advances
 		a.mu.Lock()
 		waiting = len(a.waiters)
 		a.mu.Unlock()
@@ -305,28 +304,27 @@ func TestAppliedIndexWakesWaiters(t *testing.T) {
 	}
 }
 
-// TestTransferGuard: one refusal is a transfer under way; refusals that last are
-// hashicorp/raft#696.
+// One rejection is a transfer in progress. Persistent rejections are hashicorp/raft#696.
 func TestTransferGuard(t *testing.T) {
 	t.Parallel()
 	var g transferGuard
 	limit, at := time.Second, time.Now()
 	for _, step := range []struct {
-		after   time.Duration
-		refused bool
-		stuck   bool
+		after    time.Duration
+		rejected bool
+		stuck    bool
 	}{
 		{0, true, false}, {limit, true, false}, {limit + 1, true, true},
 		{2 * limit, false, false}, {3 * limit, true, false}, {3*limit + limit/2, true, false},
 		{10 * limit, true, false}, {11 * limit, true, false}, {11*limit + 1, true, true},
 	} {
-		if got := g.observe(step.refused, at.Add(step.after), limit); got != step.stuck {
-			t.Errorf("after %v, refused %v: stuck %v, want %v", step.after, step.refused, got, step.stuck)
+		if got := g.observe(step.rejected, at.Add(step.after), limit); got != step.stuck {
+			t.Errorf("after %v, rejected %v: stuck %v, want %v", step.after, step.rejected, got, step.stuck)
 		}
 	}
 }
 
-// outcome is a raft.ApplyFuture that has ended.
+// outcome is a completed raft.ApplyFuture.
 type outcome struct {
 	err      error
 	index    uint64
@@ -337,7 +335,7 @@ func (o outcome) Error() error  { return o.err }
 func (o outcome) Index() uint64 { return o.index }
 func (o outcome) Response() any { return o.response }
 
-func TestProposalOutcomes(t *testing.T) {
+func TestProposal_Outcomes(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		outcome
@@ -359,7 +357,7 @@ func TestProposalOutcomes(t *testing.T) {
 	}
 }
 
-func TestIdentitySurvivesAndIsRefusedWhenDamaged(t *testing.T) {
+func TestIdentity_PersistsAndRejectsCorruption(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	first, err := openIdentity(dir, false)
@@ -382,7 +380,7 @@ func TestIdentitySurvivesAndIsRefusedWhenDamaged(t *testing.T) {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 	for name, raw := range map[string]string{
-		"damaged": "{", "newer": `{"version":2,"node_id":"x"}`, "nobody": `{"version":1}`,
+		"corrupt": "{", "newer": `{"version":2,"node_id":"x"}`, "no id": `{"version":1}`,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, identityFile), []byte(raw), 0o600); err != nil {
 			t.Fatal(err)
@@ -393,7 +391,7 @@ func TestIdentitySurvivesAndIsRefusedWhenDamaged(t *testing.T) {
 	}
 }
 
-func TestMemberTableForgetsOldestRemoved(t *testing.T) {
+func TestMemberTable_DropsOldestTombstone(t *testing.T) {
 	t.Parallel()
 	table := newMemberTable()
 	for i := range maxRemovedIDs + 1 {

@@ -2,9 +2,8 @@ package cluster
 
 import "sync"
 
-// leadershipState holds the newest leadership that the log tells of, and wakes
-// those who wait for a change. Whether it still holds is judged when it is read:
-// see Cluster.Leadership.
+// leadershipState holds the latest leadership from the log and wakes waiters on changes. Cluster.Leadership checks
+// whether it is still valid.
 type leadershipState struct {
 	mu      sync.Mutex
 	current Leadership
@@ -31,8 +30,8 @@ func (s *leadershipState) set(l Leadership) {
 	s.changed = make(chan struct{})
 }
 
-// touch wakes the waiters: what this node makes of the leadership has changed.
-func (s *leadershipState) touch() {
+// notify wakes the waiters after this node's Raft role has changed.
+func (s *leadershipState) notify() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.changed)

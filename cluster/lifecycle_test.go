@@ -31,7 +31,7 @@ func consistent(t *testing.T, v uint64, nodes ...*node) {
 	}
 }
 
-func TestRestartOfAll(t *testing.T) {
+func TestCluster_FullRestart(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
 	id, first := nodes[0].ClusterID(), nodes[0].NodeID()
@@ -61,7 +61,7 @@ func TestRestartOfAll(t *testing.T) {
 	}
 }
 
-func TestLeaderKilled(t *testing.T) {
+func TestCluster_LeaderKilled(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, newNetwork())
 	write(t, 1, nodes...)
@@ -73,7 +73,7 @@ func TestLeaderKilled(t *testing.T) {
 	consistent(t, 2, rest...)
 	select {
 	case <-changed:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("the change of leadership was not announced")
 	}
 	old.reopen()
@@ -82,7 +82,7 @@ func TestLeaderKilled(t *testing.T) {
 	consistent(t, 3, nodes...)
 }
 
-func TestFourthNodeJoinsIsPromotedAndRemoved(t *testing.T) {
+func TestMembership_JoinPromoteRemove(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
 	write(t, 1, nodes...)
@@ -98,13 +98,13 @@ func TestFourthNodeJoinsIsPromotedAndRemoved(t *testing.T) {
 	write(t, 2, all...)
 	consistent(t, 2, all...)
 
-	asked := others(nodes, leaderOf(t, all...))[0]
-	succeeds(t, "remove the fourth", func() error { return asked.RemoveMember(t.Context(), fourth.NodeID()) })
-	testutil.Eventually(t, "the fourth node says that it is removed", func() bool {
+	queried := others(nodes, leaderOf(t, all...))[0]
+	eventuallySucceeds(t, "remove the fourth", func() error { return queried.RemoveMember(t.Context(), fourth.NodeID()) })
+	testutil.Eventually(t, "the fourth node reports its removal", func() bool {
 		return fourth.Status().State == cluster.StateRemoved
 	})
-	testutil.Eventually(t, "three members", func() bool { return len(asked.Members()) == 3 })
-	succeeds(t, "remove it again", func() error { return asked.RemoveMember(t.Context(), fourth.NodeID()) })
+	testutil.Eventually(t, "three members", func() bool { return len(queried.Members()) == 3 })
+	eventuallySucceeds(t, "remove it again", func() error { return queried.RemoveMember(t.Context(), fourth.NodeID()) })
 	write(t, 3, nodes...)
 	consistent(t, 3, nodes...)
 	if fourth.sm.has(3) {
@@ -119,7 +119,7 @@ func TestFourthNodeJoinsIsPromotedAndRemoved(t *testing.T) {
 	}
 }
 
-func TestRemovalKeepsQuorumAndMinimum(t *testing.T) {
+func TestRemoveMember_KeepsQuorumAndMinimum(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, newNetwork())
 	leader := leaderOf(t, nodes...)
@@ -127,16 +127,17 @@ func TestRemovalKeepsQuorumAndMinimum(t *testing.T) {
 	remove := func(at *node, id string) func() error {
 		return func() error { return at.RemoveMember(t.Context(), id) }
 	}
-	refuses(t, "removal of a living member below bootstrap_expect", cluster.ErrQuorum, remove(leader, rest[0].NodeID()))
-	refuses(t, "removal of nobody", cluster.ErrUnknownNode, remove(rest[1], "nobody"))
+	eventuallyFails(t, "removal of a live member below bootstrap_expect", cluster.ErrQuorum,
+		remove(leader, rest[0].NodeID()))
+	eventuallyFails(t, "removal of an unknown node", cluster.ErrUnknownNode, remove(rest[1], "unknown"))
 	dead := rest[0].NodeID()
 	rest[0].kill()
-	succeeds(t, "removal of a dead member", remove(rest[1], dead))
+	eventuallySucceeds(t, "removal of a dead member", remove(rest[1], dead))
 	testutil.Eventually(t, "two members", func() bool { return len(leader.Members()) == 2 })
-	refuses(t, "removal of a living member", cluster.ErrQuorum, remove(leader, rest[1].NodeID()))
+	eventuallyFails(t, "removal of a live member", cluster.ErrQuorum, remove(leader, rest[1].NodeID()))
 }
 
-func TestWipedNodeComesBackUnderNewID(t *testing.T) {
+func TestJoin_WipedNodeGetsNewID(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, newNetwork())
 	write(t, 1, nodes...)
@@ -166,9 +167,8 @@ func TestWipedNodeComesBackUnderNewID(t *testing.T) {
 	consistent(t, 2, nodes...)
 }
 
-// TestAdvertisedAddressOfAnother: a newcomer is configured with the address of a
-// member that is just restarting. That member must not be taken for gone.
-func TestAdvertisedAddressOfAnother(t *testing.T) {
+// A new node advertises the address of a member that is restarting. That member must not be removed.
+func TestJoin_AddressOfRestartingMember(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
 	write(t, 1, nodes...)
@@ -179,8 +179,8 @@ func TestAdvertisedAddressOfAnother(t *testing.T) {
 	cfg.Name, cfg.BootstrapExpect = "newcomer", 0
 	cfg.PeerAdvertise, cfg.Join = restarting.cfg.PeerListen, []string{leader.PeerAddress()}
 	newcomer := open(t, nil, cfg).start()
-	testutil.Eventually(t, "a refusal that names the mistake", func() bool {
-		return strings.Contains(newcomer.Status().Reason, "does not answer there")
+	testutil.Eventually(t, "a rejection that names the mistake", func() bool {
+		return strings.Contains(newcomer.Status().Reason, "does not respond there")
 	})
 	restarting.reopen()
 	restarting.start()
@@ -191,7 +191,7 @@ func TestAdvertisedAddressOfAnother(t *testing.T) {
 	}
 }
 
-func TestLogWithoutIdentityAndIdentityWithoutLogAreRefused(t *testing.T) {
+func TestOpen_RejectsMissingLogOrIdentity(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	n := open(t, nil, cfg).start()
@@ -219,7 +219,7 @@ func TestLogWithoutIdentityAndIdentityWithoutLogAreRefused(t *testing.T) {
 	}
 }
 
-func TestLaggingFollowerGetsSnapshot(t *testing.T) {
+func TestReplication_LaggingFollowerGetsSnapshot(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, newNetwork())
 	write(t, 1, nodes...)
@@ -227,7 +227,7 @@ func TestLaggingFollowerGetsSnapshot(t *testing.T) {
 	late := others(nodes, leader)[0]
 	late.kill()
 	rest := others(nodes, late)
-	succeeds(t, "more commands than the trailing log holds", func() error {
+	eventuallySucceeds(t, "more commands than the trailing log holds", func() error {
 		leader := leaderOf(t, rest...)
 		var p *cluster.Proposal
 		for v := uint64(2); v < 400; v++ {
@@ -257,14 +257,14 @@ func TestLaggingFollowerGetsSnapshot(t *testing.T) {
 	consistent(t, 1000, nodes...)
 }
 
-func TestMinorityLeaderCannotWriteOrRead(t *testing.T) {
+func TestPartition_MinorityLeaderCannotWriteOrRead(t *testing.T) {
 	t.Parallel()
 	net := newNetwork()
 	nodes := bootstrapped(t, net)
 	write(t, 1, nodes...)
 	old := leaderOf(t, nodes...)
 	rest := others(nodes, old)
-	net.part([]*node{old}, rest)
+	net.partition([]*node{old}, rest)
 	lost := old.Propose(number(99))
 	write(t, 2, rest...)
 	<-lost.Done()
@@ -284,11 +284,11 @@ func TestMinorityLeaderCannotWriteOrRead(t *testing.T) {
 	}
 }
 
-// TestShutdownHandsOver has an election timeout of several times what a shutdown
-// takes, so that a later term right after it is the work of the handover.
-func TestShutdownHandsOver(t *testing.T) {
+// The election timeout is several times the duration of a shutdown, so a later term right afterward must come from the
+// transfer.
+func TestShutdown_TransfersLeadership(t *testing.T) {
 	t.Parallel()
-	nodes := trio(t, nil)
+	nodes := threeNodes(t, nil)
 	for _, n := range nodes {
 		n.kill()
 		n.cfg.ElectionTimeout = max(4*time.Second, 2*electionTimeout)
@@ -303,7 +303,7 @@ func TestShutdownHandsOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := max(rest[0].Term(), rest[1].Term()); got <= epoch {
-		t.Errorf("the leader of epoch %d has ended and nobody was asked to take over", epoch)
+		t.Errorf("the leader of epoch %d stopped without transferring leadership", epoch)
 	}
 	if err := old.Shutdown(t.Context()); err != nil {
 		t.Fatalf("second shutdown: %v", err)
@@ -315,33 +315,33 @@ func TestShutdownHandsOver(t *testing.T) {
 	}
 }
 
-func TestTransferAtAnyNode(t *testing.T) {
+func TestTransferLeadership_FromAnyNode(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
 	leader := leaderOf(t, nodes...)
 	rest := others(nodes, leader)
-	succeeds(t, "the chosen node leads", func() error {
+	eventuallySucceeds(t, "the chosen node leads", func() error {
 		if _, ok := rest[1].Leading(); ok {
 			return nil
 		}
 		err := rest[0].TransferLeadership(t.Context(), rest[1].NodeID())
 		return errors.Join(err, errors.New("not yet"))
 	})
-	refuses(
+	eventuallyFails(
 		t,
-		"transfer to nobody",
+		"transfer to an unknown node",
 		cluster.ErrUnknownNode,
-		func() error { return leader.TransferLeadership(t.Context(), "nobody") },
+		func() error { return leader.TransferLeadership(t.Context(), "unknown") },
 	)
 }
 
-func TestNeededLeaderStays(t *testing.T) {
+func TestRemoveMember_RejectedLeaderKeepsLeadership(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
-	for try := 1; ; try++ { // there may be an election by chance, but not each time
+	for try := 1; ; try++ { // a chance election may occur, but not every time
 		leader := leaderOf(t, nodes...)
 		epoch, _ := leader.Leading()
-		refuses(
+		eventuallyFails(
 			t,
 			"the leader removes itself below bootstrap_expect",
 			cluster.ErrQuorum,
@@ -352,12 +352,12 @@ func TestNeededLeaderStays(t *testing.T) {
 			return
 		}
 		if try == 5 {
-			t.Fatalf("after the refusal the leader leads: %v, in epoch %d; want epoch %d", ok, got, epoch)
+			t.Fatalf("after the rejection: leading %v, in epoch %d; want epoch %d", ok, got, epoch)
 		}
 	}
 }
 
-func TestNodeAtNewAddress(t *testing.T) {
+func TestAddressChange_OneNode(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, newNetwork())
 	moved := others(nodes, leaderOf(t, nodes...))[0]
@@ -386,13 +386,14 @@ func TestNodeAtNewAddress(t *testing.T) {
 	cfg.Name, cfg.PeerListen, cfg.BootstrapExpect = "n4", left, 0
 	cfg.Join = []string{nodes[0].PeerAddress(), moved.PeerAddress()}
 	newcomer := open(t, nil, cfg).start()
-	testutil.Eventually(t, "a voter at the address that the moved node has left", func() bool { return newcomer.Status().Voter })
+	testutil.Eventually(t, "a voter at the address that the moved node has left",
+		func() bool { return newcomer.Status().Voter })
 	if members := leaderOf(t, nodes...).Members(); len(members) != 4 {
 		t.Errorf("the members are %+v, want the three and the newcomer", members)
 	}
 }
 
-func TestAllNodesAtNewAddresses(t *testing.T) {
+func TestAddressChange_AllNodes(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, newNetwork())
 	write(t, 1, nodes...)
@@ -411,12 +412,12 @@ func TestAllNodesAtNewAddresses(t *testing.T) {
 	consistent(t, 2, nodes...)
 }
 
-func TestInvitedNodeJoins(t *testing.T) {
+func TestJoin_InvitedNode(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
 	cfg := testConfig(t)
 	cfg.Name, cfg.BootstrapExpect = "guest", 0
-	cfg.Join = []string{freeAddress(t)} // nobody is there
+	cfg.Join = []string{freeAddress(t)} // nothing listens there
 	guest := open(t, nil, cfg).start()
 	if err := nodes[0].Join(t.Context(), guest.PeerAddress()); err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-func TestMembersSayWhatTheyAre(t *testing.T) {
+func TestMembers_ReportsRecords(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
 	var wrong []string
@@ -27,14 +27,14 @@ func TestMembersSayWhatTheyAre(t *testing.T) {
 	testutil.Eventually(
 		t,
 		"what they are known everywhere",
-		func() bool { // for a moment a busy machine makes a member look dead, or another one lead
-			wrong = whatIsWrong(leaderOf(t, nodes...), nodes)
+		func() bool { // on a busy machine a member may briefly look dead, or the leader may change
+			wrong = memberMismatches(leaderOf(t, nodes...), nodes)
 			return len(wrong) == 0
 		},
 	)
 }
 
-func whatIsWrong(leader *node, nodes []*node) (wrong []string) {
+func memberMismatches(leader *node, nodes []*node) (wrong []string) {
 	errorf := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
 	for _, n := range nodes {
 		if alive := n.Gossip().Alive; alive != 3 {
@@ -69,7 +69,7 @@ func whatIsWrong(leader *node, nodes []*node) (wrong []string) {
 
 func TestCall(t *testing.T) {
 	t.Parallel()
-	nodes := trio(t, nil)
+	nodes := threeNodes(t, nil)
 	for _, n := range nodes {
 		n.Handle("echo", func(_ context.Context, from link.Identity, payload []byte) ([]byte, error) {
 			if len(payload) == 0 {
@@ -87,22 +87,21 @@ func TestCall(t *testing.T) {
 	var coded *link.CallError
 	if _, err := nodes[0].Call(t.Context(), nodes[1].NodeID(), "echo", nil); !errors.As(err, &coded) ||
 		coded.Code != "empty" {
-		t.Errorf("call that is refused: %v", err)
+		t.Errorf("rejected call: %v", err)
 	}
-	if _, err := nodes[0].Call(t.Context(), "nobody", "echo", nil); !errors.Is(err, cluster.ErrUnknownNode) {
-		t.Errorf("call of nobody: %v, want ErrUnknownNode", err)
+	if _, err := nodes[0].Call(t.Context(), "unknown", "echo", nil); !errors.Is(err, cluster.ErrUnknownNode) {
+		t.Errorf("call to an unknown node: %v, want ErrUnknownNode", err)
 	}
 }
 
-// TestDeadMemberIsRemovedInTime: four voters, three expected, one dead for longer
-// than dead_after.
-func TestDeadMemberIsRemovedInTime(t *testing.T) {
+// There are four voters, bootstrap_expect is three, and one is dead for longer than dead_after.
+func TestAutopilot_RemovesDeadMember(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("this test waits until members count as dead: go test without -short runs it")
 	}
-	const deadAfter = 4 * time.Second // no living member is silent for so long
-	nodes := trio(t, newNetwork())
+	const deadAfter = 4 * time.Second // no live member is unreachable that long
+	nodes := threeNodes(t, newNetwork())
 	for _, n := range nodes {
 		n.kill()
 		n.cfg.DeadAfter = deadAfter
@@ -119,7 +118,7 @@ func TestDeadMemberIsRemovedInTime(t *testing.T) {
 	testutil.Eventually(t, "the dead member removed", func() bool {
 		return !slices.ContainsFunc(leaderOf(t, nodes...).Members(), func(m cluster.Member) bool { return m.ID == id })
 	})
-	// The next one stays: three were expected.
+	// The next dead member stays, because bootstrap_expect is three.
 	leader := leaderOf(t, nodes...)
 	third := others(nodes, leader)[0]
 	third.kill()
@@ -130,7 +129,7 @@ func TestDeadMemberIsRemovedInTime(t *testing.T) {
 	}
 }
 
-func TestLeaderIsRemoved(t *testing.T) {
+func TestRemoveMember_Leader(t *testing.T) {
 	t.Parallel()
 	nodes := bootstrapped(t, nil)
 	cfg := testConfig(t)
@@ -140,7 +139,7 @@ func TestLeaderIsRemoved(t *testing.T) {
 	all := append(nodes, fourth)
 	testutil.Eventually(t, "four voters", func() bool { return fourth.Status().Voter })
 	leader := leaderOf(t, all...)
-	succeeds(
+	eventuallySucceeds(
 		t,
 		"remove the leader",
 		func() error { return others(all, leader)[0].RemoveMember(t.Context(), leader.NodeID()) },
@@ -148,7 +147,7 @@ func TestLeaderIsRemoved(t *testing.T) {
 	rest := others(all, leader)
 	testutil.Eventually(
 		t,
-		"the leader says that it is removed",
+		"the leader reports its removal",
 		func() bool { return leader.Status().State == cluster.StateRemoved },
 	)
 	write(t, 1, rest...)
@@ -158,28 +157,28 @@ func TestLeaderIsRemoved(t *testing.T) {
 	}
 }
 
-// verdicts gathers what a node called fatal.
-type verdicts struct {
+// fatalErrors collects the errors passed to Config.Fatal.
+type fatalErrors struct {
 	mu   sync.Mutex
 	errs []error
 }
 
-func (v *verdicts) add(err error) {
+func (v *fatalErrors) add(err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.errs = append(v.errs, err)
 }
 
-func (v *verdicts) count() int {
+func (v *fatalErrors) count() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return len(v.errs)
 }
 
-func TestFailedStateMachineStopsTheNode(t *testing.T) {
+func TestFatal_StateMachineFailure(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
-	var fatal verdicts
+	var fatal fatalErrors
 	cfg.Fatal = fatal.add
 	n := open(t, nil, cfg).start()
 	write(t, 1, n)
@@ -198,7 +197,7 @@ func TestFailedStateMachineStopsTheNode(t *testing.T) {
 	}
 }
 
-// badDisk fails appends once it is told to.
+// badDisk fails appends after fail is called.
 type badDisk struct {
 	mu  sync.Mutex
 	bad bool
@@ -221,16 +220,15 @@ func (d *badDisk) fail() {
 	d.bad = true
 }
 
-// TestLeaderWithFailedDisk: it ends as fatal, its write is unknown, and the
-// others go on.
-func TestLeaderWithFailedDisk(t *testing.T) {
+// The leader calls Fatal, its write has an unknown outcome, and the others continue.
+func TestFatal_LeaderDiskFailure(t *testing.T) {
 	t.Parallel()
-	nodes := trio(t, nil)
+	nodes := threeNodes(t, nil)
 	disks := map[*node]*badDisk{}
-	fatals := map[*node]*verdicts{}
+	fatals := map[*node]*fatalErrors{}
 	for _, n := range nodes {
 		n.kill()
-		disks[n], fatals[n] = new(badDisk), new(verdicts)
+		disks[n], fatals[n] = new(badDisk), new(fatalErrors)
 		n.cfg.Fatal, n.disk = fatals[n].add, disks[n]
 		n.reopen()
 		n.start()

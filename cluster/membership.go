@@ -11,26 +11,23 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Bounds of a change of membership.
+// Limits of membership changes.
 const (
-	changeTimeout = 10 * time.Second // for one change at the leader
-	findTimeout   = 30 * time.Second // for one change, wherever the leader is
-	livenessProbe = time.Second      // for the answer that shows a node alive
-	maxMembers    = 64               // servers in the configuration
+	changeTimeout   = 10 * time.Second // one change on the leader
+	findTimeout     = 30 * time.Second // one change, including finding the leader
+	livenessTimeout = time.Second      // one liveness probe
+	maxMembers      = 64               // servers in the configuration
 )
 
-// Changes of membership are made by the leader, one at a time (c.changes). Raft's
-// configuration says who is a member; the member table says what a member is
-// called and where it is reached, and which ids are gone for good.
+// The leader makes membership changes one at a time (c.changes). The Raft configuration defines who is a member. The
+// member table holds names, addresses and the tombstones of removed ids.
 //
-// A node comes in configuration first, record second; it goes tombstone first,
-// configuration second. So what a lost leader left half done can be told apart:
-// a record without a server, or a server with a tombstone, is a removal to be
-// finished (tidy); a server without a record will announce itself. A member that
-// moves gets another record; the configuration stays (serverAddress).
+// A join writes the configuration first and the record second. A removal writes the tombstone first and the
+// configuration second. A new leader can therefore classify unfinished changes: a record without a server, or a server
+// with a tombstone, is a removal to finish (finishRemovals); a server without a record will announce itself again. An
+// address change updates only the record (see serverAddress).
 
-// admit takes in what a node announces: a newcomer becomes a non-voter, a member
-// gets its new address and record.
+// admit handles an announcement: a new node becomes a non-voter, and an existing member's record is updated.
 func (c *Cluster) admit(ctx context.Context, m *clusterpb.Member) error {
 	if err := c.lockChanges(ctx); err != nil {
 		return err
@@ -38,38 +35,39 @@ func (c *Cluster) admit(ctx context.Context, m *clusterpb.Member) error {
 	defer c.unlockChanges()
 	server, member := c.server(m.GetId())
 	if c.table.isRemoved(m.GetId()) {
-		if member { // it goes on voting until it is out
+		if member { // it keeps voting until it leaves the configuration
 			return newError(CodeConflict, "the removal of node %s is not finished yet", m.GetId())
 		}
 		return newError(
 			CodeRemoved,
-			"node %s has been removed from the cluster: empty its data folder to let it come back as a new node",
+			"node %s has been removed from the cluster: empty its data directory to rejoin as a new node",
 			m.GetId(),
 		)
 	}
-	if !member && m.GetSharedSettings() != c.cfg.Terms {
+	if !member && m.GetSharedSettings() != c.cfg.SharedSettings {
 		return newError(
-			CodeTerms,
-			"this node says %s, and the cluster's leader says %s: all nodes must say the same",
+			CodeSettingsMismatch,
+			"this node has %s, but the cluster's leader has %s: all nodes must use the same settings",
 			m.GetSharedSettings(),
-			c.cfg.Terms,
+			c.cfg.SharedSettings,
 		)
 	}
 	if !member || c.registeredAddress(server) != m.GetPeerAddress() {
-		if err := c.makeRoom(ctx, m); err != nil {
+		if err := c.resolveConflicts(ctx, m); err != nil {
 			return err
 		}
 	}
 	if !member {
-		if err := c.place(ctx, m); err != nil {
+		if err := c.addNonVoter(ctx, m); err != nil {
 			return err
 		}
 	}
 	if proto.Equal(c.table.get(m.GetId()), m) {
 		return nil
 	}
-	if rival := c.nameHolder(m); rival != nil {
-		return newError(CodeConflict, "the name %q is node %s's: give this node another name", m.GetName(), rival.GetId())
+	if holder := c.memberWithName(m); holder != nil {
+		return newError(CodeConflict, "the name %q is in use by node %s: give this node another name", m.GetName(),
+			holder.GetId())
 	}
 	return c.proposeInternal(
 		ctx,
@@ -77,8 +75,8 @@ func (c *Cluster) admit(ctx context.Context, m *clusterpb.Member) error {
 	)
 }
 
-// place puts a newcomer into the configuration, without a vote.
-func (c *Cluster) place(ctx context.Context, m *clusterpb.Member) error {
+// addNonVoter adds a new node to the configuration as a non-voter.
+func (c *Cluster) addNonVoter(ctx context.Context, m *clusterpb.Member) error {
 	if len(c.servers()) >= maxMembers {
 		return newError(CodeConflict, "the cluster has %d members, which is the limit", maxMembers)
 	}
@@ -87,48 +85,46 @@ func (c *Cluster) place(ctx context.Context, m *clusterpb.Member) error {
 	})
 }
 
-// makeRoom removes the dead member whose address or name a newcomer has, and
-// refuses the newcomer if that member lives. An address is the newcomer's when it
-// answers there: a mistyped one must not cost a member that is only restarting.
-func (c *Cluster) makeRoom(ctx context.Context, m *clusterpb.Member) error {
+// resolveConflicts removes a dead member that has m's address or name, and rejects m if that member is alive. m must
+// respond at the address, so that a mistyped address does not evict a member that is merely restarting.
+func (c *Cluster) resolveConflicts(ctx context.Context, m *clusterpb.Member) error {
 	for _, s := range c.servers() {
 		if id := string(s.ID); id != m.GetId() && c.registeredAddress(s) == m.GetPeerAddress() {
 			if !c.isDead(ctx, id, 0) {
-				return newError(CodeConflict, "the address %s is node %s's, which is alive", m.GetPeerAddress(), id)
+				return newError(CodeConflict, "the address %s is in use by node %s, which is alive", m.GetPeerAddress(), id)
 			}
-			if !c.livesAt(ctx, m) {
+			if !c.respondsAt(ctx, m) {
 				return newError(
 					CodeConflict,
-					"the address %s is node %s's, and node %s does not answer there: correct the address that it advertises",
+					"the address %s belongs to node %s, and node %s does not respond there: correct its advertised address",
 					m.GetPeerAddress(),
 					id,
 					m.GetId(),
 				)
 			}
-			if err := c.expel(ctx, id, true); err != nil {
+			if err := c.removeLocked(ctx, id, true); err != nil {
 				return err
 			}
 		}
 	}
-	rival := c.nameHolder(m)
-	if _, member := c.server(m.GetId()); rival == nil || member {
-		return nil // a member keeps its place; its record is refused later
+	holder := c.memberWithName(m)
+	if _, member := c.server(m.GetId()); holder == nil || member {
+		return nil // a member stays; admit rejects its record later
 	}
-	// The newcomer's address does not show that the holder of the name is gone, so
-	// that one must have been silent for a while.
-	if !c.isDead(ctx, rival.GetId(), 2*aliveFor(c.cfg.ElectionTimeout)) {
+	// A name clash does not show that the current holder is gone, so it must have been unreachable for a while.
+	if !c.isDead(ctx, holder.GetId(), 2*livenessWindow(c.cfg.ElectionTimeout)) {
 		return newError(
 			CodeConflict,
-			"the name %q is node %s's, which is alive or was lately: give this node another name, or try again",
+			"the name %q is in use by node %s, which was recently alive: give this node another name, or try again",
 			m.GetName(),
-			rival.GetId(),
+			holder.GetId(),
 		)
 	}
-	return c.expel(ctx, rival.GetId(), true)
+	return c.removeLocked(ctx, holder.GetId(), true)
 }
 
-// nameHolder returns another member's record with m's name, or nil.
-func (c *Cluster) nameHolder(m *clusterpb.Member) *clusterpb.Member {
+// memberWithName returns the record of another member with m's name, or nil.
+func (c *Cluster) memberWithName(m *clusterpb.Member) *clusterpb.Member {
 	for _, other := range c.table.all() {
 		if other.GetId() != m.GetId() && other.GetName() == m.GetName() {
 			return other
@@ -137,41 +133,40 @@ func (c *Cluster) nameHolder(m *clusterpb.Member) *clusterpb.Member {
 	return nil
 }
 
-// isDead reports whether a member does not answer now, and has given no sign of
-// life for at least silence.
-func (c *Cluster) isDead(ctx context.Context, id string, silence time.Duration) bool {
-	if id == c.NodeID() || c.peers.silence(id) < silence {
+// isDead reports whether a member has had no contact for minDowntime and does not respond now.
+func (c *Cluster) isDead(ctx context.Context, id string, minDowntime time.Duration) bool {
+	if id == c.NodeID() || c.peers.sinceLastSeen(id) < minDowntime {
 		return false
 	}
-	return !c.answers(ctx, id)
+	return !c.responds(ctx, id)
 }
 
-// answers asks a member for a sign of life.
-func (c *Cluster) answers(ctx context.Context, id string) bool {
-	ctx, cancel := context.WithTimeout(ctx, livenessProbe)
+// responds reports whether a member responds to a liveness probe.
+func (c *Cluster) responds(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
 	defer cancel()
 	_, err := c.Call(ctx, id, methodConfirm, nil)
 	return err == nil
 }
 
-// livesAt asks whether a node answers at the address that it announces.
-func (c *Cluster) livesAt(ctx context.Context, m *clusterpb.Member) bool {
-	ctx, cancel := context.WithTimeout(ctx, livenessProbe)
+// respondsAt reports whether a node responds at its announced address.
+func (c *Cluster) respondsAt(ctx context.Context, m *clusterpb.Member) bool {
+	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
 	defer cancel()
 	to := link.Peer{Addr: m.GetPeerAddress(), NodeID: m.GetId()}
-	return c.ask(ctx, to, link.PurposeBootstrap, methodProbe, c.bootstrap.report(), new(clusterpb.Probe)) == nil
+	return c.callProto(ctx, to, link.PurposeBootstrap, methodProbe, c.bootstrap.probeState(), new(clusterpb.Probe)) == nil
 }
 
-// evict removes a member, for RemoveMember and for the death of a member.
-func (c *Cluster) evict(ctx context.Context, id string) error {
+// removeMember removes a member on the leader. A leader that removes itself transfers leadership first.
+func (c *Cluster) removeMember(ctx context.Context, id string) error {
 	if id == c.NodeID() {
 		if err := c.checkQuorum(ctx, id, false); err != nil {
 			return err
 		}
-		if err := c.handOver(ctx, ""); err != nil {
+		if err := c.transferLeadership(ctx, ""); err != nil {
 			return err
 		}
-		return ErrNotLeader // the next leader does it
+		return ErrNotLeader // the caller retries on the next leader
 	}
 	if err := c.lockChanges(ctx); err != nil {
 		return err
@@ -183,12 +178,11 @@ func (c *Cluster) evict(ctx context.Context, id string) error {
 		}
 		return newError(CodeUnknownNode, "no member has the id %q", id)
 	}
-	return c.expel(ctx, id, c.isDead(ctx, id, 0))
+	return c.removeLocked(ctx, id, c.isDead(ctx, id, 0))
 }
 
-// expel removes a member if that leaves the cluster able to work. c.changes is
-// held.
-func (c *Cluster) expel(ctx context.Context, id string, dead bool) error {
+// removeLocked removes a member if checkQuorum allows it. The caller holds c.changes.
+func (c *Cluster) removeLocked(ctx context.Context, id string, dead bool) error {
 	if err := c.checkQuorum(ctx, id, dead); err != nil {
 		return err
 	}
@@ -205,14 +199,13 @@ func (c *Cluster) expel(ctx context.Context, id string, dead bool) error {
 	})
 }
 
-// checkQuorum refuses a removal after which too few voters would be left: always
-// when those that answer now would be no majority; for a member that is alive
-// also when they would be fewer than bootstrap_expect.
+// checkQuorum rejects a removal if the responsive voters would not be a majority, or if removing a live member would
+// leave fewer voters than bootstrap_expect.
 func (c *Cluster) checkQuorum(ctx context.Context, id string, dead bool) error {
 	voters := c.voters()
 	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
 	if len(rest) == len(voters) {
-		return nil // it has no vote to lose
+		return nil // not a voter
 	}
 	if !dead && len(rest) < c.cfg.BootstrapExpect {
 		return newError(
@@ -226,7 +219,7 @@ func (c *Cluster) checkQuorum(ctx context.Context, id string, dead bool) error {
 	if alive := c.countAlive(ctx, rest); alive <= len(rest)/2 {
 		return newError(
 			CodeQuorum,
-			"without node %s only %d of %d voters would be alive, which is no majority: bring a node back first",
+			"without node %s only %d of %d voters would be alive, which is not a majority: bring a node back first",
 			id,
 			alive,
 			len(rest),
@@ -238,7 +231,7 @@ func (c *Cluster) checkQuorum(ctx context.Context, id string, dead bool) error {
 func (c *Cluster) countAlive(ctx context.Context, ids []string) int {
 	alive := make(chan bool, len(ids))
 	for _, id := range ids {
-		go func() { alive <- id == c.NodeID() || c.answers(ctx, id) }()
+		go func() { alive <- id == c.NodeID() || c.responds(ctx, id) }()
 	}
 	n := 0
 	for range ids {
@@ -249,8 +242,8 @@ func (c *Cluster) countAlive(ctx context.Context, ids []string) int {
 	return n
 }
 
-// tidy finishes removals that an earlier leader began.
-func (c *Cluster) tidy(ctx context.Context) {
+// finishRemovals completes removals that an earlier leader started.
+func (c *Cluster) finishRemovals(ctx context.Context) {
 	if err := c.lockChanges(ctx); err != nil {
 		return
 	}
@@ -262,8 +255,8 @@ func (c *Cluster) tidy(ctx context.Context) {
 	for _, s := range c.servers() {
 		in[string(s.ID)] = true
 		if string(s.ID) != c.NodeID() && c.table.isRemoved(string(s.ID)) {
-			if err := c.expel(ctx, string(s.ID), c.isDead(ctx, string(s.ID), 0)); err != nil {
-				c.log.Warn("the removal of a member is not finished yet; trying again", "member", s.ID, "error", err)
+			if err := c.removeLocked(ctx, string(s.ID), c.isDead(ctx, string(s.ID), 0)); err != nil {
+				c.log.Warn("cannot finish the removal of a member; retrying", "member", s.ID, "error", err)
 			}
 		}
 	}
@@ -274,9 +267,9 @@ func (c *Cluster) tidy(ctx context.Context) {
 				&clusterpb.Internal{Entry: &clusterpb.Internal_MemberRemove{MemberRemove: &clusterpb.MemberRemove{Id: m.GetId()}}},
 			)
 			if err != nil {
-				c.log.Warn("a removed member is still listed; trying again", "member", m.GetId(), "error", err)
+				c.log.Warn("cannot delete the record of a removed member; retrying", "member", m.GetId(), "error", err)
 			}
 		}
 	}
-	c.peers.keep(in)
+	c.peers.retain(in)
 }

@@ -7,10 +7,9 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 )
 
-// TestTombstoneAloneDoesNotRetire: a voter whose removal is begun goes on voting
-// until the configuration has changed. Else a crash of the leader in between
-// could leave the others without a majority for ever.
-func TestTombstoneAloneDoesNotRetire(t *testing.T) {
+// A voter keeps voting until its removal from the configuration. Otherwise a leader crash in between could leave the
+// others without a quorum forever.
+func TestRemoveMember_VotesUntilConfigurationChanges(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
 	if err := c.Start(t.Context()); err != nil {
@@ -18,14 +17,13 @@ func TestTombstoneAloneDoesNotRetire(t *testing.T) {
 	}
 	awaitLeading(t, c)
 	c.table.remove(c.NodeID())
-	if _, removed, _ := c.present(t.Context()); removed {
+	if _, removed, _ := c.ensureRegistered(t.Context()); removed {
 		t.Error("a node that is still in the configuration takes itself for removed")
 	}
 }
 
-// TestPromotionOfARemovedNode: autopilot found a node fit just before it was
-// removed.
-func TestPromotionOfARemovedNode(t *testing.T) {
+// Autopilot found the node eligible just before it was removed.
+func TestAutopilot_DoesNotPromoteRemovedNode(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
 	if err := c.Start(t.Context()); err != nil {
@@ -41,15 +39,15 @@ func TestPromotionOfARemovedNode(t *testing.T) {
 	}
 }
 
-// TestAnnouncedTextsAreBounded: what a node says of itself goes into the log.
-func TestAnnouncedTextsAreBounded(t *testing.T) {
+// A node's announced record goes into the log.
+func TestAnnounce_LimitsFieldLengths(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", maxAddressBytes+1)
 	good := func() *clusterpb.Member {
 		return &clusterpb.Member{Id: "id", Name: "name", PeerAddress: long[1:], ApiAddress: long[1:], GossipAddress: long[1:]}
 	}
 	if !wellFormed(good()) {
-		t.Error("a record at the limits is refused")
+		t.Error("a record at the limits is rejected")
 	}
 	for what, spoil := range map[string]func(*clusterpb.Member){
 		"no id":         func(m *clusterpb.Member) { m.Id = "" },

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// network stands between the nodes of one test and cuts the ways between them.
+// network connects the nodes of one test and can partition them.
 type network struct {
 	mu    sync.Mutex
 	cut   map[[2]string]bool // from, to
@@ -24,8 +24,7 @@ func newNetwork() *network {
 	return &network{cut: map[[2]string]bool{}, held: map[string]bool{}, conns: map[*conn]bool{}}
 }
 
-// conn is a connection that the network can end, and whose answers it can hold
-// back.
+// conn is a connection that the network can close, and whose responses it can delay.
 type conn struct {
 	net.Conn
 	net      *network
@@ -34,14 +33,14 @@ type conn struct {
 	mu      sync.Mutex
 	changed *sync.Cond
 	held    bool
-	passed  int // bytes of waiting that may be read although held
+	passed  int // bytes of waiting that are readable despite held
 	waiting []byte
 	err     error
 	until   time.Time // read deadline
 }
 
-// SetDeadline sets both deadlines; that of reads is kept here, since the inner
-// connection is read all the time.
+// SetDeadline sets both deadlines. The read deadline is handled here, because the inner connection is read
+// continuously.
 func (c *conn) SetDeadline(t time.Time) error {
 	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
@@ -57,7 +56,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// fill reads from the connection for as long as it lasts.
+// fill reads from the connection until it fails.
 func (c *conn) fill() {
 	buf := make([]byte, 32<<10)
 	for {
@@ -97,8 +96,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 }
 
-// hold holds the answers back from now on, or lets through those that have come
-// so far (still holding later ones), or all.
+// hold sets whether responses are withheld. pass releases those received so far.
 func (c *conn) hold(held, pass bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,7 +129,7 @@ func (w *network) dialer(self *atomic.Pointer[string]) func(context.Context, str
 		c.changed = sync.NewCond(&c.mu)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.cuts(from, to) { // while it was dialled
+		if w.cuts(from, to) { // cut during the dial
 			inner.Close()
 			return nil, fmt.Errorf("cut: %s to %s", from, to)
 		}
@@ -148,13 +146,13 @@ func (w *network) isCut(from, to string) bool {
 	return w.cuts(from, to)
 }
 
-// cuts reports whether the way is cut. w.mu is held.
+// cuts reports whether the path is cut. The caller holds w.mu.
 func (w *network) cuts(from, to string) bool {
 	return w.cut[[2]string{from, to}] || w.cut[[2]string{from, "*"}] || w.cut[[2]string{to, "*"}]
 }
 
-// part cuts all ways between the two groups.
-func (w *network) part(a, b []*node) {
+// partition cuts all paths between the two groups.
+func (w *network) partition(a, b []*node) {
 	w.mu.Lock()
 	for _, x := range a {
 		for _, y := range b {
@@ -166,13 +164,13 @@ func (w *network) part(a, b []*node) {
 	w.endCut()
 }
 
-// hold holds back all answers to n, from now on.
+// hold withholds all further responses to n.
 func (w *network) hold(n *node) { w.holdConns(n, true, false) }
 
-// release lets the answers that have come so far through to n, and no later ones.
+// release delivers the responses to n received so far, but no later ones.
 func (w *network) release(n *node) { w.holdConns(n, true, true) }
 
-// releaseAll takes the hold back.
+// releaseAll undoes hold.
 func (w *network) releaseAll(n *node) { w.holdConns(n, false, false) }
 
 func (w *network) holdConns(n *node, held, pass bool) {
@@ -186,7 +184,7 @@ func (w *network) holdConns(n *node, held, pass bool) {
 	}
 }
 
-// oneWay cuts the ways from the nodes to n, and leaves those from n to them.
+// oneWay cuts the paths from the nodes to n, but not the reverse.
 func (w *network) oneWay(from []*node, n *node) {
 	w.mu.Lock()
 	for _, f := range from {
@@ -196,7 +194,7 @@ func (w *network) oneWay(from []*node, n *node) {
 	w.endCut()
 }
 
-// endCut ends the connections whose way is cut.
+// endCut closes the connections whose path is cut.
 func (w *network) endCut() {
 	w.mu.Lock()
 	var ended []*conn
@@ -211,7 +209,7 @@ func (w *network) endCut() {
 	}
 }
 
-// isolate cuts n off from everyone.
+// isolate cuts n off from all nodes.
 func (w *network) isolate(n *node) {
 	addr := n.cfg.PeerListen
 	w.mu.Lock()
@@ -228,7 +226,7 @@ func (w *network) isolate(n *node) {
 	}
 }
 
-// heal takes back all cuts of n, or all cuts if n is nil.
+// heal restores all paths of n, or all paths if n is nil.
 func (w *network) heal(n *node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -16,8 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// node is a Cluster with its state and its place, which it can be started at
-// again.
+// node is a Cluster with its state machine and configuration, so that it can be restarted.
 type node struct {
 	*cluster.Cluster
 	t    *testing.T
@@ -29,7 +28,7 @@ type node struct {
 	dead bool
 }
 
-// closeFailed closes a node whose disk has failed: it ends with that error.
+// closeFailed closes a node whose disk has failed and expects that error.
 func (n *node) closeFailed() {
 	n.t.Helper()
 	n.dead = true
@@ -46,8 +45,8 @@ func testConfig(t testing.TB) cluster.Config {
 	cfg.GossipKeys = [][]byte{[]byte("the key of tests")}
 	cfg.ElectionTimeout = electionTimeout
 	cfg.PromoteAfter = time.Second
-	cfg.WriteTimeout = 10 * patience // a slow disk fails no test
-	cfg.TrailingBytes = 1            // as little as the store allows: followers that were away get a snapshot
+	cfg.WriteTimeout = 10 * testTimeout // a slow disk must not fail a test
+	cfg.TrailingBytes = 1               // the minimum, so that lagging followers get a snapshot
 	cfg.APIAddress = "127.0.0.1:8700"
 	cfg.FormatLevel = 1
 	cfg.Logger = testLogger(t)
@@ -77,7 +76,7 @@ func (n *node) reopen() {
 	n.sm = new(register)
 	cfg := n.cfg
 	cfg.Faults = &cluster.Faults{Disk: n.disk, Raft: n.raft}
-	var self atomic.Pointer[string] // the address of this life of the node
+	var self atomic.Pointer[string] // the address of this incarnation
 	if n.net != nil {
 		cfg.Faults.Dial = n.net.dialer(&self)
 	}
@@ -100,7 +99,7 @@ func (n *node) start() *node {
 	return n
 }
 
-// kill ends the node without any goodbye.
+// kill stops the node ungracefully.
 func (n *node) kill() {
 	n.t.Helper()
 	if n.dead {
@@ -118,14 +117,14 @@ func (n *node) kill() {
 	}
 }
 
-// trio returns three nodes that know of each other and have not been started.
-func trio(t *testing.T, net *network) []*node {
+// threeNodes returns three unstarted nodes that know of each other.
+func threeNodes(t *testing.T, net *network) []*node {
 	t.Helper()
-	return several(t, net, 3)
+	return newNodes(t, net, 3)
 }
 
-// several returns n nodes that expect each other.
-func several(t *testing.T, net *network, n int) []*node {
+// newNodes returns n nodes that expect each other.
+func newNodes(t *testing.T, net *network, n int) []*node {
 	t.Helper()
 	var nodes []*node
 	var addrs []string
@@ -145,7 +144,7 @@ func several(t *testing.T, net *network, n int) []*node {
 // bootstrapped returns a running cluster of three.
 func bootstrapped(t *testing.T, net *network) []*node {
 	t.Helper()
-	nodes := trio(t, net)
+	nodes := threeNodes(t, net)
 	for _, n := range nodes {
 		n.start()
 	}
@@ -192,7 +191,7 @@ func leaderOf(t *testing.T, nodes ...*node) *node {
 	return leader
 }
 
-// write proposes v at whichever node leads, until it is applied there.
+// write proposes v on the current leader until it is applied there.
 func write(t *testing.T, v uint64, nodes ...*node) uint64 {
 	t.Helper()
 	var index uint64
@@ -200,7 +199,7 @@ func write(t *testing.T, v uint64, nodes ...*node) uint64 {
 		p := leaderOf(t, nodes...).Propose(number(v))
 		select {
 		case <-p.Done():
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			return false
 		}
 		index = p.Index()

@@ -12,44 +12,44 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// probeAll asks every known address where it stands; the answers are by node id,
-// those of differently named clusters and of this node itself left out.
+// probeAll probes every known address and returns the responses by node id. It omits this node and nodes of differently
+// named clusters.
 func (b *bootstrap) probeAll(ctx context.Context) map[string]*clusterpb.Probe {
 	var (
-		mu      sync.Mutex
-		wg      sync.WaitGroup
-		answers = map[string]*clusterpb.Probe{}
+		mu        sync.Mutex
+		wg        sync.WaitGroup
+		responses = map[string]*clusterpb.Probe{}
 	)
 	for _, addr := range b.targets() {
 		wg.Go(func() {
 			a, err := b.probe(ctx, addr)
 			if err != nil {
-				b.noAnswer(addr, err)
+				b.reportUnreachable(addr, err)
 				return
 			}
-			b.unanswered.answered(addr)
+			b.unreachable.succeeded(addr)
 			mu.Lock()
 			defer mu.Unlock()
-			answers[a.GetPeer().GetId()] = a
+			responses[a.GetPeer().GetId()] = a
 		})
 	}
 	wg.Wait()
-	delete(answers, b.self().ID)
-	return answers
+	delete(responses, b.self().ID)
+	return responses
 }
 
-// noAnswer tells operators of an address that stays silent, or that another cluster has.
-func (b *bootstrap) noAnswer(addr string, err error) {
-	b.c.log.Debug("no answer before bootstrap", "address", addr, "error", err)
+// reportUnreachable reports a join address that keeps failing or belongs to another cluster.
+func (b *bootstrap) reportUnreachable(addr string, err error) {
+	b.c.log.Debug("bootstrap probe failed", "address", addr, "error", err)
 	if !slices.Contains(b.c.cfg.Join, addr) {
-		return // another node told of it
+		return // learned from another node
 	}
-	why, warn := b.unanswered.failed(addr, err)
-	if why != "" {
-		b.say("%s does not answer: %s", addr, why)
+	cause, warn := b.unreachable.failed(addr, err)
+	if cause != "" {
+		b.addReason("%s is unreachable: %s", addr, cause)
 	}
 	if warn {
-		b.c.log.Warn("a node of the join list (cluster.join) does not answer", "address", addr, "cause", why)
+		b.c.log.Warn("a node of the join list (cluster.join) is unreachable", "address", addr, "cause", cause)
 	}
 }
 
@@ -57,11 +57,12 @@ func (b *bootstrap) probe(ctx context.Context, addr string) (*clusterpb.Probe, e
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	a := new(clusterpb.Probe)
-	if err := b.c.ask(ctx, link.Peer{Addr: addr}, link.PurposeBootstrap, methodProbe, b.report(), a); err != nil {
+	if err := b.c.callProto(ctx, link.Peer{Addr: addr}, link.PurposeBootstrap, methodProbe, b.probeState(),
+		a); err != nil {
 		return nil, err
 	}
 	if a.GetClusterName() != b.c.cfg.ClusterName {
-		b.say(
+		b.addReason(
 			"the node at %s belongs to a cluster named %q, this one to %q: correct the join list or the name",
 			addr,
 			a.GetClusterName(),
@@ -70,12 +71,12 @@ func (b *bootstrap) probe(ctx context.Context, addr string) (*clusterpb.Probe, e
 		return nil, fmt.Errorf("it belongs to a cluster named %q, this node to %q: change cluster.join or cluster.name",
 			a.GetClusterName(), b.c.cfg.ClusterName)
 	}
-	b.hear(a)
+	b.recordProbe(a)
 	return a, nil
 }
 
-// report says where this node stands.
-func (b *bootstrap) report() *clusterpb.Probe {
+// probeState returns this node's bootstrap state.
+func (b *bootstrap) probeState() *clusterpb.Probe {
 	id := b.c.ident.get()
 	p := &clusterpb.Probe{
 		Peer:            toPeer(b.self()),
@@ -83,53 +84,53 @@ func (b *bootstrap) report() *clusterpb.Probe {
 		BootstrapExpect: uint32(b.c.cfg.BootstrapExpect),
 		ClusterId:       id.ClusterID,
 		Proposal:        toProposal(id.Proposal),
-		RunId:           b.c.run,
+		RunId:           b.c.runID,
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p.Candidates = toPeers(b.candidates)
 	for _, k := range b.known {
-		if k.progress != "" { // or nodes would keep a dead one known by telling each other of it
+		if k.progress != "" { // direct contacts only, or a dead node would never expire
 			p.Discovered = append(p.Discovered, toPeer(k.candidate))
 		}
 	}
 	return p
 }
 
-// hear remembers the nodes without a cluster that a message names, to ask them too.
-func (b *bootstrap) hear(m *clusterpb.Probe) {
+// recordProbe remembers the unjoined nodes that a message names, so that they are probed too.
+func (b *bootstrap) recordProbe(m *clusterpb.Probe) {
 	if m.GetClusterId() != "" {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	maps.DeleteFunc(b.known, func(_ string, k knownPeer) bool { return now.Sub(k.heard) > knownFor })
+	maps.DeleteFunc(b.known, func(_ string, k knownPeer) bool { return now.Sub(k.lastSeen) > knownPeerTTL })
 	for i, peer := range append([]*clusterpb.Peer{m.GetPeer()}, m.GetDiscovered()...) {
 		known, old := b.known[peer.GetId()]
 		if !wellFormed(&clusterpb.Member{Id: peer.GetId(), Name: peer.GetName(), PeerAddress: peer.GetPeerAddress()}) ||
 			peer.GetId() == b.c.NodeID() ||
-			(!old && len(b.known) >= maxKnown) ||
+			(!old && len(b.known) >= maxKnownPeers) ||
 			(old && i > 0) {
-			continue // at first hand it counts as heard again, at second hand only if it is new
+			continue // only direct contact refreshes a known node
 		}
-		heard := knownPeer{candidate: fromPeer(peer), heard: now}
+		peerInfo := knownPeer{candidate: fromPeer(peer), lastSeen: now}
 		if i == 0 {
-			heard.progress = progress(m)
+			peerInfo.progress = progress(m)
 		}
-		if !old || heard.progress != known.progress {
-			b.spread()
+		if !old || peerInfo.progress != known.progress {
+			b.wake()
 		}
-		b.known[peer.GetId()] = heard
+		b.known[peer.GetId()] = peerInfo
 	}
 }
 
-// progress is the same for a node as long as it has come no further.
+// progress summarizes a node's bootstrap state, for detecting changes.
 func progress(m *clusterpb.Probe) string {
 	return fmt.Sprint(fromPeers(m.GetCandidates()), m.GetProposal().GetClusterId())
 }
 
-// targets returns the addresses to ask.
+// targets returns the addresses to probe.
 func (b *bootstrap) targets() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -147,7 +148,7 @@ func (b *bootstrap) targets() []string {
 	return slices.DeleteFunc(list, func(a string) bool { return a == b.self().PeerAddress })
 }
 
-// self is this node, as a proposal lists it.
+// self returns this node as a candidate.
 func (b *bootstrap) self() candidate {
 	return candidate{ID: b.c.NodeID(), Name: b.c.name, PeerAddress: b.c.PeerAddress()}
 }

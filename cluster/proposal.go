@@ -1,21 +1,19 @@
 package cluster
 
-// Proposal is one entry on its way into the log.
+// Proposal is the future result of one proposed entry.
 type Proposal struct {
 	done  chan struct{}
 	index uint64
 	err   error
 }
 
-// Done is closed when the outcome is known, or known to be unknown. With a hung
-// disk that can take until Config.WriteTimeout ends the node, so wait for a
-// context beside it.
+// Done returns a channel that is closed when the proposal has finished. With a hung disk that can take
+// Config.WriteTimeout, so also select on a context.
 func (p *Proposal) Done() <-chan struct{} { return p.done }
 
-// Err returns the outcome, after Done: nil if the entry is committed and applied
-// by this node; an error that is ErrNotLeader if it is certainly not in the log
-// and never will be; one that is ErrOutcomeUnknown if it may be in the log or may
-// yet be applied. Before Done it returns ErrOutcomeUnknown.
+// Err returns the outcome after Done: nil if the entry is committed and applied on this node, ErrNotLeader if it is
+// definitely not in the log and never will be, or ErrOutcomeUnknown if it may still be applied. Before Done it returns
+// ErrOutcomeUnknown. Compare with errors.Is.
 func (p *Proposal) Err() error {
 	select {
 	case <-p.done:
@@ -25,7 +23,7 @@ func (p *Proposal) Err() error {
 	}
 }
 
-// Index returns the entry's place in the log, after Done; 0 if it never got one.
+// Index returns the entry's log index after Done, or 0 if none was assigned.
 func (p *Proposal) Index() uint64 {
 	select {
 	case <-p.done:
@@ -35,7 +33,7 @@ func (p *Proposal) Index() uint64 {
 	}
 }
 
-// failedProposal returns a proposal that is over before it began.
+// failedProposal returns a proposal that has already failed with err.
 func failedProposal(err error) *Proposal {
 	p := &Proposal{done: make(chan struct{}), err: err}
 	close(p.done)

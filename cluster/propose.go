@@ -11,21 +11,20 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Propose hands data to the log, if this node leads. It blocks only while Raft's
-// queue is full, at most Config.EnqueueTimeout. Proposals of one goroutine enter
-// the log in the order of the calls. data is copied; it is at most MaxEntryBytes
-// long.
+// Propose appends data to the log if this node is the leader. It blocks only while Raft's queue is full, for at most
+// Config.EnqueueTimeout. Proposals from one goroutine enter the log in call order. data is copied and must not exceed
+// MaxEntryBytes.
 func (c *Cluster) Propose(data []byte) *Proposal { return c.proposeData(kindApplication, data) }
 
-// ProposeMaintenance is Propose for data that changes nothing which a read may show: whatever is read, the answer is
-// the same before and after it. ReadIndex passes over such entries, so that no read waits for them.
+// ProposeMaintenance is like Propose, for data that does not affect the result of any read. ReadIndex skips such
+// entries, so reads do not wait for them.
 func (c *Cluster) ProposeMaintenance(data []byte) *Proposal {
 	return c.proposeData(kindMaintenance, data)
 }
 
 func (c *Cluster) proposeData(kind byte, data []byte) *Proposal {
 	if len(data) > MaxEntryBytes {
-		return failedProposal(codeError(CodeNotLeader, ErrInvalid, "entry of %d bytes, at most %d", len(data), MaxEntryBytes))
+		return failedProposal(wrapError(CodeNotLeader, ErrInvalid, "entry of %d bytes, at most %d", len(data), MaxEntryBytes))
 	}
 	if _, ok := c.Leading(); !ok {
 		return failedProposal(ErrNotLeader)
@@ -36,8 +35,7 @@ func (c *Cluster) proposeData(kind byte, data []byte) *Proposal {
 	return c.propose(entry)
 }
 
-// proposeInternal hands an entry of the cluster's own to the log and waits for
-// its outcome.
+// proposeInternal proposes an internal entry and waits for its outcome.
 func (c *Cluster) proposeInternal(ctx context.Context, in *clusterpb.Internal) error {
 	body, err := proto.Marshal(in)
 	if err != nil {
@@ -48,19 +46,19 @@ func (c *Cluster) proposeInternal(ctx context.Context, in *clusterpb.Internal) e
 	case <-p.Done():
 		return p.Err()
 	case <-ctx.Done():
-		return codeError(CodeOutcomeUnknown, context.Cause(ctx), "no outcome in time")
+		return wrapError(CodeOutcomeUnknown, context.Cause(ctx), "timed out waiting for the outcome")
 	}
 }
 
-// propose hands a framed entry to Raft. A goroutine waits for the outcome, since
-// raft's future can only be waited for; Shutdown waits for these goroutines.
+// propose passes a framed entry to Raft. Raft's futures can only block, so a goroutine waits for each. Shutdown waits
+// for these goroutines.
 func (c *Cluster) propose(entry []byte) *Proposal {
 	r := c.raft.Load()
 	if r == nil {
-		return failedProposal(codeError(CodeNotLeader, ErrNoCluster, "propose"))
+		return failedProposal(wrapError(CodeNotLeader, ErrNoCluster, "propose"))
 	}
 	if !c.proposals.enter() {
-		return failedProposal(codeError(CodeNotLeader, ErrClosed, "propose"))
+		return failedProposal(wrapError(CodeNotLeader, ErrClosed, "propose"))
 	}
 	p := &Proposal{done: make(chan struct{})}
 	future := r.Apply(entry, c.cfg.EnqueueTimeout)
@@ -74,53 +72,50 @@ func (c *Cluster) propose(entry []byte) *Proposal {
 	return p
 }
 
-// proposalError waits for a future and classifies its outcome. An entry without
-// an index was never handed to the log: certainly not done. Any other failure
-// leaves the entry in the leader's log, where a later leader may find it.
+// proposalError waits for a future and classifies its outcome. An entry without an index never reached the log. After
+// any other failure the entry is in the leader's log, and a later leader may commit it.
 func proposalError(future raft.ApplyFuture) error {
 	err := future.Error()
 	if err == nil {
 		if failure, ok := future.Response().(error); ok {
-			return codeError(CodeOutcomeUnknown, failure, "entry %d is committed and was not applied", future.Index())
+			return wrapError(CodeOutcomeUnknown, failure, "entry %d is committed and was not applied", future.Index())
 		}
 		return nil
 	}
 	if future.Index() == 0 {
-		return codeError(CodeNotLeader, err, "not proposed")
+		return wrapError(CodeNotLeader, err, "not proposed")
 	}
-	return codeError(CodeOutcomeUnknown, err, "entry %d", future.Index())
+	return wrapError(CodeOutcomeUnknown, err, "entry %d", future.Index())
 }
 
-// watchTransfer guards against a leadership transfer that never ends
-// (hashicorp/raft#696: the flag may survive into a later leadership, which then
-// refuses every entry). No transfer takes longer than one election timeout, and
-// Shutdown tries two, so a refusal that lasts four, without an accepted entry in
-// between, is this fault.
-// The node stops: a fresh Raft instance is a fresh process.
+// watchTransfer guards against a stuck leadership transfer (hashicorp/raft#696: the flag can survive into a later term,
+// in which the leader then rejects every entry). A transfer takes at most one election timeout and Shutdown attempts
+// two, so uninterrupted rejections for four timeouts indicate this bug. The node then stops, because only a restart
+// resets Raft.
 func (c *Cluster) watchTransfer(err error) {
 	if c.transferGuard.observe(errors.Is(err, raft.ErrLeadershipTransferInProgress), time.Now(), 4*c.cfg.ElectionTimeout) {
 		c.fatal(
-			codeError(
+			wrapError(
 				CodeClosed,
 				err,
-				"Raft refuses every entry because of a leadership transfer that ended long ago; restart this node",
+				"Raft rejects every entry because of a stuck leadership transfer; restart this node",
 			),
 		)
 	}
 }
 
-// transferGuard remembers since when entries are refused because of a transfer.
+// transferGuard tracks how long entries have been rejected because of a transfer.
 type transferGuard struct {
 	mu          sync.Mutex
-	since, last time.Time // of the refusals in a row
+	since, last time.Time // of the consecutive rejections
 }
 
-// observe takes in one outcome and reports whether refusals have lasted longer
-// than limit. Refusals further apart than that belong to different transfers.
-func (g *transferGuard) observe(refused bool, now time.Time, limit time.Duration) bool {
+// observe records one outcome and reports whether rejections have lasted longer than limit. Rejections further apart
+// than limit belong to different transfers.
+func (g *transferGuard) observe(rejected bool, now time.Time, limit time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !refused {
+	if !rejected {
 		g.since = time.Time{}
 		return false
 	}
@@ -131,15 +126,15 @@ func (g *transferGuard) observe(refused bool, now time.Time, limit time.Duration
 	return now.Sub(g.since) > limit
 }
 
-// gate counts what is under way and can be closed for what comes later.
+// gate counts operations in progress and can be closed to new ones.
 type gate struct {
 	mu     sync.Mutex
 	closed bool
 	n      int
-	empty  chan struct{} // made by close; closed when n is 0
+	empty  chan struct{} // created by close; closed when n is 0
 }
 
-// enter reports whether the gate is open, and then counts one in.
+// enter starts an operation, or returns false if the gate is closed.
 func (g *gate) enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -150,7 +145,7 @@ func (g *gate) enter() bool {
 	return true
 }
 
-// leave counts one out.
+// leave finishes an operation.
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -160,8 +155,8 @@ func (g *gate) leave() {
 	}
 }
 
-// close lets nobody in any more and returns a channel that closes when all are
-// out. It may be called once.
+// close rejects new operations and returns a channel that is closed when all have finished. It must be called at most
+// once.
 func (g *gate) close() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -14,19 +14,18 @@ import (
 )
 
 const (
-	// minDialTimeout is the least time that a TCP connect to a peer gets.
+	// minDialTimeout is the minimum timeout for a TCP connection to a peer.
 	minDialTimeout = 500 * time.Millisecond
-	// minRaftTimeout is the least time that one Raft message gets; else four
-	// election timeouts, after which the follower has long stood for election.
+	// minRaftTimeout is the minimum timeout of a Raft RPC. The usual timeout is four election timeouts, by which time a
+	// follower has long since started an election.
 	minRaftTimeout = 2 * time.Second
-	// snapshotPoll is how often the growth of the log is looked at.
-	snapshotPoll = time.Second
-	// establishRetry is the pause between attempts to take office.
+	// snapshotPollInterval is how often the log's growth is checked.
+	snapshotPollInterval = time.Second
+	// establishRetry is the delay between attempts to commit the established entry.
 	establishRetry = 20 * time.Millisecond
 )
 
-// startRaft starts Raft on the data of this node's cluster, and everything that
-// needs it.
+// startRaft starts Raft and everything that depends on it.
 func (c *Cluster) startRaft() error {
 	tr, err := transport.OverStreams(transport.StreamConfig{
 		Streams:    c.link.RaftStreams(),
@@ -37,21 +36,21 @@ func (c *Cluster) startRaft() error {
 		Faults:     c.cfg.Faults.Raft,
 	})
 	if err != nil {
-		return fmt.Errorf("start the transport of Raft: %w", err)
+		return fmt.Errorf("start the Raft transport: %w", err)
 	}
 	c.transport = tr
-	c.reports = transport.NewNotifications()
+	c.notifications = transport.NewNotifications()
 	rc := c.raftConfig()
 	justBootstrapped, err := c.seed(rc)
 	if err != nil {
 		return err
 	}
-	r, err := raft.NewRaft(rc, c.machine, tr.StoringEarly(c.store.Log()), c.store.Stable(), c.store.Snapshots(), tr)
+	r, err := raft.NewRaft(rc, c.machine, tr.WithParallelAppend(c.store.Log()), c.store.Stable(), c.store.Snapshots(), tr)
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
 	}
 	c.raft.Store(r)
-	if c.ctx.Err() != nil { // Shutdown may have found no Raft
+	if c.ctx.Err() != nil { // Shutdown may have missed this instance
 		return errors.Join(ErrClosed, c.stopRaft())
 	}
 	if !c.cfg.Standalone {
@@ -59,8 +58,8 @@ func (c *Cluster) startRaft() error {
 			return err // Shutdown stops Raft
 		}
 	}
-	if c.mayCampaignAtOnce(justBootstrapped) {
-		if err := c.campaignAtOnce(r); err != nil {
+	if c.mayCampaignNow(justBootstrapped) {
+		if err := c.campaignNow(r); err != nil {
 			return err
 		}
 	}
@@ -68,13 +67,13 @@ func (c *Cluster) startRaft() error {
 	c.goBackground(c.watchLeadership)
 	c.goBackground(c.watchDisk)
 	c.goBackground(c.watchSpace)
-	c.goBackground(c.keepPresent)
-	c.goBackground(c.keepSnapshots)
-	c.goBackground(c.awaitRetirement)
+	c.goBackground(c.announceLoop)
+	c.goBackground(c.snapshotLoop)
+	c.goBackground(c.stopWhenRemoved)
 	return nil
 }
 
-// replicates is transport.Replicates: this node leads in term, and id is a member.
+// replicates implements transport.Replicates: this node is the leader in term, and id is a member.
 func (c *Cluster) replicates(id raft.ServerID, term uint64) bool {
 	if !c.leads(term) {
 		return false
@@ -87,25 +86,24 @@ func (c *Cluster) raftConfig() *raft.Config {
 	rc := raft.DefaultConfig()
 	rc.ProtocolVersion = raft.ProtocolVersionMax
 	rc.LocalID = raft.ServerID(c.NodeID())
-	rc.HeartbeatTimeout = c.cfg.ElectionTimeout + headroom
-	rc.ElectionTimeout = c.cfg.ElectionTimeout + headroom
+	rc.HeartbeatTimeout = c.cfg.ElectionTimeout + timeoutPadding
+	rc.ElectionTimeout = c.cfg.ElectionTimeout + timeoutPadding
 	rc.LeaderLeaseTimeout = c.cfg.ElectionTimeout
 	rc.CommitTimeout = c.cfg.CommitTimeout
 	rc.MaxAppendEntries = maxAppendEntries
 	rc.BatchApplyCh = true
-	rc.ShutdownOnRemove = false // a removed node says so, see becomeRemoved
-	rc.NotifyCh = c.reports.Channel()
+	rc.ShutdownOnRemove = false // handled by becomeRemoved
+	rc.NotifyCh = c.notifications.Channel()
 	rc.NoLegacyTelemetry = true
 	rc.Logger = newRaftLogger(c.ctx, c.log, "raft")
-	// Snapshots are taken by bytes and commands (keepSnapshots), never by Raft's
-	// own count of entries.
+	// snapshotLoop triggers snapshots by bytes and commands, so disable Raft's entry threshold.
 	rc.SnapshotThreshold = math.MaxInt64
 	rc.TrailingLogs = c.store.Trigger().TrailingLogs()
 	return rc
 }
 
-// seed writes the first configuration, exactly the list that all have agreed to, into an empty log, and reports whether
-// it has done so. A node that joined has no such list, or one of a bootstrap that came to nothing; it is sent the log.
+// seed writes the agreed initial configuration to an empty log and reports whether it did. A node that joined has no
+// proposal, or that of a failed bootstrap, and receives the log from the leader instead.
 func (c *Cluster) seed(rc *raft.Config) (seeded bool, err error) {
 	id := c.ident.get()
 	if id.Seeded || id.Proposal == nil || id.Proposal.ClusterID != id.ClusterID {
@@ -125,10 +123,9 @@ func (c *Cluster) seed(rc *raft.Config) (seeded bool, err error) {
 	return true, c.markSeeded()
 }
 
-// completeSeed goes on where a crash interrupted raft.BootstrapCluster: that
-// writes a term first and the configuration second, and takes either for a sign
-// that all is done. A node alone would wait for ever for its configuration. Raft
-// has never run on a node that is not seeded, so nobody's vote is forgotten.
+// completeSeed resumes a raft.BootstrapCluster that a crash interrupted. That function writes the term and then the
+// configuration, and treats either as proof of completion, so a single node would wait forever for its configuration.
+// Raft has never run on an unseeded node, so no vote is lost.
 func (c *Cluster) completeSeed(list raft.Configuration) error {
 	last, err := c.store.Log().LastIndex()
 	if err != nil || last > 0 {
@@ -145,8 +142,7 @@ func (c *Cluster) markSeeded() error {
 	return c.ident.update(func(id *identity) { id.Seeded = true })
 }
 
-// onConfigured is called when a configuration is applied, on the goroutine that
-// applies.
+// onConfigured is called on the apply goroutine when a configuration is applied.
 func (c *Cluster) onConfigured(raft.Configuration) {
 	if c.ident.get().Seeded {
 		return
@@ -156,20 +152,18 @@ func (c *Cluster) onConfigured(raft.Configuration) {
 	}
 }
 
-// onCommitted is called when entries are about to be applied, on the goroutine
-// that applies. A leader tells its followers at once: without that, a read at a
-// follower waits until the next entry, or CommitTimeout, brings the commit index.
+// onCommitted is called on the apply goroutine before entries are applied. A leader notifies its followers immediately;
+// otherwise a follower read would wait for the next entry or CommitTimeout to learn the commit index.
 func (c *Cluster) onCommitted(index uint64) {
 	if r := c.raft.Load(); r != nil && r.State() == raft.Leader {
-		c.transport.TellCommit(r.CurrentTerm(), index)
+		c.transport.NotifyCommit(r.CurrentTerm(), index)
 	}
 }
 
-// onEstablished is called when a leader's established entry is applied, on the
-// goroutine that applies.
+// onEstablished is called on the apply goroutine when a leader's established entry is applied.
 func (c *Cluster) onEstablished(l Leadership) { c.leadership.set(l) }
 
-// watchLeadership does what follows from gaining and losing leadership.
+// watchLeadership starts and stops the leader's tasks as leadership changes.
 func (c *Cluster) watchLeadership(ctx context.Context) {
 	var (
 		seen uint64
@@ -178,35 +172,34 @@ func (c *Cluster) watchLeadership(ctx context.Context) {
 	defer func() { stop() }()
 	for {
 		select {
-		case <-c.reports.Changed():
+		case <-c.notifications.Changed():
 		case <-ctx.Done():
 			return
 		}
-		leading, count := c.reports.Leading()
+		leading, count := c.notifications.Leading()
 		if count == seen {
 			continue
 		}
 		seen = count
 		stop()
 		stop = func() {}
-		c.leadership.touch()
+		c.leadership.notify()
 		if leading {
 			stop = c.lead(ctx)
 		}
 	}
 }
 
-// lead starts a leader's duties and returns the function that ends them and
-// waits for their end.
+// lead starts the leader's tasks and returns a function that stops them and waits for them to exit.
 func (c *Cluster) lead(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if !c.takeOffice(ctx) {
+		if !c.establishLeadership(ctx) {
 			return
 		}
-		c.pilot.fly(ctx)
+		c.pilot.run(ctx)
 	}()
 	return func() {
 		cancel()
@@ -214,9 +207,9 @@ func (c *Cluster) lead(ctx context.Context) (stop func()) {
 	}
 }
 
-// takeOffice proposes this leader's established entry until it is applied. It
-// reports whether that happened while ctx lasted.
-func (c *Cluster) takeOffice(ctx context.Context) bool {
+// establishLeadership proposes this leader's established entry until it is applied. It returns false if ctx is canceled
+// first.
+func (c *Cluster) establishLeadership(ctx context.Context) bool {
 	entry := &clusterpb.Internal{
 		Entry: &clusterpb.Internal_Established{Established: &clusterpb.Established{NodeId: c.NodeID()}},
 	}
@@ -235,9 +228,9 @@ func (c *Cluster) takeOffice(ctx context.Context) bool {
 	}
 }
 
-// keepSnapshots takes a snapshot whenever the log has grown enough.
-func (c *Cluster) keepSnapshots(ctx context.Context) {
-	tick := time.NewTicker(snapshotPoll)
+// snapshotLoop takes a snapshot whenever the log has grown enough.
+func (c *Cluster) snapshotLoop(ctx context.Context) {
+	tick := time.NewTicker(snapshotPollInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -249,13 +242,12 @@ func (c *Cluster) keepSnapshots(ctx context.Context) {
 			continue
 		}
 		if err := c.Snapshot(ctx); err != nil && ctx.Err() == nil {
-			c.log.Warn("no snapshot was written, so the log on disk keeps growing; trying again", "dir", c.cfg.Dir, "error", err)
+			c.log.Warn("snapshot failed, so the log on disk keeps growing; retrying", "dir", c.cfg.Dir, "error", err)
 		}
 	}
 }
 
-// Snapshot takes a snapshot now and shortens the log behind it. It returns when
-// that is on disk.
+// Snapshot takes a snapshot and compacts the log. It returns once the snapshot is on disk.
 func (c *Cluster) Snapshot(ctx context.Context) error {
 	r := c.raft.Load()
 	if r == nil {
@@ -275,7 +267,7 @@ func (c *Cluster) Snapshot(ctx context.Context) error {
 	})
 }
 
-// lastEntry returns index and term of the end of the log.
+// lastEntry returns the index and term of the last log entry.
 func lastEntry(r *raft.Raft) (index, term uint64) {
 	stats := r.Stats()
 	index, _ = strconv.ParseUint(stats["last_log_index"], 10, 64)

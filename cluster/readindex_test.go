@@ -14,12 +14,12 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// TestReadIndexNeedsVoters: a leader that reaches two non-voters and no other
-// voter confirms nothing (raft.VerifyLeader would, since it counts everybody).
-func TestReadIndexNeedsVoters(t *testing.T) {
+// A leader that reaches two non-voters and no other voter confirms nothing. raft.VerifyLeader would, since it counts
+// all servers.
+func TestReadIndex_IgnoresNonVoters(t *testing.T) {
 	t.Parallel()
 	net := newNetwork()
-	voters := trio(t, net)
+	voters := threeNodes(t, net)
 	for _, n := range voters {
 		n.kill()
 		n.cfg.PromoteAfter = time.Hour
@@ -46,12 +46,12 @@ func TestReadIndexNeedsVoters(t *testing.T) {
 	for round := 0; tries == 0 && round < 5; round++ { // a leader may step down by itself just now
 		net.heal(nil)
 		leader := leaderOf(t, voters...)
-		succeeds(t, "a read before the cut", func() error {
+		eventuallySucceeds(t, "a read before the cut", func() error {
 			leader = leaderOf(t, voters...)
 			_, _, err := leader.ReadIndex(t.Context())
 			return err
 		})
-		net.part([]*node{leader}, others(voters, leader))
+		net.partition([]*node{leader}, others(voters, leader))
 		tries = readWithLearners(t, leader, learners)
 	}
 	if tries == 0 {
@@ -59,7 +59,8 @@ func TestReadIndexNeedsVoters(t *testing.T) {
 	}
 }
 
-// readWithLearners reads at a leader for as long as it is one, with the votes of non-voters, and returns how often.
+// readWithLearners reads with the votes of non-voters for as long as the node is the leader, and returns the number of
+// attempts.
 func readWithLearners(t *testing.T, leader *node, learners []*node) (tries int) {
 	t.Helper()
 	for leader.Status().State == cluster.StateLeader {
@@ -79,15 +80,13 @@ func readWithLearners(t *testing.T, leader *node, learners []*node) (tries int) 
 	return tries
 }
 
-// TestReadIndexOfDeposedLeader: answers to questions that were asked before the
-// read began must not confirm it, however late they arrive (with
-// raft.VerifyLeader they do). The old leader's questions go out, the answers
-// are held back; a new leader writes; then the read begins and the old answers
-// arrive.
-func TestReadIndexOfDeposedLeader(t *testing.T) {
+// Responses to queries sent before the read began must not confirm it, however late they arrive (with raft.VerifyLeader
+// they do). The old leader's queries are sent and the responses withheld. A new leader writes. Then the read begins and
+// the old responses arrive.
+func TestReadIndex_DeposedLeader(t *testing.T) {
 	t.Parallel()
 	net := newNetwork()
-	nodes := trio(t, net)
+	nodes := threeNodes(t, net)
 	old, rest := nodes[0], nodes[1:]
 	old.kill()
 	old.cfg.ElectionTimeout = 30 * electionTimeout // so that it does not step down on its own
@@ -111,12 +110,12 @@ func TestReadIndexOfDeposedLeader(t *testing.T) {
 	net.oneWay(rest, old)
 	early := make(chan error, 1)
 	go func() {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		defer cancel()
 		_, _, err := old.ReadIndex(ctx)
 		early <- err
 	}()
-	testutil.Eventually(t, "the early read asks", func() bool { return cluster.WaitingReads(old.Cluster) == 1 })
+	testutil.Eventually(t, "the early read is waiting", func() bool { return cluster.WaitingReads(old.Cluster) == 1 })
 	write(t, 2, rest...)
 	if s := old.Status(); s.State != cluster.StateLeader {
 		t.Fatalf("the old leader is %s: the test shows nothing", s.State)
@@ -128,19 +127,20 @@ func TestReadIndexOfDeposedLeader(t *testing.T) {
 		_, _, err := old.ReadIndex(ctx)
 		late <- err
 	}()
-	testutil.Eventually(t, "the late read waits for the next round", func() bool { return cluster.WaitingReads(old.Cluster) == 2 })
+	testutil.Eventually(t, "the late read waits for the next round",
+		func() bool { return cluster.WaitingReads(old.Cluster) == 2 })
 	net.release(old)
 	time.AfterFunc(2*electionTimeout, cancel)
 	if err := <-late; err == nil {
-		t.Error("a deposed leader confirmed a read by answers to an earlier question")
+		t.Error("a deposed leader confirmed a read with responses to an earlier query")
 	}
 	net.heal(nil)
 	net.releaseAll(old)
 	<-early
 }
 
-// followerRead does what a node does for a linearizable read at a follower: note
-// the time, give the own term as a vote, ask the leader, wait, read.
+// followerRead performs a linearizable follower read: record the time, send the local term as a vote to the leader,
+// wait for the index, and read.
 func followerRead(ctx context.Context, at, leader *node) (uint64, error) {
 	vote := cluster.Vote{NodeID: at.NodeID(), Term: at.Term()}
 	index, _, err := leader.ReadIndex(ctx, vote)
@@ -158,7 +158,7 @@ type registerOp struct {
 	value uint64
 }
 
-// registerModel is a register of which every write sets the value.
+// registerModel models a read/write register.
 var registerModel = porcupine.Model{
 	Init: func() any { return uint64(0) },
 	Step: func(state, input, output any) (bool, any) {
@@ -170,14 +170,14 @@ var registerModel = porcupine.Model{
 	},
 }
 
-// TestLinearizable runs writes at whoever leads and reads at every node, while
-// leadership moves and leaders are cut off, and checks the history.
-func TestLinearizable(t *testing.T) {
+// The test writes on the current leader and reads on every node during leadership transfers and partitions, then checks
+// the history.
+func TestCluster_Linearizable(t *testing.T) {
 	t.Parallel()
 	net := newNetwork()
 	nodes := bootstrapped(t, net)
 	h := &history{start: time.Now()}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*testTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	var value atomic.Uint64
@@ -195,9 +195,9 @@ func TestLinearizable(t *testing.T) {
 	}
 	for range 3 {
 		leader := leaderOf(t, nodes...)
-		_ = leader.TransferLeadership(ctx, "") // may fail: the disturbance is what counts
+		_ = leader.TransferLeadership(ctx, "") // may fail; only the disruption matters
 		leader = leaderOf(t, nodes...)
-		net.part([]*node{leader}, others(nodes, leader))
+		net.partition([]*node{leader}, others(nodes, leader))
 		leaderOf(t, others(nodes, leader)...)
 		h.finish()
 		net.heal(nil)
@@ -211,7 +211,7 @@ func TestLinearizable(t *testing.T) {
 	if h.writes < 20 || h.reads < 20 {
 		t.Error("too few operations succeeded: the test shows nothing")
 	}
-	if got := porcupine.CheckOperationsTimeout(registerModel, h.ops, patience); got != porcupine.Ok {
+	if got := porcupine.CheckOperationsTimeout(registerModel, h.ops, testTimeout); got != porcupine.Ok {
 		t.Errorf("the history is not linearizable: %v", got)
 	}
 }
@@ -239,7 +239,7 @@ func (h *history) finish() {
 	h.mu.Lock()
 	want := h.reads + 20
 	h.mu.Unlock()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		h.mu.Lock()
 		got := h.reads
 		h.mu.Unlock()
@@ -275,7 +275,7 @@ func (h *history) write(ctx context.Context, client int, v uint64, at *node) {
 		return
 	}
 	if err := p.Err(); errors.Is(err, cluster.ErrNotLeader) {
-		time.Sleep(time.Millisecond) // certainly not done; no busy loop
+		time.Sleep(time.Millisecond) // definitely not applied; avoid a busy loop
 	} else {
 		h.add(client, begun, registerOp{true, v}, nil, err != nil)
 	}

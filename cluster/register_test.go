@@ -9,8 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster"
 )
 
-// register is the replicated state of these tests: a list of numbers, of which a
-// command appends one.
+// register is the replicated state of these tests: a list of numbers to which each command appends one.
 type register struct {
 	mu     sync.Mutex
 	values []uint64

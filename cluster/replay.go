@@ -16,22 +16,22 @@ import (
 // replayBatch is how many entries Replay applies at once.
 const replayBatch = 64
 
-// Replayed is what the data folder of a node says of its cluster.
-type Replayed struct {
+// ReplayResult describes the cluster that a data directory belongs to.
+type ReplayResult struct {
 	ClusterID string
 	NodeID    string
 	Index     uint64   // of the last entry
 	Others    []string // peer addresses of the other members
 }
 
-// Replay gives sm all that the data folder of a stopped node holds: its newest snapshot and the whole log behind it.
-// The last entries may be some that no majority had. Replay takes part in nothing, and leaves log, vote and identity
-// alone. The error is storage.ErrInUse while a process uses the folder.
-func Replay(dir string, keys encryption.Keyring, sm StateMachine) (Replayed, error) {
-	var out Replayed
+// Replay applies a stopped node's data directory to sm: the latest snapshot and the entire log after it. The last
+// entries may be uncommitted. Replay contacts no peer and does not modify the log, vote or identity. It returns
+// storage.ErrInUse if a process is using the directory.
+func Replay(dir string, keys encryption.Keyring, sm StateMachine) (ReplayResult, error) {
+	var out ReplayResult
 	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return out, newError(CodeInvalid, "%s is not the data folder of a node: it has no %s", dir, identityFile)
+		return out, newError(CodeInvalid, "%s is not the data directory of a node: it has no %s", dir, identityFile)
 	} else if err != nil {
 		return out, fmt.Errorf("read identity: %w", err)
 	}
@@ -46,11 +46,11 @@ func Replay(dir string, keys encryption.Keyring, sm StateMachine) (Replayed, err
 	r := &replay{store: store, table: newMemberTable()}
 	r.machine = &machine{
 		sm: sm, self: id.NodeID, clusterID: func() string { return id.ClusterID }, table: r.table, applied: new(appliedIndex),
-		readable: new(readable), established: func(Leadership) {}, configured: func(raft.Configuration) {},
+		readBarrier: new(readBarrier), established: func(Leadership) {}, configured: func(raft.Configuration) {},
 		fatal: func(err error) { r.failure = err },
 	}
 	err = errors.Join(r.run(), store.Close())
-	out = Replayed{ClusterID: id.ClusterID, NodeID: id.NodeID, Index: r.machine.index}
+	out = ReplayResult{ClusterID: id.ClusterID, NodeID: id.NodeID, Index: r.machine.index}
 	for _, m := range r.table.all() {
 		if m.GetId() != id.NodeID {
 			out.Others = append(out.Others, m.GetPeerAddress())
@@ -59,11 +59,11 @@ func Replay(dir string, keys encryption.Keyring, sm StateMachine) (Replayed, err
 	return out, err
 }
 
-// openAnyLog opens a data folder whatever kind of log it holds.
+// openAnyLog opens a data directory with either kind of log store.
 func openAnyLog(dir string, keys encryption.Keyring) (*storage.Storage, error) {
 	config := storage.Config{Dir: dir, Keys: keys, KeepKey: true, Fatal: func(error) {}} // nothing is written
 	store, err := storage.Open(config)
-	if errors.Is(err, storage.ErrOtherLog) {
+	if errors.Is(err, storage.ErrLogKindMismatch) {
 		config.LogStore = storage.LogStoreWAL
 		return storage.Open(config)
 	}
@@ -109,7 +109,7 @@ func (r *replay) run() error {
 	return nil
 }
 
-// restore reads the newest snapshot that can be read.
+// restore restores the latest readable snapshot.
 func (r *replay) restore() error {
 	list, err := r.store.Snapshots().List()
 	if err != nil {

@@ -11,39 +11,39 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The methods of the peers' own calls.
+// The cluster's internal RPC methods.
 const (
-	methodConfirm  = "cluster.confirm"  // what is your term?
-	methodStats    = "cluster.stats"    // how far is your log?
-	methodAnnounce = "cluster.announce" // this is what I am; let me in
-	methodChange   = "cluster.change"   // remove a member, hand over leadership
-	methodProbe    = "cluster.probe"    // where do you stand before bootstrap?
-	methodAccept   = "cluster.accept"   // make a cluster with these nodes
-	methodInvite   = "cluster.invite"   // look for a cluster there
+	methodConfirm  = "cluster.confirm"  // get the current term
+	methodStats    = "cluster.stats"    // get the last log index and term
+	methodAnnounce = "cluster.announce" // join, or update a member record
+	methodChange   = "cluster.change"   // remove a member or transfer leadership
+	methodProbe    = "cluster.probe"    // exchange bootstrap state
+	methodAccept   = "cluster.accept"   // accept a bootstrap proposal
+	methodInvite   = "cluster.invite"   // probe the given address
 )
 
-// register names the handlers of this package's methods to the link.
+// register registers the handlers of the internal methods with the link.
 func (c *Cluster) register() {
 	c.Handle(methodConfirm, c.serveConfirm)
-	c.HandleQuickly(methodConfirm, func(from link.Identity, _ []byte) ([]byte, bool) {
+	c.HandleInline(methodConfirm, func(from link.Identity, _ []byte) ([]byte, bool) {
 		term, err := c.serveConfirm(c.ctx, from, nil)
 		return term, err == nil
 	})
-	c.Handle(methodStats, serve(c.stats))
-	c.Handle(methodAnnounce, serve(c.serveAnnounce))
-	c.Handle(methodChange, serve(c.serveChange))
-	c.link.Handle(methodAnnounce, link.PurposeBootstrap, serve(c.serveAnnounce))
-	c.link.Handle(methodProbe, link.PurposeBootstrap, serve(c.bootstrap.serveProbe))
-	c.link.Handle(methodAccept, link.PurposeBootstrap, serve(c.bootstrap.serveAccept))
-	c.link.Handle(methodInvite, link.PurposeBootstrap, serve(c.bootstrap.serveInvite))
+	c.Handle(methodStats, protoHandler(c.stats))
+	c.Handle(methodAnnounce, protoHandler(c.serveAnnounce))
+	c.Handle(methodChange, protoHandler(c.serveChange))
+	c.link.Handle(methodAnnounce, link.PurposeBootstrap, protoHandler(c.serveAnnounce))
+	c.link.Handle(methodProbe, link.PurposeBootstrap, protoHandler(c.bootstrap.serveProbe))
+	c.link.Handle(methodAccept, link.PurposeBootstrap, protoHandler(c.bootstrap.serveAccept))
+	c.link.Handle(methodInvite, link.PurposeBootstrap, protoHandler(c.bootstrap.serveInvite))
 }
 
-// afterBootstrap returns a handler that runs h once Raft runs here. Other members may know of the bootstrap, or of this
-// node's admission, a moment earlier than the node itself. Their calls wait, at most until the caller gives up.
+// afterBootstrap returns a handler that runs h once Raft is running. Other members may learn of the bootstrap or of
+// this node's admission slightly before it does. Their calls wait until then, or until the caller cancels.
 func (c *Cluster) afterBootstrap(h link.Handler) link.Handler {
 	return func(ctx context.Context, from link.Identity, payload []byte) ([]byte, error) {
 		if c.ident.get().Removed {
-			return h(ctx, from, payload) // its Raft never runs again
+			return h(ctx, from, payload) // Raft will never start
 		}
 		select {
 		case <-c.ready:
@@ -53,14 +53,14 @@ func (c *Cluster) afterBootstrap(h link.Handler) link.Handler {
 			return nil, toWire(ErrNoCluster)
 		}
 		if from.ClusterID != c.ClusterID() {
-			return nil, toWire(newError(CodeConflict, "this node has joined another cluster than %s", from.ClusterID))
+			return nil, toWire(newError(CodeConflict, "this node has joined a cluster other than %s", from.ClusterID))
 		}
 		return h(ctx, from, payload)
 	}
 }
 
-// serve makes a link.Handler of a function from message to message.
-func serve[Q any, PQ interface {
+// protoHandler adapts a function on protobuf messages to a link.Handler.
+func protoHandler[Q any, PQ interface {
 	*Q
 	proto.Message
 }, A proto.Message](h func(context.Context, link.Identity, PQ) (A, error)) link.Handler {
@@ -77,24 +77,26 @@ func serve[Q any, PQ interface {
 	}
 }
 
-// ask calls method at to and decodes the answer into a. Its errors are *Error
-// for what the peer answered, else link's.
-func (c *Cluster) ask(ctx context.Context, to link.Peer, p link.Purpose, method string, q, a proto.Message) error {
+// callProto calls method on a peer and decodes the response into a. It returns an *Error for errors from the peer's
+// handler, and link errors otherwise.
+func (c *Cluster) callProto(
+	ctx context.Context, to link.Peer, p link.Purpose, method string, q, a proto.Message,
+) error {
 	payload, err := proto.Marshal(q)
 	if err != nil {
 		return err
 	}
-	answer, err := c.link.CallExpect(ctx, to, p, method, payload)
+	response, err := c.link.CallExpect(ctx, to, p, method, payload)
 	if err != nil {
 		return fromWire(err)
 	}
 	if to.NodeID != "" {
-		c.peers.alive(to.NodeID)
+		c.peers.markAlive(to.NodeID)
 	}
-	return proto.Unmarshal(answer, a)
+	return proto.Unmarshal(response, a)
 }
 
-// toWire turns an error into what travels to the caller.
+// toWire converts an error to its RPC form.
 func toWire(err error) error {
 	var e *Error
 	if errors.As(err, &e) {
@@ -103,7 +105,7 @@ func toWire(err error) error {
 	return err
 }
 
-// fromWire turns a peer's answer back into an *Error.
+// fromWire converts a peer's RPC error back to an *Error.
 func fromWire(err error) error {
 	var e *link.CallError
 	if errors.As(err, &e) {
@@ -112,8 +114,8 @@ func fromWire(err error) error {
 	return err
 }
 
-// serveConfirm answers with this node's term. It is an atomic load: a disk flush
-// or a busy Raft loop does not hold it up.
+// serveConfirm responds with this node's term. It is an atomic load, so a disk flush or a busy Raft loop does not delay
+// it.
 func (c *Cluster) serveConfirm(context.Context, link.Identity, []byte) ([]byte, error) {
 	term := c.Term()
 	if term == 0 {
@@ -122,19 +124,19 @@ func (c *Cluster) serveConfirm(context.Context, link.Identity, []byte) ([]byte, 
 	return binary.BigEndian.AppendUint64(nil, term), nil
 }
 
-// askTerm asks a voter for its term.
-func (c *Cluster) askTerm(ctx context.Context, id string) (uint64, error) {
-	answer, err := c.Call(ctx, id, methodConfirm, nil)
+// queryTerm queries a voter for its term.
+func (c *Cluster) queryTerm(ctx context.Context, id string) (uint64, error) {
+	response, err := c.Call(ctx, id, methodConfirm, nil)
 	if err != nil {
 		return 0, err
 	}
-	if len(answer) != 8 {
-		return 0, newError(CodeInvalid, "node %s answered %d bytes for its term", id, len(answer))
+	if len(response) != 8 {
+		return 0, newError(CodeInvalid, "node %s returned %d bytes for its term", id, len(response))
 	}
-	return binary.BigEndian.Uint64(answer), nil
+	return binary.BigEndian.Uint64(response), nil
 }
 
-// stats answers with the end of this node's log.
+// stats returns this node's term and log position.
 func (c *Cluster) stats(context.Context, link.Identity, *clusterpb.Stats) (*clusterpb.Stats, error) {
 	r := c.raft.Load()
 	if r == nil {
@@ -144,33 +146,30 @@ func (c *Cluster) stats(context.Context, link.Identity, *clusterpb.Stats) (*clus
 	return &clusterpb.Stats{Term: r.CurrentTerm(), LastIndex: index, LastTerm: term, AppliedIndex: c.applied.load()}, nil
 }
 
-// Call calls method at the member with the given id, which proves in the
-// handshake that it is that member. The answer's errors are link's: CallError
-// with the handler's code, ErrUnreachable, ErrUnknownOutcome; ErrUnknownNode if
-// there is no such member.
+// Call calls method on the given member, whose id is verified in the handshake. It returns ErrUnknownNode if there is
+// no such member, or a link error: CallError with the handler's code, ErrUnreachable or ErrUnknownOutcome.
 func (c *Cluster) Call(ctx context.Context, nodeID, method string, payload []byte) ([]byte, error) {
 	addr, ok := c.addressOf(nodeID)
 	if !ok {
 		return nil, newError(CodeUnknownNode, "no member has the id %q", nodeID)
 	}
-	answer, err := c.link.CallExpect(ctx, link.Peer{Addr: addr, NodeID: nodeID}, link.PurposeRPC, method, payload)
+	response, err := c.link.CallExpect(ctx, link.Peer{Addr: addr, NodeID: nodeID}, link.PurposeRPC, method, payload)
 	if err == nil {
-		c.peers.alive(nodeID)
+		c.peers.markAlive(nodeID)
 	}
-	return answer, err
+	return response, err
 }
 
-// atLeader runs a change at the leader: here, if this node leads, else by a call.
-// It goes on across a change of leader, until it succeeds, until an answer says
-// that trying again is no use, or until ctx ends.
+// atLeader runs a change on the leader, locally or by RPC. It retries across leader changes until the change succeeds,
+// fails permanently, or ctx is done.
 func (c *Cluster) atLeader(
 	ctx context.Context,
-	here func(context.Context) error,
-	there func(context.Context, link.Peer) error,
+	local func(context.Context) error,
+	remote func(context.Context, link.Peer) error,
 ) error {
 	for {
-		err := c.atLeaderOnce(ctx, here, there)
-		if !temporary(err) {
+		err := c.atLeaderOnce(ctx, local, remote)
+		if !isRetryable(err) {
 			return err
 		}
 		_, changed := c.Leadership()
@@ -178,7 +177,7 @@ func (c *Cluster) atLeader(
 		case <-changed:
 		case <-time.After(c.cfg.ElectionTimeout / 5):
 		case <-ctx.Done():
-			return codeError(CodeNoLeader, err, "%v", context.Cause(ctx))
+			return wrapError(CodeNoLeader, err, "%v", context.Cause(ctx))
 		case <-c.ctx.Done():
 			return ErrClosed
 		}
@@ -187,15 +186,15 @@ func (c *Cluster) atLeader(
 
 func (c *Cluster) atLeaderOnce(
 	ctx context.Context,
-	here func(context.Context) error,
-	there func(context.Context, link.Peer) error,
+	local func(context.Context) error,
+	remote func(context.Context, link.Peer) error,
 ) error {
 	r := c.raft.Load()
 	if r == nil {
 		return ErrNoCluster
 	}
 	if _, ok := c.Leading(); ok {
-		return here(ctx)
+		return local(ctx)
 	}
 	_, id := r.LeaderWithID()
 	if id == "" || string(id) == c.NodeID() {
@@ -205,11 +204,10 @@ func (c *Cluster) atLeaderOnce(
 	if !ok {
 		return ErrNoLeader
 	}
-	return there(ctx, link.Peer{Addr: addr, NodeID: string(id)})
+	return remote(ctx, link.Peer{Addr: addr, NodeID: string(id)})
 }
 
-// temporary reports whether the same change may succeed in a moment, at this or
-// another leader, and may be tried again safely.
-func temporary(err error) bool {
+// isRetryable reports whether the change can be retried safely and may then succeed, on this or another leader.
+func isRetryable(err error) bool {
 	return errors.Is(err, ErrNotLeader) || errors.Is(err, ErrNoLeader) || errors.Is(err, link.ErrUnreachable)
 }

@@ -10,18 +10,17 @@ import (
 )
 
 const (
-	// drainTimeout bounds the wait for outcomes that Raft owes when a node closes.
+	// drainTimeout limits the wait for pending proposals at shutdown.
 	drainTimeout = 2 * time.Second
-	// raftStopTimeout bounds the wait for Raft to stop; a hung disk can hold it up.
+	// raftStopTimeout limits the wait for Raft to stop, which a hung disk can block.
 	raftStopTimeout = 5 * time.Second
-	// leaveTimeout bounds how long this node says goodbye by gossip.
+	// leaveTimeout limits the broadcast of the gossip leave message.
 	leaveTimeout = time.Second
 )
 
-// Shutdown ends this node's part gracefully: it transfers leadership when
-// leading, leaves gossip, stops Raft, closes the peer port and the stores. ctx
-// bounds the graceful part; the rest always happens, and takes a few seconds at
-// most. Later calls wait for the first and return its result.
+// Shutdown stops this node gracefully: it transfers leadership, leaves gossip, stops Raft, and closes the peer port and
+// the stores. ctx limits the graceful part; the rest always runs and takes a few seconds at most. Later calls wait for
+// the first and return its result.
 func (c *Cluster) Shutdown(ctx context.Context) error {
 	c.closing.Do(func() {
 		defer close(c.closed)
@@ -32,9 +31,8 @@ func (c *Cluster) Shutdown(ctx context.Context) error {
 	return c.closeErr
 }
 
-// resign hands leadership over, if this node leads and another voter lives. One
-// more attempt follows a failed one, since the first may pick a voter that is
-// just going down too.
+// resign transfers leadership if this node is the leader and another voter is alive. It retries once, because the first
+// attempt may pick a voter that is also shutting down.
 func (c *Cluster) resign(ctx context.Context) {
 	r := c.raft.Load()
 	if r == nil || len(c.voters()) < 2 {
@@ -44,48 +42,48 @@ func (c *Cluster) resign(ctx context.Context) {
 		if r.State() != raft.Leader || ctx.Err() != nil {
 			return
 		}
-		if err := c.handOver(ctx, ""); err != nil {
-			c.log.Warn("this leader stops without handing over: the others take no writes until they have elected a leader",
+		if err := c.transferLeadership(ctx, ""); err != nil {
+			c.log.Warn("stopping without a leadership transfer; writes are unavailable until the next election",
 				"error", err)
 		}
 	}
 }
 
-// close stops everything, in the order in which one needs the other.
+// close stops all components in dependency order.
 func (c *Cluster) close(ctx context.Context) error {
 	c.cancel()
 	err := c.leaveGossip(ctx)
-	wait(c.proposals.close(), drainTimeout)
+	waitTimeout(c.proposals.close(), drainTimeout)
 	stopped := make(chan struct{})
 	go func() {
 		c.background.Wait()
 		close(stopped)
 	}()
-	wait(stopped, drainTimeout)
+	waitTimeout(stopped, drainTimeout)
 	err = errors.Join(err, c.stopRaft())
-	wait(stopped, drainTimeout)
+	waitTimeout(stopped, drainTimeout)
 	c.applied.close()
 	return errors.Join(err, c.closeStores())
 }
 
-// stopRaft stops Raft if it runs. It may be called again.
+// stopRaft stops Raft if it is running. It is idempotent.
 func (c *Cluster) stopRaft() error {
 	r := c.raft.Load()
 	if r == nil {
-		return c.closeTransport() // Raft was never started, or failed to
+		return c.closeTransport() // Raft never started
 	}
 	stopped := r.Shutdown()
-	// From here on Raft answers nobody, and it does not end before it has been answered. So whoever asks is told now, or
-	// two nodes that stop at once would wait for each other until both run out of time.
+	// Raft now stops responding, but does not exit until its own RPCs return. Close the transport first, or two nodes that
+	// stop together would wait for each other until they time out.
 	err := c.transport.Close()
 	done := make(chan error, 1)
 	go func() { done <- errors.Join(err, stopped.Error()) }()
 	select {
 	case err := <-done:
-		c.reports.Close()
+		c.notifications.Close()
 		return err
 	case <-time.After(raftStopTimeout):
-		return fmt.Errorf("stop raft: it did not end within %v, its disk hangs", raftStopTimeout)
+		return fmt.Errorf("stop raft: timed out after %v; the disk may be hung", raftStopTimeout)
 	}
 }
 
@@ -93,14 +91,14 @@ func (c *Cluster) closeTransport() error {
 	if c.transport == nil {
 		return nil
 	}
-	c.reports.Close()
+	c.notifications.Close()
 	return c.transport.Close()
 }
 
-// awaitRetirement stops Raft and gossip when the cluster has removed this node.
-func (c *Cluster) awaitRetirement(ctx context.Context) {
+// stopWhenRemoved stops Raft and gossip once the cluster has removed this node.
+func (c *Cluster) stopWhenRemoved(ctx context.Context) {
 	select {
-	case <-c.retire:
+	case <-c.removed:
 	case <-ctx.Done():
 		return
 	}
@@ -125,8 +123,8 @@ func (c *Cluster) closeStores() error {
 	return errors.Join(errs...)
 }
 
-// wait waits for done, at most for limit.
-func wait(done <-chan struct{}, limit time.Duration) {
+// waitTimeout waits for done, for at most limit.
+func waitTimeout(done <-chan struct{}, limit time.Duration) {
 	select {
 	case <-done:
 	case <-time.After(limit):

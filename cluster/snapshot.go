@@ -11,9 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A snapshot is: magic, length of the header (4 bytes, big-endian), header
-// (protobuf), then whatever the StateMachine wrote. Its checksum is the snapshot
-// store's.
+// A snapshot consists of the magic, the header length (4 bytes, big-endian), the header (protobuf) and the
+// StateMachine's data. The snapshot store adds the checksum.
 const (
 	snapshotMagic   = "HYDRASNP"
 	snapshotVersion = 1
@@ -21,13 +20,13 @@ const (
 	maxHeaderBytes = 4 << 20
 )
 
-// snapshot is one fixed state, on its way to disk.
+// snapshot is a captured state that is yet to be written.
 type snapshot struct {
 	header *clusterpb.SnapshotHeader
 	app    Snapshot
 }
 
-// header describes the present state. The same log gives the same bytes.
+// header describes the current state. The same log yields the same bytes.
 func (m *machine) header() *clusterpb.SnapshotHeader {
 	return &clusterpb.SnapshotHeader{
 		Version:      snapshotVersion,
@@ -40,19 +39,18 @@ func (m *machine) header() *clusterpb.SnapshotHeader {
 	}
 }
 
-// checkHeader refuses what this program cannot read and what is another
-// cluster's.
+// checkHeader rejects unsupported versions and snapshots of other clusters.
 func (m *machine) checkHeader(h *clusterpb.SnapshotHeader) error {
 	if h.GetVersion() != snapshotVersion {
 		return fmt.Errorf("snapshot has version %d, this program reads version %d", h.GetVersion(), snapshotVersion)
 	}
 	if id := m.clusterID(); h.GetClusterId() != id {
-		return fmt.Errorf("snapshot is of cluster %s, this node belongs to cluster %s", h.GetClusterId(), id)
+		return fmt.Errorf("snapshot belongs to cluster %s, this node belongs to cluster %s", h.GetClusterId(), id)
 	}
 	return nil
 }
 
-// Persist writes the snapshot. It runs beside later applies.
+// Persist writes the snapshot. It runs concurrently with later applies.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.write(sink); err != nil {
 		return errors.Join(fmt.Errorf("write snapshot: %w", err), sink.Cancel())
@@ -68,7 +66,7 @@ func (s *snapshot) write(w io.Writer) error {
 	return err
 }
 
-// Release lets go of the application's snapshot.
+// Release releases the application's snapshot.
 func (s *snapshot) Release() { s.app.Release() }
 
 func writeHeader(w io.Writer, h *clusterpb.SnapshotHeader) error {
@@ -90,7 +88,7 @@ func readHeader(r io.Reader) (*clusterpb.SnapshotHeader, error) {
 		return nil, fmt.Errorf("read snapshot header: %w", err)
 	}
 	if string(front[:len(snapshotMagic)]) != snapshotMagic {
-		return nil, errors.New("read snapshot header: this is no snapshot")
+		return nil, errors.New("read snapshot header: not a snapshot")
 	}
 	n := binary.BigEndian.Uint32(front[len(snapshotMagic):])
 	if n > maxHeaderBytes {

@@ -8,17 +8,17 @@ import (
 	"github.com/hydrastore/hydrastore/cluster"
 )
 
-// standalone returns the configuration of a node that is to have no others. Its ports are taken by somebody else.
+// standalone returns the configuration of a standalone node. Its ports are already in use.
 func standalone(t *testing.T) cluster.Config {
 	t.Helper()
 	cfg := testConfig(t)
 	cfg.Standalone, cfg.GossipKeys = true, nil
-	cfg.PeerListen, cfg.GossipListen = taken(t), taken(t)
+	cfg.PeerListen, cfg.GossipListen = reservedKeys(t), reservedKeys(t)
 	return cfg
 }
 
-// taken returns an address on which the test listens itself.
-func taken(t *testing.T) string {
+// reservedKeys returns an address on which the test itself listens.
+func reservedKeys(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -28,8 +28,8 @@ func taken(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// TestAStandaloneNodeOpensNoPort: it leads, keeps its log over restarts, and lets nobody join.
-func TestAStandaloneNodeOpensNoPort(t *testing.T) {
+// The node becomes leader, keeps its log across restarts, and lets no node join.
+func TestStandalone_OpensNoPort(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil, standalone(t)).start()
 	write(t, 1, n)
@@ -51,9 +51,9 @@ func TestAStandaloneNodeOpensNoPort(t *testing.T) {
 	}
 }
 
-// TestAStandaloneNodeAndBack: the folder of a node that is alone in its cluster serves a standalone one, and the other
-// way round. That of a node with others is refused, and stays as it is.
-func TestAStandaloneNodeAndBack(t *testing.T) {
+// The directory of a single-node cluster works in standalone mode, and vice versa. That of a multi-node cluster's
+// member is rejected and left unchanged.
+func TestStandalone_SwitchesMode(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil, standalone(t)).start()
 	write(t, 1, n)
@@ -83,7 +83,7 @@ func TestAStandaloneNodeAndBack(t *testing.T) {
 	waitReady(t, n, second)
 	n.kill()
 	if c, err := cluster.Open(alone, new(register)); !errors.Is(err, cluster.ErrInvalid) {
-		t.Errorf("the folder of a node with others: %v, want ErrInvalid", err)
+		t.Errorf("directory of a multi-node cluster's member: %v, want ErrInvalid", err)
 		if err == nil {
 			_ = c.Shutdown(t.Context())
 		}
@@ -98,8 +98,7 @@ func TestAStandaloneNodeAndBack(t *testing.T) {
 	}
 }
 
-// TestAStandaloneNodeHasNobodyToJoin: settings that name others contradict it.
-func TestAStandaloneNodeHasNobodyToJoin(t *testing.T) {
+func TestStandalone_RejectsPeerSettings(t *testing.T) {
 	t.Parallel()
 	cfg := standalone(t)
 	cfg.Join = []string{"127.0.0.1:1"}

@@ -2,71 +2,66 @@ package cluster
 
 import "time"
 
-// Suffrage says what a member's vote counts.
+// Suffrage specifies whether a member votes.
 type Suffrage string
 
-// The suffrages.
+// Suffrage values.
 const (
 	Voter    Suffrage = "voter"
 	NonVoter Suffrage = "nonvoter"
 )
 
-// State says in which part of its life this node is.
+// State is a node's lifecycle state.
 type State string
 
 // The states of a node.
 const (
-	// StateStarting: no cluster yet; the node looks for its fellows.
+	// StateStarting means that the node has no cluster yet and is probing for peers.
 	StateStarting State = "starting"
-	// StateJoining: the node knows its cluster and is not yet in its configuration.
+	// StateJoining means that the node knows its cluster but is not in its configuration yet.
 	StateJoining State = "joining"
-	// StateFollower: the node is a member and follows, or looks for, a leader.
+	// StateFollower means that the node is a member and follows, or waits for, a leader.
 	StateFollower State = "follower"
-	// StateCandidate: the node stands for election.
+	// StateCandidate means that the node has started an election.
 	StateCandidate State = "candidate"
-	// StateLeader: the node leads, though perhaps not established yet (see Leading).
+	// StateLeader means that the node is the Raft leader, possibly not yet established (see Leading).
 	StateLeader State = "leader"
-	// StateRemoved: the cluster has removed this node; it takes part in nothing
-	// any more. It can come back with an empty data folder.
+	// StateRemoved means that the cluster has removed this node. It can rejoin with an empty data directory.
 	StateRemoved State = "removed"
-	// StateClosed: shut down, or ended by a fatal error.
+	// StateClosed means that the node was shut down or stopped by a fatal error.
 	StateClosed State = "closed"
 )
 
-// Member is one node of the cluster: a server of Raft's configuration together
-// with what it announced about itself.
+// Member is a node of the cluster: a server of the Raft configuration and the record it announced.
 type Member struct {
-	// ID is the node id; it never changes and is never used again.
+	// ID is the node id. It never changes and is never reused.
 	ID string
-	// Name is the node's name for people.
+	// Name is the node's human-readable name.
 	Name string
-	// PeerAddress, APIAddress and GossipAddress are where the node is reached.
+	// PeerAddress, APIAddress and GossipAddress are the node's advertised addresses.
 	PeerAddress   string
 	APIAddress    string
 	GossipAddress string
 	// FormatLevel is the highest format level the node supports; 0 = not yet
 	// announced.
 	FormatLevel uint32
-	// Terms are what the node has announced as such; see Config.
-	Terms string
-	// Suffrage says whether the node votes.
+	// SharedSettings is the node's announced Config.SharedSettings.
+	SharedSettings string
+	// Suffrage specifies whether the node votes.
 	Suffrage Suffrage
-	// Leader says that this node leads, as far as the asked node knows.
+	// Leader is true if the local node believes that this member is the leader.
 	Leader bool
-	// Self says that this is the asked node.
+	// Self is true for the local node.
 	Self bool
-	// Alive says that the node answers: gossip has it alive, or the asked node
-	// has had an answer lately. A hint.
+	// Alive is true if gossip reports the member alive or the local node had recent contact with it. It is a hint.
 	Alive bool
-	// LastSeen is when the asked node last had a sign of life; zero = never
-	// since it started.
+	// LastSeen is the local node's last contact with the member, or zero if there was none since it started.
 	LastSeen time.Time
-	// Healthy says that the node is alive, holds the log but for the newest
-	// entries, and goes on taking them. Known to the leader; elsewhere it equals
-	// Alive.
+	// Healthy is true if the member is alive, nearly caught up, and acknowledging appends. Only the leader knows that; on
+	// other nodes it equals Alive.
 	Healthy bool
-	// Term and LastIndex are the end of the node's log as the leader last heard;
-	// 0 elsewhere, except for the asked node itself.
+	// Term and LastIndex describe the member's last log entry, as last reported to the leader. On other nodes they are 0,
+	// except for the local node.
 	Term      uint64
 	LastIndex uint64
 }
@@ -75,10 +70,10 @@ type Member struct {
 type Status struct {
 	NodeID      string
 	Name        string
-	Incarnation uint64 // how often this node has been started
+	Incarnation uint64 // number of starts
 	ClusterID   string // "" before bootstrap
 	State       State
-	Reason      string // what the node waits for, or why it cannot go on; may be empty
+	Reason      string // what the node is waiting for, or why it cannot continue; may be empty
 
 	LeaderID string // "" if none is known
 	Epoch    uint64 // of the newest applied established entry
@@ -90,8 +85,7 @@ type Status struct {
 	LastIndex     uint64 // last entry in this node's log
 	SnapshotIndex uint64
 
-	// LastContact is the time since the leader was last heard; 0 on the leader,
-	// -1 for never.
+	// LastContact is the time since the last contact with the leader: 0 on the leader, -1 if there was none.
 	LastContact time.Duration
 
 	Voter   bool

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// statusReason is the one sentence that tells an operator what a node waits for, or why
-// it cannot go on. A new sentence is logged once.
+// statusReason holds the message that tells an operator what a node is waiting for, or why it cannot continue. Each new
+// message is logged once.
 type statusReason struct {
 	log *slog.Logger
 

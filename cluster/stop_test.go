@@ -9,10 +9,10 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
 
-// stallingDisk holds up writes while it is told to.
+// stallingDisk blocks writes while it is armed.
 type stallingDisk struct {
 	armed   atomic.Bool
-	stalled chan struct{} // closed when the first one is held up
+	stalled chan struct{} // closed when the first write blocks
 	once    sync.Once
 	release chan struct{}
 }
@@ -31,12 +31,12 @@ func (d *stallingDisk) BeforeWrite(storage.Op) error {
 
 func (d *stallingDisk) AfterWrite(storage.Op) error { return nil }
 
-// TestNodesThatStopTogether: a node that stops waits for no answer of another one that stops too, for a Raft that is
-// ending gives none, and the time in which it must come is long here. The other one has its question, and a disk that
-// lets it answer only when the first has stopped.
-func TestNodesThatStopTogether(t *testing.T) {
+// A stopping node must not wait for a response from another stopping node: a Raft that is shutting down sends none, and
+// the RPC timeout is long here. The second node has received a request, and its disk blocks the response until the
+// first has stopped.
+func TestShutdown_Concurrent(t *testing.T) {
 	t.Parallel()
-	nodes := several(t, nil, 3)
+	nodes := newNodes(t, nil, 3)
 	disks := map[*node]*stallingDisk{}
 	for _, n := range nodes {
 		n.kill()
@@ -63,10 +63,10 @@ func TestNodesThatStopTogether(t *testing.T) {
 	stopped := make(chan error, 1)
 	go func() { stopped <- slow.Shutdown(notGraceful) }()
 	if err := leader.Shutdown(notGraceful); err != nil {
-		t.Errorf("the one that has asked: %v", err)
+		t.Errorf("the sender: %v", err)
 	}
 	close(disks[slow].release)
 	if err := <-stopped; err != nil {
-		t.Errorf("the one that was asked: %v", err)
+		t.Errorf("the receiver: %v", err)
 	}
 }

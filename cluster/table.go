@@ -9,9 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// memberTable is the replicated table of what members announced about
-// themselves, and of the ids that were removed. It is written by the goroutine
-// that applies the log; the messages in it are never changed.
+// memberTable is the replicated table of member records and removed ids. Only the apply goroutine writes it. The stored
+// messages are immutable.
 type memberTable struct {
 	mu      sync.RWMutex
 	members map[string]*clusterpb.Member
@@ -53,14 +52,14 @@ func (t *memberTable) get(id string) *clusterpb.Member {
 	return t.members[id]
 }
 
-// isRemoved reports whether id was removed for good.
+// isRemoved reports whether id has a tombstone.
 func (t *memberTable) isRemoved(id string) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return slices.Contains(t.removed, id)
 }
 
-// all returns the records by id.
+// all returns the records sorted by id.
 func (t *memberTable) all() []*clusterpb.Member {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

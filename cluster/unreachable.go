@@ -11,45 +11,45 @@ import (
 )
 
 const (
-	// answerGrace is how long an address of the join list may be silent before an operator hears of it: nodes of a new
-	// cluster start one after the other.
-	answerGrace = 3 * time.Second
-	// answerReminder is how often an operator hears of it again.
-	answerReminder = time.Minute
+	// unreachableGrace is how long a join address may fail before it is reported. The nodes of a new cluster start one
+	// after another.
+	unreachableGrace = 3 * time.Second
+	// unreachableWarnInterval is how often the warning is repeated.
+	unreachableWarnInterval = time.Minute
 )
 
-// unanswered remembers which addresses do not answer, and why.
-type unanswered struct {
+// failureTracker records which addresses are failing, and why.
+type failureTracker struct {
 	mu    sync.Mutex
-	addrs map[string]*silentAddress
+	addrs map[string]*failingAddress
 }
 
-type silentAddress struct {
-	since, told time.Time
-	why         string // the newest cause; the first of those that differ in numbers alone, such as ports
+type failingAddress struct {
+	since, warnedAt time.Time
+	cause           string // the latest; causes that differ only in numbers, such as ports, count as one
 }
 
-func newUnanswered() *unanswered { return &unanswered{addrs: map[string]*silentAddress{}} }
+func newFailureTracker() *failureTracker { return &failureTracker{addrs: map[string]*failingAddress{}} }
 
-// failed notes a failure. why is "" while an operator need not know; warn says that the log should have it now.
-func (u *unanswered) failed(addr string, err error) (why string, warn bool) {
+// failed records a failure. It returns the cause, or "" during the grace period, and whether to log a warning now.
+func (u *failureTracker) failed(addr string, err error) (cause string, warn bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	now, s := time.Now(), u.addrs[addr]
 	if s == nil {
-		s = &silentAddress{since: now}
+		s = &failingAddress{since: now}
 		u.addrs[addr] = s
 	}
-	if now.Sub(s.since) < answerGrace {
+	if now.Sub(s.since) < unreachableGrace {
 		return "", false
 	}
-	if cause := causeOf(err); withoutNumbers(cause) != withoutNumbers(s.why) {
-		s.why = cause
+	if cause := causeOf(err); withoutNumbers(cause) != withoutNumbers(s.cause) {
+		s.cause = cause
 	}
-	if warn = s.told.IsZero() || now.Sub(s.told) >= answerReminder; warn {
-		s.told = now
+	if warn = s.warnedAt.IsZero() || now.Sub(s.warnedAt) >= unreachableWarnInterval; warn {
+		s.warnedAt = now
 	}
-	return s.why, warn
+	return s.cause, warn
 }
 
 func withoutNumbers(s string) string {
@@ -61,14 +61,14 @@ func withoutNumbers(s string) string {
 	}, s)
 }
 
-// answered forgets the failures of an address.
-func (u *unanswered) answered(addr string) {
+// succeeded clears the failures of an address.
+func (u *failureTracker) succeeded(addr string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.addrs, addr)
 }
 
-// causeOf says in few words why an address cannot be reached.
+// causeOf returns a short description of a connection error.
 func causeOf(err error) string {
 	var (
 		name *net.DNSError
@@ -78,7 +78,7 @@ func causeOf(err error) string {
 	case errors.As(err, &name):
 		return "the name " + name.Name + " cannot be resolved: " + name.Err
 	case errors.Is(err, context.DeadlineExceeded):
-		return "no answer in time"
+		return "timed out"
 	case errors.As(err, &dial):
 		return dial.Err.Error()
 	}

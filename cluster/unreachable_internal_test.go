@@ -7,43 +7,43 @@ import (
 	"time"
 )
 
-// TestSilentAddressesAreToldEachMinute: not in the first seconds, in which the nodes of a new cluster start.
-func TestSilentAddressesAreToldEachMinute(t *testing.T) {
+// There is no warning in the first seconds, while the nodes of a new cluster start.
+func TestFailureTracker_WarnsEachMinute(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		u := newUnanswered()
+		u := newFailureTracker()
 		began := time.Now()
-		var told []time.Duration
+		var got []time.Duration
 		for time.Since(began) < 3*time.Minute {
-			if _, warn := u.failed("a:1", errors.New("refused")); warn {
-				told = append(told, time.Since(began))
+			if _, warn := u.failed("a:1", errors.New("connection refused")); warn {
+				got = append(got, time.Since(began))
 			}
 			time.Sleep(time.Second)
 		}
-		if len(told) != 3 || told[0] != answerGrace || told[1]-told[0] != answerReminder {
-			t.Errorf("told after %v", told)
+		if len(got) != 3 || got[0] != unreachableGrace || got[1]-got[0] != unreachableWarnInterval {
+			t.Errorf("warned after %v", got)
 		}
-		u.answered("a:1")
-		if why, warn := u.failed("a:1", errors.New("refused")); why != "" || warn {
-			t.Errorf("told at once after an answer: %q, %v", why, warn)
+		u.succeeded("a:1")
+		if why, warn := u.failed("a:1", errors.New("connection refused")); why != "" || warn {
+			t.Errorf("warned immediately after a success: %q, %v", why, warn)
 		}
 	})
 }
 
-// TestTheNewestCauseIsSaid: a node that was too busy to answer may refuse the key a moment later.
-func TestTheNewestCauseIsSaid(t *testing.T) {
+// A node that was too busy to respond may reject the key a moment later.
+func TestFailureTracker_ReportsLatestCause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		u := newUnanswered()
-		u.failed("a:1", errors.New("refused"))
-		time.Sleep(answerGrace)
+		u := newFailureTracker()
+		u.failed("a:1", errors.New("connection refused"))
+		time.Sleep(unreachableGrace)
 		for _, c := range []struct{ cause, want string }{
 			{"no answer from port 40001", "no answer from port 40001"},
-			{"no answer from port 40002", "no answer from port 40001"}, // nothing new, so the text stays
+			{"no answer from port 40002", "no answer from port 40001"}, // the same cause, so the text is unchanged
 			{"another key", "another key"},
 		} {
 			if why, _ := u.failed("a:1", errors.New(c.cause)); why != c.want {
-				t.Errorf("after %q it says %q, want %q", c.cause, why, c.want)
+				t.Errorf("after %q the cause is %q, want %q", c.cause, why, c.want)
 			}
 		}
 	})

@@ -12,20 +12,20 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// logBook keeps what a node logs at the normal level.
-type logBook struct {
+// logBuffer captures a node's log at the default level.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (b *logBook) Write(line []byte) (int, error) {
+func (b *logBuffer) Write(line []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.Write(line)
 }
 
-// has reports whether a line holds all of the texts.
-func (b *logBook) has(texts ...string) bool {
+// has reports whether one line contains all the strings.
+func (b *logBuffer) has(texts ...string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for line := range strings.Lines(b.text.String()) {
@@ -40,36 +40,35 @@ func (b *logBook) has(texts ...string) bool {
 	return false
 }
 
-// TestAWrongJoinListSaysWhy: a node that waits for others names each address that does not answer, and the cause.
-func TestAWrongJoinListSaysWhy(t *testing.T) {
+// A node that waits for peers reports each unreachable address and the cause.
+func TestJoin_ReportsUnreachableAddresses(t *testing.T) {
 	t.Parallel()
 	other := open(t, nil, testConfig(t))
 	other.start()
-	book := new(logBook)
+	logs := new(logBuffer)
 	cfg := testConfig(t)
 	closed := freeAddress(t)
 	cfg.Join, cfg.BootstrapExpect = []string{"no-such-host.invalid:8701", closed, other.PeerAddress()}, 3
 	cfg.GossipKeys = [][]byte{[]byte("a different key!")}
-	cfg.Logger = slog.New(slog.NewTextHandler(book, nil))
+	cfg.Logger = slog.New(slog.NewTextHandler(logs, nil))
 	n := open(t, nil, cfg).start()
 	for name, texts := range map[string][]string{
 		"an unknown name":   {"level=WARN", "address=no-such-host.invalid:8701", "cannot be resolved"},
 		"a wrong port":      {"level=WARN", "address=" + closed, "connection refused"},
 		"another key":       {"level=WARN", "address=" + other.PeerAddress(), "gossip keys"},
-		"what it waits for": {"level=INFO", "waiting for 3 nodes", "no-such-host.invalid:8701 does not answer"},
+		"what it waits for": {"level=INFO", "waiting for 3 nodes", "no-such-host.invalid:8701 is unreachable"},
 	} {
-		testutil.Eventually(t, "the log to tell of "+name, func() bool { return book.has(texts...) })
+		testutil.Eventually(t, "the log to report "+name, func() bool { return logs.has(texts...) })
 	}
 	testutil.Eventually(
 		t,
-		"the status to say it, too",
-		func() bool { return strings.Contains(n.Status().Reason, closed+" does not answer") },
+		"the status to report it too",
+		func() bool { return strings.Contains(n.Status().Reason, closed+" is unreachable") },
 	)
 }
 
-// TestARefusedNodeSaysWhy: a node that the cluster does not let in is of no use, and nobody looks at lines of level
-// INFO.
-func TestARefusedNodeSaysWhy(t *testing.T) {
+// A rejected node is useless, and operators overlook INFO lines.
+func TestJoin_WarnsWhenRejected(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	cfg.Name = "first"
@@ -84,29 +83,30 @@ func TestARefusedNodeSaysWhy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			book, cfg := new(logBook), testConfig(t)
+			logs, cfg := new(logBuffer), testConfig(t)
 			cfg.Name, cfg.Join, cfg.BootstrapExpect = "second", []string{first.PeerAddress()}, 0
-			cfg.Logger = slog.New(slog.NewTextHandler(book, nil))
+			cfg.Logger = slog.New(slog.NewTextHandler(logs, nil))
 			test.change(&cfg)
 			open(t, nil, cfg).start()
-			testutil.Eventually(t, "a warning", func() bool { return book.has("level=WARN", test.want) })
+			testutil.Eventually(t, "a warning", func() bool { return logs.has("level=WARN", test.want) })
 		})
 	}
 }
 
-// TestAStartIsQuiet: there is no leader for a moment, which is no news.
-func TestAStartIsQuiet(t *testing.T) {
+// A short time without a leader is normal after a start.
+func TestStart_LogsNoWarning(t *testing.T) {
 	t.Parallel()
-	book, began := new(logBook), time.Now()
-	nodes := trio(t, nil)
+	logs, began := new(logBuffer), time.Now()
+	nodes := threeNodes(t, nil)
 	for _, n := range nodes {
 		n.kill()
-		n.cfg.Logger = slog.New(slog.NewTextHandler(book, nil))
+		n.cfg.Logger = slog.New(slog.NewTextHandler(logs, nil))
 		n.reopen()
 		n.start()
 	}
 	waitReady(t, nodes...)
-	if took := time.Since(began); took < 5*time.Second && book.has("does not know this node") { // after that it is news
-		t.Errorf("a start of %v says that nobody knows the node", took)
+	if took := time.Since(began); took < 5*time.Second && logs.has("does not know this node") {
+		// after that the message is expected
+		t.Errorf("a start of %v reported that the leader does not know the node", took)
 	}
 }

@@ -31,7 +31,7 @@ func (c *Cluster) member(r *raft.Raft, s raft.Server, leader bool) Member {
 		m.Suffrage = Voter
 	}
 	if t := c.table.get(id); t != nil {
-		m.Name, m.APIAddress, m.GossipAddress, m.FormatLevel, m.Terms = t.GetName(), t.GetApiAddress(), t.GetGossipAddress(),
+		m.Name, m.APIAddress, m.GossipAddress, m.FormatLevel, m.SharedSettings = t.GetName(), t.GetApiAddress(), t.GetGossipAddress(),
 			t.GetFormatLevel(), t.GetSharedSettings()
 	}
 	if m.Self {
@@ -48,13 +48,14 @@ func (c *Cluster) member(r *raft.Raft, s raft.Server, leader bool) Member {
 	return m
 }
 
-// isAlive reports whether id gave a sign of life lately.
+// isAlive reports whether this node had recent contact with id.
 func (c *Cluster) isAlive(id string) bool {
-	return id == c.NodeID() || (!c.peers.lastSeen(id).IsZero() && c.peers.silence(id) < aliveFor(c.cfg.ElectionTimeout))
+	return id == c.NodeID() ||
+		(!c.peers.lastSeen(id).IsZero() && c.peers.sinceLastSeen(id) < livenessWindow(c.cfg.ElectionTimeout))
 }
 
-// aliveFor is how long a sign of life counts.
-func aliveFor(electionTimeout time.Duration) time.Duration {
+// livenessWindow returns how long a node counts as alive after a contact.
+func livenessWindow(electionTimeout time.Duration) time.Duration {
 	return max(3*time.Second, 4*electionTimeout)
 }
 
@@ -90,7 +91,7 @@ func (c *Cluster) Status() Status {
 	return s
 }
 
-// state says in which part of its life this node is.
+// state returns this node's lifecycle state.
 func (c *Cluster) state() State {
 	id := c.ident.get()
 	r := c.raft.Load()

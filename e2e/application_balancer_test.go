@@ -17,8 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// appBehindBalancer starts three nodes with HAProxy in front, and returns the options of an application's library
-// there.
+// appBehindBalancer starts three nodes behind HAProxy and returns an application's connection options.
 func appBehindBalancer(t *testing.T, changes func(int, fields)) (*cluster, *goredis.Options) {
 	t.Helper()
 	c := (&cluster{t: t, dir: shortDir(t), redis: true, changes: changes}).bootstrap(3)
@@ -37,18 +36,18 @@ func (c *cluster) addApplication(name string, flags ...string) *goredis.Options 
 	if err != nil || made.code != 0 {
 		c.t.Fatalf("make an application: %v\n%s", err, made.stderr)
 	}
-	options.ReadTimeout = 2 * patience // the nodes have a limit of their own
+	options.ReadTimeout = 2 * waitTimeout // the nodes enforce their own timeout
 	return options
 }
 
-// shopper is a user of the application: each request adds 1 to a number in the session.
+// shopper is an application user whose requests each increment a number in the session.
 type shopper struct {
-	name   string
-	rounds atomic.Int64
-	n      int
-	unsure bool // whether the last change was made: it had no answer
-	failed []error
-	worst  time.Duration
+	name           string
+	rounds         atomic.Int64
+	n              int
+	outcomeUnknown bool // the last write got no response
+	failed         []error
+	worst          time.Duration
 }
 
 func (s *shopper) request(ctx context.Context, library *goredis.Client) error {
@@ -58,21 +57,21 @@ func (s *shopper) request(ctx context.Context, library *goredis.Client) error {
 	if err != nil && !errors.Is(err, goredis.Nil) {
 		return err
 	}
-	if s.unsure && held == strconv.Itoa(s.n+1) {
+	if s.outcomeUnknown && held == strconv.Itoa(s.n+1) {
 		s.n++
 	}
 	if want := strconv.Itoa(s.n); held != want && s.n > 0 {
 		return fmt.Errorf("the session has %q, want %s", held, want)
 	}
 	err = library.Set(ctx, s.name, s.n+1, time.Hour).Err()
-	if s.unsure = err != nil; err == nil {
+	if s.outcomeUnknown = err != nil; err == nil {
 		s.n++
 	}
 	return err
 }
 
-// shop lets users work until the test has done something to the nodes, and some more. It returns them.
-func shop(t *testing.T, library *goredis.Client, users int, meanwhile func()) []*shopper {
+// runShoppers runs users during and shortly after meanwhile, and returns them.
+func runShoppers(t *testing.T, library *goredis.Client, users int, meanwhile func()) []*shopper {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -112,9 +111,8 @@ func shop(t *testing.T, library *goredis.Client, users int, meanwhile func()) []
 	return all
 }
 
-// TestLeaderOfAnApplicationDies under users of an application behind HAProxy: with a library that repeats what had no
-// answer they wait, and no request fails.
-func TestLeaderOfAnApplicationDies(t *testing.T) {
+// Behind HAProxy, with a library that retries, users see a delay but no failed request.
+func TestApplication_LeaderKilled(t *testing.T) {
 	t.Parallel()
 	c, options := appBehindBalancer(t, nil)
 	options.PoolSize = 30
@@ -122,7 +120,7 @@ func TestLeaderOfAnApplicationDies(t *testing.T) {
 	defer library.Close()
 	admin := c.admin()
 	worst := time.Duration(0)
-	for _, s := range shop(t, library, 30, func() { c.nodes[c.leader(admin)].kill() }) {
+	for _, s := range runShoppers(t, library, 30, func() { c.nodes[c.leader(admin)].kill() }) {
 		worst = max(worst, s.worst)
 		for _, err := range s.failed {
 			t.Errorf("%s: %v", s.name, err)
@@ -131,27 +129,26 @@ func TestLeaderOfAnApplicationDies(t *testing.T) {
 	t.Logf("the longest request took %v", worst)
 }
 
-// TestNodeOfAnApplicationHangs: HAProxy closes its connections, so each library loses the request that was under way,
-// and nothing after.
-func TestNodeOfAnApplicationHangs(t *testing.T) {
+// HAProxy closes the node's connections, so each client loses only its in-flight request.
+func TestApplication_NodeHangs(t *testing.T) {
 	t.Parallel()
 	c, options := appBehindBalancer(t, nil)
 	options.PoolSize, options.MaxRetries = 30, -1
 	library := goredis.NewClient(options)
 	defer library.Close()
 	lost := 0
-	for _, s := range shop(t, library, 30, func() { c.nodes[0].freeze() }) {
+	for _, s := range runShoppers(t, library, 30, func() { c.nodes[0].freeze() }) {
 		lost += len(s.failed)
 		if len(s.failed) > 1 {
 			t.Errorf("%s has lost %d requests: %v", s.name, len(s.failed), s.failed)
 		}
 	}
 	if lost == 0 {
-		t.Error("nobody has lost a request: was no connection at the node?")
+		t.Error("no request was lost: did the node have no connections?")
 	}
 }
 
-// freeze lets the process hang. It ends with the test.
+// freeze suspends the process. It is killed when the test ends.
 func (s *server) freeze() {
 	s.t.Helper()
 	if err := s.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
@@ -159,16 +156,15 @@ func (s *server) freeze() {
 	}
 }
 
-// TestNodeOfAnApplicationStops: HAProxy leaves the connections of a node that drains alone. The node closes them
-// between two commands.
-func TestNodeOfAnApplicationStops(t *testing.T) {
+// HAProxy keeps the connections of a draining node open. The node closes them between commands.
+func TestApplication_NodeDrains(t *testing.T) {
 	t.Parallel()
-	const drain = 4 * time.Second // HAProxy sees it within one
+	const drain = 4 * time.Second // HAProxy notices within a second
 	c, options := appBehindBalancer(t, func(_ int, settings fields) {
 		settings["api"].(fields)["drain_delay"] = drain.String()
 	})
 	options.MaxRetries = -1
-	var open [3]*goredis.Conn // one at each node: HAProxy chooses the one with the fewest
+	var open [3]*goredis.Conn // one per node: HAProxy picks the least loaded
 	for i := range open {
 		library := goredis.NewClient(options)
 		defer library.Close()

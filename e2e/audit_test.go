@@ -15,7 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// auditLine is what these tests read of a line of the audit trail.
+// auditLine holds the fields of an audit record that these tests use.
 type auditLine struct {
 	Event     string
 	Index     uint64
@@ -24,7 +24,7 @@ type auditLine struct {
 	User      string
 }
 
-// withAudit makes every node keep a trail beside its log.
+// withAudit enables the audit log on every node.
 func withAudit(_ int, settings fields) {
 	dir, _ := settings["node"].(fields)["data_dir"].(string)
 	settings["audit"] = fields{"file": filepath.Join(dir, "audit.log")}
@@ -47,10 +47,10 @@ func (s *server) rotateAudit(to string) {
 	})
 }
 
-// auditText is the trail of a node, from its renamed files and the present one.
+// auditText returns a node's audit log, including rotated files.
 func (s *server) auditText() []byte {
 	s.t.Helper()
-	files, err := filepath.Glob(filepath.Join(s.dir, "audit.log.*")) // in the order of their names
+	files, err := filepath.Glob(filepath.Join(s.dir, "audit.log.*")) // sorted by name
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -65,9 +65,9 @@ func (s *server) auditText() []byte {
 	return text
 }
 
-// TestAuditThroughKillsAndRotation kills each node in turn under load, with the audit files of others rotated
-// meanwhile. Afterwards the three trails are the same, byte for byte, and hold each acknowledged session once.
-func TestAuditThroughKillsAndRotation(t *testing.T) {
+// Each node is killed in turn under load while the others rotate their audit files. Afterwards the three audit logs are
+// identical and contain each acknowledged session once.
+func TestAudit_SurvivesKillsAndRotation(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withAudit)
 	admin := c.admin()
@@ -84,7 +84,7 @@ func TestAuditThroughKillsAndRotation(t *testing.T) {
 		s.kill()
 		c.nodes[(i+1)%3].rotateAudit(fmt.Sprintf("audit.log.%d", i))
 		for range 5 {
-			a := c.must((i+2)%3, http.StatusCreated, vouch(service, "audited", nil))
+			a := c.must((i+2)%3, http.StatusCreated, trustedLogin(service, "audited", nil))
 			want[a.body.ID] = true
 		}
 		s.start()
@@ -94,7 +94,7 @@ func TestAuditThroughKillsAndRotation(t *testing.T) {
 	l.await(100)
 	l.report()
 	l.verify(c, admin)
-	last := c.must(0, http.StatusCreated, vouch(service, "audited", nil)).body.ID
+	last := c.must(0, http.StatusCreated, trustedLogin(service, "audited", nil)).body.ID
 	var first []byte
 	for _, s := range c.nodes {
 		testutil.Eventually(t, s.name+" to write the last line", func() error {
@@ -104,13 +104,13 @@ func TestAuditThroughKillsAndRotation(t *testing.T) {
 			return nil
 		})
 		s.terminate()
-		text := withoutCutLines(s.auditText())
+		text := dropTornLines(s.auditText())
 		if first == nil {
 			first = text
 		}
 		if n := min(len(text), len(first)); !bytes.Equal(text[:n], first[:n]) {
 			t.Errorf(
-				"the trail of %s is another one than that of %s: from line %q",
+				"the audit logs of %s and %s differ from line %q",
 				s.name,
 				c.nodes[0].name,
 				differs(text, first),
@@ -120,9 +120,9 @@ func TestAuditThroughKillsAndRotation(t *testing.T) {
 	}
 }
 
-// withoutCutLines leaves out each line that a kill cut off while the system wrote it. The node has written it anew when
-// it was back: whole, and at once behind.
-func withoutCutLines(text []byte) (out []byte) {
+// dropTornLines removes lines that a kill truncated. After its restart, the node writes such a line again in full,
+// directly after it.
+func dropTornLines(text []byte) (out []byte) {
 	for line := range bytes.Lines(text) {
 		out = append(out, line...)
 		cut, next := bytes.TrimSuffix(line, []byte("\n")), text[len(line):]
@@ -133,20 +133,20 @@ func withoutCutLines(text []byte) (out []byte) {
 	return out
 }
 
-func TestWithoutCutLines(t *testing.T) {
+func TestDropTornLines(t *testing.T) {
 	t.Parallel()
 	const whole = "{\"a\":1}\n{\"b\":2}\n"
 	for _, text := range []string{whole, "{\"a\":1}\n{\"b\n{\"b\":2}\n", "{\n" + whole} {
-		if got := string(withoutCutLines([]byte(text))); got != whole {
+		if got := string(dropTornLines([]byte(text))); got != whole {
 			t.Errorf("of %q %q is left", text, got)
 		}
 	}
-	if text := "{\"b\n{\"c\":2}\n"; string(withoutCutLines([]byte(text))) != text {
-		t.Errorf("%q has lost a line that was not written anew", text)
+	if text := "{\"b\n{\"c\":2}\n"; string(dropTornLines([]byte(text))) != text {
+		t.Errorf("%q lost a line that was not rewritten", text)
 	}
 }
 
-// checkAudit wants whole lines in the order of their places, none twice, and all of these sessions.
+// checkAudit checks that the lines are complete, ordered and unique, and include all the given sessions.
 func checkAudit(t *testing.T, name string, text []byte, want map[string]bool) {
 	t.Helper()
 	var before auditLine
@@ -168,7 +168,7 @@ func checkAudit(t *testing.T, name string, text []byte, want map[string]bool) {
 	}
 	for id := range want {
 		if seen[id] != 1 {
-			t.Errorf("%s: the log-in of session %s is there %d times", name, id, seen[id])
+			t.Errorf("%s: the login of session %s appears %d times", name, id, seen[id])
 		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
-// identityProvider is one that logs people in elsewhere: its description, its keys, and its signature.
+// identityProvider is a fake OIDC provider with a discovery document and signing keys.
 type identityProvider struct {
 	t      *testing.T
 	issuer string
@@ -63,7 +63,7 @@ func startIdentityProvider(t *testing.T) *identityProvider {
 
 func encoded(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 
-// token makes a log-out token. A claim that is nil is left out.
+// token creates a logout token. Nil claims are omitted.
 func (p *identityProvider) token(claims fields) string {
 	p.t.Helper()
 	p.tokens++
@@ -96,32 +96,32 @@ func (p *identityProvider) token(claims fields) string {
 // sendLogout posts a token as a provider does.
 func sendLogout(t *testing.T, s *server, token string) (status int, text string) {
 	t.Helper()
-	answer, err := http.PostForm("http://"+s.api+"/backchannel-logout", url.Values{"logout_token": {token}})
+	reply, err := http.PostForm("http://"+s.api+"/backchannel-logout", url.Values{"logout_token": {token}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
-	if err != nil || answer.Header.Get("Cache-Control") != "no-store" {
-		t.Fatalf("%v, Cache-Control %q", err, answer.Header.Get("Cache-Control"))
+	defer reply.Body.Close()
+	body, err := io.ReadAll(reply.Body)
+	if err != nil || reply.Header.Get("Cache-Control") != "no-store" {
+		t.Fatalf("%v, Cache-Control %q", err, reply.Header.Get("Cache-Control"))
 	}
-	return answer.StatusCode, string(body)
+	return reply.StatusCode, string(body)
 }
 
-// TestIdentityProviderLogsOut: a valid token ends exactly the sessions that it names, at every node, once; any other
-// token ends none.
-func TestIdentityProviderLogsOut(t *testing.T) {
+// A valid token revokes exactly the sessions that it names, once, on every node. Any other token revokes none.
+func TestBackchannelLogout(t *testing.T) {
 	t.Parallel()
 	p, other := startIdentityProvider(t), startIdentityProvider(t)
 	c := (&cluster{t: t, dir: t.TempDir(), redis: true, changes: func(_ int, settings fields) {
-		settings["oidc"] = fields{"issuers": []fields{{"issuer": p.issuer, "client_id": "web", "realm": "company"}}}
+		settings["oidc"] = fields{"issuers": []fields{{"issuer": p.issuer, "client_id": "web", "realm": "acme"}}}
 	}}).bootstrap(3)
 	admin := c.admin()
 	service := c.service(admin)
-	named := map[string]string{} // names of sessions by their keys
+	named := map[string]string{} // session names by key
 	begin := func(name, subject, sid string) {
 		identity := fields{"issuer": p.issuer, "subject": subject, "sid": sid}
-		named[name] = c.must(1, http.StatusCreated, vouch(service, "user-"+subject, fields{"identity": identity})).body.Key
+		named[name] = c.must(1, http.StatusCreated,
+			trustedLogin(service, "user-"+subject, fields{"identity": identity})).body.Key
 	}
 	begin("ada's phone", "ada", "1")
 	begin("ada's laptop", "ada", "2")
@@ -137,7 +137,7 @@ func TestIdentityProviderLogsOut(t *testing.T) {
 
 	made := c.must(0, http.StatusCreated, request{
 		method: http.MethodPost, path: "/v1/applications", key: admin,
-		body: fields{"name": "shop", "realm": "company", "user_field": "user"},
+		body: fields{"name": "shop", "realm": "acme", "user_field": "user"},
 	}).body.Key
 	library := goredis.NewClient(&goredis.Options{Addr: c.nodes[1].redis, Username: "shop", Password: made})
 	defer library.Close()
@@ -151,7 +151,7 @@ func TestIdentityProviderLogsOut(t *testing.T) {
 		var all []string
 		for _, name := range []string{"ada's phone", "the script of ada's phone", "ada's laptop", "ada's desktop",
 			"bob's phone", "eve's phone"} {
-			status := c.everywhere(t, look(named[name]))
+			status := c.statusOnAllNodes(t, peek(named[name]))
 			if status == http.StatusOK {
 				all = append(all, name)
 			}
@@ -165,9 +165,9 @@ func TestIdentityProviderLogsOut(t *testing.T) {
 		}
 		return strings.Join(all, ", ")
 	}
-	everybody := alive()
-	if n := strings.Count(everybody, ","); n != 7 {
-		t.Fatalf("at first %s", everybody)
+	allUsers := alive()
+	if n := strings.Count(allUsers, ","); n != 7 {
+		t.Fatalf("at first %s", allUsers)
 	}
 
 	past := time.Now().Add(-time.Hour).Unix()
@@ -187,8 +187,8 @@ func TestIdentityProviderLogsOut(t *testing.T) {
 		"no event's value": p.token(fields{
 			"sub": "ada", "events": fields{"http://schemas.openid.net/event/backchannel-logout": nil},
 		}),
-		"of nobody": p.token(nil),
-		"no token":  "logout",
+		"no subject": p.token(nil),
+		"no token":   "logout",
 	} {
 		status, text := sendLogout(t, c.nodes[0], token)
 		if status != http.StatusBadRequest || !strings.HasPrefix(text, `{"error":"invalid_request"`) ||
@@ -196,8 +196,8 @@ func TestIdentityProviderLogsOut(t *testing.T) {
 			t.Errorf("%s: %d %s", name, status, text)
 		}
 	}
-	if now := alive(); now != everybody {
-		t.Fatalf("after tokens that say nothing: %s; want %s", now, everybody)
+	if now := alive(); now != allUsers {
+		t.Fatalf("after tokens that match no session: %s; want %s", now, allUsers)
 	}
 
 	steps := []struct {
@@ -233,15 +233,15 @@ func TestIdentityProviderLogsOut(t *testing.T) {
 	}
 }
 
-// everywhere asks all nodes, which must agree.
-func (c *cluster) everywhere(t *testing.T, r request) (status int) {
+// statusOnAllNodes sends r to every node. All must return the same status.
+func (c *cluster) statusOnAllNodes(t *testing.T, r request) (status int) {
 	t.Helper()
 	for i, n := range c.nodes {
-		l := newLine(n.api)
+		l := newHTTPConn(n.api)
 		a, err := l.do(r)
 		l.close()
 		if err != nil || i > 0 && a.status != status {
-			t.Fatalf("node %d: %v, status %d; the others say %d", i, err, a.status, status)
+			t.Fatalf("node %d: %v, status %d; the others returned %d", i, err, a.status, status)
 		}
 		status = a.status
 	}

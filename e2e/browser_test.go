@@ -18,20 +18,20 @@ import (
 
 var pictures = flag.Bool("pictures", false, "write the pictures that docs/ has")
 
-// browser is a real one, without a window.
+// browser is a headless Chromium.
 type browser struct {
 	t      *testing.T
 	ctx    context.Context
-	window bool // pictures show what fits into the window, and not the whole page
+	window bool // screenshot the viewport, not the full page
 }
 
 func startBrowser(t *testing.T) *browser {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(testutil.RequireProgram(t, "chromium")), chromedp.NoSandbox, // a container's root has no other way
+		chromedp.ExecPath(testutil.RequireProgram(t, "chromium")), chromedp.NoSandbox, // required for root in a container
 		chromedp.UserAgent("Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 "+
-			"Safari/537.36")) // the pages name it, and it is in their pictures
-	ctx, stop := context.WithTimeout(t.Context(), patience)
+			"Safari/537.36")) // appears on the pages and in screenshots
+	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewExecAllocator(ctx, options...)
 	t.Cleanup(stop)
@@ -48,11 +48,11 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// wantPage waits until the browser shows a page of this address, whose text has a part.
+// wantPage waits until the browser shows the page at address and its text contains part.
 func (b *browser) wantPage(address, part string) {
 	b.t.Helper()
 	testutil.Eventually(b.t, address, func() error {
-		// A question about a page that the browser is just leaving may never be answered.
+		// A query may hang while the browser is leaving a page.
 		ctx, stop := context.WithTimeout(b.ctx, 5*time.Second)
 		defer stop()
 		at, err := chromedp.Run(ctx, chromedp.Location())
@@ -67,7 +67,7 @@ func (b *browser) wantPage(address, part string) {
 	})
 }
 
-// logIn fills the form in and sends it, as people do.
+// logIn fills in and submits the login form.
 func (b *browser) logIn(user, password string) {
 	b.t.Helper()
 	b.do(
@@ -76,9 +76,9 @@ func (b *browser) logIn(user, password string) {
 	)
 }
 
-// TestPeopleLogInByBrowser behind the proxies that Debian has: they come to the page that they wanted, and at the first
-// click after a log-out elsewhere to the log-in page.
-func TestPeopleLogInByBrowser(t *testing.T) {
+// Behind Debian's proxies, users reach the requested page after login, and the login page on the first click after a
+// logout elsewhere.
+func TestPages_BrowserLogin(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withCookie)
 	admin, behind := c.admin(), site(t)
@@ -93,7 +93,7 @@ func TestPeopleLogInByBrowser(t *testing.T) {
 			b.do(chromedp.Navigate(host + "/secret?a=b"))
 			b.wantPage(host+login, "Log in")
 			b.logIn(user, "wrong")
-			b.wantPage(host+loginPage, "The name or the password is not right.")
+			b.wantPage(host+loginPage, "The name or password is incorrect.")
 			b.do(chromedp.SendKeys(chromedp.CSS("#password"), servicePassword), chromedp.Click(chromedp.CSS("button")))
 			b.wantPage(host+"/secret?a=b", `users ["`+user+`"]`)
 			c.must(1, http.StatusOK, request{method: http.MethodDelete, path: "/v1/users/" + user + "/sessions", key: admin})
@@ -103,8 +103,8 @@ func TestPeopleLogInByBrowser(t *testing.T) {
 	}
 }
 
-// TestPagesFitTheirScreens: on a phone and on a desk, in light and in dark, all text can be read.
-func TestPagesFitTheirScreens(t *testing.T) {
+// All text is readable on phone and desktop screens, in light and dark mode.
+func TestPages_Readable(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, withCookie)
 	c.must(0, http.StatusCreated, newUser(c.admin(), "ann", servicePassword, "user"))
@@ -121,7 +121,7 @@ func TestPagesFitTheirScreens(t *testing.T) {
 	b.do(chromedp.Navigate(host + "/.hydrastore/devices"))
 	b.wantReadable("pages-login")
 	b.logIn("ann", "wrong")
-	b.wantPage(host+loginPage, "not right")
+	b.wantPage(host+loginPage, "is incorrect")
 	b.wantReadable("pages-wrong")
 	b.do(chromedp.SendKeys(chromedp.CSS("#password"), servicePassword), chromedp.Click(chromedp.CSS("button")))
 	b.wantPage(host+"/.hydrastore/devices", "Safari on iPhone")
@@ -130,8 +130,9 @@ func TestPagesFitTheirScreens(t *testing.T) {
 	b.wantReadable("pages-logout")
 }
 
-// unreadable lists what does not fit into the window, and text with less contrast than WCAG 2.2 asks for (1.4.3).
-const unreadable = `(() => {
+// readabilityScript lists elements that overflow the window, and text with less contrast than WCAG 2.2 requires
+// (1.4.3).
+const readabilityScript = `(() => {
 	const channels = (color) => (color.match(/[\d.]+/g) || []).map(Number)
 	const light = (color) => channels(color).slice(0, 3).map((c) => c / 255)
 		.map((c) => c <= 0.04045 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4)
@@ -158,7 +159,7 @@ const unreadable = `(() => {
 	return found.join("; ")
 })()`
 
-// wantReadable looks at the present page on all screens.
+// wantReadable checks the current page at all screen sizes.
 func (b *browser) wantReadable(name string) {
 	b.t.Helper()
 	for _, scheme := range []string{"light", "dark"} {
@@ -169,17 +170,17 @@ func (b *browser) wantReadable(name string) {
 		}
 		for screen, width := range map[string]int64{"small": 320, "phone": 390, "desk": 1280} {
 			b.do(chromedp.EmulateViewport(width, 640))
-			bad, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](unreadable))
+			bad, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](readabilityScript))
 			if err != nil || bad != "" {
 				b.t.Errorf("%s, %s, %s: %s %v", name, screen, scheme, bad, err)
 			}
-			b.picture(fmt.Sprintf("../docs/images/%s-%s-%s.png", name, screen, scheme))
+			b.screenshot(fmt.Sprintf("../docs/images/%s-%s-%s.png", name, screen, scheme))
 		}
 	}
 }
 
-// picture writes those that the documentation shows.
-func (b *browser) picture(path string) {
+// screenshot writes a picture for the documentation.
+func (b *browser) screenshot(path string) {
 	b.t.Helper()
 	if _, err := os.Stat(path); err != nil || !*pictures {
 		return

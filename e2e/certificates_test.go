@@ -9,23 +9,23 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// TestCertificatesOfTheCommand makes a CA and three nodes' certificates as an operator does, starts the nodes with
-// them, and talks to each over TLS. Then it renews a certificate under a running node.
-func TestCertificatesOfTheCommand(t *testing.T) {
+// Creates a CA and three node certificates with the CLI, starts the nodes and connects to each over TLS. It then renews
+// the certificate of a running node.
+func TestCert_ClusterOverTLS(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	o := &operator{t: t, home: folder, environ: []string{"HYDRASTORE_CA_FILE=" + filepath.Join(folder, "ca.pem")}}
-	o.does(0, "cert ca", "")
+	dataDir := t.TempDir()
+	o := &operator{t: t, home: dataDir, environ: []string{"HYDRASTORE_CA_FILE=" + filepath.Join(dataDir, "ca.pem")}}
+	o.runLine(0, "cert ca", "")
 	c := &cluster{t: t, dir: shortDir(t), changes: func(i int, settings fields) {
 		name := "n" + string(rune('1'+i)) + ".example"
-		files := fields{"cert_file": filepath.Join(folder, name+".pem"), "key_file": filepath.Join(folder, name+".key")}
+		files := fields{"cert_file": filepath.Join(dataDir, name+".pem"), "key_file": filepath.Join(dataDir, name+".key")}
 		settings["api"].(fields)["tls"] = files
 		settings["peer"].(fields)["tls"] = fields{
-			"cert_file": files["cert_file"], "key_file": files["key_file"], "ca_file": filepath.Join(folder, "ca.pem"),
+			"cert_file": files["cert_file"], "key_file": files["key_file"], "ca_file": filepath.Join(dataDir, "ca.pem"),
 		}
 	}}
 	for range 3 {
-		o.does(0, "cert node "+c.place().name+".example", "")
+		o.runLine(0, "cert node "+c.allocateNode().name+".example", "")
 	}
 	for i := range c.nodes {
 		c.configure(i, c.peers(), len(c.nodes))
@@ -35,23 +35,23 @@ func TestCertificatesOfTheCommand(t *testing.T) {
 		c.awaitReadyOverTLS(o, s)
 	}
 	o.environ = append(o.environ, "HYDRASTORE_ADDRESS=https://"+c.nodes[1].api)
-	o.does(0, "login admin --password-file -", adminPassword+"\n")
+	o.runLine(0, "login admin --password-file -", adminPassword+"\n")
 	var status body
-	if o.reads("cluster members --address https://"+c.nodes[2].api, &status); len(status.Members) != 3 {
+	if o.runJSON("cluster members --address https://"+c.nodes[2].api, &status); len(status.Members) != 3 {
 		t.Errorf("got the members %+v, want three", status.Members)
 	}
 
-	out := o.does(0, "cert node n1.example --address sessions.example", "")
+	out := o.runLine(0, "cert node n1.example --address sessions.example", "")
 	if !strings.Contains(out, "renewed") {
 		t.Errorf("another name gives no new certificate:\n%s", out)
 	}
-	o.does(0, "health --address https://"+c.nodes[0].api, "")
+	o.runLine(0, "health --address https://"+c.nodes[0].api, "")
 	if log := c.nodes[0].log(); !strings.Contains(log, "certificate files reloaded") {
 		t.Error("the running node has not read its new certificate")
 	}
 }
 
-// awaitReadyOverTLS waits with the command that health checks use.
+// awaitReadyOverTLS polls with `hydrastore health`.
 func (c *cluster) awaitReadyOverTLS(o *operator, s *server) {
 	c.t.Helper()
 	testutil.Eventually(c.t, s.name+" to be ready", func() error {

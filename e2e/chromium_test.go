@@ -17,7 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// chromiumPage does in the browser what the test asks for, one request after the other.
+// chromiumPage makes the browser send the test's requests, one at a time.
 const chromiumPage = `<!doctype html><title>test</title><script type="module">
 for (;;) {
 	const step = await (await fetch('/test/step')).json()
@@ -39,36 +39,36 @@ type browserStep struct {
 	Body   string `json:"body"`
 }
 
-type browserAnswer struct {
+type browserResponse struct {
 	Status int    `json:"status"`
 	Text   string `json:"text"`
 }
 
-// deviceAnswer is what a server has answered.
-type deviceAnswer struct {
+// deviceResponse is a server's response on a device route.
+type deviceResponse struct {
 	server string
 	path   string
 	status int
-	cookie string // its value
+	cookie string // the cookie's value
 }
 
-// chromium is a real browser that shows a page of an origin with TLS. The origin passes all other requests on.
+// chromium is a real browser on a page of a TLS origin, which proxies all other requests.
 type chromium struct {
-	t       *testing.T
-	to      atomic.Pointer[string] // host and port of the server behind the origin
-	steps   chan browserStep
-	answers chan browserAnswer
+	t         *testing.T
+	to        atomic.Pointer[string] // host and port of the server behind the origin
+	steps     chan browserStep
+	responses chan browserResponse
 
 	mu      sync.Mutex
-	devices []deviceAnswer
+	devices []deviceResponse
 }
 
-// startChromium starts the browser with keys in software: where there is a TPM it would use that. The switches are
-// those of Chromium's own tests, and may change with it.
+// startChromium starts the browser with software keys instead of a TPM. The switches come from Chromium's own tests and
+// may change.
 func startChromium(t *testing.T, dir, server string) *chromium {
 	t.Helper()
 	program := testutil.RequireProgram(t, "chromium")
-	b := &chromium{t: t, steps: make(chan browserStep), answers: make(chan browserAnswer, 1)}
+	b := &chromium{t: t, steps: make(chan browserStep), responses: make(chan browserResponse, 1)}
 	b.to.Store(&server)
 	origin := httptest.NewTLSServer(b)
 	t.Cleanup(func() {
@@ -80,7 +80,7 @@ func startChromium(t *testing.T, dir, server string) *chromium {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { // its processes may write for a moment after its end
+	t.Cleanup(func() { // its processes may still write briefly after exit
 		testutil.Eventually(t, "the profile to be gone", func() error { return os.RemoveAll(profile) })
 	})
 	startProcess(t, dir, "chromium", environment("HOME="+profile), program,
@@ -92,7 +92,7 @@ func startChromium(t *testing.T, dir, server string) *chromium {
 	return b
 }
 
-// ServeHTTP is the origin.
+// ServeHTTP implements the origin.
 func (b *chromium) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/":
@@ -107,18 +107,18 @@ func (b *chromium) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case <-r.Context().Done():
 		}
 	case "/test/result":
-		var answer browserAnswer
-		if err := json.NewDecoder(r.Body).Decode(&answer); err != nil {
-			b.t.Errorf("the page's answer: %v", err)
+		var reply browserResponse
+		if err := json.NewDecoder(r.Body).Decode(&reply); err != nil {
+			b.t.Errorf("result from the page: %v", err)
 		}
-		b.answers <- answer
+		b.responses <- reply
 	default:
-		b.pass(w, r)
+		b.forward(w, r)
 	}
 }
 
-// pass hands a request to the server behind the origin.
-func (b *chromium) pass(w http.ResponseWriter, r *http.Request) {
+// forward proxies a request to the server behind the origin.
+func (b *chromium) forward(w http.ResponseWriter, r *http.Request) {
 	server := *b.to.Load()
 	proxy := httputil.ReverseProxy{
 		Rewrite: func(p *httputil.ProxyRequest) {
@@ -126,82 +126,82 @@ func (b *chromium) pass(w http.ResponseWriter, r *http.Request) {
 			p.SetXForwarded()
 		},
 		ModifyResponse: func(a *http.Response) error {
-			answer := deviceAnswer{server: server, path: r.URL.Path, status: a.StatusCode}
+			reply := deviceResponse{server: server, path: r.URL.Path, status: a.StatusCode}
 			for _, cookie := range a.Cookies() {
-				answer.cookie = cookie.Value
+				reply.cookie = cookie.Value
 			}
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			b.devices = append(b.devices, answer)
+			b.devices = append(b.devices, reply)
 			return nil
 		},
 	}
 	proxy.ServeHTTP(w, r)
 }
 
-// awaitDevice waits for the next answer with a status on a route for devices, of the present server, and returns the
-// cookie's value.
+// awaitDevice waits for the current server's next response with this status on a device route, and returns the cookie's
+// value.
 func (b *chromium) awaitDevice(path string, status int) (cookie string) {
 	b.t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); <-time.After(10 * time.Millisecond) {
-		if cookie, found := b.ofDevice(path, status); found {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); <-time.After(10 * time.Millisecond) {
+		if cookie, found := b.takeDeviceResponse(path, status); found {
 			return cookie
 		}
 	}
-	b.t.Fatalf("no %d at %s within %v; there were %+v", status, path, patience, b.devices)
+	b.t.Fatalf("no %d at %s within %v; there were %+v", status, path, waitTimeout, b.devices)
 	return ""
 }
 
-// awaitNext waits for the next cookie that the device's proof brings. Browsers ask for it beside a request only, so the
+// awaitRefresh waits for the next cookie issued for a device proof. Browsers refresh only along with a request, so the
 // page sends some.
-func (b *chromium) awaitNext(path, page string) (cookie string) {
+func (b *chromium) awaitRefresh(path, page string) (cookie string) {
 	b.t.Helper()
 	testutil.Eventually(b.t, "the next cookie", func() error {
 		var found bool
-		if cookie, found = b.ofDevice(path, http.StatusOK); found {
+		if cookie, found = b.takeDeviceResponse(path, http.StatusOK); found {
 			return nil
 		}
 		a := b.do(http.MethodGet, page, "")
-		return fmt.Errorf("%s answers %d, and %s has brought none", page, a.Status, path)
+		return fmt.Errorf("%s returned %d, and %s issued no cookie", page, a.Status, path)
 	})
 	return cookie
 }
 
-// ofDevice looks for such an answer, and forgets what came before it.
-func (b *chromium) ofDevice(path string, status int) (cookie string, found bool) {
+// takeDeviceResponse finds such a response and drops the earlier ones.
+func (b *chromium) takeDeviceResponse(path string, status int) (cookie string, found bool) {
 	b.mu.Lock()
 	devices := b.devices
 	b.mu.Unlock()
 	for i, a := range devices {
 		if a.path == path && a.status == status && a.server == *b.to.Load() {
-			b.forget(i + 1)
+			b.dropResponses(i + 1)
 			return a.cookie, true
 		}
 	}
 	return "", false
 }
 
-// forget drops the first answers.
-func (b *chromium) forget(n int) {
+// dropResponses drops the first n responses.
+func (b *chromium) dropResponses(n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.devices = b.devices[n:]
 }
 
-// do lets the page send a request, and returns the answer that it got.
-func (b *chromium) do(method, path, body string) browserAnswer {
+// do makes the page send a request and returns the response.
+func (b *chromium) do(method, path, body string) browserResponse {
 	b.t.Helper()
-	timeout := time.After(2 * patience)
+	timeout := time.After(2 * waitTimeout)
 	select {
 	case b.steps <- browserStep{method, path, body}:
 	case <-timeout:
-		b.t.Fatalf("the browser does not ask for %s %s", method, path)
+		b.t.Fatalf("the browser did not fetch the step %s %s", method, path)
 	}
 	select {
-	case answer := <-b.answers:
-		return answer
+	case reply := <-b.responses:
+		return reply
 	case <-timeout:
-		b.t.Fatalf("the browser has no answer to %s %s", method, path)
+		b.t.Fatalf("the browser got no response to %s %s", method, path)
 	}
-	return browserAnswer{}
+	return browserResponse{}
 }

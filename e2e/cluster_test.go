@@ -21,28 +21,28 @@ const (
 	servicePassword = "Meadow-7-copper-violin"
 )
 
-// cluster is hydrastore processes that belong together.
+// cluster is a group of hydrastore processes.
 type cluster struct {
 	t       *testing.T
 	dir     string
 	nodes   []*server
-	changes func(i int, settings fields) // of each node's configuration; nil = none
-	noAdmin bool                         // the cluster begins without any account
-	redis   bool                         // the nodes speak the Redis protocol
+	changes func(i int, settings fields) // edits each node's configuration; may be nil
+	noAdmin bool                         // start without any account
+	redis   bool                         // enable the Redis protocol
 }
 
-// server is one node: its place, and the process that runs there at the moment.
+// server is one node: its addresses, its directory and its current process.
 type server struct {
 	*process
 	t                      *testing.T
 	name, dir, config, bin string
 	api, peer, gossip      string // addresses
-	redis                  string // likewise; nobody listens there unless the cluster says so
+	redis                  string // address; unused unless cluster.redis is set
 	environ                []string
 }
 
-// startCluster starts n nodes that found a cluster together, and waits until each is ready. changes may alter each
-// node's configuration before it is written.
+// startCluster bootstraps a cluster of n nodes and waits until all are ready. changes may edit each node's
+// configuration before it is written.
 func startCluster(t *testing.T, n int, changes func(i int, settings fields)) *cluster {
 	t.Helper()
 	return (&cluster{t: t, dir: shortDir(t), changes: changes}).bootstrap(n)
@@ -51,7 +51,7 @@ func startCluster(t *testing.T, n int, changes func(i int, settings fields)) *cl
 func (c *cluster) bootstrap(n int) *cluster {
 	c.t.Helper()
 	for range n {
-		c.place()
+		c.allocateNode()
 	}
 	for i := range c.nodes {
 		c.configure(i, c.peers(), n)
@@ -61,8 +61,8 @@ func (c *cluster) bootstrap(n int) *cluster {
 	return c
 }
 
-// place finds addresses and a folder for one more node.
-func (c *cluster) place() *server {
+// allocateNode picks addresses and a directory for another node.
+func (c *cluster) allocateNode() *server {
 	c.t.Helper()
 	name := "n" + strconv.Itoa(len(c.nodes)+1)
 	s := &server{
@@ -86,13 +86,13 @@ func (c *cluster) peers() []string {
 	return list
 }
 
-// gossipKey is what the nodes of all clusters share, so that nothing but their ids keeps them apart.
+// gossipKey is shared by all clusters, so that only their IDs keep them apart.
 const gossipKey = "dGhlIGtleSBvZiBhbGwgdGVzdHMgb2YgZTJlISEhISE="
 
 // encryptionKey is shared by all clusters, so that they accept each other's backups.
 const encryptionKey = "ZW5jcnlwdGlvbiBrZXkgb2YgdGhlIGUyZSB0ZXN0cyE="
 
-// configure writes the configuration of node i. JSON is YAML too.
+// configure writes the configuration of node i as JSON, which is valid YAML.
 func (c *cluster) configure(i int, join []string, expect int) {
 	c.t.Helper()
 	s := c.nodes[i]
@@ -103,13 +103,13 @@ func (c *cluster) configure(i int, join []string, expect int) {
 		"gossip":  fields{"listen": s.gossip, "keys": []string{gossipKey}},
 		"cluster": fields{"join": join, "bootstrap_expect": expect},
 		"log":     fields{"requests": false},
-		// Twice the default: that no request fails is judged, and a busy machine may need more than one election. How long
-		// they take is judged where leaders are killed. HAProxy waits longer.
+		// Twice the default: tests assert that no request fails, and a busy machine may need more than one election. The
+		// failover tests check election time. HAProxy's timeout is longer.
 		"limits":        fields{"request_timeout": "10s"},
 		"authenticator": cheapHashing(),
 		"encryption":    fields{"keys": []string{encryptionKey}},
 	}
-	if testutil.RaceBinary() { // which is too slow for the default
+	if testutil.RaceBinary() { // too slow for the default
 		settings["cluster"].(fields)["heartbeat_timeout"] = "2s"
 		settings["limits"] = fields{"request_timeout": "20s"}
 	}
@@ -128,8 +128,7 @@ func (c *cluster) configure(i int, join []string, expect int) {
 	}
 }
 
-// shortDir returns an empty folder whose path leaves room for that of a node's socket, whatever the test's name is. It
-// goes with the test.
+// shortDir returns a temporary directory whose path is short enough for a node's socket, regardless of the test's name.
 func shortDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "hydra")
@@ -144,21 +143,21 @@ func shortDir(t *testing.T) string {
 	return dir
 }
 
-// cheapHashing has the lowest costs that the configuration takes. A hash takes a fifth of the default's time.
+// cheapHashing is the lowest cost that the configuration accepts, a fifth of the default's time.
 func cheapHashing() fields {
 	return fields{"local": fields{"argon2_memory_kib": 7 << 10, "argon2_iterations": 1}}
 }
 
-// defaultHashing is for tests that judge the memory of nodes.
+// defaultHashing is for tests that check the nodes' memory use.
 func defaultHashing(settings fields) { delete(settings, "authenticator") }
 
-// start runs the node at its place. It does not wait.
+// start starts the node's process and does not wait.
 func (s *server) start() {
 	s.t.Helper()
 	s.process = startProcess(s.t, filepath.Dir(s.dir), s.name, s.environ, s.bin, "server", "--config", s.config)
 }
 
-// environment is what processes under test see of this one's.
+// environment returns the environment for processes under test.
 func environment(more ...string) []string {
 	list := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.TempDir(), "GORACE=halt_on_error=1"}
 	if dir := os.Getenv("GOCOVERDIR"); dir != "" {
@@ -167,10 +166,10 @@ func environment(more ...string) []string {
 	return append(list, more...)
 }
 
-// awaitReady waits until the node says that it can serve.
+// awaitReady waits until the node reports that it is ready.
 func (s *server) awaitReady() {
 	s.t.Helper()
-	l := newLine(s.api)
+	l := newHTTPConn(s.api)
 	defer l.close()
 	testutil.Eventually(s.t, s.name+" to be ready", func() error {
 		if s.hasExited() {
@@ -188,10 +187,10 @@ func (c *cluster) awaitReady() {
 	}
 }
 
-// must does one request at node i, on a connection of its own.
-func (c *cluster) must(i, want int, r request) answer {
+// must sends one request to node i on a new connection and checks the status.
+func (c *cluster) must(i, want int, r request) httpResponse {
 	c.t.Helper()
-	l := newLine(c.nodes[i].api)
+	l := newHTTPConn(c.nodes[i].api)
 	defer l.close()
 	a, err := l.expect(want, r)
 	if err != nil {
@@ -206,14 +205,14 @@ func (c *cluster) admin() string {
 	return c.must(0, http.StatusCreated, logIn(adminName, adminPassword)).body.Key
 }
 
-// service makes a user with role service and returns the key of a session of it.
+// service creates a user with the service role and returns a session key for it.
 func (c *cluster) service(admin string) string {
 	c.t.Helper()
 	c.must(0, http.StatusCreated, newUser(admin, "app", servicePassword, "service"))
 	return c.must(len(c.nodes)-1, http.StatusCreated, logIn("app", servicePassword)).body.Key
 }
 
-// leader waits until a running node says that it leads, and returns its place.
+// leader waits until a running node reports that it is the leader, and returns its index.
 func (c *cluster) leader(admin string) int {
 	c.t.Helper()
 	at := -1
@@ -231,19 +230,19 @@ func (c *cluster) leader(admin string) int {
 				return nil
 			}
 		}
-		return errors.New("no node says that it leads")
+		return errors.New("no node is the leader")
 	})
 	return at
 }
 
 func (c *cluster) status(i int, admin string) (body, error) {
-	l := newLine(c.nodes[i].api)
+	l := newHTTPConn(c.nodes[i].api)
 	defer l.close()
 	a, err := l.expect(http.StatusOK, clusterStatus(admin))
 	return a.body, err
 }
 
-// awaitMembers waits until node i sees exactly these roles, in any order, and every member healthy; it returns the
+// awaitMembers waits until node i sees exactly these roles, in any order, with every member healthy. It returns the
 // members.
 func (c *cluster) awaitMembers(i int, admin string, roles ...string) []member {
 	c.t.Helper()
@@ -270,7 +269,7 @@ func (c *cluster) awaitMembers(i int, admin string, roles ...string) []member {
 	return members
 }
 
-// metric reads one series of node i's /metrics; one that is missing is 0.
+// metric returns one series of node i's /metrics, or 0 if it is missing.
 func (c *cluster) metric(i int, series string) float64 {
 	c.t.Helper()
 	text := c.must(i, http.StatusOK, request{method: http.MethodGet, path: "/metrics"}).text

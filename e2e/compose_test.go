@@ -17,15 +17,14 @@ import (
 )
 
 const (
-	composeTimeout = 10 * time.Minute // builds the image, and may have to fetch others
-	composeAddress = "127.0.0.1:8690" // the one that docker-compose.yml publishes
+	composeTimeout = 10 * time.Minute // builds the image and may pull others
+	composeAddress = "127.0.0.1:8690" // published by docker-compose.yml
 	composeProject = "hydrastore-e2e"
 )
 
-// TestComposeUp builds the image, starts the three containers and HAProxy of docker-compose.yml, logs in through it,
-// kills a container, and finds the session there. It types the commands of docs/operations.md. It runs where a Docker
-// engine answers.
-func TestComposeUp(t *testing.T) {
+// Runs the commands of docs/operations.md: builds the image, starts the three nodes and HAProxy of docker-compose.yml,
+// logs in, kills a container and checks the session. It needs a Docker engine.
+func TestCompose_Up(t *testing.T) {
 	needDocker(t)
 	secrets := filepath.Join(t.TempDir(), "compose.env")
 	text := "HYDRASTORE_ADMIN_PASSWORD=" + adminPassword + "\nHYDRASTORE_GOSSIP_KEYS=" + base64.StdEncoding.EncodeToString(
@@ -63,8 +62,8 @@ func TestComposeUp(t *testing.T) {
 	}
 	fromPage(t, "docker compose exec",
 		"docker compose", "docker compose --project-name "+composeProject+" --env-file "+secrets)
-	t.Run("a container alone", containerAlone)
-	l := newLine(composeAddress)
+	t.Run("a container alone", singleContainer)
+	l := newHTTPConn(composeAddress)
 	defer l.close()
 	issued, err := l.expect(http.StatusCreated, logIn(adminName, adminPassword))
 	if err != nil {
@@ -88,8 +87,8 @@ func TestComposeUp(t *testing.T) {
 	}
 }
 
-// containerAlone starts a node as the page says, beside one that a developer may have.
-func containerAlone(t *testing.T) {
+// singleContainer starts one node as documented, without colliding with a developer's own container.
+func singleContainer(t *testing.T) {
 	const name = composeProject + "-alone"
 	t.Cleanup(func() {
 		for _, remove := range [][]string{{"rm", "--force", name}, {"volume", "rm", name}} {
@@ -102,8 +101,8 @@ func containerAlone(t *testing.T) {
 		"127.0.0.1:8700", freeAddress(t), "curl", "curl --fail --retry 30 --retry-delay 1 --retry-all-errors")
 }
 
-// fromPage runs the block of commands in docs/operations.md that contains a text. The other arguments are pairs of a
-// text of the page, and what the test has in its place.
+// fromPage runs the command block in docs/operations.md that contains text. changes are pairs of old and new strings to
+// replace in it.
 func fromPage(t *testing.T, text string, changes ...string) {
 	t.Helper()
 	page, err := os.ReadFile("../docs/operations.md")
@@ -125,23 +124,23 @@ func fromPage(t *testing.T, text string, changes ...string) {
 	t.Errorf("docs/operations.md has no commands with %q", text)
 }
 
-// needDocker skips the test where no Docker engine answers, or docker has no compose.
+// needDocker skips the test unless a Docker engine with compose is available.
 func needDocker(t *testing.T) {
 	t.Helper()
 	testutil.RequireExternal(t, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	for _, question := range [][]string{{"info", "--format", "{{.ServerVersion}}"}, {"compose", "version"}} {
-		err := exec.CommandContext(ctx, "docker", question...).Run()
+	for _, probe := range [][]string{{"info", "--format", "{{.ServerVersion}}"}, {"compose", "version"}} {
+		err := exec.CommandContext(ctx, "docker", probe...).Run()
 		if err == nil {
 			continue
 		}
 		if os.Getenv("HYDRASTORE_DOCKER") == "require" {
-			t.Fatalf("no Docker engine with compose answers: docker %s: %v", question[0], err)
+			t.Fatalf("no Docker engine with compose is available: docker %s: %v", probe[0], err)
 		}
 		t.Skipf(
-			"no Docker engine with compose answers (docker %s: %v); HYDRASTORE_DOCKER=require makes this a failure",
-			question[0],
+			"no Docker engine with compose is available (docker %s: %v); HYDRASTORE_DOCKER=require makes this a failure",
+			probe[0],
 			err,
 		)
 	}

@@ -24,25 +24,25 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// day is a console before a service in memory, on which people have worked for a day.
-type day struct {
+// consoleFixture is a console over an in-memory service with one simulated day of activity.
+type consoleFixture struct {
 	t       *testing.T
 	service *nodetest.Server
-	portal  session.Call // of the service that logs people in
+	portal  session.Call // of the service that logs users in
 	random  *rand.Rand
 	open    []session.Key
 }
 
-// people have invented names, as all that the console's pictures show.
-func people() []string {
+// userNames are fictitious, like everything in the console's screenshots.
+func userNames() []string {
 	return []string{
 		"ada", "grace", "hedy", "radia", "barbara", "frances", "margaret", "katherine", "joan", "evelyn", "karen", "lynn",
 		"annie", "dorothy", "mary", "edith", "shafi", "anita", "sophie", "marlyn",
 	}
 }
 
-// clients are what browsers and programs say of themselves.
-func clients() []string {
+// userAgents returns sample User-Agent strings.
+func userAgents() []string {
 	return []string{
 		"Mozilla/5.0 (Windows NT 10.0; Win64; x64; rv:140.0) Gecko/20100101 Firefox/140.0",
 		"Mozilla/5.0 (Macintosh; Intel Mac OS X 10_15_7) AppleWebKit/605.1.15 (KHTML, like Gecko) " +
@@ -56,8 +56,8 @@ func clients() []string {
 	}
 }
 
-// startDay serves the console at the address that it returns.
-func startDay(t *testing.T) (d *day, address string) {
+// startConsole serves the console and returns its address.
+func startConsole(t *testing.T) (d *consoleFixture, address string) {
 	t.Helper()
 	follower := session.Member{
 		Role: "follower", Healthy: true, State: session.Alive, Version: "1", FormatLevel: 1, Applied: 1 << 40,
@@ -67,14 +67,14 @@ func startDay(t *testing.T) (d *day, address string) {
 	second, third := follower, follower
 	second.ID, second.Name, second.LastContact = "n2", "two", 40*time.Millisecond
 	third.ID, third.Name, third.LastContact = "n3", "three", 90*time.Millisecond
-	d = &day{t: t, random: rand.New(rand.NewPCG(1, 2)), service: nodetest.New(t, nodetest.Options{
+	d = &consoleFixture{t: t, random: rand.New(rand.NewPCG(1, 2)), service: nodetest.New(t, nodetest.Options{
 		Others: []session.Member{second, third}, AuditFile: filepath.Join(t.TempDir(), "audit.log"),
 		Policies: []session.Policy{
 			policy("staff", 2*time.Hour, 10*time.Hour), policy("kiosk", 5*time.Minute, time.Hour),
 			policy("services", 7*24*time.Hour, 0),
 		},
 	})}
-	shown, err := console.New(trio{d.service, &free})
+	shown, err := console.New(fakeThreeNodes{d.service, &free})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,17 +86,17 @@ func startDay(t *testing.T) (d *day, address string) {
 	}
 	listener := httptest.NewServer(server.Handler(false))
 	t.Cleanup(listener.Close)
-	d.live()
+	d.simulateDay()
 	return d, listener.URL
 }
 
-// trio tells of its servers what a cluster of three does.
-type trio struct {
+// fakeThreeNodes reports the status of a three-node cluster.
+type fakeThreeNodes struct {
 	*nodetest.Server
 	free *uint64
 }
 
-func (s trio) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
+func (s fakeThreeNodes) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
 	status, err := s.Server.ClusterStatus(ctx, c)
 	if err == nil {
 		status.Failures, status.Members[0].DiskFree = 1, s.free
@@ -110,19 +110,19 @@ func policy(name string, idle, absolute time.Duration) session.Policy {
 	return p
 }
 
-func (d *day) must(err error) {
+func (d *consoleFixture) must(err error) {
 	d.t.Helper()
 	if err != nil {
 		d.t.Fatal(err)
 	}
 }
 
-// live lets a day pass: few are there at night, many by day. Some log out, others are forgotten.
-func (d *day) live() {
+// simulateDay simulates 24 hours, quiet at night and busy by day. Some users log out, and other sessions expire.
+func (d *consoleFixture) simulateDay() {
 	d.t.Helper()
 	operator := session.Call{Operator: true}
 	users := map[string]session.Role{"root": session.RoleAdmin, "portal": session.RoleService}
-	for _, name := range people() {
+	for _, name := range userNames() {
 		users[name] = session.RoleUser
 	}
 	for name, role := range users {
@@ -148,7 +148,7 @@ func (d *day) live() {
 		}
 		if d.random.IntN(4) == 0 {
 			_, err := d.service.Login(d.t.Context(), session.Call{Address: d.address()},
-				session.Login{User: people()[d.random.IntN(len(people()))], Password: "wrong"})
+				session.Login{User: userNames()[d.random.IntN(len(userNames()))], Password: "wrong"})
 			if session.CodeOf(err) != session.CodeUnauthenticated {
 				d.t.Fatal(err)
 			}
@@ -160,18 +160,18 @@ func (d *day) live() {
 	}
 }
 
-func (d *day) address() netip.Addr {
+func (d *consoleFixture) address() netip.Addr {
 	if d.random.IntN(4) == 0 {
 		return netip.MustParseAddr(fmt.Sprintf("2001:db8::%x", 1+d.random.IntN(4000)))
 	}
 	return netip.AddrFrom4([4]byte{192, 0, 2, byte(1 + d.random.IntN(250))})
 }
 
-func (d *day) logIn() {
+func (d *consoleFixture) logIn() {
 	d.t.Helper()
 	login := session.Login{
-		User: people()[d.random.IntN(len(people()))], Vouched: true, ClientAddress: d.address(),
-		UserAgent: clients()[d.random.IntN(len(clients()))],
+		User: userNames()[d.random.IntN(len(userNames()))], Trusted: true, ClientAddress: d.address(),
+		UserAgent: userAgents()[d.random.IntN(len(userAgents()))],
 		Policy:    []string{"default", "default", "staff", "kiosk"}[d.random.IntN(4)],
 	}
 	issued, err := d.service.Login(d.t.Context(), d.portal, login)
@@ -179,8 +179,8 @@ func (d *day) logIn() {
 	d.open = append(d.open, issued.Key)
 }
 
-// use lets some people go on, and some log out.
-func (d *day) use() {
+// use touches some sessions and logs out others.
+func (d *consoleFixture) use() {
 	d.t.Helper()
 	for i, key := range d.open {
 		c := session.Call{Key: key}
@@ -198,10 +198,10 @@ func (d *day) use() {
 	}
 }
 
-// TestConsoleFitsItsScreens: on a phone and on a desk, in light and in dark, all text can be read.
-func TestConsoleFitsItsScreens(t *testing.T) {
+// All text is readable on phone and desktop screens, in light and dark mode.
+func TestConsole_Readable(t *testing.T) {
 	t.Parallel()
-	_, host := startDay(t)
+	_, host := startConsole(t)
 	b := startBrowser(t)
 	b.window = true
 	b.do(chromedp.Navigate(host + console.Path))
@@ -209,7 +209,7 @@ func TestConsoleFitsItsScreens(t *testing.T) {
 	b.logIn("root", servicePassword)
 	b.wantPage(host+console.Path, "Who is logged in")
 	for name, path := range map[string]string{
-		"sessions": "", "search": "?q=a", "nobody": "?q=nobody", "user": "/user?name=annie", "end": "/end?user=annie",
+		"sessions": "", "search": "?q=a", "no-match": "?q=zzz", "user": "/user?name=annie", "end": "/end?user=annie",
 		"activity": "/activity", "applications": "/applications", "policies": "/policies",
 		"policy": "/policy?name=staff&preview=&idle_timeout=5+min", "cluster": "/cluster",
 	} {
@@ -217,15 +217,15 @@ func TestConsoleFitsItsScreens(t *testing.T) {
 		b.wantReadable("console-" + name)
 	}
 	b.do(chromedp.Navigate(host + console.Path))
-	b.click("tbody", "End")
+	b.click("tbody", "Revoke")
 	b.do(chromedp.WaitVisible(chromedp.CSS("dialog button")))
 	b.wantReadable("console-question")
 }
 
-// TestLongNamesFitOnAPhone: they are cut or broken, and no table runs out of the page.
-func TestLongNamesFitOnAPhone(t *testing.T) {
+// Long names are truncated or wrapped, and no table overflows the page.
+func TestConsole_LongNamesFitOnPhone(t *testing.T) {
 	t.Parallel()
-	d, host := startDay(t)
+	d, host := startConsole(t)
 	name, user := strings.Repeat("w", session.MaxUserNameBytes), strings.Repeat("m", session.MaxUserNameBytes)
 	operator := session.Call{Operator: true}
 	admin := session.NewUser{Name: name, Password: servicePassword, Roles: []session.Role{session.RoleAdmin}}
@@ -239,7 +239,7 @@ func TestLongNamesFitOnAPhone(t *testing.T) {
 	_, err = d.service.CreateApplication(t.Context(), operator, session.Application{Name: name[:60], Policy: long.Name})
 	d.must(err)
 	_, err = d.service.Login(t.Context(), d.portal, session.Login{
-		User: user, Vouched: true, Policy: long.Name, UserAgent: name, Label: name[:60],
+		User: user, Trusted: true, Policy: long.Name, UserAgent: name, Label: name[:60],
 		ClientAddress: netip.MustParseAddr("2001:db8:1111:2222:3333:4444:5555:6666"),
 	})
 	d.must(err)
@@ -256,19 +256,18 @@ func TestLongNamesFitOnAPhone(t *testing.T) {
 	}
 }
 
-// TestPageSaysThatItIsOld: while the server does not answer, a page that refreshes itself does not look as if it were
-// new.
-func TestPageSaysThatItIsOld(t *testing.T) {
+// While the server does not respond, an auto-refreshing page is marked as stale.
+func TestConsole_MarksStalePage(t *testing.T) {
 	t.Parallel()
-	d, host := startDay(t)
+	d, host := startConsole(t)
 	b, page := startBrowser(t), host+console.Path+"/cluster"
 	b.do(chromedp.Navigate(page))
 	b.logIn("root", servicePassword)
 	b.wantPage(page, "keeps working if 1 more server fails")
 	d.service.SetHook(func(context.Context, string, session.Call) error { return session.ErrNoQuorum() })
-	b.wantPage(page, "No answer since")
+	b.wantPage(page, "No response since")
 	d.service.SetHook(nil)
-	b.wantGone(page, "No answer since")
+	b.wantGone(page, "No response since")
 	b.wantPage(page, "keeps working if 1 more server fails")
 }
 
@@ -277,9 +276,9 @@ func withConsole(i int, settings fields) {
 	withAudit(i, settings)
 }
 
-// TestAdminEndsSessionInConsole of a real cluster: who is logged in, who is that, and away with it. The next request
-// is refused, and the person's page says why.
-func TestAdminEndsSessionInConsole(t *testing.T) {
+// On a real cluster, an admin finds a session and revokes it. The next request is rejected, and the user's page shows
+// why.
+func TestConsole_RevokeSession(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withConsole)
 	admin := c.admin()
@@ -297,7 +296,7 @@ func TestAdminEndsSessionInConsole(t *testing.T) {
 		b.logIn(adminName, adminPassword)
 		b.wantPage(page, "grace")
 		for _, view := range []struct{ name, path, part string }{
-			{"Activity", "/activity", "log-ins"}, {"Applications", "/applications", "No applications yet"},
+			{"Activity", "/activity", "logins"}, {"Applications", "/applications", "No applications yet"},
 			{"Policies", "/policies", "default"}, {"Cluster", "/cluster", "keeps working if 1 more server fails"},
 			{"Cluster", "/cluster", "iB free"}, {"Sessions", "", "grace"},
 		} {
@@ -306,9 +305,9 @@ func TestAdminEndsSessionInConsole(t *testing.T) {
 		}
 		b.do(chromedp.SendKeys(chromedp.CSS("input[name=q]"), "hedy"))
 		b.wantGone(page+"?q=hedy", "grace")
-		b.click("tbody", "End")
+		b.click("tbody", "Revoke")
 		b.do(chromedp.Click(chromedp.CSS("dialog button")))
-		b.wantPage(page+"?q=hedy", "1 session has ended.")
+		b.wantPage(page+"?q=hedy", "1 session revoked.")
 		c.must(2, http.StatusUnauthorized, check(hedy))
 		c.must(2, http.StatusOK, check(grace))
 		b.do(chromedp.Navigate(page + "/user?name=hedy"))
@@ -318,14 +317,14 @@ func TestAdminEndsSessionInConsole(t *testing.T) {
 	}
 }
 
-// click chooses the first link or button with this text in a part of the page.
+// click clicks the first link or button with this text in a part of the page.
 func (b *browser) click(part, text string) {
 	b.t.Helper()
 	const path = "//%s//*[self::a or self::button][normalize-space()=%q]"
 	b.do(chromedp.Click(chromedp.Search(fmt.Sprintf(path, part, text))))
 }
 
-// wantGone waits until the page at an address has a text no more.
+// wantGone waits until the page at address no longer contains text.
 func (b *browser) wantGone(address, text string) {
 	b.t.Helper()
 	testutil.Eventually(b.t, text+" to go", func() error {
@@ -342,7 +341,7 @@ func (b *browser) wantGone(address, text string) {
 }
 
 // crawledBlog adds an application that has reached its quota.
-func (d *day) crawledBlog() {
+func (d *consoleFixture) crawledBlog() {
 	blog, err := d.service.CreateApplication(d.t.Context(), session.Call{Operator: true},
 		session.Application{Name: "blog", MaxMemoryBytes: 1 << 20})
 	d.must(err)

@@ -38,7 +38,7 @@ func TestCrawler_ExhaustsOnlyItsOwnQuota(t *testing.T) {
 	}
 
 	begun := time.Now()
-	shoppers := shop(t, c.redisClient(staying, other), 4, func() {
+	shoppers := runShoppers(t, c.redisClient(staying, other), 4, func() {
 		crawl := startCrawler(c, library, users)
 		defer crawl.stop()
 		crawl.until("the first third", func() bool { return crawl.bytes.Load() >= volume/3 })

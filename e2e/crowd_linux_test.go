@@ -16,21 +16,21 @@ import (
 )
 
 const (
-	badPackets    = 2_000 // to one port
-	crowdCallers  = 32    // that connect at the same time
-	readableLines = 100   // that a node may write about all of it
+	badPackets   = 2_000 // per port
+	crowdCallers = 32    // concurrent connectors
+	maxLogLines  = 100   // that a node may log about the flood
 )
 
-// crowdConnections come from one network to one port. Even the smaller number is more than a node lets a network have.
+// crowdConnections is the number of connections from one network to one port. Even the smaller value exceeds the
+// per-network limit.
 func crowdConnections() int { return testutil.Count(6_000, 16_000) }
 
-// TestCrowdsOfStrangers: one network opens thousands of connections to each port of a node and leaves them idle, and
-// sends 2,000 packets that mean nothing. Others are served meanwhile, the node needs no more than 768 MiB, and its log
-// stays readable.
-func TestCrowdsOfStrangers(t *testing.T) {
+// One network opens thousands of idle connections to each port of a node and sends 2,000 garbage packets. Other clients
+// are still served, the node stays within 768 MiB, and its log stays short.
+func TestConnectionFlood(t *testing.T) {
 	t.Parallel()
 	if testutil.RaceBinary() {
-		t.Skip("the race detector takes several times the memory that is judged here")
+		t.Skip("the race detector multiplies the memory use that this test checks")
 	}
 	if !inOwnNetwork(t) {
 		return
@@ -41,10 +41,10 @@ func TestCrowdsOfStrangers(t *testing.T) {
 	})
 	node := c.nodes[0]
 	const get = "GET /livez HTTP/1.1\r\nHost: x\r\n"
-	streamOfGossip := "\xf4\x04name\x0a" // a label, and that something encrypted follows
+	streamOfGossip := "\xf4\x04name\x0a" // a label, then the marker for encrypted data
 	for _, crowd := range []struct {
 		what, address, sends string
-		answered             bool
+		responded            bool
 	}{
 		{"connections to the API that send nothing", node.api, "", false},
 		{"unfinished headers", node.api, get + "X-Long: " + strings.Repeat("x", 16_000), false},
@@ -52,8 +52,8 @@ func TestCrowdsOfStrangers(t *testing.T) {
 		{"connections to the peers' port", node.peer, "", false},
 		{"streams to the gossip port", node.gossip, streamOfGossip, false},
 	} {
-		leave := gather(t, crowd.address, crowd.sends, crowd.answered)
-		c.serveBeside()
+		leave := openIdleConns(t, crowd.address, crowd.sends, crowd.responded)
+		c.wantServedDuringFlood()
 		peak := peakMemory(t, node.cmd.Process.Pid)
 		t.Logf("%d %s: the node has had at most %d MiB", crowdConnections(), crowd.what, peak>>20)
 		if peak > memoryLimit {
@@ -64,34 +64,34 @@ func TestCrowdsOfStrangers(t *testing.T) {
 	for _, port := range []struct{ network, address string }{
 		{"tcp", node.api}, {"tcp", node.peer}, {"tcp", node.gossip}, {"udp", node.gossip},
 	} {
-		sendNonsense(t, port.network, port.address)
-		c.serveBeside()
+		sendGarbage(t, port.network, port.address)
+		c.wantServedDuringFlood()
 	}
-	if lines := strings.Count(node.log(), "\n"); lines > readableLines {
-		t.Errorf("the node has written %d lines, want at most %d", lines, readableLines)
+	if lines := strings.Count(node.log(), "\n"); lines > maxLogLines {
+		t.Errorf("the node has written %d lines, want at most %d", lines, maxLogLines)
 	}
 }
 
-// stranger is one of the addresses of the network that all strangers come from.
-func stranger(i int) net.IP { return net.IPv4(127, 5, 0, byte(1+i%200)) }
+// attackerIP returns an address in the attacking network.
+func attackerIP(i int) net.IP { return net.IPv4(127, 5, 0, byte(1+i%200)) }
 
-// gather opens connections, all from one network. They stay open until leave, as far as the node lets them.
-func gather(t *testing.T, address, sends string, answered bool) (leave func()) {
+// openIdleConns opens connections from one network. They stay open until leave is called or the node closes them.
+func openIdleConns(t *testing.T, address, sends string, responded bool) (leave func()) {
 	t.Helper()
 	conns := make([]net.Conn, crowdConnections())
 	var callers sync.WaitGroup
 	for caller := range crowdCallers {
 		callers.Go(func() {
 			for i := caller; i < len(conns); i += crowdCallers {
-				conn, err := connectFrom("tcp", address, stranger(i))
+				conn, err := connectFrom("tcp", address, attackerIP(i))
 				if err != nil {
 					t.Errorf("connection %d: %v", i, err)
 					return
 				}
 				conns[i] = conn
 				_, _ = io.WriteString(conn, sends) // the node may have closed it
-				if answered {
-					_ = conn.SetReadDeadline(time.Now().Add(answerTimeout))
+				if responded {
+					_ = conn.SetReadDeadline(time.Now().Add(responseTimeout))
 					_, _ = conn.Read(make([]byte, 1))
 				}
 			}
@@ -107,41 +107,41 @@ func gather(t *testing.T, address, sends string, answered bool) (leave func()) {
 	}
 }
 
-// sendNonsense sends packets that no protocol knows, each on a connection of its own.
-func sendNonsense(t *testing.T, network, address string) {
+// sendGarbage sends packets that are invalid in every protocol, each on a new connection.
+func sendGarbage(t *testing.T, network, address string) {
 	t.Helper()
 	for i := range badPackets {
-		conn, err := connectFrom(network, address, stranger(i))
+		conn, err := connectFrom(network, address, attackerIP(i))
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, _ = fmt.Fprintf(conn, "%d strangers say \x00\xff nothing\r\n\r\n", i)
+		_, _ = fmt.Fprintf(conn, "%d attackers say \x00\xff nothing\r\n\r\n", i)
 		if network == "tcp" {
-			_ = conn.SetReadDeadline(time.Now().Add(answerTimeout))
-			_, _ = io.Copy(io.Discard, conn) // until the node has judged it
+			_ = conn.SetReadDeadline(time.Now().Add(responseTimeout))
+			_, _ = io.Copy(io.Discard, conn) // until the node closes it
 		}
 		conn.Close()
 	}
 }
 
-// serveBeside logs in, checks and logs out from another network, asks from the strangers' own, and over the operator's
-// socket.
-func (c *cluster) serveBeside() {
+// wantServedDuringFlood logs in, checks and logs out from another network, and sends requests from the attacking
+// network and over the operator socket.
+func (c *cluster) wantServedDuringFlood() {
 	c.t.Helper()
 	for range 5 {
 		key := c.must(0, http.StatusCreated, logIn(adminName, adminPassword)).body.Key
 		c.must(0, http.StatusOK, check(key))
 		c.must(0, http.StatusNoContent, logOut(key))
 	}
-	neighbour := newLine(c.nodes[0].api)
+	neighbour := newHTTPConn(c.nodes[0].api)
 	defer neighbour.close()
 	var err error
-	if neighbour.conn, err = connectFrom("tcp", neighbour.address, stranger(0)); err != nil {
+	if neighbour.conn, err = connectFrom("tcp", neighbour.address, attackerIP(0)); err != nil {
 		c.t.Fatal(err)
 	}
 	neighbour.reader = bufio.NewReader(neighbour.conn)
 	if _, err := neighbour.expect(http.StatusOK, ready()); err != nil {
-		c.t.Errorf("from the strangers' own network: %v", err)
+		c.t.Errorf("from the attacking network: %v", err)
 	}
 	out := command{
 		args: []string{"cluster", "members", "--socket", filepath.Join(c.nodes[0].dir, "operator.sock")},

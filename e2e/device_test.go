@@ -18,10 +18,9 @@ const (
 	refreshPath  = "/.hydrastore/device/refresh"
 )
 
-// TestABrowserIsBoundToItsDevice: a real browser logs in and is bound. It gets its next cookie by proof from another
-// node after the leader was killed. A copy of its cookie ends by itself, and is reported. After the log-out the browser
-// is out.
-func TestABrowserIsBoundToItsDevice(t *testing.T) {
+// A real browser logs in and is bound to its device. After the leader is killed, it refreshes its cookie on another
+// node. A copy of its cookie expires and is reported. Logout ends the session.
+func TestDeviceBinding_Browser(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, func(i int, settings fields) {
 		withAudit(i, settings)
@@ -38,40 +37,41 @@ func TestABrowserIsBoundToItsDevice(t *testing.T) {
 		t.Fatalf("log in: %+v", a)
 	}
 	copied := b.awaitDevice(registerPath, http.StatusOK)
-	c.must(third, http.StatusOK, look(copied)) // a thief has some seconds
+	c.must(third, http.StatusOK, peek(copied)) // a stolen cookie works for a few seconds
 
 	b.to.Store(&c.nodes[other].api)
 	c.nodes[leader].kill()
-	b.wantIn("after the death of the leader", "/v1/session")
-	if next := b.awaitNext(refreshPath, "/v1/session"); next == copied || next == "" {
+	b.wantLoggedIn("after the death of the leader", "/v1/session")
+	if next := b.awaitRefresh(refreshPath, "/v1/session"); next == copied || next == "" {
 		t.Errorf("the proof brought no other cookie")
 	}
 	testutil.Eventually(t, "the copied cookie to end", func() error {
-		a := c.ask(third, look(copied))
+		a := c.send(third, peek(copied))
 		if a.status != http.StatusUnauthorized {
-			return fmt.Errorf("it answers %d", a.status)
+			return fmt.Errorf("status %d", a.status)
 		}
 		return nil
 	})
-	testutil.Eventually(t, "the audit trail to tell of the copy", func() error {
+	testutil.Eventually(t, "the audit log to report the copy", func() error {
 		if !bytes.Contains(c.nodes[other].auditText(), []byte(`"key_refused"`)) {
 			return fmt.Errorf("it does not")
 		}
 		return nil
 	})
-	b.wantIn("after the theft", "/v1/session")
+	b.wantLoggedIn("after the theft", "/v1/session")
 
 	if a := b.do(http.MethodDelete, "/v1/session", ""); a.Status != http.StatusNoContent {
 		t.Errorf("log out: %+v", a)
 	}
 	if a := b.do(http.MethodGet, "/v1/session", ""); a.Status != http.StatusUnauthorized {
-		t.Errorf("after the log-out: %+v", a)
+		t.Errorf("after logout: %+v", a)
 	}
 	b.awaitDevice(refreshPath, http.StatusUnauthorized)
 }
 
-// wantIn wants that the browser is logged in. A request may find no leader, or come at the last moment of a cookie.
-func (b *chromium) wantIn(when, path string) {
+// wantLoggedIn checks that the browser is logged in. It retries, because a request may hit an election or an expiring
+// cookie.
+func (b *chromium) wantLoggedIn(when, path string) {
 	b.t.Helper()
 	testutil.Eventually(b.t, when, func() error {
 		if a := b.do(http.MethodGet, path, ""); a.Status != http.StatusOK {
@@ -81,8 +81,8 @@ func (b *chromium) wantIn(when, path string) {
 	})
 }
 
-// TestPageBindsAnApplicationsSessions: the application in docs/device-bound.md works as it stands there.
-func TestPageBindsAnApplicationsSessions(t *testing.T) {
+// The application in docs/device-bound.md works as written.
+func TestDeviceBinding_DocumentedApp(t *testing.T) {
 	t.Parallel()
 	node, packages := testutil.RequireProgram(t, "node"), expressPackages(t)
 	page, err := os.ReadFile("../docs/device-bound.md")
@@ -106,7 +106,7 @@ func TestPageBindsAnApplicationsSessions(t *testing.T) {
 	startProcess(t, c.dir, "shop", environment("NODE_PATH="+packages, "PORT="+port,
 		"HYDRASTORE_URL=http://"+c.nodes[0].api, "HYDRASTORE_KEY="+c.service(c.admin())), node, "shop.cjs")
 	testutil.Eventually(t, "the application", func() error {
-		l := newLine(address)
+		l := newHTTPConn(address)
 		defer l.close()
 		_, err := l.expect(http.StatusUnauthorized, request{method: http.MethodGet, path: "/me"})
 		return err
@@ -116,19 +116,19 @@ func TestPageBindsAnApplicationsSessions(t *testing.T) {
 		t.Fatalf("log in: %+v", a)
 	}
 	first := b.awaitDevice("/device/register", http.StatusOK)
-	b.wantIn("after the registration", "/me")
-	if next := b.awaitNext("/device/refresh", "/me"); next == first || next == "" {
+	b.wantLoggedIn("after the registration", "/me")
+	if next := b.awaitRefresh("/device/refresh", "/me"); next == first || next == "" {
 		t.Errorf("the proof brought no other cookie")
 	}
 	if a := b.do(http.MethodPost, "/logout", ""); a.Status != http.StatusNoContent {
 		t.Errorf("log out: %+v", a)
 	}
 	if a := b.do(http.MethodGet, "/me", ""); a.Status != http.StatusUnauthorized {
-		t.Errorf("after the log-out: %+v", a)
+		t.Errorf("after logout: %+v", a)
 	}
 }
 
-// expressPackages is where scripts/ci-deps has installed Express.
+// expressPackages returns the directory in which scripts/ci-deps installed Express.
 func expressPackages(t *testing.T) string {
 	t.Helper()
 	packages := testutil.ToolPath("applications", "node", "express", "node_modules")

@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// startSlapd starts a real directory, which goes with the test.
+// startSlapd starts a real LDAP server for the duration of the test.
 func startSlapd(t *testing.T) *slapdtest.Server {
 	t.Helper()
 	_, err := slapdtest.Path()
@@ -23,8 +23,8 @@ func startSlapd(t *testing.T) *slapdtest.Server {
 	return s
 }
 
-// byDirectory makes every node ask slapd, over TLS, about users of the groups staff and ops.
-func byDirectory(s *slapdtest.Server) func(int, fields) {
+// withLDAP makes every node authenticate the groups staff and ops against slapd, over TLS.
+func withLDAP(s *slapdtest.Server) func(int, fields) {
 	return func(_ int, settings fields) {
 		settings["authenticator"] = fields{
 			"order": []string{"local", "openldap"},
@@ -40,19 +40,18 @@ func byDirectory(s *slapdtest.Server) func(int, fields) {
 	}
 }
 
-// TestLogInThroughADirectory: right and wrong passwords, groups that change, a directory that is slow and one that is
-// dead; and the cluster's own users never notice.
-func TestLogInThroughADirectory(t *testing.T) {
+// Covers right and wrong passwords, group changes, and a slow or dead LDAP server. Local users are unaffected.
+func TestLDAP_Login(t *testing.T) {
 	t.Parallel()
 	s := startSlapd(t)
-	c := startCluster(t, 3, byDirectory(s))
+	c := startCluster(t, 3, withLDAP(s))
 	admin := c.admin()
 	ada := logIn("Ada", "ada"+slapdtest.Password)
 	issued := c.must(0, http.StatusCreated, ada).body
 	if got := c.must(1, http.StatusOK, check(issued.Key)).body; got.User != "ada" || got.Policy != "night" {
 		t.Errorf("at another node: got %q under %q", got.User, got.Policy)
 	}
-	c.must(2, http.StatusOK, clusterStatus(issued.Key)) // which is for admins
+	c.must(2, http.StatusOK, clusterStatus(issued.Key)) // requires the admin role
 	for i := range 3 {
 		c.must(i, http.StatusUnauthorized, logIn("ada", "bob"+slapdtest.Password))
 		c.must(i, http.StatusUnauthorized, logIn("o,neil", "o,neil"+slapdtest.Password)) // in no group
@@ -71,7 +70,7 @@ func TestLogInThroughADirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.must(2, http.StatusUnauthorized, ada)
-	c.must(0, http.StatusOK, check(issued.Key)) // groups are judged at log-in
+	c.must(0, http.StatusOK, check(issued.Key)) // groups are evaluated at login
 
 	bob := logIn("bob", "bob"+slapdtest.Password)
 	if err := testutil.Pause(s.Process()); err != nil {

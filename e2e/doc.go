@@ -9,7 +9,7 @@
 //	HYDRASTORE_DOCKER=require   fails the Compose tests if there is no Docker engine, instead of skipping them
 //	HYDRASTORE_E2E_BINARY=PATH  tests this binary in place of building one
 //	HYDRASTORE_E2E_RACE=1       builds the binary with the race detector; limits of time are then printed, not judged
-//	HYDRASTORE_E2E_KILLS=N      how often TestKillLeaderUnderLoad kills the leader (6; 20 with the integration tag)
+//	HYDRASTORE_E2E_KILLS=N      how often TestFailover_UnderLoad kills the leader (6; 20 with the integration tag)
 //
 // With -short every test that starts a process is skipped.
 //

@@ -8,8 +8,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 )
 
-// TestTwoNodesOverOneDynamoDB: the table is made by the command, with what both nodes are told known to both.
-func TestTwoNodesOverOneDynamoDB(t *testing.T) {
+// The CLI creates the table, and a write on either node is visible on both.
+func TestDynamoDB_TwoNodes(t *testing.T) {
 	t.Parallel()
 	server := dynamodbtest.Start(t)
 	secret := "HYDRASTORE_STORAGE_AWS_SECRET_KEY=secret-of-the-test"
@@ -28,7 +28,7 @@ func TestTwoNodesOverOneDynamoDB(t *testing.T) {
 		})
 	})
 	service := c.service(c.admin())
-	issued := c.must(0, http.StatusCreated, vouch(service, "ada", nil)).body
+	issued := c.must(0, http.StatusCreated, trustedLogin(service, "ada", nil)).body
 	if got := c.must(1, http.StatusOK, check(issued.Key)).body; got.ID != issued.ID {
 		t.Errorf("at the other node: got session %q, want %q", got.ID, issued.ID)
 	}

@@ -24,7 +24,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
-// theft is one server, and what a thief can copy from it.
+// theft is one server and the data that an attacker could copy from it.
 type theft struct {
 	*cluster
 	backend     func(int, fields)
@@ -64,14 +64,14 @@ func TestEncryption_PlantedSecretsAreFoundNowhere(t *testing.T) {
 
 func newTheft(t *testing.T, backend string) *theft {
 	x := &theft{cluster: &cluster{t: t, dir: shortDir(t), redis: true}, planted: map[string]string{}}
-	s := x.place()
+	s := x.allocateNode()
 	s.environ = append(s.environ, "TMPDIR="+x.dir)
 	switch backend {
 	case "local":
 		x.backend = func(_ int, settings fields) { stateless(settings, fields{"type": "local"}) }
 	case "redis":
 		address := redistest.StartReference(t)
-		store, err := redis.Open(t.Context(), redis.Config{Address: address, Prefix: "theft:", Timeout: patience})
+		store, err := redis.Open(t.Context(), redis.Config{Address: address, Prefix: "theft:", Timeout: waitTimeout})
 		x.check(err)
 		t.Cleanup(func() { _ = store.Close() })
 		host, port, _ := strings.Cut(address, ":")
@@ -248,7 +248,7 @@ func (x *theft) wrongKeys() {
 		}
 	}
 	after := x.copyOf(s.dir)
-	if mark := filepath.Join(s.dir, "audit.mark"); x.store != nil { // the audit trail opens before the store responds
+	if mark := filepath.Join(s.dir, "audit.mark"); x.store != nil { // the audit log opens before the store responds
 		after[mark] = before[mark]
 	}
 	if !maps.EqualFunc(before, after, bytes.Equal) {

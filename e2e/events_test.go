@@ -19,14 +19,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestFollowersHearEverythingThroughFailovers: each time the node is killed that leads and tells a follower of events,
-// under log-ins and log-outs. The follower goes on at another node, and has every log-in and every log-out once, in
-// order, with its cause. So has the receiver of a webhook, when it drops what comes again.
-func TestFollowersHearEverythingThroughFailovers(t *testing.T) {
+// The leader is killed repeatedly during logins and logouts while it serves a subscriber. The subscriber resumes on
+// another node and receives every login and logout once, in order, with its cause. So does a webhook receiver that
+// drops duplicates.
+func TestEvents_SurviveFailovers(t *testing.T) {
 	t.Parallel()
 	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 3, 10)
-	told := &journal{t: t}
-	receiver := httptest.NewServer(told)
+	announced := &eventRecorder{t: t}
+	receiver := httptest.NewServer(announced)
 	t.Cleanup(receiver.Close)
 	secret := filepath.Join(t.TempDir(), "webhook.secret")
 	if err := os.WriteFile(secret, []byte("whsec_"+strings.Repeat("a", 32)), 0o600); err != nil {
@@ -40,24 +40,24 @@ func TestFollowersHearEverythingThroughFailovers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	testutil.Eventually(t, "a sender of webhooks", func() error { // what happens before there ever was one is not sent
-		c.must(0, http.StatusCreated, vouch(admin, "early", nil))
-		return told.any()
+	testutil.Eventually(t, "a sender of webhooks", func() error { // earlier events are not sent
+		c.must(0, http.StatusCreated, trustedLogin(admin, "early", nil))
+		return announced.any()
 	})
-	heard := &journal{t: t}
-	heard.begin(c.client(0, key)) // before there is anything to be heard
-	a := &account{}
+	received := &eventRecorder{t: t}
+	received.begin(c.client(0, key)) // before the first event
+	a := &sessionLedger{}
 	ctx, stop := context.WithCancel(t.Context())
 	var load sync.WaitGroup
 	for range 4 {
-		load.Go(func() { a.comeAndGo(ctx, t, c.client(0, key)) })
+		load.Go(func() { a.loginLogoutLoop(ctx, t, c.client(0, key)) })
 	}
 	for range kills {
 		leader := c.leader(admin)
-		events := c.client(leader, key).Follow(session.Follow{After: heard.last})
-		heard.read(events, 50)
+		events := c.client(leader, key).Subscribe(session.SubscribeOptions{After: received.last})
+		received.read(events, 50)
 		c.nodes[leader].kill9()
-		heard.read(events, 50)
+		received.read(events, 50)
 		events.Close()
 		c.nodes[leader].awaitExit()
 		c.nodes[leader].start()
@@ -65,32 +65,33 @@ func TestFollowersHearEverythingThroughFailovers(t *testing.T) {
 	}
 	stop()
 	load.Wait()
-	events := c.client(0, key).Follow(session.Follow{After: heard.last})
+	events := c.client(0, key).Subscribe(session.SubscribeOptions{After: received.last})
 	defer events.Close()
-	for ended := a.sessions(); !heard.has(ended); {
-		heard.read(events, 1)
+	for ended := a.sessions(); !received.has(ended); {
+		received.read(events, 1)
 	}
 	testutil.Eventually(t, "the last webhook", func() error {
-		if !told.has(a.sessions()) {
+		if !announced.has(a.sessions()) {
 			return errors.New("some sessions have not ended for the receiver")
 		}
 		return nil
 	})
-	for who, j := range map[string]*journal{"the follower": heard, "the receiver": told} {
+	for who, j := range map[string]*eventRecorder{"the follower": received, "the receiver": announced} {
 		for _, id := range a.sessions() {
 			if got := j.of[id]; !slices.Equal(got, []string{"login ", "session_ended logout"}) {
 				t.Errorf("%s got of the session %s: %q", who, id, got)
 			}
 		}
-		t.Logf("%s: %d kills, %d sessions, %d events, %d of them again", who, kills, len(a.sessions()), j.events, j.again)
+		t.Logf("%s: %d kills, %d sessions, %d events, %d of them again", who, kills, len(a.sessions()), j.events,
+			j.duplicates)
 	}
 }
 
-// client asks node i first.
+// client returns a client that tries node i first.
 func (c *cluster) client(i int, key session.Key) *client.Client {
 	c.t.Helper()
 	addresses := append(c.apis()[i:], c.apis()[:i]...)
-	made, err := client.New(client.Config{Addresses: addresses, Key: key, Timeout: patience})
+	made, err := client.New(client.Config{Addresses: addresses, Key: key, Timeout: waitTimeout})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -98,22 +99,22 @@ func (c *cluster) client(i int, key session.Key) *client.Client {
 	return made
 }
 
-// account has the sessions that were acknowledged, first when they began and then when they ended.
-type account struct {
+// sessionLedger records the sessions whose login and logout were acknowledged.
+type sessionLedger struct {
 	mu    sync.Mutex
 	ended []session.ID
 }
 
-func (a *account) sessions() []session.ID {
+func (a *sessionLedger) sessions() []session.ID {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Clone(a.ended)
 }
 
-// comeAndGo logs somebody in and out until ctx ends.
-func (a *account) comeAndGo(ctx context.Context, t *testing.T, c *client.Client) {
+// loginLogoutLoop logs a user in and out until ctx is done.
+func (a *sessionLedger) loginLogoutLoop(ctx context.Context, t *testing.T, c *client.Client) {
 	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
-		issued, err := c.Login(t.Context(), session.Login{User: "ada", Vouched: true})
+		issued, err := c.Login(t.Context(), session.Login{User: "ada", Trusted: true})
 		if err == nil {
 			_, err = c.Logout(t.Context(), client.As(issued.Key))
 		}
@@ -127,23 +128,23 @@ func (a *account) comeAndGo(ctx context.Context, t *testing.T, c *client.Client)
 	}
 }
 
-// journal is what a follower has heard, or the receiver of a webhook.
-type journal struct {
-	t      *testing.T
-	last   session.EventID
-	mu     sync.Mutex
-	events int
-	again  int // that came to the receiver again
-	of     map[session.ID][]string
-	seen   map[session.EventID]bool
+// eventRecorder records the events that a subscriber or webhook receiver gets.
+type eventRecorder struct {
+	t          *testing.T
+	last       session.EventID
+	mu         sync.Mutex
+	events     int
+	duplicates int // redelivered to the receiver
+	of         map[session.ID][]string
+	seen       map[session.EventID]bool
 }
 
-// begin notes where the log stands.
-func (j *journal) begin(c *client.Client) {
+// begin records the current position in the event stream.
+func (j *eventRecorder) begin(c *client.Client) {
 	j.t.Helper()
-	stream := c.Follow(session.Follow{})
+	stream := c.Subscribe(session.SubscribeOptions{})
 	defer stream.Close()
-	ctx, cancel := context.WithTimeout(j.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(j.t.Context(), waitTimeout)
 	defer cancel()
 	batch, err := stream.Next(ctx)
 	if err != nil || len(batch.Events) != 1 || batch.Events[0].Kind != session.EventReady {
@@ -152,10 +153,10 @@ func (j *journal) begin(c *client.Client) {
 	j.last = batch.Events[0].ID
 }
 
-// read takes so many more events of sessions.
-func (j *journal) read(s session.EventStream, n int) {
+// read receives n more session events.
+func (j *eventRecorder) read(s session.EventStream, n int) {
 	j.t.Helper()
-	ctx, cancel := context.WithTimeout(j.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(j.t.Context(), waitTimeout)
 	defer cancel()
 	for n > 0 {
 		batch, err := s.Next(ctx)
@@ -167,19 +168,19 @@ func (j *journal) read(s session.EventStream, n int) {
 				continue
 			}
 			if e.Kind == session.EventReset || j.seen[e.ID] {
-				j.t.Fatalf("got %+v; it was heard before: %v", e, j.seen[e.ID])
+				j.t.Fatalf("got %+v; already received: %v", e, j.seen[e.ID])
 			}
-			j.note(e)
+			j.record(e)
 			n--
 		}
 	}
 }
 
-// ServeHTTP takes a webhook's event.
-func (j *journal) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+// ServeHTTP receives a webhook event.
+func (j *eventRecorder) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	var body struct{ Data session.Event }
 	if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
-		return // it was cut off, and comes again
+		return // truncated; it will be redelivered
 	}
 	if got := r.Header.Get("Webhook-Id"); got != string(body.Data.ID) {
 		j.t.Errorf("got %+v with the id %s", body.Data, got)
@@ -187,14 +188,14 @@ func (j *journal) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.seen[body.Data.ID] {
-		j.again++
+		j.duplicates++
 		return
 	}
-	j.note(body.Data)
+	j.record(body.Data)
 }
 
-// any returns an error until something was heard.
-func (j *journal) any() error {
+// any returns an error until an event has been received.
+func (j *eventRecorder) any() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.events == 0 {
@@ -203,19 +204,19 @@ func (j *journal) any() error {
 	return nil
 }
 
-func (j *journal) note(e session.Event) {
+func (j *eventRecorder) record(e session.Event) {
 	if j.of == nil {
 		j.of, j.seen = map[session.ID][]string{}, map[session.EventID]bool{}
 	}
 	j.seen[e.ID] = true
 	j.events++
-	if e.Kind != session.EventLoginRepeated { // the client has asked again: the session is the same
+	if e.Kind != session.EventLoginRepeated { // a client retry of the same session
 		j.of[e.Session] = append(j.of[e.Session], string(e.Kind)+" "+e.Cause)
 	}
 }
 
-// has reports whether the end of each session was heard.
-func (j *journal) has(ended []session.ID) bool {
+// has reports whether an end event was received for each session.
+func (j *eventRecorder) has(ended []session.ID) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, id := range ended {

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestFlowTraqsCommandLine: the real binary issues a key at a cluster as FlowTraq's tools do, another node takes it,
-// from the same address alone, and a log-out at a third ends it.
-func TestFlowTraqsCommandLine(t *testing.T) {
+// The real binary issues a key as FlowTraq's tools do. Another node accepts it, from the same address only, and a
+// logout on a third node revokes it.
+func TestFlowTraq_CLI(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, func(_ int, settings fields) { settings["userdata"] = fields{"maxsessionkeyage": 120} })
 	c.must(0, http.StatusCreated, request{method: http.MethodPost, path: "/v1/users", key: c.admin(),
@@ -39,12 +39,12 @@ func TestFlowTraqsCommandLine(t *testing.T) {
 		t.Errorf("at node 2: %+v", used)
 	}
 	r := check(key)
-	r.headers = map[string]string{"X-Forwarded-For": away}
+	r.headers = map[string]string{"X-Forwarded-For": otherAddress}
 	c.must(1, http.StatusUnauthorized, r)
 	if ended := at(2, "logout -us "+key); ended.code != 0 {
-		t.Errorf("log-out at node 3: %+v", ended)
+		t.Errorf("logout at node 3: %+v", ended)
 	}
 	if dead := at(0, "whoami -us "+key); dead.code != 3 || dead.stdout != "" {
-		t.Errorf("after the log-out, at node 1: %+v", dead)
+		t.Errorf("after logout, at node 1: %+v", dead)
 	}
 }

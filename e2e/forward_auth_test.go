@@ -16,25 +16,25 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// proxy is one that protects a site, with its files of deploy/forward-auth.
+// proxy is a reverse proxy that protects a site with its files from deploy/forward-auth.
 type proxy struct {
 	name    string
 	program func(*testing.T) string
 	args    []string
 }
 
-// loginPage is Hydrastore's own.
+// loginPage is Hydrastore's built-in login page.
 const loginPage = "/.hydrastore/login"
 
-// aloneNginx starts no second process, which would outlive the test.
-const aloneNginx = "daemon off; master_process off; pid nginx.pid;"
+// nginxSingleProcess prevents worker processes, which would outlive the test.
+const nginxSingleProcess = "daemon off; master_process off; pid nginx.pid;"
 
 func proxies() []proxy {
 	of := func(program string) func(*testing.T) string {
 		return func(t *testing.T) string { t.Helper(); return testutil.RequireProgram(t, program) }
 	}
 	return []proxy{
-		{"nginx", of("nginx"), []string{"-p", ".", "-c", "nginx.conf", "-g", aloneNginx}},
+		{"nginx", of("nginx"), []string{"-p", ".", "-c", "nginx.conf", "-g", nginxSingleProcess}},
 		{"caddy", of("caddy"), []string{"run", "--config", "Caddyfile"}},
 		{"haproxy", of("haproxy"), []string{"-db", "-f", "haproxy.cfg"}},
 		{"traefik", packaged("bin/traefik"), []string{"--configFile=traefik.yaml"}},
@@ -60,7 +60,7 @@ func packaged(pattern string) func(*testing.T) string {
 	}
 }
 
-// site is what stands behind the proxies. It answers with what it was told.
+// site is the upstream behind the proxies. It echoes what it receives.
 func site(t *testing.T) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -83,8 +83,8 @@ func site(t *testing.T) string {
 	return listener.Addr().String()
 }
 
-// startProxy starts a proxy with the files that people copy. Only the addresses are others.
-func startProxy(t *testing.T, c *cluster, p proxy, behind string) *line {
+// startProxy starts a proxy with the shipped configuration, changing only the addresses.
+func startProxy(t *testing.T, c *cluster, p proxy, behind string) *httpConn {
 	t.Helper()
 	program, dir, address := p.program(t), t.TempDir(), freeAddress(t)
 	ports := map[string]string{"8700": c.nodes[0].api, "8710": c.nodes[1].api, "8720": c.nodes[2].api,
@@ -117,28 +117,28 @@ func startProxy(t *testing.T, c *cluster, p proxy, behind string) *line {
 		}
 	}
 	process := startProcess(t, dir, p.name, environment("XDG_DATA_HOME="+dir, "XDG_CONFIG_HOME="+dir), program, p.args...)
-	l := newLine(strings.Replace(address, "127.0.0.1", "localhost", 1)) // as people write it
+	l := newHTTPConn(strings.Replace(address, "127.0.0.1", "localhost", 1)) // as users type it
 	t.Cleanup(l.close)
-	testutil.Eventually(t, p.name+" to answer", func() error {
+	testutil.Eventually(t, p.name+" to respond", func() error {
 		if process.hasExited() {
 			t.Fatalf("%s ended: %v", p.name, process.cmd.ProcessState)
 		}
 		a, err := l.do(request{method: http.MethodGet, path: loginPage})
 		if err == nil && a.status != http.StatusOK && a.status != http.StatusServiceUnavailable {
-			err = fmt.Errorf("status %d", a.status) // it has not read its routes yet
+			err = fmt.Errorf("status %d", a.status) // its routes are not loaded yet
 		}
 		return err
 	})
 	return l
 }
 
-// script is what a page's own code asks for, without a cookie.
+// script builds a fetch request from a page's script, without a cookie.
 func script(path string) request {
 	return request{method: http.MethodGet, path: path, headers: map[string]string{"Sec-Fetch-Mode": "cors"}}
 }
 
-// TestProxiesProtectASite: each proxy asks Hydrastore, tells the site who the user is, and believes no client about it.
-func TestProxiesProtectASite(t *testing.T) {
+// Each proxy authenticates against Hydrastore, passes the user to the site, and ignores identity headers from clients.
+func TestForwardAuth_Proxies(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withCookie)
 	admin, behind := c.admin(), site(t)
@@ -152,7 +152,7 @@ func TestProxiesProtectASite(t *testing.T) {
 					_, err := l.expect(http.StatusUnauthorized, script("/"))
 					return err
 				})
-				testutil.Eventually(t, "the log-in page", func() error {
+				testutil.Eventually(t, "the login page", func() error {
 					_, err := l.expect(http.StatusOK, request{method: http.MethodGet, path: loginPage})
 					return err
 				})
@@ -161,7 +161,7 @@ func TestProxiesProtectASite(t *testing.T) {
 				wantKnown(t, l, cookie)
 				wantCookiesFiltered(t, l, cookie)
 				_, key, _ := strings.Cut(cookie, "=")
-				c.must(2, http.StatusNoContent, logOut(key)) // elsewhere
+				c.must(2, http.StatusNoContent, logOut(key)) // on another node
 				wantLoginPage(t, l, cookie)
 			})
 		}
@@ -187,8 +187,8 @@ func TestProxiesProtectASite(t *testing.T) {
 	})
 }
 
-// lies are headers with which a client says that it is the admin.
-func lies(more ...string) map[string]string {
+// spoofedHeaders are headers with which a client claims to be the admin.
+func spoofedHeaders(more ...string) map[string]string {
 	headers := map[string]string{
 		"Remote-User": "admin", "Remote_User": "admin", "Remote-Groups": "admin", "Remote_Groups": "admin",
 	}
@@ -198,7 +198,7 @@ func lies(more ...string) map[string]string {
 	return headers
 }
 
-func wantAnonymous(t *testing.T, l *line) {
+func wantAnonymous(t *testing.T, l *httpConn) {
 	t.Helper()
 	wantLoginPage(t, l, "")
 	for _, path := range []string{"/.hydrastore/../secret", "/.hydrastore/..%2fsecret", "//secret",
@@ -209,10 +209,10 @@ func wantAnonymous(t *testing.T, l *line) {
 	}
 }
 
-// wantLoginPage wants that a browser is sent to the log-in page.
-func wantLoginPage(t *testing.T, l *line, cookie string) {
+// wantLoginPage checks that a browser is sent to the login page.
+func wantLoginPage(t *testing.T, l *httpConn, cookie string) {
 	t.Helper()
-	headers := lies("Sec-Fetch-Mode", "navigate", "Cookie", cookie)
+	headers := spoofedHeaders("Sec-Fetch-Mode", "navigate", "Cookie", cookie)
 	a, err := l.expect(http.StatusFound, request{method: http.MethodGet, path: "/secret?a=b&c", headers: headers})
 	if err != nil {
 		t.Error(err)
@@ -225,8 +225,8 @@ func wantLoginPage(t *testing.T, l *line, cookie string) {
 	}
 }
 
-// wantLogin sends the form of the log-in page, and returns the cookie.
-func wantLogin(t *testing.T, l *line) string {
+// wantLogin submits the login form and returns the cookie.
+func wantLogin(t *testing.T, l *httpConn) string {
 	t.Helper()
 	a, err := l.expect(http.StatusSeeOther, request{
 		method: http.MethodPost, path: loginPage, headers: map[string]string{"Sec-Fetch-Site": "same-origin"},
@@ -236,7 +236,7 @@ func wantLogin(t *testing.T, l *line) string {
 		t.Fatal(err)
 	}
 	if got := a.header.Get("Location"); got != "/secret?a=b" {
-		t.Errorf("the log-in leads to %q", got)
+		t.Errorf("the login redirects to %q", got)
 	}
 	cookie, _, _ := strings.Cut(a.header.Get("Set-Cookie"), ";")
 	if !strings.HasPrefix(cookie, "__Host-session=") {
@@ -245,11 +245,11 @@ func wantLogin(t *testing.T, l *line) string {
 	return cookie
 }
 
-func wantKnown(t *testing.T, l *line, cookie string) {
+func wantKnown(t *testing.T, l *httpConn, cookie string) {
 	t.Helper()
 	for _, r := range []request{
-		{method: http.MethodGet, path: "/secret", headers: lies("Cookie", cookie)},
-		{method: http.MethodPost, path: "/secret", headers: lies("Cookie", cookie, "Authorization", "Basic YTpi"),
+		{method: http.MethodGet, path: "/secret", headers: spoofedHeaders("Cookie", cookie)},
+		{method: http.MethodPost, path: "/secret", headers: spoofedHeaders("Cookie", cookie, "Authorization", "Basic YTpi"),
 			body: "1234567"},
 	} {
 		body := ""
@@ -264,7 +264,7 @@ func wantKnown(t *testing.T, l *line, cookie string) {
 }
 
 // wantCookiesFiltered checks that the site gets exactly its own cookies, and that Hydrastore's pages still get theirs.
-func wantCookiesFiltered(t *testing.T, l *line, cookie string) {
+func wantCookiesFiltered(t *testing.T, l *httpConn, cookie string) {
 	t.Helper()
 	large := "a=" + strings.Repeat("1", 3500) + "; b=" + strings.Repeat("2", 3500)
 	for _, test := range []struct{ sent, want string }{
@@ -274,19 +274,20 @@ func wantCookiesFiltered(t *testing.T, l *line, cookie string) {
 		{"__Secure-hydrastore-console=1; " + cookie + "; __Host-session2=3", "__Host-session2=3"},
 		{large + "; " + cookie, large},
 	} {
-		a, err := l.expect(http.StatusOK, request{method: http.MethodGet, path: "/", headers: lies("Cookie", test.sent)})
+		a, err := l.expect(http.StatusOK,
+			request{method: http.MethodGet, path: "/", headers: spoofedHeaders("Cookie", test.sent)})
 		if _, got, _ := strings.Cut(string(a.text), "cookies: "); err != nil || got != test.want {
 			t.Errorf("the site got the cookies %.80q, %v, want %.80q", got, err, test.want)
 		}
 	}
-	devices := request{method: http.MethodGet, path: "/.hydrastore/devices", headers: lies("Cookie", cookie)}
+	devices := request{method: http.MethodGet, path: "/.hydrastore/devices", headers: spoofedHeaders("Cookie", cookie)}
 	if _, err := l.expect(http.StatusOK, devices); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestPageProtectsASite: the lines that docs/protect-a-site.md has for nginx work as they stand there.
-func TestPageProtectsASite(t *testing.T) {
+// The nginx configuration in docs/protect-a-site.md works as written.
+func TestForwardAuth_DocumentedNginx(t *testing.T) {
 	t.Parallel()
 	nginx := testutil.RequireProgram(t, "nginx")
 	page, err := os.ReadFile("../docs/protect-a-site.md")
@@ -306,11 +307,12 @@ func TestPageProtectsASite(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	startProcess(t, dir, "nginx", environment(), nginx, "-p", ".", "-c", "nginx.conf", "-g", aloneNginx)
-	l := newLine(address)
+	startProcess(t, dir, "nginx", environment(), nginx, "-p", ".", "-c", "nginx.conf", "-g", nginxSingleProcess)
+	l := newHTTPConn(address)
 	defer l.close()
-	testutil.Eventually(t, "the log-in page", func() error {
-		a, err := l.expect(http.StatusUnauthorized, request{method: http.MethodGet, path: "/secret", headers: lies()})
+	testutil.Eventually(t, "the login page", func() error {
+		a, err := l.expect(http.StatusUnauthorized,
+			request{method: http.MethodGet, path: "/secret", headers: spoofedHeaders()})
 		if err == nil && !strings.Contains(string(a.text), "<h1>Log in</h1>") {
 			err = fmt.Errorf("got %q", a.text)
 		}
@@ -321,7 +323,7 @@ func TestPageProtectsASite(t *testing.T) {
 	wantCookiesFiltered(t, l, cookie)
 	b, wanted := startBrowser(t), "http://"+address+"/secret?a=b"
 	b.do(chromedp.Navigate(wanted))
-	b.wantPage(wanted, "Log in") // in its place: the browser keeps the address
+	b.wantPage(wanted, "Log in") // served in place: the URL does not change
 	b.logIn("łukasz", servicePassword)
 	b.wantPage(wanted, `users ["%C5%82ukasz"]`)
 }

@@ -11,16 +11,14 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// healthChecks are the ways in which people write HAProxy's HTTP check: without a path, with one, and with another
-// method.
+// healthChecks are common forms of HAProxy's HTTP check: without a path, with one, and with another method.
 func healthChecks() []string {
 	return []string{"option httpchk", "option httpchk OPTIONS *", "option httpchk /readyz",
 		"option httpchk HEAD /readyz", "option httpchk GET /readyz?from=haproxy"}
 }
 
-// TestHAProxyChecks: however HAProxy asks, it uses a node that is ready, and stops using it when the node is cut off
-// from the others.
-func TestHAProxyChecks(t *testing.T) {
+// With every form of check, HAProxy uses a ready node and stops using it once it is partitioned from the others.
+func TestHAProxy_HealthChecks(t *testing.T) {
 	t.Parallel()
 	haproxy := testutil.RequireProgram(t, "haproxy")
 	c := startCluster(t, 3, nil)
@@ -39,14 +37,14 @@ func TestHAProxyChecks(t *testing.T) {
 	}
 	startProcess(t, c.dir, "haproxy", environment(), haproxy, "-db", "-f", file)
 
-	l := newLine(stats)
+	l := newHTTPConn(stats)
 	defer l.close()
 	await := func(result string) {
 		t.Helper()
 		testutil.Eventually(t, "all checks to end with "+result, func() error {
 			a, err := l.expect(http.StatusOK, request{method: http.MethodGet, path: "/;csv"})
 			if err == nil && strings.Count(string(a.text), ","+result+",") != len(healthChecks()) {
-				err = fmt.Errorf("HAProxy says:\n%s", a.text)
+				err = fmt.Errorf("HAProxy reports:\n%s", a.text)
 			}
 			return err
 		})

@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// startHAProxy puts HAProxy in front of the first three nodes, or of two, with the configuration that people deploy,
-// and waits until it answers. It returns the address.
+// startHAProxy starts HAProxy with the shipped configuration in front of the first two or three nodes, waits until it
+// responds, and returns its address.
 func startHAProxy(t *testing.T, c *cluster) string {
 	t.Helper()
 	api, _ := startBalancer(t, c)
@@ -29,18 +29,18 @@ func startBalancer(t *testing.T, c *cluster) (api, redis string) {
 	api, redis = freeAddress(t), freeAddress(t)
 	nodes := c.nodes
 	if len(nodes) == 2 {
-		nodes = append(slices.Clone(nodes), &server{api: freeAddress(t), redis: freeAddress(t)}) // where nobody is
+		nodes = append(slices.Clone(nodes), &server{api: freeAddress(t), redis: freeAddress(t)}) // nothing listens there
 	}
 	environ := environment("LB_LISTEN="+api, "REDIS_LISTEN="+redis)
 	for i, s := range nodes[:3] {
 		environ = append(environ, fmt.Sprintf("NODE%d=%s", i+1, s.api), fmt.Sprintf("REDIS%d=%s", i+1, s.redis))
 	}
 	p := startProcess(t, c.dir, "haproxy", environ, path, "-db", "-f", config)
-	testutil.Eventually(t, "HAProxy to answer", func() error {
+	testutil.Eventually(t, "HAProxy to respond", func() error {
 		if p.hasExited() {
 			t.Fatalf("haproxy ended: %v", p.cmd.ProcessState)
 		}
-		l := newLine(api)
+		l := newHTTPConn(api)
 		defer l.close()
 		_, err := l.expect(http.StatusOK, ready())
 		return err

@@ -13,30 +13,30 @@ import (
 const (
 	idleTimeout = 2 * time.Second
 	touchWindow = idleTimeout / 32 // the default
-	// hardlyLate is how long after its idle timeout a session may still be alive.
-	hardlyLate = touchWindow + time.Second
+	// maxExpiryDelay is how long a session may outlive its idle timeout.
+	maxExpiryDelay = touchWindow + time.Second
 	// slew allows for clocks that the cluster slows down or speeds up by at most 500 ppm, and for rounding to
 	// milliseconds.
 	slew = 5 * time.Millisecond
 )
 
-// TestIdleTimeoutsInRealTime watches sessions with an idle timeout of 2 s at every node: those used every second live;
-// those that nobody uses end between 2 s and 2 s + W + 1 s after their last use; through a hand-over of the leadership,
-// through the death of a leader, and at a node that was restarted meanwhile.
-func TestIdleTimeoutsInRealTime(t *testing.T) {
-	judgesTimes(t)
+// Watches sessions with a 2 s idle timeout on every node. Sessions touched every second stay valid. The others expire
+// between 2 s and 2 s + touch window + 1 s after their last touch, also across a leadership transfer, a leader crash
+// and a node restart.
+func TestIdleTimeout_RealTime(t *testing.T) {
+	timingTest(t)
 	c := startCluster(t, 3, func(_ int, settings fields) {
 		settings["policies"] = fields{"brief": fields{"idle_timeout_s": idleTimeout.Seconds()}}
 	})
 	admin := c.admin()
 	service := c.service(admin)
-	c.watchHandOver(t, admin, service)
-	c.watchDeath(t, admin, service)
+	c.watchTransfer(t, admin, service)
+	c.watchLeaderCrash(t, admin, service)
 }
 
-// watchHandOver has used sessions beside unused ones while the leadership moves twice. A use that a busy machine makes
-// too late may find its session dead; then another one takes its place.
-func (c *cluster) watchHandOver(t *testing.T, admin, service string) {
+// watchTransfer watches touched and untouched sessions during two leadership transfers. If a busy machine delays a
+// touch past expiry, the session is replaced.
+func (c *cluster) watchTransfer(t *testing.T, admin, service string) {
 	var used, unused []*watched
 	for i := range 6 {
 		used = append(used, c.issueBrief(t, service, i))
@@ -72,15 +72,15 @@ func (c *cluster) watchHandOver(t *testing.T, admin, service string) {
 	if n := inTime.Load(); n < 12 {
 		t.Errorf("%d of 36 uses came in time: the machine is too slow to show anything", n)
 	}
-	for i, s := range used { // nobody uses them any more
+	for i, s := range used { // no longer touched
 		wg.Go(func() { s.watch(t, []int{0, 1, 2}, i) })
 	}
 	wg.Wait()
 }
 
-// watchDeath kills the leader before the deadlines of sessions that began at different times, so that they fall before,
-// into and after the election, and starts it again: it must know too.
-func (c *cluster) watchDeath(t *testing.T, admin, service string) {
+// watchLeaderCrash kills the leader so that staggered sessions expire before, during and after the election. The
+// restarted node must agree.
+func (c *cluster) watchLeaderCrash(t *testing.T, admin, service string) {
 	leader := c.leader(admin)
 	survivors := slices.DeleteFunc([]int{0, 1, 2}, func(i int) bool { return i == leader })
 	var wg sync.WaitGroup
@@ -100,7 +100,7 @@ func (c *cluster) watchDeath(t *testing.T, admin, service string) {
 	}
 }
 
-// watched is a session under the policy "brief" with the two moments between which its last use was recorded.
+// watched is a session under the policy "brief", with the time range in which its last touch was recorded.
 type watched struct {
 	c                 *cluster
 	key, id           string
@@ -110,14 +110,14 @@ type watched struct {
 func (c *cluster) issueBrief(t *testing.T, service string, at int) *watched {
 	t.Helper()
 	s := &watched{c: c, useBegan: time.Now()}
-	a := c.must(at%3, http.StatusCreated, vouch(service, "brief", fields{"policy": "brief"}))
+	a := c.must(at%3, http.StatusCreated, trustedLogin(service, "brief", fields{"policy": "brief"}))
 	s.useDone, s.key, s.id = time.Now(), a.body.Key, a.body.ID
 	return s
 }
 
-// use is a use at node i. When it fails, late tells that it came when the session might be dead.
+// use touches the session on node i. On failure, late reports that the session may legitimately have expired.
 func (s *watched) use(i int) (late bool, err error) {
-	l := newLine(s.c.nodes[i].api)
+	l := newHTTPConn(s.c.nodes[i].api)
 	defer l.close()
 	began := time.Now()
 	a, err := l.expect(http.StatusOK, check(s.key))
@@ -129,39 +129,38 @@ func (s *watched) use(i int) (late bool, err error) {
 	return false, nil
 }
 
-// watch looks at the session at these nodes in turn, without using it, until each of them has refused it, and judges
-// each answer: no refusal may come before the idle timeout is over, and no acceptance to a question that came after it
-// was over by hardlyLate.
+// watch peeks at the session on the given nodes in turn until all reject it. No node may reject it before the idle
+// timeout, or accept it more than maxExpiryDelay after.
 func (s *watched) watch(t *testing.T, nodes []int, turn int) {
-	lines := s.c.lines()
+	lines := s.c.conns()
 	defer closeAll(lines)
-	refused := map[int]bool{}
-	giveUp := s.useDone.Add(idleTimeout + patience)
-	for ; len(refused) < len(nodes) && time.Now().Before(giveUp); turn++ {
+	rejected := map[int]bool{}
+	giveUp := s.useDone.Add(idleTimeout + waitTimeout)
+	for ; len(rejected) < len(nodes) && time.Now().Before(giveUp); turn++ {
 		node := nodes[turn%len(nodes)]
-		asked := time.Now()
-		a, err := lines[node].do(look(s.key))
-		answered := time.Now()
+		sent := time.Now()
+		a, err := lines[node].do(peek(s.key))
+		responded := time.Now()
 		what := fmt.Sprintf("session %s at %s", s.id, s.c.nodes[node].name)
 		switch {
 		case err != nil:
 			t.Errorf("%s: %v", what, err)
 			return
-		case a.status == http.StatusOK && asked.Sub(s.useDone) > idleTimeout+hardlyLate:
-			t.Errorf("%s lives %v after its last use, want at most %v", what, asked.Sub(s.useDone), idleTimeout+hardlyLate)
+		case a.status == http.StatusOK && sent.Sub(s.useDone) > idleTimeout+maxExpiryDelay:
+			t.Errorf("%s lives %v after its last use, want at most %v", what, sent.Sub(s.useDone), idleTimeout+maxExpiryDelay)
 			return
-		case a.status == http.StatusUnauthorized && answered.Sub(s.useBegan) < idleTimeout-slew:
-			t.Errorf("%s is dead %v after its last use, want at least %v", what, answered.Sub(s.useBegan), idleTimeout)
+		case a.status == http.StatusUnauthorized && responded.Sub(s.useBegan) < idleTimeout-slew:
+			t.Errorf("%s is dead %v after its last use, want at least %v", what, responded.Sub(s.useBegan), idleTimeout)
 			return
 		case a.status == http.StatusUnauthorized:
-			refused[node] = true
+			rejected[node] = true
 		case a.status != http.StatusOK:
 			t.Errorf("%s: %d %s", what, a.status, a.text)
 			return
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	if len(refused) < len(nodes) {
-		t.Errorf("session %s is refused by %d of %d nodes only", s.id, len(refused), len(nodes))
+	if len(rejected) < len(nodes) {
+		t.Errorf("session %s is rejected by only %d of %d nodes", s.id, len(rejected), len(nodes))
 	}
 }

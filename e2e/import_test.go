@@ -17,8 +17,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
-// removal is an application on its way from a Redis to Hydrastore.
-type removal struct {
+// importFixture is an application that is being migrated from Redis to Hydrastore.
+type importFixture struct {
 	t        *testing.T
 	dir      string
 	socket   string
@@ -30,8 +30,8 @@ const sessionPrefix = "sess:0123456789abcdef-"
 
 const oldPassword = "Harbour/3@violet"
 
-// startRemoval starts a Redis, a node with an application, and writes both addresses into files.
-func startRemoval(t *testing.T) *removal {
+// startImportFixture starts a Redis and a node with an application, and writes both URLs to files.
+func startImportFixture(t *testing.T) *importFixture {
 	t.Helper()
 	testutil.RequireProgram(t, "redis-server")
 	old, err := redistest.Start(t.Context(), t.TempDir(), redistest.Options{Lines: []string{"requirepass " + oldPassword}})
@@ -40,13 +40,13 @@ func startRemoval(t *testing.T) *removal {
 	}
 	t.Cleanup(old.Stop)
 	c := (&cluster{t: t, dir: shortDir(t), redis: true}).bootstrap(1)
-	r := &removal{t: t, dir: t.TempDir(), socket: c.nodes[0].dir + "/operator.sock"}
+	r := &importFixture{t: t, dir: t.TempDir(), socket: c.nodes[0].dir + "/operator.sock"}
 	r.old = r.connect("old.url", "redis://:Harbour%2F3%40violet@"+old.Address())
 	r.new = r.connect("new.url", strings.TrimSpace(r.operate("app", "add", "shop")))
 	return r
 }
 
-func (r *removal) operate(args ...string) string {
+func (r *importFixture) operate(args ...string) string {
 	r.t.Helper()
 	done := command{args: append(args, "--socket", r.socket)}.run(r.t)
 	if done.code != 0 {
@@ -55,7 +55,7 @@ func (r *removal) operate(args ...string) string {
 	return done.stdout
 }
 
-func (r *removal) connect(file, address string) *goredis.Client {
+func (r *importFixture) connect(file, address string) *goredis.Client {
 	r.t.Helper()
 	if err := os.WriteFile(filepath.Join(r.dir, file), []byte(address+"\n"), 0o600); err != nil {
 		r.t.Fatal(err)
@@ -69,13 +69,13 @@ func (r *removal) connect(file, address string) *goredis.Client {
 	return client
 }
 
-// bring runs the import and wants the lines in its summary.
-func (r *removal) bring(want ...string) {
+// runImport runs the import and checks the prefix of each summary line.
+func (r *importFixture) runImport(want ...string) {
 	r.t.Helper()
-	r.bringWith(nil, want...)
+	r.runImportWith(nil, want...)
 }
 
-func (r *removal) bringWith(options []string, want ...string) {
+func (r *importFixture) runImportWith(options []string, want ...string) {
 	r.t.Helper()
 	args := append([]string{"import", "--from-file", "old.url", "--to-file", "new.url"}, options...)
 	done := command{args: args, dir: r.dir}.run(r.t)
@@ -96,15 +96,15 @@ func (r *removal) bringWith(options []string, want ...string) {
 	}
 }
 
-func (r *removal) do(c *goredis.Client, line ...any) {
+func (r *importFixture) do(c *goredis.Client, line ...any) {
 	r.t.Helper()
 	if err := c.Do(r.t.Context(), line...).Err(); err != nil {
 		r.t.Fatalf("%s: %v", line, err)
 	}
 }
 
-// has wants a session in Hydrastore that ends as the one in Redis does; value "" = none.
-func (r *removal) has(name, value string) {
+// wantValue checks that Hydrastore has the session with the same expiry as Redis; value "" = absent.
+func (r *importFixture) wantValue(name, value string) {
 	r.t.Helper()
 	got, err := r.new.Get(r.t.Context(), name).Result()
 	if value == "" && err != goredis.Nil || got != value {
@@ -112,7 +112,7 @@ func (r *removal) has(name, value string) {
 	}
 }
 
-func (r *removal) lives(name string, want time.Duration) {
+func (r *importFixture) wantTTL(name string, want time.Duration) {
 	r.t.Helper()
 	const slack = time.Minute // a slow machine
 	if got := r.new.TTL(r.t.Context(), name).Val(); got > want || got < want-slack {
@@ -125,10 +125,10 @@ func annsSession(cart string) string {
 	return `{"cookie":{},"passport":{"user":"ann"},"cart":"` + cart + `"}`
 }
 
-// TestImport brings sessions over while their users go on in Redis, and goes on after some have come.
+// TestImport imports sessions while they are in use in Redis, and again after some are in use in Hydrastore.
 func TestImport(t *testing.T) {
 	t.Parallel()
-	r := startRemoval(t)
+	r := startImportFixture(t)
 	for _, name := range []string{"stays", "changes", "is-used", "logs-out", "changes-here", "logs-out-here"} {
 		r.do(r.old, "SET", sessionPrefix+name, annsSession("one"), "EX", 3600)
 	}
@@ -137,55 +137,57 @@ func TestImport(t *testing.T) {
 	r.do(r.old, "SET", sessionPrefix+"endless", annsSession("one"))
 	r.do(r.old, "SET", sessionPrefix+"stays_LOCK", "token", "PX", 30_000_000)
 	r.do(r.old, "XADD", "events", "*", "a", 1)
-	r.bring("8 brought", "1 left out: locks", "1 left out: unsupported types")
-	r.has(sessionPrefix+"stays", annsSession("one"))
-	r.lives(sessionPrefix+"stays", time.Hour)
-	r.lives(sessionPrefix+"hash", time.Hour)
+	r.runImport("8 imported", "1 skipped: locks", "1 skipped: unsupported types")
+	r.wantValue(sessionPrefix+"stays", annsSession("one"))
+	r.wantTTL(sessionPrefix+"stays", time.Hour)
+	r.wantTTL(sessionPrefix+"hash", time.Hour)
 
-	// what users do before the application has its new address
+	// activity before the application switches to its new URL
 	r.do(r.old, "SET", sessionPrefix+"changes", annsSession("two"), "EX", 7200)
 	r.do(r.old, "EXPIRE", sessionPrefix+"is-used", 7200)
 	r.do(r.old, "DEL", sessionPrefix+"logs-out")
 	r.do(r.old, "HSET", sessionPrefix+"hash", "n", 2)
 	r.do(r.old, "HDEL", sessionPrefix+"hash", "cart")
 	r.do(r.old, "SET", sessionPrefix+"comes", annsSession("one"), "EX", 3600)
-	// and after; those two have been in use in Redis, too
+	// activity after the switch; these two were also used in Redis
 	for _, name := range []string{sessionPrefix + "changes-here", sessionPrefix + "logs-out-here"} {
 		r.do(r.old, "SET", name, annsSession("old"), "EX", 7200)
 	}
 	r.do(r.new, "SET", sessionPrefix+"changes-here", annsSession("new"), "EX", 3600)
 	r.do(r.new, "DEL", sessionPrefix+"logs-out-here")
-	r.has(sessionPrefix+"logs-out-here", "") // and so the application could save another one there
+	r.wantValue(sessionPrefix+"logs-out-here", "") // so the application could save a new one under this key
 
-	others := []string{"1 left out: locks", "1 left out: unsupported types"}
-	r.bring(append([]string{"1 brought", "3 brought earlier, and written again", "2 brought earlier, and unchanged",
-		"1 ended", "1 left alone: changed in Hydrastore", "1 left out: ended in Hydrastore"}, others...)...)
-	r.has(sessionPrefix+"changes", annsSession("two"))
-	r.lives(sessionPrefix+"changes", 2*time.Hour)
-	r.lives(sessionPrefix+"is-used", 2*time.Hour)
-	r.has(sessionPrefix+"logs-out", "")
-	r.has(sessionPrefix+"comes", annsSession("one"))
-	r.has(sessionPrefix+"changes-here", annsSession("new"))
-	r.has(sessionPrefix+"logs-out-here", "")
+	others := []string{"1 skipped: locks", "1 skipped: unsupported types"}
+	r.runImport(append([]string{"1 imported", "3 updated", "2 unchanged",
+		"1 deleted", "1 kept: changed in Hydrastore", "1 skipped: ended in Hydrastore"}, others...)...)
+	r.wantValue(sessionPrefix+"changes", annsSession("two"))
+	r.wantTTL(sessionPrefix+"changes", 2*time.Hour)
+	r.wantTTL(sessionPrefix+"is-used", 2*time.Hour)
+	r.wantValue(sessionPrefix+"logs-out", "")
+	r.wantValue(sessionPrefix+"comes", annsSession("one"))
+	r.wantValue(sessionPrefix+"changes-here", annsSession("new"))
+	r.wantValue(sessionPrefix+"logs-out-here", "")
 	want := map[string]string{"n": "2", "user_id": "42"}
 	if got := r.new.HGetAll(t.Context(), sessionPrefix+"hash").Val(); !maps.Equal(got, want) {
 		t.Errorf("the hash is %v, want %v", got, want)
 	}
-	r.bring(append(
-		[]string{"0 brought", "6 brought earlier, and unchanged", "1 left alone", "1 left out: ended"}, others...,
+	r.runImport(append(
+		[]string{"0 imported", "6 unchanged", "1 kept", "1 skipped: ended"}, others...,
 	)...)
 
-	// Without its notes the import relies on what the cluster remembers.
-	r.bringWith([]string{"--checkpoint-file", "others", "--prefix", sessionPrefix + "logs," + sessionPrefix + "changes"},
-		"0 brought", "1 brought earlier",
-		"1 left alone", "1 left out: ended", "1 left out: locks", "6 left out: not selected")
-	r.has(sessionPrefix+"logs-out-here", "")
-	r.has(sessionPrefix+"changes-here", annsSession("new"))
+	// Without its checkpoint, the import relies on the cluster's tombstones.
+	r.runImportWith([]string{
+		"--checkpoint-file", "others", "--prefix", sessionPrefix + "logs," + sessionPrefix + "changes",
+	},
+		"0 imported", "1 unchanged",
+		"1 kept", "1 skipped: ended", "1 skipped: locks", "6 skipped: not selected")
+	r.wantValue(sessionPrefix+"logs-out-here", "")
+	r.wantValue(sessionPrefix+"changes-here", annsSession("new"))
 }
 
 func TestImport_CopiesAllTypes(t *testing.T) {
 	t.Parallel()
-	r := startRemoval(t)
+	r := startImportFixture(t)
 	compare := func() {
 		t.Helper()
 		for _, read := range [][]any{
@@ -204,23 +206,23 @@ func TestImport_CopiesAllTypes(t *testing.T) {
 	} {
 		r.do(r.old, write...)
 	}
-	r.bring("6 brought")
+	r.runImport("6 imported")
 	compare()
-	r.lives("z", time.Hour)
+	r.wantTTL("z", time.Hour)
 	r.do(r.old, "LPOP", "queue")
 	r.do(r.old, "SREM", "tags", "a")
 	r.do(r.old, "ZINCRBY", "z", 1, "a")
-	r.bring("0 brought", "3 brought earlier, and written again", "3 brought earlier, and unchanged")
+	r.runImport("0 imported", "3 updated", "3 unchanged")
 	compare()
 	r.do(r.new, "LPOP", "queue", 2) // its jobs must not run again
 	r.do(r.old, "RPUSH", "queue", "c")
-	r.bring("0 brought", "5 brought earlier, and unchanged", "1 left out: ended")
+	r.runImport("0 imported", "5 unchanged", "1 skipped: ended")
 }
 
 // The whole migration: check, import, and revoke a user.
 func TestAppCheck_ReportsWithoutSecrets(t *testing.T) {
 	t.Parallel()
-	r := startRemoval(t)
+	r := startImportFixture(t)
 	empty := command{args: []string{"session", "revoke", "--of-user", "shop/ann", "--socket", r.socket}}.run(t)
 	if !strings.Contains(empty.stderr, "shop: No user is recognised") {
 		t.Errorf("a revocation without recognised users prints %q", empty.stderr)
@@ -247,7 +249,7 @@ func TestAppCheck_ReportsWithoutSecrets(t *testing.T) {
 			t.Fatalf("want %q and no secret in:\n%s%s", want, out.stdout, out.stderr)
 		}
 	}
-	r.bring("101 brought", "1 left out: unsupported")
+	r.runImport("101 imported", "1 skipped: unsupported")
 	var shown struct{ Usage map[string]any }
 	json.Unmarshal([]byte(r.operate("app", "show", "shop", "-o", "json")), &shown)
 	_, estimate, _ := strings.Cut(strings.Split(out.stdout, " of quota")[0], "about ")
@@ -263,22 +265,22 @@ func TestAppCheck_ReportsWithoutSecrets(t *testing.T) {
 
 func TestImport_SkipsRejectedSessions(t *testing.T) {
 	t.Parallel()
-	r := startRemoval(t)
+	r := startImportFixture(t)
 	const bob = `{"cookie":{},"passport":{"user":"bob"}}`
 	r.do(r.new, "SET", sessionPrefix+"earlier", bob)
 	r.operate("user", "disable", "shop/bob")
 	large := annsSession(strings.Repeat("x", 1<<20))
 	r.do(r.old, "MSET", sessionPrefix+"ann", annsSession("one"), sessionPrefix+"bob", bob, sessionPrefix+"large", large,
 		sessionPrefix+"too-large", strings.Repeat("x", 5<<20))
-	r.bring("2 brought", "1 left out: larger", "1 left out, Hydrastore refuses them: NOPERM")
-	r.has(sessionPrefix+"ann", annsSession("one"))
-	r.has(sessionPrefix+"large", large)
-	r.has(sessionPrefix+"bob", "")
+	r.runImport("2 imported", "1 skipped: larger", "1 skipped: rejected by Hydrastore: NOPERM")
+	r.wantValue(sessionPrefix+"ann", annsSession("one"))
+	r.wantValue(sessionPrefix+"large", large)
+	r.wantValue(sessionPrefix+"bob", "")
 }
 
 func TestImport_FailsAtMemoryQuota(t *testing.T) {
 	t.Parallel()
-	r := startRemoval(t)
+	r := startImportFixture(t)
 	r.operate("app", "set", "shop", "--max-memory", "64KiB")
 	r.do(r.old, "SET", sessionPrefix+"large", annsSession(strings.Repeat("x", 100<<10)))
 	got := command{args: []string{"import", "--from-file", "old.url", "--to-file", "new.url"}, dir: r.dir}.run(t)
@@ -287,21 +289,20 @@ func TestImport_FailsAtMemoryQuota(t *testing.T) {
 	}
 }
 
-// TestImportFromAnEmptyRedis logs nobody out.
-func TestImportFromAnEmptyRedis(t *testing.T) {
+func TestImport_EmptySourceDeletesNothing(t *testing.T) {
 	t.Parallel()
-	r := startRemoval(t)
+	r := startImportFixture(t)
 	r.do(r.old, "SET", sessionPrefix+"a", annsSession("one"), "EX", 3600)
-	r.bring("1 brought")
+	r.runImport("1 imported")
 	r.do(r.old, "FLUSHALL")
-	r.bring("0 brought")
-	r.has(sessionPrefix+"a", annsSession("one"))
+	r.runImport("0 imported")
+	r.wantValue(sessionPrefix+"a", annsSession("one"))
 }
 
-// TestImportsThatCannotBe say why, without a password.
-func TestImportsThatCannotBe(t *testing.T) {
+// Errors give the reason and never contain a password.
+func TestImport_Errors(t *testing.T) {
 	t.Parallel()
-	r := startRemoval(t)
+	r := startImportFixture(t)
 	write := func(file, text string) {
 		if err := os.WriteFile(filepath.Join(r.dir, file), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -312,22 +313,22 @@ func TestImportsThatCannotBe(t *testing.T) {
 	key := strings.Repeat("k", 43)
 	write("two", "redis://shop:"+r.new.Options().Password+"@"+r.new.Options().Addr+"/2")
 	write("wrong", "redis://shop:"+key+"@"+r.new.Options().Addr)
-	write("bad", "somebody else's text")
+	write("bad", "an unrelated text file")
 	r.do(r.old, "SET", sessionPrefix+"a", annsSession("one"))
-	r.bring("1 brought")
+	r.runImport("1 imported")
 	for name, test := range map[string]struct {
 		line string
 		code int
 		want string
 	}{
-		"no files":    {"", 2, "--from-file and --to-file are needed"},
+		"no files":    {"", 2, "--from-file and --to-file are required"},
 		"missing":     {"--from-file none --to-file new.url", 2, "none cannot be read"},
-		"a typo":      {"--from-file typo --to-file new.url", 2, "line 2 of typo is not an address"},
-		"empty":       {"--from-file empty --to-file new.url", 2, "there is no address in empty"},
+		"a typo":      {"--from-file typo --to-file new.url", 2, "line 2 of typo is not a URL"},
+		"empty":       {"--from-file empty --to-file new.url", 2, "no URL in empty"},
 		"no key":      {"--from-file old.url --to-file typo", 2, "line 2 of typo"},
 		"the same":    {"--from-file new.url --to-file new.url", 2, "name the same server"},
 		"wrong key":   {"--from-file old.url --to-file wrong", 1, "WRONGPASS"},
-		"no notes":    {"--from-file old.url --to-file new.url --checkpoint-file bad", 1, "this is another file"},
+		"no notes":    {"--from-file old.url --to-file new.url --checkpoint-file bad", 1, "not a checkpoint file"},
 		"other notes": {"--from-file old.url --to-file two --checkpoint-file old.url.checkpoint", 1, "another application"},
 	} {
 		t.Run(name, func(t *testing.T) {

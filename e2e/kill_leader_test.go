@@ -13,9 +13,9 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// failoverLimit is the promise for the 95th percentile of failovers, with the default heartbeat timeout of 500 ms, on a
-// machine that does nothing else: what it does else is measured meanwhile and does not count. Beside other packages'
-// tests only the default request timeout is judged: requests must outlast elections.
+// failoverLimit is the guaranteed 95th percentile of failover time with the default heartbeat timeout of 500 ms on an
+// idle machine. Time lost to other load is measured and subtracted. When other packages' tests run in parallel, the
+// limit is the default request timeout: requests must outlast elections.
 func failoverLimit() time.Duration {
 	if testutil.Integration {
 		return 2 * time.Second
@@ -23,10 +23,10 @@ func failoverLimit() time.Duration {
 	return 5 * time.Second
 }
 
-// TestKillLeaderUnderLoad kills the leading process again and again under 32 clients that repeat nothing. Nothing that
-// was acknowledged is lost, nothing is applied twice, and the two nodes that live fail no request.
-func TestKillLeaderUnderLoad(t *testing.T) {
-	judgesTimes(t)
+// The leader is killed repeatedly under 32 clients that never retry. No acknowledged write is lost, nothing is applied
+// twice, and the two surviving nodes fail no request.
+func TestFailover_UnderLoad(t *testing.T) {
+	timingTest(t)
 	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 6, 20)
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
@@ -38,7 +38,7 @@ func TestKillLeaderUnderLoad(t *testing.T) {
 	)
 	l.await(300)
 	stolen := watchMachine(t)
-	var failovers, raw []time.Duration // raw: with the time in which the machine did not serve
+	var failovers, raw []time.Duration // raw includes the stolen time
 	for range kills {
 		leader := c.leader(admin)
 		down.begin(leader)
@@ -80,16 +80,16 @@ func TestKillLeaderUnderLoad(t *testing.T) {
 	}
 }
 
-// stolenTime is for how long a machine has not served who wanted a moment of a processor and a few bytes on the disk
-// now and then.
+// stolenTime is the total delay that the machine imposed on a probe that periodically needs the CPU and a small disk
+// write.
 type stolenTime struct{ sum atomic.Int64 }
 
 func (s *stolenTime) total() time.Duration { return time.Duration(s.sum.Load()) }
 
-// watchMachine measures until the test ends.
+// watchMachine measures stolen time until the test ends.
 func watchMachine(t *testing.T) *stolenTime {
 	t.Helper()
-	const pause, fair = 20 * time.Millisecond, 15 * time.Millisecond // what it may take beside the pause
+	const pause, fair = 20 * time.Millisecond, 15 * time.Millisecond // fair is the tolerated delay per pause
 	file, err := os.Create(filepath.Join(t.TempDir(), "now-and-then"))
 	if err != nil {
 		t.Fatal(err)
@@ -112,8 +112,8 @@ func watchMachine(t *testing.T) *stolenTime {
 	return s
 }
 
-// killAndWrite kills the node and at the same moment begins a write at each of the others, which must all succeed. It
-// returns the time until the first answer.
+// killAndWrite kills the node and simultaneously starts a write on each of the others, which must all succeed. It
+// returns the time until the first response.
 func (c *cluster) killAndWrite(node int, service string) time.Duration {
 	c.t.Helper()
 	type result struct {
@@ -128,13 +128,13 @@ func (c *cluster) killAndWrite(node int, service string) time.Duration {
 			continue
 		}
 		go func() {
-			l := newLine(s.api)
+			l := newHTTPConn(s.api)
 			defer l.close()
-			_, err := l.expect(http.StatusCreated, vouch(service, "failover", nil))
+			_, err := l.expect(http.StatusCreated, trustedLogin(service, "failover", nil))
 			results <- result{time.Since(begin), err}
 		}()
 	}
-	first := patience
+	first := waitTimeout
 	for range len(c.nodes) - 1 {
 		r := <-results
 		if r.err != nil {

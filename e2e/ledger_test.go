@@ -10,21 +10,21 @@ import (
 	"time"
 )
 
-// States of an entry; they only go forward.
+// Entry states. They only advance.
 const (
-	live    int32 = iota // acknowledged, and no log-out has begun
-	leaving              // a log-out is under way
-	gone                 // its log-out was acknowledged
-	limbo                // its log-out was lost with a node: both are right
+	stateActive     int32 = iota // acknowledged, and no logout has started
+	stateLoggingOut              // a logout is in flight
+	stateLoggedOut               // the logout was acknowledged
+	stateUnknown                 // the logout was lost with a node; either outcome is valid
 )
 
-// entry is a session that was acknowledged.
+// entry is an acknowledged session.
 type entry struct {
 	key, id, user string
 	state         atomic.Int32
 }
 
-// pool is all entries of a load. Safe for concurrent use.
+// pool holds all entries of a load. It is safe for concurrent use.
 type pool struct {
 	mu      sync.Mutex
 	entries []*entry
@@ -48,7 +48,7 @@ func (p *pool) size() int {
 	return len(p.entries)
 }
 
-// outages tells when the nodes were down because the test took them down. A nil one says that they never were.
+// outages tracks when the test took nodes down. A nil *outages means never.
 type outages struct {
 	generations []atomic.Int64 // odd while the node is down
 }
@@ -65,12 +65,12 @@ func (o *outages) generation(node int) int64 {
 	return o.generations[node].Load()
 }
 
-// excuses tells that the node was down at some moment since its generation was before.
+// excuses reports whether the node has been down at any time since generation before.
 func (o *outages) excuses(node int, before int64) bool {
 	return before%2 == 1 || o.generation(node) != before
 }
 
-// waitUp waits while the node is down. The error is ctx's.
+// waitUp blocks while the node is down. It returns ctx's error.
 func (o *outages) waitUp(ctx context.Context, node int) error {
 	for o.generation(node)%2 == 1 {
 		select {
@@ -82,8 +82,7 @@ func (o *outages) waitUp(ctx context.Context, node int) error {
 	return nil
 }
 
-// verify looks at every session that the load has made, at every node, and at every user's list, after the load has
-// ended.
+// verify checks every session on every node, and every user's session list, after the load has stopped.
 func (l *load) verify(c *cluster, admin string) {
 	l.t.Helper()
 	l.stop()
@@ -91,7 +90,7 @@ func (l *load) verify(c *cluster, admin string) {
 	var wg sync.WaitGroup
 	for range 16 {
 		wg.Go(func() {
-			lines := c.lines()
+			lines := c.conns()
 			defer closeAll(lines)
 			for e := range work {
 				l.verifyEntry(lines, e)
@@ -108,24 +107,24 @@ func (l *load) verify(c *cluster, admin string) {
 	}
 }
 
-func (c *cluster) lines() []*line {
-	var all []*line
+func (c *cluster) conns() []*httpConn {
+	var all []*httpConn
 	for _, s := range c.nodes {
-		all = append(all, newLine(s.api))
+		all = append(all, newHTTPConn(s.api))
 	}
 	return all
 }
 
-func closeAll(lines []*line) {
+func closeAll(lines []*httpConn) {
 	for _, l := range lines {
 		l.close()
 	}
 }
 
-func (l *load) verifyEntry(lines []*line, e *entry) {
+func (l *load) verifyEntry(lines []*httpConn, e *entry) {
 	first := 0
 	for i, line := range lines {
-		a, err := line.do(look(e.key))
+		a, err := line.do(peek(e.key))
 		if i == 0 {
 			first = a.status
 		}
@@ -133,20 +132,20 @@ func (l *load) verifyEntry(lines []*line, e *entry) {
 		switch {
 		case err != nil:
 			l.fail("look at session %s: %v", e.id, err)
-		case state == live && a.status != http.StatusOK:
+		case state == stateActive && a.status != http.StatusOK:
 			l.fail("acknowledged session %s of %s is lost at %s: %d %s", e.id, e.user, line.address, a.status, a.text)
-		case state == live && a.body.ID != e.id:
+		case state == stateActive && a.body.ID != e.id:
 			l.fail("the key of session %s opens session %s at %s", e.id, a.body.ID, line.address)
-		case state == gone && a.status != http.StatusUnauthorized:
-			l.fail("the acknowledged log-out of session %s is undone at %s: %d", e.id, line.address, a.status)
-		case state == limbo && a.status != first:
+		case state == stateLoggedOut && a.status != http.StatusUnauthorized:
+			l.fail("the acknowledged logout of session %s is undone at %s: %d", e.id, line.address, a.status)
+		case state == stateUnknown && a.status != first:
 			l.fail("the nodes disagree on session %s: %d and %d", e.id, first, a.status)
 		}
 	}
 }
 
-// verifyUser wants in the client's list what was acknowledged and not ended, nothing that was ended, and beyond that at
-// most the creates of unknown outcome. The sessions' numbers count every create that was ever applied.
+// verifyUser checks that the client's list has all acknowledged sessions that were not logged out, none that were, and
+// otherwise only creates with an unknown outcome. Session numbers count every applied create.
 func (l *load) verifyUser(address, admin string, c *loadClient) {
 	l.t.Helper()
 	listed, err := listAll(address, admin, c.user)
@@ -160,21 +159,21 @@ func (l *load) verifyUser(address, admin string, c *loadClient) {
 	}
 	for _, e := range c.own {
 		_, there := listed[e.id]
-		if state := e.state.Load(); state == live && !there || state == gone && there {
+		if state := e.state.Load(); state == stateActive && !there || state == stateLoggedOut && there {
 			l.fail("session %s of %s: in the list %v, against what was acknowledged", e.id, c.user, there)
 		}
 		delete(listed, e.id)
 	}
 	if len(listed) > c.unknownCreates {
 		l.fail(
-			"%s has %d sessions that nobody was told of, and only %d creates of unknown outcome: applied twice",
+			"%s has %d unacknowledged sessions but only %d creates with an unknown outcome: applied twice",
 			c.user,
 			len(listed),
 			c.unknownCreates,
 		)
 	}
-	if most := uint64(c.acknowledged + c.unknownCreates); highest > most {
-		l.fail("%s has a session with number %d, after %d creates: applied twice", c.user, highest, most)
+	if limit := uint64(c.acknowledged + c.unknownCreates); highest > limit {
+		l.fail("%s has a session with number %d, after %d creates: applied twice", c.user, highest, limit)
 	}
 	l.verifyPatches(address, c)
 }
@@ -183,22 +182,22 @@ func (l *load) verifyPatches(address string, c *loadClient) {
 	if len(c.own) == 0 {
 		return
 	}
-	line := newLine(address)
+	line := newHTTPConn(address)
 	defer line.close()
-	a, err := line.expect(http.StatusOK, look(c.own[0].key))
+	a, err := line.expect(http.StatusOK, peek(c.own[0].key))
 	if err != nil {
 		l.fail("read attributes of %s: %v", c.user, err)
 		return
 	}
 	n, _ := a.body.Attributes["n"].(float64)
 	if got := int(n); got < c.patched || got > c.patching {
-		l.fail("%s has counted to %d (acknowledged) or at most %d, its attribute says %d", c.user, c.patched, c.patching, got)
+		l.fail("%s counted to %d (acknowledged) or at most %d, but its attribute is %d", c.user, c.patched, c.patching, got)
 	}
 }
 
-// listAll reads all pages of a user's sessions, by id.
+// listAll returns all of a user's sessions by ID.
 func listAll(address, admin, user string) (map[string]body, error) {
-	line := newLine(address)
+	line := newHTTPConn(address)
 	defer line.close()
 	all := map[string]body{}
 	for cursor := ""; ; {

@@ -9,70 +9,69 @@ import (
 	"testing"
 )
 
-// crowd is many log-ins at once under a policy whose limit they share.
-type crowd struct {
+// loginBurst is a set of concurrent logins that share one policy limit.
+type loginBurst struct {
 	policy string
 	limit  fields
 	login  func(i int) (user, address string)
 }
 
-func crowds(mode string) []crowd {
-	return []crowd{
-		{"user-" + mode, fields{"max_sessions_per_user": crowdLimit, "on_limit": mode}, func(i int) (string, string) {
+func loginBursts(mode string) []loginBurst {
+	return []loginBurst{
+		{"user-" + mode, fields{"max_sessions_per_user": burstLimit, "on_limit": mode}, func(i int) (string, string) {
 			return "ada", "198.51.100." + strconv.Itoa(i+1)
 		}},
-		{"address-" + mode, fields{"max_sessions_per_address": crowdLimit, "on_limit": mode}, func(i int) (string, string) {
+		{"address-" + mode, fields{"max_sessions_per_address": burstLimit, "on_limit": mode}, func(i int) (string, string) {
 			return "user" + strconv.Itoa(i), "203.0.113.7"
 		}},
-		{"total-" + mode, fields{"max_sessions": crowdLimit, "on_limit": mode}, func(i int) (string, string) {
+		{"total-" + mode, fields{"max_sessions": burstLimit, "on_limit": mode}, func(i int) (string, string) {
 			return "guest" + strconv.Itoa(i), "198.51.100." + strconv.Itoa(i+1)
 		}},
 	}
 }
 
 const (
-	crowdSize  = 100
-	crowdLimit = 5
+	burstSize  = 100
+	burstLimit = 5
 )
 
-// TestLimitsHoldUnderADyingLeader: in each mode a hundred log-ins for each kind of limit come at once through all
-// nodes, and the leader is killed when a tenth is answered. Every log-in at the others gets an answer, and the limit's
-// number of sessions lives afterwards.
-func TestLimitsHoldUnderADyingLeader(t *testing.T) {
+// In each mode, 100 concurrent logins per kind of limit go to all nodes, and the leader is killed after a tenth have
+// completed. Every login on the other nodes gets a response, and exactly the limit remains active.
+func TestLimits_HoldAcrossFailover(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
 	service := c.service(admin)
 	for _, mode := range []string{"reject", "evict_oldest", "evict_idle"} {
 		c.awaitReady()
-		c.floodAndKill(service, admin, crowds(mode), mode)
+		c.floodAndKill(service, admin, loginBursts(mode), mode)
 	}
 }
 
-func (c *cluster) floodAndKill(service, admin string, crowds []crowd, mode string) {
+func (c *cluster) floodAndKill(service, admin string, crowds []loginBurst, mode string) {
 	t := c.t
 	for _, w := range crowds {
 		c.must(0, http.StatusOK, request{method: http.MethodPut, path: "/v1/policies/" + w.policy, key: admin, body: w.limit})
 	}
 	lead := c.leader(admin)
-	var answered atomic.Int64
+	var responded atomic.Int64
 	kill := sync.OnceFunc(c.nodes[lead].kill9)
 	var wg sync.WaitGroup
 	for _, w := range crowds {
-		for i := range crowdSize {
+		for i := range burstSize {
 			wg.Go(func() {
-				l := newLine(c.nodes[i%3].api)
+				l := newHTTPConn(c.nodes[i%3].api)
 				defer l.close()
 				user, address := w.login(i)
-				answer, err := l.do(vouch(service, user, fields{"policy": w.policy, "client_ip": address}))
-				if answered.Add(1) == int64(crowdSize*len(crowds)/10) {
+				reply, err := l.do(trustedLogin(service, user, fields{"policy": w.policy, "client_ip": address}))
+				if responded.Add(1) == int64(burstSize*len(crowds)/10) {
 					kill()
 				}
-				if err != nil && i%3 == lead { // killed under it
+				if err != nil && i%3 == lead { // the node was killed
 					return
 				}
-				if err := judgeLogin(answer, err, mode); err != nil {
-					t.Errorf("%s: log-in at node %d: %v", w.policy, i%3+1, err)
+				if err := checkLimitResponse(reply, err, mode); err != nil {
+					t.Errorf("%s: login at node %d: %v", w.policy, i%3+1, err)
 				}
 			})
 		}
@@ -85,16 +84,16 @@ func (c *cluster) floodAndKill(service, admin string, crowds []crowd, mode strin
 				http.StatusOK,
 				request{method: http.MethodGet, path: "/v1/sessions?limit=1000&policy=" + w.policy, key: admin},
 			)
-			if n := len(list.body.Items); n != crowdLimit {
-				t.Errorf("%s: %d sessions live, want %d", w.policy, n, crowdLimit)
+			if n := len(list.body.Items); n != burstLimit {
+				t.Errorf("%s: %d sessions live, want %d", w.policy, n, burstLimit)
 			}
 		}
 	}
 	c.nodes[lead].start()
 }
 
-// judgeLogin says what is wrong with the answer to a log-in over a limit.
-func judgeLogin(a answer, err error, mode string) error {
+// checkLimitResponse validates the response to a login that may exceed a limit.
+func checkLimitResponse(a httpResponse, err error, mode string) error {
 	switch {
 	case err != nil:
 		return err

@@ -17,16 +17,16 @@ const (
 	journalPassword = "Lantern-3-harbour-plum"
 )
 
-// speaksLiveJournal turns the protocol on at every node, with what log-ins by MD5 need.
-func speaksLiveJournal(_ int, settings fields) {
+// withLiveJournal enables the protocol on every node, with the passphrase that MD5 logins need.
+func withLiveJournal(_ int, settings fields) {
 	settings["protocols"] = fields{"livejournal": true}
 	settings["tokenizer"] = fields{"safe_password": "a safe password of tests"}
 }
 
-// startJournal starts a cluster that speaks LiveJournal's protocol, with a user who may log in by MD5.
-func startJournal(t *testing.T) *cluster {
+// startLiveJournal starts a cluster with the LiveJournal protocol and a user who may log in with MD5.
+func startLiveJournal(t *testing.T) *cluster {
 	t.Helper()
-	c := startCluster(t, 3, speaksLiveJournal)
+	c := startCluster(t, 3, withLiveJournal)
 	r := newUser(c.admin(), journalUser, journalPassword, "user")
 	r.body.(fields)["policies"] = []string{"default", "livejournal-short", "livejournal-long"}
 	r.body.(fields)["md5_login"] = true
@@ -41,7 +41,7 @@ func (c *cluster) urls() (list []string) {
 	return list
 }
 
-// runClient runs a program that is no part of this project against all nodes.
+// runClient runs a third-party client against all nodes.
 func (c *cluster) runClient(program string, args ...string) {
 	c.t.Helper()
 	client := exec.CommandContext(
@@ -53,17 +53,17 @@ func (c *cluster) runClient(program string, args ...string) {
 	}
 }
 
-// TestLiveJournalByOtherClients: XML-RPC clients of Python and Perl, which nobody wrote for this server.
-func TestLiveJournalByOtherClients(t *testing.T) {
+// Uses the stock XML-RPC clients of Python and Perl.
+func TestLiveJournal_ThirdPartyClients(t *testing.T) {
 	t.Parallel()
 	python, perl := testutil.RequireProgram(t, "python3"), testutil.RequireProgram(t, "perl")
 	needPerl(t, perl, "XMLRPC::Lite")
-	c := startJournal(t)
+	c := startLiveJournal(t)
 	c.runClient(python, "testdata/livejournal.py")
 	c.runClient(perl, "testdata/livejournal.pl")
 }
 
-// needPerl makes sure of a module of Perl that scripts/ci-deps installs.
+// needPerl requires a Perl module that scripts/ci-deps installs.
 func needPerl(t *testing.T, perl, module string) {
 	t.Helper()
 	if err := exec.CommandContext(t.Context(), perl, "-M"+module, "-e", "1").Run(); err != nil {
@@ -71,14 +71,15 @@ func needPerl(t *testing.T, perl, module string) {
 	}
 }
 
-// curl asks node i in the flat protocol, with the options that LiveJournal's documentation has for its clients.
+// curl sends a flat protocol request to node i, with the options from LiveJournal's client documentation.
 func (c *cluster) curl(i int, data string, headers ...string) map[string]string {
 	c.t.Helper()
 	args := []string{"--silent", "--show-error", "--max-time", "20", "--data", data}
 	for _, h := range headers {
 		args = append(args, "--header", h)
 	}
-	text, err := exec.CommandContext(c.t.Context(), testutil.RequireProgram(c.t, "curl"), append(args, c.urls()[i]+"/interface/flat")...).
+	text, err := exec.CommandContext(c.t.Context(), testutil.RequireProgram(c.t, "curl"),
+		append(args, c.urls()[i]+"/interface/flat")...).
 		CombinedOutput()
 	if err != nil {
 		c.t.Fatalf("curl: %v\n%s", err, text)
@@ -96,7 +97,7 @@ func hexMD5(text string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// byChallenge is what a client sends for a challenge.
+// byChallenge returns the form data that a client sends for a challenge.
 func byChallenge(mode, challenge string) string {
 	return fmt.Sprintf(
 		"mode=%s&user=%s&auth_method=challenge&auth_challenge=%s&auth_response=%s",
@@ -107,10 +108,10 @@ func byChallenge(mode, challenge string) string {
 	)
 }
 
-// TestLiveJournalWithCurl: the flat protocol from log-in to log-out, at one node after the other.
-func TestLiveJournalWithCurl(t *testing.T) {
+// Runs the flat protocol from login to logout, on each node in turn.
+func TestLiveJournal_Curl(t *testing.T) {
 	t.Parallel()
-	c := startJournal(t)
+	c := startLiveJournal(t)
 	made := c.curl(0, "mode=sessiongenerate&user="+journalUser+"&password="+journalPassword+"&expiration=long")
 	if made["success"] != "OK" || !strings.HasPrefix(made["ljsession"], "ws:"+journalUser+":1:") {
 		t.Fatalf("sessiongenerate: %v", made)
@@ -121,7 +122,7 @@ func TestLiveJournalWithCurl(t *testing.T) {
 			got["name"] != journalUser {
 			t.Errorf("login at node %d: %v", i+1, got)
 		}
-		if got := c.must(i, http.StatusOK, look(made["ljsession"])).body; got.User != journalUser ||
+		if got := c.must(i, http.StatusOK, peek(made["ljsession"])).body; got.User != journalUser ||
 			got.Policy != "livejournal-long" {
 			t.Errorf("REST at node %d: %+v", i+1, got)
 		}
@@ -139,11 +140,10 @@ func TestLiveJournalWithCurl(t *testing.T) {
 	}
 }
 
-// TestLiveJournalChallengeAcrossAKilledLeader: a challenge outlives the leader that it was made under, and so does its
-// use.
-func TestLiveJournalChallengeAcrossAKilledLeader(t *testing.T) {
+// A challenge, and the record that it was used, survive the leader's death.
+func TestLiveJournal_ChallengeSurvivesFailover(t *testing.T) {
 	t.Parallel()
-	c := startJournal(t)
+	c := startLiveJournal(t)
 	leader := c.leader(c.admin())
 	others := []int{(leader + 1) % 3, (leader + 2) % 3}
 	fresh, used := c.curl(leader, "mode=getchallenge")["challenge"], c.curl(others[0], "mode=getchallenge")["challenge"]

@@ -15,15 +15,14 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// load is clients that create, check, change and end sessions until they are stopped, each in a closed loop with a
-// pause, and judge every answer by what must hold when it comes:
+// load is a set of clients that create, check, update and log out sessions in a closed loop until stopped. They
+// validate every response against these invariants:
 //
-//   - a session that was acknowledged before a check began, and whose log-out had not begun when it ended, is good;
-//   - a session whose log-out was acknowledged before a check began is refused;
-//   - every request succeeds, unless it went to a node that was down meanwhile (see outages), or whose disk hung: the
-//     node says so.
+//   - A session that was acknowledged before a check began, and whose logout had not begun when it ended, is valid.
+//   - A session whose logout was acknowledged before a check began is rejected.
+//   - Every request succeeds, unless its node was down (see outages) or reports a stalled disk.
 //
-// A request that was lost with its node may have been done: the ledger notes it as unknown.
+// A request that was lost with its node may have been applied, so the ledger records it as unknown.
 type load struct {
 	t       *testing.T
 	service string   // key that creates sessions
@@ -41,7 +40,7 @@ type load struct {
 	wg     sync.WaitGroup
 }
 
-// loadOptions of startLoad.
+// loadOptions configure startLoad.
 type loadOptions struct {
 	service string
 	targets []string
@@ -52,8 +51,8 @@ type loadOptions struct {
 
 const maxFailuresShown = 20
 
-// hungDisk is in the answer of a node whose disk takes more than a second. Other programs can cause that.
-var hungDisk = []byte("the disk does not answer")
+// hungDisk appears in the response of a node whose disk stalls for more than a second, which other programs can cause.
+var hungDisk = []byte("the disk is not responding")
 
 func startLoad(t *testing.T, o loadOptions) *load {
 	t.Helper()
@@ -66,7 +65,7 @@ func startLoad(t *testing.T, o loadOptions) *load {
 			target: i % len(o.targets),
 			random: rand.New(rand.NewPCG(uint64(i), 1)),
 		}
-		c.line = newLine(o.targets[c.target])
+		c.conn = newHTTPConn(o.targets[c.target])
 		l.clients = append(l.clients, c)
 		l.wg.Go(func() { c.run(ctx) })
 	}
@@ -74,7 +73,7 @@ func startLoad(t *testing.T, o loadOptions) *load {
 	return l
 }
 
-// stop lets the clients finish what they are at, and waits for them.
+// stop waits for the clients to finish their current requests.
 func (l *load) stop() {
 	l.cancel()
 	l.wg.Wait()
@@ -98,7 +97,7 @@ func (l *load) fail(format string, args ...any) {
 	}
 }
 
-// report ends the load and says what it has done.
+// report stops the load and logs its totals.
 func (l *load) report() {
 	l.t.Helper()
 	l.stop()
@@ -122,26 +121,26 @@ type loadClient struct {
 	load   *load
 	user   string
 	target int
-	line   *line
+	conn   *httpConn
 	random *rand.Rand
 
 	generation     int64 // of the target, as of the last request
 	own            []*entry
 	acknowledged   int // creates
 	unknownCreates int
-	attributes     string // version of the first session's attributes; "" = to be read
+	attributes     string // version of the first session's attributes; "" = must be read
 	patched        int    // value of the last patch that was acknowledged
 	patching       int    // value of the last patch that was sent
 }
 
 func (c *loadClient) run(ctx context.Context) {
-	defer c.line.close()
+	defer c.conn.close()
 	for ctx.Err() == nil {
 		if c.load.down.waitUp(ctx, c.target) != nil {
 			return
 		}
 		if now := c.load.down.generation(c.target); now != c.generation {
-			c.line.close() // the connection died with the node's last process
+			c.conn.close() // the connection died with the node's last process
 			c.generation = now
 		}
 		c.step()
@@ -169,11 +168,10 @@ func (c *loadClient) step() {
 	}
 }
 
-// ask does the request; ok tells that it had one of the wanted statuses. A failure that no outage excuses fails the
-// test.
-func (c *loadClient) ask(r request, want ...int) (a answer, ok bool) {
+// send sends the request. ok reports whether the status is one of want. A failure outside an outage fails the test.
+func (c *loadClient) send(r request, want ...int) (a httpResponse, ok bool) {
 	before := c.load.down.generation(c.target)
-	a, err := c.line.do(r)
+	a, err := c.conn.do(r)
 	if err == nil {
 		for _, status := range want {
 			if a.status == status {
@@ -181,7 +179,7 @@ func (c *loadClient) ask(r request, want ...int) (a answer, ok bool) {
 				return a, true
 			}
 		}
-		err = fmt.Errorf("%s %s at %s: status %d, want %v: %s", r.method, r.path, c.line.address, a.status, want, a.text)
+		err = fmt.Errorf("%s %s at %s: status %d, want %v: %s", r.method, r.path, c.conn.address, a.status, want, a.text)
 	}
 	if c.load.down.excuses(c.target, before) ||
 		a.status == http.StatusServiceUnavailable && bytes.Contains(a.text, hungDisk) {
@@ -193,7 +191,7 @@ func (c *loadClient) ask(r request, want ...int) (a answer, ok bool) {
 }
 
 func (c *loadClient) create() {
-	a, ok := c.ask(vouch(c.load.service, c.user, nil), http.StatusCreated)
+	a, ok := c.send(trustedLogin(c.load.service, c.user, nil), http.StatusCreated)
 	if !ok {
 		c.unknownCreates++
 		return
@@ -206,51 +204,51 @@ func (c *loadClient) create() {
 
 func (c *loadClient) check(e *entry) {
 	before := e.state.Load()
-	a, ok := c.ask(check(e.key), http.StatusOK, http.StatusUnauthorized)
+	a, ok := c.send(check(e.key), http.StatusOK, http.StatusUnauthorized)
 	after := e.state.Load()
 	switch {
 	case !ok:
-	case a.status == http.StatusOK && before == gone:
-		c.load.fail("session %s was logged out and opens at %s", e.id, c.line.address)
+	case a.status == http.StatusOK && before == stateLoggedOut:
+		c.load.fail("session %s was logged out and opens at %s", e.id, c.conn.address)
 	case a.status == http.StatusOK && a.body.ID != e.id:
 		c.load.fail("the key of session %s opens session %s", e.id, a.body.ID)
-	case a.status == http.StatusUnauthorized && after == live:
-		c.load.fail("session %s of %s was acknowledged and is unknown at %s", e.id, e.user, c.line.address)
+	case a.status == http.StatusUnauthorized && after == stateActive:
+		c.load.fail("session %s of %s was acknowledged and is unknown at %s", e.id, e.user, c.conn.address)
 	}
 }
 
-// end logs out of any own session but the first, which stays so that the user does.
+// end logs out one of the client's sessions. The first is kept, so that the user continues to exist.
 func (c *loadClient) end() {
 	if len(c.own) < 2 {
 		return
 	}
 	e := c.own[1+c.random.IntN(len(c.own)-1)]
-	if e.state.Load() != live {
+	if e.state.Load() != stateActive {
 		return
 	}
-	e.state.Store(leaving)
-	if _, ok := c.ask(logOut(e.key), http.StatusNoContent); ok {
-		e.state.Store(gone)
+	e.state.Store(stateLoggingOut)
+	if _, ok := c.send(logOut(e.key), http.StatusNoContent); ok {
+		e.state.Store(stateLoggedOut)
 	} else {
-		e.state.Store(limbo)
+		e.state.Store(stateUnknown)
 	}
 }
 
 func (c *loadClient) readAttributes() {
-	r := look(c.load.service)
+	r := peek(c.load.service)
 	r.subject = c.own[0].key
-	if a, ok := c.ask(r, http.StatusOK); ok {
+	if a, ok := c.send(r, http.StatusOK); ok {
 		c.attributes = a.header.Get("ETag")
 	}
 }
 
-// patch counts in the first session's attributes, each time on condition that nobody else has: a patch that is applied
-// twice, or lost after its answer, makes the next one fail.
+// patch increments a counter in the first session's attributes, conditional on its version. A patch that is applied
+// twice, or lost after acknowledgement, makes the next one fail.
 func (c *loadClient) patch() {
 	c.patching++
-	a, ok := c.ask(patch(c.load.service, c.own[0].key, c.attributes, fields{"n": c.patching}), http.StatusOK)
+	a, ok := c.send(patch(c.load.service, c.own[0].key, c.attributes, fields{"n": c.patching}), http.StatusOK)
 	if !ok {
-		c.attributes = "" // whether it was done is unknown
+		c.attributes = "" // the outcome is unknown
 		return
 	}
 	c.patched, c.attributes = c.patching, a.header.Get("ETag")

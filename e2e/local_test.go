@@ -14,36 +14,36 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// folderSession is what a client was told of a session that a server keeps in a folder.
-type folderSession struct {
+// localSession is the acknowledged state of a session on a server with local storage.
+type localSession struct {
 	key     string
 	patches int  // acknowledged: the attribute n has at least this value
-	ended   bool // a log-out was acknowledged
-	unsure  bool // a log-out was sent, and no answer came
+	ended   bool // a logout was acknowledged
+	unsure  bool // a logout was sent but got no response
 }
 
-// folderClient makes sessions, changes them and ends them, one request at a time, and remembers what was acknowledged.
-type folderClient struct {
+// localClient creates, updates and logs out sessions, one request at a time, and records what was acknowledged.
+type localClient struct {
 	user     string
-	sessions []*folderSession
+	sessions []*localSession
 	random   *rand.Rand
 }
 
 // run works until the server is gone.
-func (c *folderClient) run(ctx context.Context, address, service string) error {
-	l := newLine(address)
+func (c *localClient) run(ctx context.Context, address, service string) error {
+	l := newHTTPConn(address)
 	defer l.close()
 	for ctx.Err() == nil {
 		alive := c.sessions
 		if len(alive) < 3 || c.random.IntN(3) == 0 {
-			a, err := l.do(vouch(service, c.user, nil))
+			a, err := l.do(trustedLogin(service, c.user, nil))
 			if err != nil {
 				return nil
 			}
 			if a.status != http.StatusCreated {
 				return fmt.Errorf("log in: %d %s", a.status, a.text)
 			}
-			c.sessions = append(c.sessions, &folderSession{key: a.body.Key})
+			c.sessions = append(c.sessions, &localSession{key: a.body.Key})
 			continue
 		}
 		s := alive[c.random.IntN(len(alive))]
@@ -57,8 +57,8 @@ func (c *folderClient) run(ctx context.Context, address, service string) error {
 	return nil
 }
 
-// change patches or ends a session.
-func (c *folderClient) change(l *line, service string, s *folderSession) error {
+// change patches or logs out a session.
+func (c *localClient) change(l *httpConn, service string, s *localSession) error {
 	if c.random.IntN(8) == 0 {
 		s.unsure = true
 		a, err := l.do(logOut(s.key))
@@ -78,15 +78,15 @@ func (c *folderClient) change(l *line, service string, s *folderSession) error {
 	return nil
 }
 
-// verify compares what the server says with what it has said before.
-func (c *folderClient) verify(t *testing.T, l *line, s *folderSession) {
+// verify compares the server's state with what it acknowledged earlier.
+func (c *localClient) verify(t *testing.T, l *httpConn, s *localSession) {
 	t.Helper()
-	a, err := l.do(look(s.key))
+	a, err := l.do(peek(s.key))
 	switch {
 	case err != nil:
 		t.Error(err)
 	case s.ended && a.status != http.StatusUnauthorized:
-		t.Errorf("a session of %s whose log-out was acknowledged: %d %s", c.user, a.status, a.text)
+		t.Errorf("a session of %s whose logout was acknowledged: %d %s", c.user, a.status, a.text)
 	case s.ended || s.unsure && a.status == http.StatusUnauthorized:
 	case a.status != http.StatusOK:
 		t.Errorf("an acknowledged session of %s is lost: %d %s", c.user, a.status, a.text)
@@ -95,34 +95,34 @@ func (c *folderClient) verify(t *testing.T, l *line, s *folderSession) {
 			t.Errorf("after %d acknowledged patches of a session of %s its attribute is %v", s.patches, c.user, n)
 		}
 		n, _ := a.body.Attributes["n"].(float64)
-		s.patches = int(n) // one whose answer was lost may have been made
+		s.patches = int(n) // a patch whose response was lost may have been applied
 	}
 }
 
-// TestKillsOfAServerWithAFolder kills a server that keeps its sessions in a folder at random moments of its writes.
-// Nothing that was acknowledged is lost, and nothing that was ended comes back. HYDRASTORE_E2E_KILLS says how often.
-func TestKillsOfAServerWithAFolder(t *testing.T) {
+// A server with local storage is killed at random times during writes. No acknowledged write is lost, and no logged-out
+// session returns. HYDRASTORE_E2E_KILLS sets the number of kills.
+func TestLocalStorage_SurvivesKills(t *testing.T) {
 	t.Parallel()
 	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 10, 40)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 1))
-	s := folderServer(t)
-	var clients []*folderClient
+	s := newLocalServer(t)
+	var clients []*localClient
 	for i := range 8 {
 		clients = append(
 			clients,
-			&folderClient{user: fmt.Sprint("user-", i), random: rand.New(rand.NewPCG(seed, uint64(i)+2))},
+			&localClient{user: fmt.Sprint("user-", i), random: rand.New(rand.NewPCG(seed, uint64(i)+2))},
 		)
 	}
 	s.start()
 	s.awaitReady()
-	service := folderService(t, s)
+	service := localServiceKey(t, s)
 	for range kills {
 		workUntilKilled(t, s, clients, service, time.Duration(1+random.IntN(120))*time.Millisecond)
 		s.start()
 		s.awaitReady()
-		l := newLine(s.api)
+		l := newHTTPConn(s.api)
 		for _, c := range clients {
 			for _, one := range c.sessions[max(0, len(c.sessions)-10):] {
 				c.verify(t, l, one)
@@ -133,7 +133,7 @@ func TestKillsOfAServerWithAFolder(t *testing.T) {
 			return
 		}
 	}
-	l, total := newLine(s.api), 0
+	l, total := newHTTPConn(s.api), 0
 	defer l.close()
 	for _, c := range clients {
 		for _, one := range c.sessions {
@@ -145,15 +145,14 @@ func TestKillsOfAServerWithAFolder(t *testing.T) {
 	s.terminate()
 }
 
-// TestAFolderIsAClusterOfOne: the commands for clusters work with a server that keeps its sessions in a folder. Its
-// folder can become that of a node of a cluster, and the other way round.
-func TestAFolderIsAClusterOfOne(t *testing.T) {
+// Cluster commands work on a server with local storage. A cluster node can reuse its data directory, and vice versa.
+func TestLocalStorage_IsSingleNodeCluster(t *testing.T) {
 	t.Parallel()
-	s := folderServer(t)
+	s := newLocalServer(t)
 	s.start()
 	s.awaitReady()
-	service := folderService(t, s)
-	socket, folder := filepath.Join(s.dir, "operator.sock"), filepath.Join(s.dir, "tokens")
+	service := localServiceKey(t, s)
+	socket, dataDir := filepath.Join(s.dir, "operator.sock"), filepath.Join(s.dir, "tokens")
 	run := func(want int, text string, args ...string) {
 		t.Helper()
 		out := command{args: args, environ: []string{"HYDRASTORE_ENCRYPTION_KEYS=" + encryptionKey}}.run(t)
@@ -164,9 +163,9 @@ func TestAFolderIsAClusterOfOne(t *testing.T) {
 	saved, left := filepath.Join(t.TempDir(), "saved"), filepath.Join(t.TempDir(), "left")
 	run(0, "leader", "cluster", "members", "--socket", socket)
 	run(0, "", "backup", saved, "--socket", socket)
-	run(1, "another process uses this data folder", "recover", "--yes", "--data-dir", folder, left)
+	run(1, "another process uses this data directory", "recover", "--yes", "--data-dir", dataDir, left)
 	s.kill()
-	run(0, "is written", "recover", "--yes", "--data-dir", folder, left)
+	run(0, " written. Start a new cluster", "recover", "--yes", "--data-dir", dataDir, left)
 
 	sealing := func(_ int, settings fields) { settings["tokenizer"] = fields{"safe_password": "abc123456abcdef"} }
 	for _, file := range []string{saved, left} {
@@ -175,7 +174,7 @@ func TestAFolderIsAClusterOfOne(t *testing.T) {
 		other.must(0, http.StatusOK, check(service))
 	}
 	inCluster := startCluster(t, 1, func(i int, settings fields) {
-		settings["node"].(fields)["data_dir"] = folder
+		settings["node"].(fields)["data_dir"] = dataDir
 		sealing(i, settings)
 	})
 	inCluster.must(0, http.StatusOK, check(service))
@@ -183,7 +182,7 @@ func TestAFolderIsAClusterOfOne(t *testing.T) {
 	s.start()
 	s.awaitReady()
 	run(0, "", "restore", saved, "--sessions", "keep", "--socket", socket)
-	l := newLine(s.api)
+	l := newHTTPConn(s.api)
 	defer l.close()
 	if _, err := l.expect(http.StatusOK, check(service)); err != nil {
 		t.Error(err)
@@ -191,15 +190,15 @@ func TestAFolderIsAClusterOfOne(t *testing.T) {
 	s.terminate()
 }
 
-// folderServer is a place for a server that keeps its sessions in a folder.
-func folderServer(t *testing.T) *server {
+// newLocalServer configures a server with local storage.
+func newLocalServer(t *testing.T) *server {
 	t.Helper()
 	c := &cluster{t: t, dir: shortDir(t), changes: func(_ int, settings fields) {
 		for _, name := range []string{"peer", "gossip", "cluster"} {
 			delete(settings, name)
 		}
 	}}
-	s := c.place()
+	s := c.allocateNode()
 	changes := c.changes
 	c.changes = func(i int, settings fields) {
 		changes(i, settings)
@@ -215,12 +214,12 @@ func folderServer(t *testing.T) *server {
 	return s
 }
 
-// folderService logs a new service in.
-func folderService(t *testing.T, s *server) string {
+// localServiceKey creates a service and logs it in.
+func localServiceKey(t *testing.T, s *server) string {
 	t.Helper()
-	l := newLine(s.api)
+	l := newHTTPConn(s.api)
 	defer l.close()
-	must := func(want int, r request) answer {
+	must := func(want int, r request) httpResponse {
 		t.Helper()
 		a, err := l.expect(want, r)
 		if err != nil {
@@ -233,10 +232,10 @@ func folderService(t *testing.T, s *server) string {
 	return must(http.StatusCreated, logIn("app", servicePassword)).body.Key
 }
 
-// workUntilKilled lets the clients work and kills the server in the midst of it.
-func workUntilKilled(t *testing.T, s *server, clients []*folderClient, service string, after time.Duration) {
+// workUntilKilled runs the clients and kills the server while they work.
+func workUntilKilled(t *testing.T, s *server, clients []*localClient, service string, after time.Duration) {
 	t.Helper()
-	ctx, stop := context.WithTimeout(t.Context(), patience)
+	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 	defer stop()
 	var work sync.WaitGroup
 	for _, c := range clients {

@@ -15,9 +15,9 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// TestLogoutHoldsEverywhere ends sessions in every way there is, while they are used and changed at all nodes. From the
-// answer on no node accepts the key, and nothing that was under way brings it back.
-func TestLogoutHoldsEverywhere(t *testing.T) {
+// Sessions are ended in every possible way while all nodes touch and update them. After the response, no node accepts
+// the key, and no in-flight request resurrects the session.
+func TestLogout_HoldsOnAllNodes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
@@ -74,15 +74,15 @@ func remove(path, key string) request {
 	return request{method: http.MethodDelete, path: path, key: key}
 }
 
-// endWhileUsed makes a session, has it used at all nodes, ends it, and asks every node before and after the uses have
-// ceased.
+// endWhileUsed creates a session, uses it on all nodes, ends it, and checks every node before and after the traffic
+// stops.
 func (c *cluster) endWhileUsed(service, admin, user string, at int, end func(body) (request, int)) error {
-	lines := c.lines()
+	lines := c.conns()
 	defer closeAll(lines)
 	if _, err := lines[at%3].expect(http.StatusCreated, newUser(admin, user, userPassword, "user")); err != nil {
 		return err
 	}
-	issued, err := lines[(at+1)%3].expect(http.StatusCreated, vouch(service, user, nil))
+	issued, err := lines[(at+1)%3].expect(http.StatusCreated, trustedLogin(service, user, nil))
 	if err != nil {
 		return err
 	}
@@ -94,16 +94,16 @@ func (c *cluster) endWhileUsed(service, admin, user string, at int, end func(bod
 		return err
 	}
 	uses.ended.Store(true)
-	if err := refusedEverywhere(lines, issued.body.Key); err != nil {
+	if err := rejectedEverywhere(lines, issued.body.Key); err != nil {
 		return err
 	}
 	if err := uses.stop(); err != nil {
 		return err
 	}
-	return refusedEverywhere(lines, issued.body.Key)
+	return rejectedEverywhere(lines, issued.body.Key)
 }
 
-func refusedEverywhere(lines []*line, key string) error {
+func rejectedEverywhere(lines []*httpConn, key string) error {
 	for _, l := range lines {
 		if _, err := l.expect(http.StatusUnauthorized, check(key)); err != nil {
 			return err
@@ -112,8 +112,8 @@ func refusedEverywhere(lines []*line, key string) error {
 	return nil
 }
 
-// uses is a session being touched and changed at every node.
-type uses struct {
+// sessionTraffic touches and updates one session on every node.
+type sessionTraffic struct {
 	ended  atomic.Bool // its end was acknowledged
 	good   atomic.Int64
 	failed chan error
@@ -121,13 +121,13 @@ type uses struct {
 	wg     sync.WaitGroup
 }
 
-func (c *cluster) use(service, key string) *uses {
+func (c *cluster) use(service, key string) *sessionTraffic {
 	ctx, cancel := context.WithCancel(c.t.Context())
-	u := &uses{failed: make(chan error, 2*len(c.nodes)), cancel: cancel}
+	u := &sessionTraffic{failed: make(chan error, 2*len(c.nodes)), cancel: cancel}
 	for _, s := range c.nodes {
 		for _, r := range []request{touch(key), patch(service, key, "", fields{"seen": true})} {
 			u.wg.Go(func() {
-				l := newLine(s.api)
+				l := newHTTPConn(s.api)
 				defer l.close()
 				for ctx.Err() == nil {
 					if err := u.once(l, r); err != nil {
@@ -141,8 +141,8 @@ func (c *cluster) use(service, key string) *uses {
 	return u
 }
 
-// once uses the session; one that was ended before may not be used.
-func (u *uses) once(l *line, r request) error {
+// once sends one request, which must fail if the session had already ended.
+func (u *sessionTraffic) once(l *httpConn, r request) error {
 	ended := u.ended.Load()
 	a, err := l.do(r)
 	switch {
@@ -159,14 +159,14 @@ func (u *uses) once(l *line, r request) error {
 }
 
 // await waits until the session has been used a few times, or until something failed.
-func (u *uses) await() {
+func (u *sessionTraffic) await() {
 	for u.good.Load() < 6 && len(u.failed) == 0 {
 		time.Sleep(time.Millisecond)
 	}
 }
 
-// stop ends the uses and returns what went wrong first. It may be called again.
-func (u *uses) stop() error {
+// stop stops the traffic and returns the first error. It is idempotent.
+func (u *sessionTraffic) stop() error {
 	u.cancel()
 	u.wg.Wait()
 	select {

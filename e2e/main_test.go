@@ -13,17 +13,17 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 )
 
-// patience bounds waits for what a good run has within seconds; a busy machine needs more.
-const patience = 60 * time.Second
+// waitTimeout bounds waits that normally take seconds, with a margin for busy machines.
+const waitTimeout = 60 * time.Second
 
-// buildDir is TestMain's folder for the binary; it goes when all tests have ended.
+// buildDir holds the binary. TestMain removes it after all tests.
 var buildDir string
 
 func TestMain(m *testing.M) {
-	redis.LogTo(slog.New(slog.DiscardHandler)) // of those who start servers of it
+	redis.LogTo(slog.New(slog.DiscardHandler)) // for tests that start Redis servers
 	flag.Parse()
 	if !testutil.Integration {
-		testutil.SetParallel(8) // most of the time they wait for elections and deadlines
+		testutil.SetParallel(8) // tests mostly wait for elections and timeouts
 	}
 	var err error
 	if buildDir, err = os.MkdirTemp("", "hydrastore-e2e-"); err != nil {
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// binary is the path of the hydrastore under test, built when the first test asks.
+// binary returns the path of the hydrastore under test, building it on first use.
 var binary = sync.OnceValues(func() (string, error) { return testutil.BuildHydrastore(buildDir) })
 
 func mustBinary(t *testing.T) string {
@@ -48,9 +48,9 @@ func mustBinary(t *testing.T) string {
 	return path
 }
 
-// judgesTimes marks a test that judges how fast the servers are. Thorough tests run it alone. Others judge it so mildly
-// that it may run beside the rest.
-func judgesTimes(t *testing.T) {
+// timingTest marks a test that asserts on latency. In thorough mode it runs alone. Otherwise its limits are loose
+// enough to run in parallel.
+func timingTest(t *testing.T) {
 	t.Helper()
 	if !testutil.Integration {
 		t.Parallel()

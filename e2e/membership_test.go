@@ -11,16 +11,16 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// TestWipedNodeComesBackUnderANewID loses the disk of a follower, and then the leader too. The wiped node comes back at
-// its old place and finds one node that still has data. What its old id had voted for and acknowledged is forgotten, so
-// it may not help that one to a majority: with it, a leader could come to be that lacks acknowledged writes. When the
-// leader is back, the wiped node is taken in under a new id, and its vote counts.
-func TestWipedNodeComesBackUnderANewID(t *testing.T) {
+// A follower loses its disk, and then the leader goes down. The wiped node restarts at its old address and finds one
+// node with data. It has lost its votes and acknowledgements, so it must not form a quorum with that node, which could
+// elect a leader that lacks acknowledged writes. When the leader returns, the wiped node joins under a new ID and
+// becomes a voter.
+func TestMembership_WipedNodeGetsNewID(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
 	service := c.service(admin)
-	key := c.must(0, http.StatusCreated, vouch(service, "ada", nil)).body.Key
+	key := c.must(0, http.StatusCreated, trustedLogin(service, "ada", nil)).body.Key
 	leader := c.leader(admin)
 	wiped, other := (leader+1)%3, (leader+2)%3
 	old := c.idOf(wiped, admin)
@@ -32,8 +32,8 @@ func TestWipedNodeComesBackUnderANewID(t *testing.T) {
 	}
 	c.nodes[wiped].start()
 	c.awaitAlive(wiped)
-	for _, node := range []int{other, wiped} { // each answers after several elections that nobody may win
-		a := c.must(node, http.StatusServiceUnavailable, vouch(service, "ada", nil))
+	for _, node := range []int{other, wiped} { // each responds after several elections, which must all fail
+		a := c.must(node, http.StatusServiceUnavailable, trustedLogin(service, "ada", nil))
 		if a.body.Code != "no_quorum" && a.body.Code != "unavailable" {
 			t.Errorf("%s without a majority: %s", c.nodes[node].name, a.text)
 		}
@@ -61,41 +61,40 @@ func TestWipedNodeComesBackUnderANewID(t *testing.T) {
 	}
 }
 
-// awaitAlive waits until node i answers at all.
+// awaitAlive waits until node i responds at all.
 func (c *cluster) awaitAlive(i int) {
 	c.t.Helper()
-	l := newLine(c.nodes[i].api)
+	l := newHTTPConn(c.nodes[i].api)
 	defer l.close()
-	testutil.Eventually(c.t, c.nodes[i].name+" to answer", func() error {
+	testutil.Eventually(c.t, c.nodes[i].name+" to respond", func() error {
 		_, err := l.expect(http.StatusOK, request{method: http.MethodGet, path: "/livez"})
 		return err
 	})
 }
 
-// TestFourthNodeJoinsAndLeaves lets a node join a running cluster, waits until it has a vote, needs that vote, and
-// removes the node again.
-func TestFourthNodeJoinsAndLeaves(t *testing.T) {
+// A node joins a running cluster, becomes a voter that quorum depends on, and is removed again.
+func TestMembership_JoinAndRemove(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
 	service := c.service(admin)
-	key := c.must(0, http.StatusCreated, vouch(service, "ada", nil)).body.Key
+	key := c.must(0, http.StatusCreated, trustedLogin(service, "ada", nil)).body.Key
 
-	fourth := c.place()
+	fourth := c.allocateNode()
 	c.configure(3, c.peers()[:3], 0)
 	fourth.start()
 	fourth.awaitReady()
 	c.must(3, http.StatusOK, check(key))
 	c.awaitMembers(3, admin, "leader", "follower", "follower", "follower")
 	if n := c.mustStatus(3, admin).FailuresTolerated; n != 1 {
-		t.Errorf("four voters say that they tolerate %d failures, want 1", n)
+		t.Errorf("four voters tolerate %d failures, want 1", n)
 	}
 
-	// Four voters need three: with one of the first three dead, the fourth is needed.
+	// The quorum of four is three: with one of the first three down, the fourth is needed.
 	leader := c.leader(admin)
 	dead := slices.Index([]bool{leader != 0, leader != 1, leader != 2}, true)
 	c.nodes[dead].kill()
-	c.must(3, http.StatusCreated, vouch(service, "ada", nil))
+	c.must(3, http.StatusCreated, trustedLogin(service, "ada", nil))
 	c.nodes[dead].start()
 	c.nodes[dead].awaitReady()
 	c.awaitMembers(0, admin, "leader", "follower", "follower", "follower")
@@ -106,17 +105,17 @@ func TestFourthNodeJoinsAndLeaves(t *testing.T) {
 	if slices.ContainsFunc(members, func(m member) bool { return m.ID == id }) {
 		t.Errorf("the removed node is still a member: %+v", members)
 	}
-	c.awaitOut(fourth, key)
+	c.awaitRemoved(fourth, key)
 	c.must(0, http.StatusOK, check(key))
 	if n := c.mustStatus(0, admin).FailuresTolerated; n != 1 {
-		t.Errorf("three voters say that they tolerate %d failures, want 1", n)
+		t.Errorf("three voters tolerate %d failures, want 1", n)
 	}
 }
 
-// awaitOut waits until a removed node says that it is not ready, and wants it to serve nothing that it cannot know.
-func (c *cluster) awaitOut(s *server, key string) {
+// awaitRemoved waits until a removed node reports that it is not ready, and checks that it serves no stale reads.
+func (c *cluster) awaitRemoved(s *server, key string) {
 	c.t.Helper()
-	l := newLine(s.api)
+	l := newHTTPConn(s.api)
 	defer l.close()
 	testutil.Eventually(c.t, s.name+" to know that it is out", func() error {
 		if s.hasExited() {
@@ -124,16 +123,16 @@ func (c *cluster) awaitOut(s *server, key string) {
 		}
 		a, err := l.do(ready())
 		if err == nil && a.status == http.StatusOK {
-			return errors.New("it says that it is ready")
+			return errors.New("still ready")
 		}
 		return nil
 	})
 	if a, err := l.do(check(key)); err == nil && a.status != http.StatusServiceUnavailable {
-		c.t.Errorf("%s was removed and answers a check with %d %s", s.name, a.status, a.text)
+		c.t.Errorf("%s was removed but responds to a check with %d %s", s.name, a.status, a.text)
 	}
 }
 
-// idOf asks node i for its id.
+// idOf returns the ID of node i.
 func (c *cluster) idOf(i int, admin string) string {
 	c.t.Helper()
 	return c.mustStatus(i, admin).NodeID
@@ -144,9 +143,9 @@ func (c *cluster) mustStatus(i int, admin string) body {
 	return c.must(i, http.StatusOK, clusterStatus(admin)).body
 }
 
-// TestTwoClustersDoNotMerge restarts two clusters of the same name and with the same key between peers, with join lists
-// that hold each other's addresses. Both stay what they are.
-func TestTwoClustersDoNotMerge(t *testing.T) {
+// Two clusters with the same name and gossip key restart with each other's addresses in their join lists. They stay
+// separate.
+func TestMembership_ClustersDoNotMerge(t *testing.T) {
 	t.Parallel()
 	a, b := startCluster(t, 3, nil), startCluster(t, 3, nil)
 	type side struct {
@@ -157,7 +156,7 @@ func TestTwoClustersDoNotMerge(t *testing.T) {
 	var sides []side
 	for _, c := range []*cluster{a, b} {
 		admin := c.admin()
-		key := c.must(1, http.StatusCreated, vouch(c.service(admin), "ada", nil)).body.Key
+		key := c.must(1, http.StatusCreated, trustedLogin(c.service(admin), "ada", nil)).body.Key
 		sides = append(sides, side{c, admin, key, c.mustStatus(0, admin).ClusterID})
 	}
 	if sides[0].id == sides[1].id {
@@ -170,42 +169,42 @@ func TestTwoClustersDoNotMerge(t *testing.T) {
 			s.c.configure(i, everyone, 3)
 		}
 	}
-	for i := range 3 { // in turns, so that the clusters meet while each is incomplete
+	for i := range 3 { // alternating, so the clusters meet while incomplete
 		a.nodes[i].start()
 		b.nodes[i].start()
 	}
 	for i, s := range sides {
 		s.c.awaitReady()
 		s.c.awaitMembers(0, s.admin, "leader", "follower", "follower")
-		stranger := sides[1-i]
+		outsider := sides[1-i]
 		for at := range s.c.nodes {
-			if err := s.c.standsAlone(at, s.admin, s.id); err != nil {
+			if err := s.c.checkSeparate(at, s.admin, s.id); err != nil {
 				t.Error(err)
 			}
 			s.c.must(at, http.StatusOK, check(s.key))
-			s.c.must(at, http.StatusUnauthorized, check(stranger.key))
+			s.c.must(at, http.StatusUnauthorized, check(outsider.key))
 		}
 	}
 
-	// Asked to take in a node of the other cluster, each refuses.
+	// Each cluster rejects a request to add a node of the other.
 	for i, s := range sides {
-		stranger := sides[1-i].c.nodes[0].peer
-		l := newLine(s.c.nodes[0].api)
+		outsider := sides[1-i].c.nodes[0].peer
+		l := newHTTPConn(s.c.nodes[0].api)
 		defer l.close()
-		answer, err := l.do(
-			request{method: http.MethodPost, path: "/v1/cluster/members", key: s.admin, body: fields{"peer_address": stranger}},
+		reply, err := l.do(
+			request{method: http.MethodPost, path: "/v1/cluster/members", key: s.admin, body: fields{"peer_address": outsider}},
 		)
-		if err != nil || answer.status != http.StatusConflict {
-			t.Errorf("to take in a node of another cluster: %d %s, %v; want 409", answer.status, answer.text, err)
+		if err != nil || reply.status != http.StatusConflict {
+			t.Errorf("to take in a node of another cluster: %d %s, %v; want 409", reply.status, reply.text, err)
 		}
-		if err := s.c.standsAlone(0, s.admin, s.id); err != nil {
+		if err := s.c.checkSeparate(0, s.admin, s.id); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-// standsAlone wants node i to see this cluster id and the members that the test has placed.
-func (c *cluster) standsAlone(i int, admin, id string) error {
+// checkSeparate checks that node i sees this cluster ID and only its own cluster's members.
+func (c *cluster) checkSeparate(i int, admin, id string) error {
 	status, err := c.status(i, admin)
 	if err != nil {
 		return err

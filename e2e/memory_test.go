@@ -27,33 +27,33 @@ import (
 const (
 	memoryLimit      = 768 << 20 // of a small node
 	unfinishedLogins = 900
-	unfinishedInOne  = 250 // on one HTTP/2 connection, as far as the node lets it have them
+	unfinishedInOne  = 250 // on one HTTP/2 connection, if the node allows it
 )
 
-// TestUnfinishedBodies: a node with 768 MiB serves log-ins and checks while strangers send it 900 log-ins that never
-// end, and 250 more over HTTP/2. The kernel tells the most memory that the process has had (VmHWM); there is no limit
-// on it, so that a test that fails shows by how much.
-func TestUnfinishedBodies(t *testing.T) {
+// A node with 768 MiB serves logins and checks while unauthenticated clients send 900 login requests that never finish,
+// and 250 more over HTTP/2. The test reads the peak memory (VmHWM) instead of enforcing a limit, so that a failure
+// shows the excess.
+func TestMemory_UnfinishedBodies(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("the peak of a process's memory is read from Linux's /proc")
 	}
 	if testutil.RaceBinary() {
-		t.Skip("the race detector takes several times the memory that is judged here")
+		t.Skip("the race detector multiplies the memory use that this test checks")
 	}
 	s, client := startWithTLS(t)
 	stop := make(chan struct{})
-	var strangers sync.WaitGroup
-	defer strangers.Wait()
+	var attackers sync.WaitGroup
+	defer attackers.Wait()
 	defer close(stop)
-	// What nodes took before they had a limit for strangers, and what they take now.
+	// The general body limit, and the limit for unauthenticated requests.
 	for _, size := range []int{1<<20 - 1, 16<<10 - 1} {
-		sendUnfinished(t, &strangers, stop, tlsClient(client, false), s.api, unfinishedLogins, size)
+		sendUnfinished(t, &attackers, stop, tlsClient(client, false), s.api, unfinishedLogins, size)
 		serveMeanwhile(t, client, s.api)
-		sendUnfinished(t, &strangers, stop, tlsClient(client, true), s.api, unfinishedInOne, size)
+		sendUnfinished(t, &attackers, stop, tlsClient(client, true), s.api, unfinishedInOne, size)
 		serveMeanwhile(t, client, s.api)
 		peak := peakMemory(t, s.cmd.Process.Pid)
-		t.Logf("%d + %d log-ins of %d bytes that do not end: the node has had at most %d MiB",
+		t.Logf("%d + %d unfinished logins of %d bytes: peak memory %d MiB",
 			unfinishedLogins, unfinishedInOne, size, peak>>20)
 		if peak > memoryLimit {
 			t.Fatalf("the node has had %d MiB of memory, more than %d", peak>>20, memoryLimit>>20)
@@ -61,19 +61,19 @@ func TestUnfinishedBodies(t *testing.T) {
 	}
 }
 
-// startWithTLS starts one node whose API speaks TLS, so HTTP/2 too, and returns a client that trusts it.
+// startWithTLS starts one node with TLS, and so HTTP/2, and returns a client that trusts it.
 func startWithTLS(t *testing.T) (*server, *http.Client) {
 	t.Helper()
-	lender := httptest.NewTLSServer(nil) // has a certificate for 127.0.0.1
-	t.Cleanup(lender.Close)
-	private, err := x509.MarshalPKCS8PrivateKey(lender.TLS.Certificates[0].PrivateKey)
+	certSource := httptest.NewTLSServer(nil) // has a certificate for 127.0.0.1
+	t.Cleanup(certSource.Close)
+	private, err := x509.MarshalPKCS8PrivateKey(certSource.TLS.Certificates[0].PrivateKey)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := &cluster{t: t, dir: shortDir(t)}
 	certificate, key := filepath.Join(c.dir, "api.pem"), filepath.Join(c.dir, "api.key")
 	for file, block := range map[string]*pem.Block{
-		certificate: {Type: "CERTIFICATE", Bytes: lender.Certificate().Raw},
+		certificate: {Type: "CERTIFICATE", Bytes: certSource.Certificate().Raw},
 		key:         {Type: "PRIVATE KEY", Bytes: private},
 	} {
 		if err := os.WriteFile(file, pem.EncodeToMemory(block), 0o600); err != nil {
@@ -84,10 +84,10 @@ func startWithTLS(t *testing.T) (*server, *http.Client) {
 		defaultHashing(settings)
 		settings["api"].(fields)["tls"] = fields{"cert_file": certificate, "key_file": key}
 	}
-	s := c.place()
+	s := c.allocateNode()
 	c.configure(0, nil, 1)
 	s.start()
-	client := lender.Client()
+	client := certSource.Client()
 	testutil.Eventually(t, "the node to be ready", func() error {
 		response, err := client.Get("https://" + s.api + "/readyz")
 		if err != nil {
@@ -95,22 +95,22 @@ func startWithTLS(t *testing.T) (*server, *http.Client) {
 		}
 		defer response.Body.Close()
 		if response.StatusCode != http.StatusOK {
-			return fmt.Errorf("it answers %s", response.Status)
+			return fmt.Errorf("status %s", response.Status)
 		}
 		return nil
 	})
 	return s, client
 }
 
-// tlsClient is a client with connections of its own: one for each request, or few with many.
+// tlsClient returns a client with its own connections: one per request, or multiplexed.
 func tlsClient(like *http.Client, multiplexed bool) *http.Client {
 	trust := like.Transport.(*http.Transport).TLSClientConfig.RootCAs
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trust}, ForceAttemptHTTP2: multiplexed}
 	return &http.Client{Transport: transport}
 }
 
-// sendUnfinished begins n log-ins without a key and sends all of their bodies but the end. It returns when each has
-// either been refused or sent that much; they stay open until stop is closed.
+// sendUnfinished starts n unauthenticated logins and sends each body except its end. It returns when each has been
+// rejected or has sent that much. They stay open until stop is closed.
 func sendUnfinished(
 	t *testing.T,
 	all *sync.WaitGroup,
@@ -125,10 +125,10 @@ func sendUnfinished(
 		sent.Add(1)
 		done := sync.OnceFunc(sent.Done)
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+			ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 			defer cancel()
-			most := io.LimitReader(letters{}, int64(size-100))
-			body := io.MultiReader(strings.NewReader(`{"user":"ada","password":"`), most, &never{stop: stop, reached: done})
+			limit := io.LimitReader(letters{}, int64(size-100))
+			body := io.MultiReader(strings.NewReader(`{"user":"ada","password":"`), limit, &stalledReader{stop: stop, reached: done})
 			request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+address+"/v1/sessions", body)
 			if err != nil {
 				t.Error(err)
@@ -145,7 +145,7 @@ func sendUnfinished(
 	sent.Wait()
 }
 
-// letters are endless.
+// letters is an endless reader.
 type letters struct{}
 
 func (letters) Read(p []byte) (int, error) {
@@ -155,22 +155,22 @@ func (letters) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// never is the rest of a body that does not come.
-type never struct {
+// stalledReader is the end of a body that never arrives.
+type stalledReader struct {
 	stop    <-chan struct{}
 	reached func()
 }
 
-func (n *never) Read([]byte) (int, error) {
+func (n *stalledReader) Read([]byte) (int, error) {
 	n.reached()
 	<-n.stop
 	return 0, errors.New("the test is over")
 }
 
-// serveMeanwhile logs in, checks and logs out again and again. Each must succeed at once.
+// serveMeanwhile repeatedly logs in, checks and logs out. Each request must succeed on the first attempt.
 func serveMeanwhile(t *testing.T, client *http.Client, address string) {
 	t.Helper()
-	ask := func(want int, r request) answer {
+	try := func(want int, r request) httpResponse {
 		t.Helper()
 		q, err := r.http(address)
 		if err != nil {
@@ -183,7 +183,7 @@ func serveMeanwhile(t *testing.T, client *http.Client, address string) {
 			t.Fatalf("%s %s after %v: %v", r.method, r.path, time.Since(started), err)
 		}
 		defer response.Body.Close()
-		a := answer{status: response.StatusCode}
+		a := httpResponse{status: response.StatusCode}
 		if a.text, err = io.ReadAll(response.Body); err != nil {
 			t.Fatal(err)
 		}
@@ -198,13 +198,13 @@ func serveMeanwhile(t *testing.T, client *http.Client, address string) {
 		return a
 	}
 	for range 20 {
-		key := ask(http.StatusCreated, logIn(adminName, adminPassword)).body.Key
-		ask(http.StatusOK, check(key))
-		ask(http.StatusNoContent, logOut(key))
+		key := try(http.StatusCreated, logIn(adminName, adminPassword)).body.Key
+		try(http.StatusOK, check(key))
+		try(http.StatusNoContent, logOut(key))
 	}
 }
 
-// peakMemory is the most memory that a process has had at once, in bytes.
+// peakMemory returns a process's peak resident memory in bytes.
 func peakMemory(t *testing.T, pid int) int {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -19,8 +19,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// mover runs hydrastore migrate and kills it.
-type mover struct {
+// migrator runs and kills hydrastore migrate.
+type migrator struct {
 	t      *testing.T
 	dir    string
 	bin    string
@@ -28,12 +28,12 @@ type mover struct {
 	moves  int
 	kills  int
 
-	secrets []string // that no output may hold
+	secrets []string // must not appear in any output
 }
 
-// move kills the command at random moments of its work, as often as said, and then lets it run to its end, which must
-// find n sessions. In the meantime harm may take something away, and returns how it is brought back.
-func (m *mover) move(from, to string, n, attempts int, harm func() (mend func())) {
+// migrate kills the command at random times, attempts times, and then lets it complete with n sessions. injectFault may
+// break something in between and returns a function that repairs it.
+func (m *migrator) migrate(from, to string, n, attempts int, injectFault func() (repair func())) {
 	m.t.Helper()
 	m.moves++
 	start := func() *process {
@@ -45,27 +45,27 @@ func (m *mover) move(from, to string, n, attempts int, harm func() (mend func())
 		p := start()
 		testutil.Eventually(m.t, "the first line of the command", func() error {
 			if strings.Count(p.log(), "closing the old cluster") <= i && !p.hasExited() {
-				return errors.New("it has said nothing yet")
+				return errors.New("no output yet")
 			}
 			return nil
 		})
-		mend := harm()
+		repair := injectFault()
 		<-time.After(time.Duration(m.random.IntN(10+n/100)) * time.Millisecond)
 		p.kill()
 		if p.cmd.ProcessState.ExitCode() == -1 {
 			m.kills++
 		}
-		mend()
+		repair()
 	}
 	p := start()
 	p.mu.Lock()
-	p.told = true // it ends by itself
+	p.exitExpected = true // it exits by itself
 	p.mu.Unlock()
 	<-p.exited
 	log := p.log()
-	// One of the attempts may have come to its end before it was killed.
-	ended := strings.Contains(log, fmt.Sprintf("moved: 0 accounts, %d sessions", n)) ||
-		strings.Contains(log, "moved already")
+	// An attempt may have completed before it was killed.
+	ended := strings.Contains(log, fmt.Sprintf("migrated: 0 accounts, %d sessions", n)) ||
+		strings.Contains(log, "already migrated")
 	if p.cmd.ProcessState.ExitCode() != 0 || !ended {
 		m.t.Fatalf("from %s to %s after %d kills: %v\n%s", from, to, m.kills, p.cmd.ProcessState, log)
 	}
@@ -84,23 +84,23 @@ func (m *mover) move(from, to string, n, attempts int, harm func() (mend func())
 	}
 }
 
-// tokens are the keys of sessions, and what has become of each.
+// tokens tracks session keys and which of them were logged out.
 type tokens struct {
 	keys  []string
 	ended map[string]bool
 }
 
-// verify looks at some keys at every address; those that were ended must be.
-func (k *tokens) verify(t *testing.T, random *rand.Rand, most int, addresses ...string) {
+// verify checks a sample of keys at every address. Logged-out keys must be rejected.
+func (k *tokens) verify(t *testing.T, random *rand.Rand, limit int, addresses ...string) {
 	t.Helper()
 	for _, address := range addresses {
-		l := newLine(address)
-		for _, i := range random.Perm(len(k.keys))[:min(most, len(k.keys))] {
+		l := newHTTPConn(address)
+		for _, i := range random.Perm(len(k.keys))[:min(limit, len(k.keys))] {
 			want := http.StatusOK
 			if k.ended[k.keys[i]] {
 				want = http.StatusUnauthorized
 			}
-			if _, err := l.expect(want, look(k.keys[i])); err != nil {
+			if _, err := l.expect(want, peek(k.keys[i])); err != nil {
 				t.Fatalf("at %s, key %d: %v", address, i, err)
 			}
 		}
@@ -108,10 +108,10 @@ func (k *tokens) verify(t *testing.T, random *rand.Rand, most int, addresses ...
 	}
 }
 
-// endSome logs some out.
+// endSome logs out n sessions.
 func (k *tokens) endSome(t *testing.T, random *rand.Rand, n int, address string) {
 	t.Helper()
-	l := newLine(address)
+	l := newHTTPConn(address)
 	defer l.close()
 	for _, i := range random.Perm(len(k.keys))[:n] {
 		if _, err := l.expect(http.StatusNoContent, logOut(k.keys[i])); err != nil {
@@ -123,7 +123,7 @@ func (k *tokens) endSome(t *testing.T, random *rand.Rand, n int, address string)
 
 func (k *tokens) alive() int { return len(k.keys) - len(k.ended) }
 
-// sessionsAt asks a node of a cluster, as its operator, how many sessions there are.
+// sessionsAt returns the session count from a node's operator socket.
 func sessionsAt(t *testing.T, s *server) int {
 	t.Helper()
 	out := command{
@@ -138,8 +138,8 @@ func sessionsAt(t *testing.T, s *server) int {
 	return status.Sessions
 }
 
-// makeSessions makes sessions at a cluster, as its operator.
-func makeSessions(t *testing.T, s *server, n int) *tokens {
+// createSessions creates n sessions through a node's operator socket.
+func createSessions(t *testing.T, s *server, n int) *tokens {
 	t.Helper()
 	c, err := client.New(client.Config{Socket: filepath.Join(s.dir, "operator.sock")})
 	if err != nil {
@@ -151,7 +151,7 @@ func makeSessions(t *testing.T, s *server, n int) *tokens {
 	for w := range 16 {
 		work.Go(func() {
 			for i := w; i < n; i += 16 {
-				issued, err := c.Login(t.Context(), session.Login{User: fmt.Sprint("user-", i/3), Vouched: true})
+				issued, err := c.Login(t.Context(), session.Login{User: fmt.Sprint("user-", i/3), Trusted: true})
 				if err != nil {
 					t.Error(err)
 					return
@@ -164,21 +164,21 @@ func makeSessions(t *testing.T, s *server, n int) *tokens {
 	return k
 }
 
-// TestMovesThroughStorage: sessions go from one cluster into Redis and into another cluster. Each time the command is
-// killed again and again, and a member of a cluster with it. In the end every key is as good as it was, none opens that
-// was logged out on the way, and none is there twice. HYDRASTORE_E2E_MOVED says how many there are.
-func TestMovesThroughStorage(t *testing.T) {
+// Sessions are migrated from one cluster to Redis and on to another cluster, while the command and a cluster member are
+// killed repeatedly. In the end, valid keys are still valid, logged-out keys are rejected, and none is duplicated.
+// HYDRASTORE_E2E_MOVED sets the number of sessions.
+func TestMigrate_ThroughRedis(t *testing.T) {
 	t.Parallel()
 	n := testutil.CountFromEnv(t, "HYDRASTORE_E2E_MOVED", 1_000, 3_000)
 	redis := startRedis(t)
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 2))
 	t.Logf("seed %d", seed)
-	m := &mover{t: t, dir: t.TempDir(), bin: mustBinary(t), random: random, secrets: []string{redistest.Password}}
+	m := &migrator{t: t, dir: t.TempDir(), bin: mustBinary(t), random: random, secrets: []string{redistest.Password}}
 
 	one := (&cluster{t: t, dir: shortDir(t), noAdmin: true}).bootstrap(3)
 	one.awaitReady()
-	k := makeSessions(t, one.nodes[0], n)
+	k := createSessions(t, one.nodes[0], n)
 	k.endSome(t, random, 50, one.nodes[1].api)
 
 	host, port, err := net.SplitHostPort(redis.Address())
@@ -200,24 +200,24 @@ func TestMovesThroughStorage(t *testing.T) {
 		1,
 	)
 	middle := over.nodes[0].config
-	m.move(one.nodes[0].config, middle, k.alive(), 3, func() func() { return one.killOne(1 + random.IntN(2)) })
+	m.migrate(one.nodes[0].config, middle, k.alive(), 3, func() func() { return one.killOne(1 + random.IntN(2)) })
 	for _, s := range one.nodes {
-		if err := expectOnce(s.api, http.StatusServiceUnavailable, look(k.keys[0])); err != nil {
+		if err := expectOnce(s.api, http.StatusServiceUnavailable, peek(k.keys[0])); err != nil {
 			t.Errorf("%s of the closed cluster: %v", s.name, err)
 		}
 		out := command{args: []string{"cluster", "members", "--socket", filepath.Join(s.dir, "operator.sock")}}.run(t)
-		if !strings.Contains(out.stdout, "CLOSED since ") || !strings.Contains(out.stdout, "moved to another cluster") {
-			t.Errorf("%s of the closed cluster: cluster members says %+v", s.name, out)
+		if !strings.Contains(out.stdout, "CLOSED since ") || !strings.Contains(out.stdout, "migrated to another cluster") {
+			t.Errorf("%s of the closed cluster: cluster members printed %+v", s.name, out)
 		}
 	}
 	for _, s := range one.nodes {
-		s.kill() // it is closed for good
+		s.kill() // permanently closed
 	}
 	k.verify(t, random, 500, over.apis()...)
 	k.endSome(t, random, 50, over.nodes[0].api)
 
 	two := (&cluster{t: t, dir: shortDir(t), noAdmin: true}).bootstrap(3)
-	m.move(middle, two.nodes[0].config, k.alive(), 3, func() func() { return two.killOne(1 + random.IntN(2)) })
+	m.migrate(middle, two.nodes[0].config, k.alive(), 3, func() func() { return two.killOne(1 + random.IntN(2)) })
 	two.awaitReady()
 	k.verify(t, random, len(k.keys), two.nodes[0].api)
 	k.verify(t, random, 500, two.apis()...)
@@ -231,7 +231,7 @@ func TestMovesThroughStorage(t *testing.T) {
 	}
 }
 
-// killOne kills a member without warning. What it returns starts the member again.
+// killOne kills a member and returns a function that restarts it.
 func (c *cluster) killOne(i int) (restart func()) {
 	c.t.Helper()
 	c.nodes[i].kill9()

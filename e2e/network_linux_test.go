@@ -14,8 +14,8 @@ import (
 
 const ownNetworkVariable = "HYDRASTORE_E2E_OWN_NETWORK"
 
-// inOwnNetwork reports whether this test has the network for itself. If not, it runs the test once more in a network
-// namespace of its own, where thousands of connections disturb nobody, and passes on how that ended.
+// inOwnNetwork reports whether this test runs in its own network namespace. If not, it reruns the test in one, where
+// thousands of connections disturb no other test, and reports the result.
 func inOwnNetwork(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(ownNetworkVariable) != "" {
@@ -42,7 +42,7 @@ func inOwnNetwork(t *testing.T) bool {
 	return false
 }
 
-// turnLoopbackOn makes the only interface of a new network usable.
+// turnLoopbackOn brings up the loopback interface of a new network namespace.
 func turnLoopbackOn(t *testing.T) {
 	t.Helper()
 	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_DGRAM, 0)
@@ -67,7 +67,7 @@ func turnLoopbackOn(t *testing.T) {
 	}
 }
 
-// connectFrom opens a connection from an address of this machine.
+// connectFrom opens a connection from a given local address.
 func connectFrom(network, address string, from net.IP) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: from}}
 	if network == "udp" {

@@ -6,7 +6,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// freeAddress returns an address of this machine on which nobody listens, for TCP and UDP.
+// freeAddress returns a local address that is free for TCP and UDP.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	address, err := testutil.FreeAddress()

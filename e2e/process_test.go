@@ -13,31 +13,31 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// process is a program that a test has started, with its output in a file. It ends with the test, and is expected to
-// run until the test ends it: one that ends by itself fails the test.
+// process is a program started by a test, with its output in a file. It must run until the test stops it: an unexpected
+// exit fails the test.
 type process struct {
 	t      *testing.T
 	name   string
 	cmd    *exec.Cmd
 	output string // file with standard output and error
 
-	exited chan struct{} // closed when cmd.Wait has returned
-	mu     sync.Mutex
-	told   bool // the test has asked it to end
+	exited       chan struct{} // closed when cmd.Wait has returned
+	mu           sync.Mutex
+	exitExpected bool // the test has signalled it
 }
 
-// startProcess starts a program. A process of the same name in the same folder goes on writing to the same output file.
+// startProcess starts a program. Processes with the same name and directory append to the same output file.
 func startProcess(t *testing.T, dir, name string, environ []string, path string, args ...string) *process {
 	t.Helper()
 	p := &process{t: t, name: name, output: filepath.Join(dir, name+".log"), exited: make(chan struct{})}
 	if _, err := os.Stat(p.output); err != nil {
-		t.Cleanup(func() { inspectOutput(t, name, p.output) }) // runs after those that end the processes
+		t.Cleanup(func() { inspectOutput(t, name, p.output) }) // runs after the cleanups that kill the processes
 	}
 	out, err := os.OpenFile(p.output, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer out.Close() // the child has its own
+	defer out.Close() // the child has its own descriptor
 	p.cmd = exec.Command(path, args...)
 	p.cmd.Dir = dir
 	p.cmd.Env = environ
@@ -54,40 +54,40 @@ func startProcess(t *testing.T, dir, name string, environ []string, path string,
 	return p
 }
 
-// kill ends the process as a power cut would, and waits until it is gone.
+// kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
 	p.t.Helper()
-	p.end(syscall.SIGKILL)
+	p.signal(syscall.SIGKILL)
 	p.awaitExit()
 }
 
-// kill9 sends the signal and returns at once.
-func (p *process) kill9() { p.end(syscall.SIGKILL) }
+// kill9 sends SIGKILL without waiting.
+func (p *process) kill9() { p.signal(syscall.SIGKILL) }
 
-// terminate asks the process to stop, waits until it has, and wants exit code 0.
+// terminate sends SIGTERM, waits, and checks for exit code 0.
 func (p *process) terminate() {
 	p.t.Helper()
-	p.end(syscall.SIGTERM)
+	p.signal(syscall.SIGTERM)
 	if code := p.awaitExit(); code != 0 {
 		p.t.Errorf("%s after SIGTERM: exit code %d, want 0", p.name, code)
 	}
 }
 
-func (p *process) end(s syscall.Signal) {
+func (p *process) signal(s syscall.Signal) {
 	p.mu.Lock()
-	p.told = true
+	p.exitExpected = true
 	p.mu.Unlock()
-	_ = p.cmd.Process.Signal(s) // an error means that it has ended
+	_ = p.cmd.Process.Signal(s) // fails only if it has already exited
 }
 
-// awaitExit waits until the process is gone; -1 is the code of one that a signal ended.
+// awaitExit waits for the process and returns its exit code, or -1 if a signal killed it.
 func (p *process) awaitExit() int {
 	p.t.Helper()
 	select {
 	case <-p.exited:
 		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(patience):
-		p.t.Fatalf("%s has not ended within %v", p.name, patience)
+	case <-time.After(waitTimeout):
+		p.t.Fatalf("%s has not ended within %v", p.name, waitTimeout)
 		return -1
 	}
 }
@@ -101,7 +101,7 @@ func (p *process) hasExited() bool {
 	}
 }
 
-// log is what the process and its predecessors of the same name have written.
+// log returns the output of the process and its predecessors of the same name.
 func (p *process) log() string {
 	p.t.Helper()
 	text, err := os.ReadFile(p.output)
@@ -111,18 +111,18 @@ func (p *process) log() string {
 	return string(text)
 }
 
-// cleanup ends the process.
+// cleanup kills the process.
 func (p *process) cleanup() {
 	p.mu.Lock()
-	told := p.told
+	announced := p.exitExpected
 	p.mu.Unlock()
-	if !told && p.hasExited() {
+	if !announced && p.hasExited() {
 		p.t.Errorf("%s ended by itself: %v", p.name, p.cmd.ProcessState)
 	}
 	p.kill()
 }
 
-// inspectOutput looks for what no process may say, and shows the end of it all when the test has failed.
+// inspectOutput checks for forbidden output, and logs the tail of the output if the test has failed.
 func inspectOutput(t *testing.T, name, output string) {
 	text, err := os.ReadFile(output)
 	if err != nil {
@@ -134,7 +134,7 @@ func inspectOutput(t *testing.T, name, output string) {
 		}
 	}
 	if t.Failed() {
-		const most = 12_000
-		t.Logf("the end of what %s wrote:\n%s", name, text[max(0, len(text)-most):])
+		const limit = 12_000
+		t.Logf("the end of what %s wrote:\n%s", name, text[max(0, len(text)-limit):])
 	}
 }

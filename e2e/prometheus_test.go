@@ -17,24 +17,24 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-const prometheusFolder = "../deploy/prometheus"
+const prometheusDir = "../deploy/prometheus"
 
-// TestAlerts: each alert fires when it should, by Prometheus' own tester.
+// TestAlerts tests the alert rules with promtool.
 func TestAlerts(t *testing.T) {
 	t.Parallel()
 	promtool := testutil.RequireProgram(t, "promtool")
 	for _, args := range [][]string{{"check", "config", "prometheus.yml"}, {"test", "rules", "alerts_test.yml"}} {
 		cmd := exec.CommandContext(t.Context(), promtool, args...)
-		cmd.Dir = prometheusFolder
+		cmd.Dir = prometheusDir
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("promtool %q: %v\n%s", args, err, out)
 		}
 	}
 }
 
-// TestPrometheusTellsOfADeadNode starts a real Prometheus as docs/monitoring.md says, only that it asks more often and
+// TestPrometheus_AlertsOnDeadNode starts a real Prometheus as docs/monitoring.md says, only that it asks more often and
 // waits for nothing. The dashboard's charts have data, and the alerts fire when a node is killed.
-func TestPrometheusTellsOfADeadNode(t *testing.T) {
+func TestPrometheus_AlertsOnDeadNode(t *testing.T) {
 	t.Parallel()
 	testutil.RequireProgram(t, "prometheus")
 	c := (&cluster{t: t, dir: shortDir(t), redis: true}).bootstrap(3)
@@ -57,13 +57,13 @@ func TestPrometheusTellsOfADeadNode(t *testing.T) {
 	p.awaitAlerts(map[string]int{"HydrastoreNodeDown": 3, "HydrastoreUnavailable": 1})
 }
 
-// prometheus is a running one.
+// prometheus is a running Prometheus server.
 type prometheus struct {
 	t       *testing.T
 	address string
 }
 
-// startPrometheus lets one watch the nodes of c.
+// startPrometheus starts a Prometheus that scrapes the nodes of c.
 func startPrometheus(t *testing.T, c *cluster) *prometheus {
 	t.Helper()
 	dir, p := t.TempDir(), &prometheus{t, freeAddress(t)}
@@ -75,7 +75,7 @@ func startPrometheus(t *testing.T, c *cluster) *prometheus {
 		"prometheus.yml": {`\b15s\b`, "1s", `targets: \[.*?8700.*?\]`, "targets: [" + strings.Join(targets, ", ") + "]"},
 		"alerts.yml":     {`(?m)for: .*$`, "for: 0s"},
 	} {
-		text, err := os.ReadFile(filepath.Join(prometheusFolder, name))
+		text, err := os.ReadFile(filepath.Join(prometheusDir, name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -90,12 +90,13 @@ func startPrometheus(t *testing.T, c *cluster) *prometheus {
 			t.Fatal(err)
 		}
 	}
-	startProcess(t, dir, "prometheus", environment(), testutil.RequireProgram(t, "prometheus"), "--config.file=prometheus.yml",
+	startProcess(t, dir, "prometheus", environment(), testutil.RequireProgram(t, "prometheus"),
+		"--config.file=prometheus.yml",
 		"--storage.tsdb.path=data", "--web.listen-address="+p.address)
 	return p
 }
 
-// sample is one line of a result.
+// sample is one series of a query result.
 type sample struct {
 	Metric map[string]string
 }
@@ -111,20 +112,20 @@ func (p *prometheus) query(expression string) ([]sample, error) {
 		return nil, err
 	}
 	defer response.Body.Close()
-	var answer struct {
+	var reply struct {
 		Error string
 		Data  struct{ Result []sample }
 	}
-	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil {
+	if err := json.NewDecoder(response.Body).Decode(&reply); err != nil {
 		return nil, err
 	}
-	if answer.Error != "" {
-		return nil, errors.New(answer.Error)
+	if reply.Error != "" {
+		return nil, errors.New(reply.Error)
 	}
-	return answer.Data.Result, nil
+	return reply.Data.Result, nil
 }
 
-// awaitAlerts waits until each of these alerts fires that often.
+// awaitAlerts waits until each alert fires the given number of times.
 func (p *prometheus) awaitAlerts(want map[string]int) {
 	p.t.Helper()
 	testutil.Eventually(p.t, "alerts", func() error {
@@ -145,7 +146,7 @@ func (p *prometheus) awaitAlerts(want map[string]int) {
 // chart is one expression of the dashboard.
 type chart struct{ title, expression string }
 
-// dashboard reads deploy/grafana/hydrastore.json, and puts values in place of Grafana's variables.
+// dashboard reads deploy/grafana/hydrastore.json and substitutes Grafana's variables.
 func dashboard(t *testing.T) (all []chart) {
 	t.Helper()
 	text, err := os.ReadFile("../deploy/grafana/hydrastore.json")
@@ -164,7 +165,8 @@ func dashboard(t *testing.T) (all []chart) {
 	values := strings.NewReplacer("$job", "hydrastore", "$__rate_interval", "1m")
 	for _, panel := range d.Panels {
 		for _, target := range panel.Targets {
-			all = append(all, chart{panel.Title, values.Replace(strings.TrimSuffix(target.Expr, " > 0"))}) // hides quiet lines
+			// "> 0" hides idle series
+			all = append(all, chart{panel.Title, values.Replace(strings.TrimSuffix(target.Expr, " > 0"))})
 		}
 	}
 	if len(all) < 10 {

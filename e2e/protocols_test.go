@@ -16,28 +16,27 @@ const (
 	protocolPassword = "Ferry-8-quartz-mill"
 )
 
-// speaksProtocols turns FairCom's and NetX's protocols on at the first two nodes, and at every other one when all is
-// set.
-func speaksProtocols(all bool) func(i int, settings fields) {
+// withProtocols enables the FairCom and NetX protocols on the first two nodes, or on all nodes if all is set.
+func withProtocols(all bool) func(i int, settings fields) {
 	return func(i int, settings fields) {
 		if all || i < 2 {
 			settings["protocols"] = fields{"faircom": true, "netx": true, "netx_path": "/x7/v1.2/json"}
 		}
-		// Whoever leads gives policies their first values, by these words too.
+		// Any node may be the leader that sets the policies' initial values.
 		settings["user"] = fields{"sessionDuration": 30}
 		settings["jsonActionApiDefaults"] = fields{"enablePermanentJsonApiSessions": true, "defaultDatabaseName": "ours"}
 	}
 }
 
-// newProtocolUser makes a user who may log in by each.
+// newProtocolUser creates a user who may log in with every protocol.
 func newProtocolUser(admin, password string) request {
 	r := newUser(admin, protocolUser, password, "user")
 	r.body.(fields)["policies"] = []string{"default", "faircom", "netx"}
 	return r
 }
 
-// fairComAnswer is what FairCom's API answers.
-type fairComAnswer struct {
+// fairComResponse is a response of the FairCom API.
+type fairComResponse struct {
 	Result struct {
 		AuthToken           string
 		DefaultDatabaseName string
@@ -48,8 +47,8 @@ type fairComAnswer struct {
 	AuthToken    string
 }
 
-// netXAnswer is what NetX's API answers.
-type netXAnswer struct {
+// netXResponse is a response of the NetX API.
+type netXResponse struct {
 	Result any
 	Error  struct{ Code int }
 }
@@ -81,11 +80,10 @@ func netX(method string, params ...any) request {
 	}
 }
 
-// TestProtocolsBesideREST: settings turn them on node by node, their sessions are known at all, and REST lists and ends
-// them.
-func TestProtocolsBesideREST(t *testing.T) {
+// Protocols are enabled per node, their sessions are valid on all nodes, and REST lists and revokes them.
+func TestProtocols_ShareSessionsWithREST(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, speaksProtocols(false))
+	c := startCluster(t, 3, withProtocols(false))
 	admin := c.admin()
 	c.must(0, http.StatusCreated, newProtocolUser(admin, protocolPassword))
 	for _, r := range []request{fairCom("pingSession", "", nil), netX("validateSession", "x")} {
@@ -93,7 +91,7 @@ func TestProtocolsBesideREST(t *testing.T) {
 			t.Errorf("%s at a node that does not speak it: %s", r.path, a.text)
 		}
 	}
-	made := decodeAs[fairComAnswer](
+	made := decodeAs[fairComResponse](
 		t,
 		c.must(
 			0,
@@ -109,18 +107,18 @@ func TestProtocolsBesideREST(t *testing.T) {
 		len(made.AuthToken) != 64 {
 		t.Fatalf("create: %+v", made)
 	}
-	key, _ := decodeAs[netXAnswer](t, c.must(0, http.StatusOK, netX("authenticate", protocolUser,
+	key, _ := decodeAs[netXResponse](t, c.must(0, http.StatusOK, netX("authenticate", protocolUser,
 		protocolPassword)).text).Result.(string)
 	ping := func() int {
 		t.Helper()
-		return decodeAs[fairComAnswer](
+		return decodeAs[fairComResponse](
 			t,
 			c.must(1, http.StatusOK, fairCom("pingSession", made.AuthToken, nil)).text,
 		).ErrorCode
 	}
 	valid := func() any {
 		t.Helper()
-		return decodeAs[netXAnswer](t, c.must(1, http.StatusOK, netX("validateSession", key)).text).Result
+		return decodeAs[netXResponse](t, c.must(1, http.StatusOK, netX("validateSession", key)).text).Result
 	}
 	if ping() != 0 || valid() != true {
 		t.Errorf("at another node: ping %d, valid %v", ping(), valid())
@@ -140,12 +138,11 @@ func TestProtocolsBesideREST(t *testing.T) {
 	}
 }
 
-// TestFairComsTutorialWithCurl sends the bodies of FairCom's tutorial as they stand, but for names and tokens, and
-// finds the members of its answer.
-func TestFairComsTutorialWithCurl(t *testing.T) {
+// Sends the request bodies of FairCom's tutorial, changing only names and tokens, and checks the response fields.
+func TestFairCom_Tutorial(t *testing.T) {
 	t.Parallel()
 	curl := testutil.RequireProgram(t, "curl")
-	c := startCluster(t, 1, speaksProtocols(true))
+	c := startCluster(t, 1, withProtocols(true))
 	c.must(0, http.StatusCreated, newProtocolUser(c.admin(), protocolPassword))
 	post := func(file string, replace ...string) []byte {
 		t.Helper()
@@ -172,7 +169,7 @@ func TestFairComsTutorialWithCurl(t *testing.T) {
 		return text
 	}
 	// The tutorial writes "username" twice: the second is the password.
-	made := decodeAs[fairComAnswer](t, post("create.json", `"username": "CHANGE",
+	made := decodeAs[fairComResponse](t, post("create.json", `"username": "CHANGE",
     "username": "CHANGE"`, `"username": "`+protocolUser+`", "password": "`+protocolPassword+`"`))
 	if made.ErrorCode != 0 || made.AuthToken == "" {
 		t.Fatalf("create: %+v", made)
@@ -184,19 +181,19 @@ func TestFairComsTutorialWithCurl(t *testing.T) {
 		"replaceWithAuthTokenFromCreateSession",
 		made.AuthToken,
 	)
-	got := decodeAs[fairComAnswer](t, text)
+	got := decodeAs[fairComResponse](t, text)
 	example, err := os.ReadFile("../api/compat/faircom/testdata/describe.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := decodeAs[fairComAnswer](t, example)
+	want := decodeAs[fairComResponse](t, example)
 	if got.ErrorCode != 0 || got.AuthToken != made.AuthToken || len(got.Result.Sessions) != 1 {
 		t.Fatalf("describe: %s", text)
 	}
 	shown := got.Result.Sessions[0]
 	for name := range want.Result.Sessions[0] {
 		if _, has := shown[name]; !has {
-			t.Errorf("the answer lacks %s", name)
+			t.Errorf("the response lacks %s", name)
 		}
 	}
 	if shown["permanentSession"] != true || shown["idleConnectionTimeoutSeconds"] != -1.0 ||

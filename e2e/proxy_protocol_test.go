@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// balancer forwards TCP without looking into it, from an address that the nodes know it by.
+// balancer is a TCP-mode HAProxy configuration with a source address that the nodes trust.
 const balancer = `global
     log stdout format raw local0
 defaults
@@ -23,8 +23,7 @@ listen nodes
     server n1 %s source 127.0.0.2 send-proxy-v2 check check-send-proxy inter 100ms
 `
 
-// TestClientsBehindATCPBalancer are known by their own addresses.
-func TestClientsBehindATCPBalancer(t *testing.T) {
+func TestProxyProtocol_PreservesClientAddress(t *testing.T) {
 	t.Parallel()
 	haproxy := testutil.RequireProgram(t, "haproxy")
 	c := startCluster(t, 1, func(_ int, settings fields) {
@@ -36,9 +35,9 @@ func TestClientsBehindATCPBalancer(t *testing.T) {
 		t.Fatal(err)
 	}
 	startProcess(t, c.dir, "haproxy", environment(), haproxy, "-db", "-f", config)
-	var got answer
-	testutil.Eventually(t, "a log-in through the balancer", func() (err error) {
-		l := newLine(address)
+	var got httpResponse
+	testutil.Eventually(t, "a login through the balancer", func() (err error) {
+		l := newHTTPConn(address)
 		defer l.close()
 		got, err = l.expect(http.StatusCreated, logIn(adminName, adminPassword))
 		return err

@@ -8,17 +8,17 @@ import (
 	"testing"
 )
 
-// TestRecover loses two of three disks. From the third, every session comes back in a new cluster.
+// TestRecover loses two of three disks and recovers every session from the third into a new cluster.
 func TestRecover(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	service := c.service(c.admin())
 	var keys []string
 	for range 20 {
-		keys = append(keys, c.must(0, http.StatusCreated, vouch(service, "ada", nil)).body.Key)
+		keys = append(keys, c.must(0, http.StatusCreated, trustedLogin(service, "ada", nil)).body.Key)
 	}
 	for _, key := range keys {
-		c.must(2, http.StatusOK, check(key)) // the third has heard of all
+		c.must(2, http.StatusOK, check(key)) // the third node has caught up
 	}
 	file := filepath.Join(t.TempDir(), "left.backup")
 	rescue := func(want int, text string) {
@@ -32,16 +32,16 @@ func TestRecover(t *testing.T) {
 		}
 	}
 	c.nodes[0].kill()
-	rescue(1, "another process uses this data folder")
+	rescue(1, "another process uses this data directory")
 	c.nodes[2].kill()
-	rescue(1, "another member of the cluster answers at "+c.nodes[1].peer)
+	rescue(1, "another cluster member is reachable at "+c.nodes[1].peer)
 	c.nodes[1].kill()
 	for _, lost := range c.nodes[:2] {
 		if err := os.RemoveAll(lost.dir); err != nil {
 			t.Fatal(err)
 		}
 	}
-	rescue(0, "is written")
+	rescue(0, " written. Start a new cluster")
 
 	fresh := startCluster(t, 3, nil)
 	socket := filepath.Join(fresh.nodes[1].dir, "operator.sock")
@@ -54,13 +54,13 @@ func TestRecover(t *testing.T) {
 	}
 }
 
-// TestBackup is taken from one cluster and restored into another. All keys stay good.
+// TestBackup restores one cluster's backup into another. All keys stay valid.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	c, other := startCluster(t, 3, nil), startCluster(t, 1, nil)
 	service := c.service(c.admin())
 	file := filepath.Join(t.TempDir(), "all.backup")
-	key := c.must(0, http.StatusCreated, vouch(service, "ada", nil)).body.Key
+	key := c.must(0, http.StatusCreated, trustedLogin(service, "ada", nil)).body.Key
 	for _, args := range [][]string{
 		{"backup", file, "--socket", filepath.Join(c.nodes[2].dir, "operator.sock")},
 		{"restore", file, "--sessions", "keep", "--socket", filepath.Join(other.nodes[0].dir, "operator.sock")},

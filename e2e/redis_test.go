@@ -14,7 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
-// startRedis starts a real Redis that has every write on disk before it answers, speaks TLS only and lets one user in.
+// startRedis starts a real Redis that syncs every write before it replies, requires TLS and has one user.
 func startRedis(t *testing.T) *redistest.Server {
 	t.Helper()
 	testutil.RequireProgram(t, "redis-server")
@@ -26,7 +26,7 @@ func startRedis(t *testing.T) *redistest.Server {
 	return s
 }
 
-// stateless takes out of a node's configuration what only a cluster has, and puts in where sessions live.
+// stateless removes the Raft settings from a node's configuration and adds a storage backend.
 func stateless(settings, tokenizer fields) {
 	for _, section := range []string{"peer", "gossip", "cluster"} {
 		delete(settings, section)
@@ -34,8 +34,8 @@ func stateless(settings, tokenizer fields) {
 	settings["tokenizer"] = tokenizer
 }
 
-// byRedis makes every node keep its sessions in s.
-func byRedis(t *testing.T, s *redistest.Server) func(int, fields) {
+// withRedis makes every node store its sessions in s.
+func withRedis(t *testing.T, s *redistest.Server) func(int, fields) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(s.Address())
 	if err != nil {
@@ -53,21 +53,20 @@ func byRedis(t *testing.T, s *redistest.Server) func(int, fields) {
 	}
 }
 
-// TestTwoNodesOverOneRedis: what one node is told the other knows; and when Redis is killed and comes back under load
-// through HAProxy, there are errors while it is away, none after, nothing that was acknowledged is lost, and nothing is
-// half written.
-func TestTwoNodesOverOneRedis(t *testing.T) {
+// A write on one node is visible on the other. Redis is then killed and restarted under load through HAProxy: requests
+// fail only while it is down, no acknowledged write is lost, and none is partially applied.
+func TestRedisBackend_TwoNodes(t *testing.T) {
 	t.Parallel()
 	redis := startRedis(t)
-	c := startCluster(t, 2, byRedis(t, redis))
+	c := startCluster(t, 2, withRedis(t, redis))
 	address := startHAProxy(t, c)
 	admin := c.admin()
 	service := c.service(admin)
-	key := c.must(0, http.StatusCreated, vouch(service, "ada", fields{"attributes": fields{"cart": 1}})).body.Key
+	key := c.must(0, http.StatusCreated, trustedLogin(service, "ada", fields{"attributes": fields{"cart": 1}})).body.Key
 	if got := c.must(1, http.StatusOK, check(key)).body; got.User != "ada" || got.Attributes["cart"] != 1.0 {
 		t.Errorf("at the other node: got %+v", got)
 	}
-	second := c.must(1, http.StatusCreated, vouch(service, "ada", nil)).body.Key
+	second := c.must(1, http.StatusCreated, trustedLogin(service, "ada", nil)).body.Key
 	c.must(1, http.StatusNoContent, logOut(second))
 	c.must(0, http.StatusUnauthorized, check(second))
 
@@ -81,23 +80,24 @@ func TestTwoNodesOverOneRedis(t *testing.T) {
 		down.begin(0)
 		redis.Stop()
 		awaitUnready(t, c)
-		var asked sync.WaitGroup // each waits for the whole request timeout
+		var wg sync.WaitGroup // each waits for the whole request timeout
 		for i := range c.nodes {
-			for _, r := range []request{check(key), vouch(service, "bob", nil)} {
-				asked.Go(func() {
-					if a := c.ask(i, r); a.status != http.StatusServiceUnavailable || a.header.Get("Retry-After") == "" {
+			for _, r := range []request{check(key), trustedLogin(service, "bob", nil)} {
+				wg.Go(func() {
+					if a := c.send(i, r); a.status != http.StatusServiceUnavailable || a.header.Get("Retry-After") == "" {
 						t.Errorf("%s %s without Redis: status %d, Retry-After %q: %s",
 							r.method, r.path, a.status, a.header.Get("Retry-After"), a.text)
 					}
 				})
 			}
 		}
-		asked.Wait()
+		wg.Wait()
 		if err := redis.Resume(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		c.awaitReady()
-		testutil.Eventually(t, "HAProxy to see both nodes", func() error { return expectOnce(address, http.StatusOK, ready()) })
+		testutil.Eventually(t, "HAProxy to see both nodes",
+			func() error { return expectOnce(address, http.StatusOK, ready()) })
 		down.end(0)
 	}
 	l.await(200)
@@ -111,26 +111,27 @@ func TestTwoNodesOverOneRedis(t *testing.T) {
 	}
 }
 
-// awaitUnready waits until every node says that it cannot serve.
+// awaitUnready waits until every node reports that it is not ready.
 func awaitUnready(t *testing.T, c *cluster) {
 	t.Helper()
 	for _, s := range c.nodes {
-		testutil.Eventually(t, s.name+" to notice", func() error { return expectOnce(s.api, http.StatusServiceUnavailable, ready()) })
+		testutil.Eventually(t, s.name+" to notice",
+			func() error { return expectOnce(s.api, http.StatusServiceUnavailable, ready()) })
 	}
 }
 
-// expectOnce makes one request on a connection of its own.
+// expectOnce sends one request on a new connection.
 func expectOnce(address string, status int, r request) error {
-	l := newLine(address)
+	l := newHTTPConn(address)
 	defer l.close()
 	_, err := l.expect(status, r)
 	return err
 }
 
-// ask makes one request at node i, whatever comes of it.
-func (c *cluster) ask(i int, r request) answer {
+// send sends one request to node i and accepts any status.
+func (c *cluster) send(i int, r request) httpResponse {
 	c.t.Helper()
-	l := newLine(c.nodes[i].api)
+	l := newHTTPConn(c.nodes[i].api)
 	defer l.close()
 	a, err := l.do(r)
 	if err != nil {

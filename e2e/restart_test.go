@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// TestKillAllAndRestart kills all three processes in one moment under load, twice. What was acknowledged is there
-// afterwards, and the deadlines of sessions that nobody used have not moved.
-func TestKillAllAndRestart(t *testing.T) {
+// All three processes are killed at once under load, twice. Acknowledged writes survive, and untouched sessions keep
+// their expiry.
+func TestRestart_AllNodesKilled(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
 	service := c.service(admin)
 	var untouched []body
 	for i := range 60 {
-		a := c.must(i%3, http.StatusCreated, vouch(service, "still", fields{"attributes": fields{"i": i}}))
+		a := c.must(i%3, http.StatusCreated, trustedLogin(service, "still", fields{"attributes": fields{"i": i}}))
 		untouched = append(untouched, a.body)
 	}
 	down := newOutages(3)
@@ -44,7 +44,7 @@ func TestKillAllAndRestart(t *testing.T) {
 	l.report()
 	l.verify(c, admin)
 	for i, s := range untouched {
-		a := c.must(i%3, http.StatusOK, look(s.Key))
+		a := c.must(i%3, http.StatusOK, peek(s.Key))
 		if !a.body.ExpiresAt.Equal(s.ExpiresAt) || !a.body.CreatedAt.Equal(s.CreatedAt) ||
 			a.body.Attributes["i"] != float64(i) {
 			t.Errorf("session %d was issued as %+v and is now %+v", i, s, a.body)
@@ -52,9 +52,9 @@ func TestKillAllAndRestart(t *testing.T) {
 	}
 }
 
-// TestRollingRestart restarts each node in turn, as an upgrade does, with all traffic through HAProxy. No request
-// fails, though no client and no proxy repeats one that has reached a node.
-func TestRollingRestart(t *testing.T) {
+// Each node restarts in turn, as in an upgrade, with all traffic through HAProxy. No request fails, although neither
+// clients nor the proxy retry one that has reached a node.
+func TestRestart_Rolling(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	address := startHAProxy(t, c)

@@ -11,9 +11,9 @@ func rotate(key string) request {
 	return request{method: http.MethodPost, path: "/v1/session/rotate", key: key}
 }
 
-// TestRotationOverAllNodes: twenty rotate one key at once at three nodes while the leader is killed, and those that are
-// answered have the same successor; a second later one use of the old key ends the session.
-func TestRotationOverAllNodes(t *testing.T) {
+// Twenty clients rotate one key concurrently on three nodes while the leader is killed. All responses contain the same
+// new key. Using the old key after the grace period revokes the session.
+func TestRotation_ConcurrentAcrossNodes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
@@ -25,7 +25,7 @@ func TestRotationOverAllNodes(t *testing.T) {
 		body:   fields{"rotate_grace_s": 60},
 	}
 	c.must(0, http.StatusOK, policy)
-	old := c.must(1, http.StatusCreated, vouch(service, "ada", fields{"policy": "rotating"})).body.Key
+	old := c.must(1, http.StatusCreated, trustedLogin(service, "ada", fields{"policy": "rotating"})).body.Key
 
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -33,19 +33,19 @@ func TestRotationOverAllNodes(t *testing.T) {
 	lead := c.leader(admin)
 	for i := range 20 {
 		wg.Go(func() {
-			l := newLine(c.nodes[i%3].api)
+			l := newHTTPConn(c.nodes[i%3].api)
 			defer l.close()
-			answer, err := l.do(rotate(old))
-			if err != nil && i%3 == lead { // killed under it
+			reply, err := l.do(rotate(old))
+			if err != nil && i%3 == lead { // the node was killed
 				return
 			}
-			if err != nil || answer.status != http.StatusOK {
-				t.Errorf("rotation at node %d: status %d, %v", i%3+1, answer.status, err)
+			if err != nil || reply.status != http.StatusOK {
+				t.Errorf("rotation at node %d: status %d, %v", i%3+1, reply.status, err)
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			successors[answer.body.Key]++
+			successors[reply.body.Key]++
 		})
 		if i == 10 {
 			wg.Go(c.nodes[lead].kill9)
@@ -66,8 +66,8 @@ func TestRotationOverAllNodes(t *testing.T) {
 	}
 	policy.body = fields{"rotate_grace_s": 1}
 	c.must(alive[0], http.StatusOK, policy)
-	last := c.must(alive[1], http.StatusOK, rotate(next)).body.Key // which shortens the grace of the first key too
-	time.Sleep(3 * time.Second)                                    // the grace and more, on the machine's clock
+	last := c.must(alive[1], http.StatusOK, rotate(next)).body.Key // also shortens the first key's grace period
+	time.Sleep(3 * time.Second)                                    // longer than the grace period, in real time
 	c.must(alive[0], http.StatusOK, check(last))
 	c.must(alive[1], http.StatusUnauthorized, check(old))
 	for _, i := range alive {

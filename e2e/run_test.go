@@ -11,23 +11,23 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// command is one run of the command line, from start to end.
+// command is one invocation of the CLI.
 type command struct {
 	args    []string
-	environ []string // beside PATH and HOME
+	environ []string // in addition to PATH and HOME
 	stdin   string
-	dir     string // working folder and HOME; "" = an empty one
+	dir     string // working directory and HOME; "" = an empty one
 }
 
-// outcome of a command.
+// outcome is the result of a command.
 type outcome struct {
 	code           int
 	stdout, stderr string
 }
 
-const commandTimeout = patience
+const commandTimeout = waitTimeout
 
-// run runs hydrastore to its end; one that does not end in time fails the test.
+// run runs hydrastore to completion. A timeout fails the test.
 func (c command) run(t *testing.T) outcome {
 	t.Helper()
 	if c.dir == "" {

@@ -17,10 +17,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestNoSecretsAnywhere uses keys and passwords in every right and wrong way, at nodes that log all they can, and then
-// searches what is left of it: data folders with their logs and audit trails, output, metrics, error texts and command
-// lines.
-func TestNoSecretsAnywhere(t *testing.T) {
+// Uses keys and passwords in every valid and invalid way on nodes with full logging, then searches for them in data
+// directories, logs, audit logs, output, metrics, error messages and command lines.
+func TestSecrets_NeverLeak(t *testing.T) {
 	t.Parallel()
 	gossip := randomBytes(t, 32)
 	c := startCluster(t, 3, func(i int, settings fields) {
@@ -31,7 +30,7 @@ func TestNoSecretsAnywhere(t *testing.T) {
 		settings["tokenizer"] = fields{"safe_password": safePassword, "timeout": 20}
 		settings["protocols"] = fields{"faircom": true, "netx": true, "netx_path": "/x7/v1.2/json"}
 	})
-	s := &search{
+	s := &secretScanner{
 		t: t,
 		c: c,
 		secrets: map[string][]byte{
@@ -42,28 +41,29 @@ func TestNoSecretsAnywhere(t *testing.T) {
 	}
 	s.traffic()
 	for _, node := range c.nodes {
-		s.text("the command line of "+node.name, commandLine(t, node.cmd.Process.Pid))
+		s.scan("the command line of "+node.name, commandLine(t, node.cmd.Process.Pid))
 	}
 	for i, node := range c.nodes {
-		s.shown("the metrics of "+node.name, c.must(i, http.StatusOK, request{method: http.MethodGet, path: "/metrics"}).text)
+		s.scanOutput("the metrics of "+node.name,
+			c.must(i, http.StatusOK, request{method: http.MethodGet, path: "/metrics"}).text)
 	}
-	for _, node := range c.nodes { // a graceful end writes things too
+	for _, node := range c.nodes { // a graceful shutdown also writes
 		node.terminate()
-		s.shown("the output of "+node.name, []byte(node.log()))
-		s.shown("the audit trail of "+node.name, node.auditText())
-		s.folder(node.dir)
+		s.scanOutput("the output of "+node.name, []byte(node.log()))
+		s.scanOutput("the audit log of "+node.name, node.auditText())
+		s.scanDir(node.dir)
 	}
 	t.Logf(
 		"%d secrets in %d forms each, %d error texts, %d bytes searched",
 		len(s.secrets),
-		len(forms(nil)),
+		len(encodings(nil)),
 		s.problems,
 		s.searched,
 	)
 	if !s.foundUser || !s.foundRoute || !s.foundFailure || !s.foundHash {
 		t.Errorf(
-			"the search does not see what must be there: a user in the data folders %v, a request in the output %v, a failed "+
-				"log-in in the audit trail %v, a password's hash in the log %v",
+			"the search misses its controls: a user in the data directories %v, a request in the output %v, a failed login in "+
+				"the audit log %v, a password hash in the log %v",
 			s.foundUser,
 			s.foundRoute,
 			s.foundFailure,
@@ -72,11 +72,11 @@ func TestNoSecretsAnywhere(t *testing.T) {
 	}
 }
 
-// search holds real secrets and looks for them.
-type search struct {
+// secretScanner records real secrets and searches for them.
+type secretScanner struct {
 	t        *testing.T
 	c        *cluster
-	secrets  map[string][]byte // by what they are
+	secrets  map[string][]byte // by description
 	problems int
 	searched int
 
@@ -87,59 +87,59 @@ const safePassword = "safe-password-of-this-search-5501"
 
 const markedUser = "findable-user-name"
 
-// traffic does everything that could leave a trace of a secret, right and wrong.
-func (s *search) traffic() {
+// traffic sends every valid and invalid request that could leak a secret.
+func (s *secretScanner) traffic() {
 	admin := s.issue("admin's key", logIn(adminName, adminPassword))
 	s.secret("service's password", servicePassword)
-	s.ask(http.StatusCreated, newUser(admin, "app", servicePassword, "service"))
+	s.send(http.StatusCreated, newUser(admin, "app", servicePassword, "service"))
 	service := s.issue("service's key", logIn("app", servicePassword))
 	s.secret("user's password", userPassword)
-	s.ask(http.StatusCreated, newUser(admin, markedUser, userPassword, "user"))
+	s.send(http.StatusCreated, newUser(admin, markedUser, userPassword, "user"))
 	user := s.issue("user's key", logIn(markedUser, userPassword))
-	vouched := s.issue("vouched key", vouch(service, markedUser, fields{"attributes": fields{"a": 1}}))
-	s.ask(http.StatusOK, patch(service, vouched, "", fields{"b": []int{2}}))
-	s.ask(http.StatusOK, touch(vouched))
-	s.sealed(service, vouched)
+	trusted := s.issue("trusted login key", trustedLogin(service, markedUser, fields{"attributes": fields{"a": 1}}))
+	s.send(http.StatusOK, patch(service, trusted, "", fields{"b": []int{2}}))
+	s.send(http.StatusOK, touch(trusted))
+	s.sealed(service, trusted)
 	s.credentials(service)
 	s.idempotent(service)
 	s.rotated(service)
 	s.formats(admin, service)
 	s.protocols(admin)
-	ended := s.issue("ended key", vouch(service, markedUser, nil))
-	s.ask(http.StatusNoContent, logOut(ended))
-	s.ask(http.StatusUnauthorized, check(ended))
+	ended := s.issue("ended key", trustedLogin(service, markedUser, nil))
+	s.send(http.StatusNoContent, logOut(ended))
+	s.send(http.StatusUnauthorized, check(ended))
 	s.changePassword(admin, user)
 	s.wrongKeys(service)
-	s.misplacedKeys(admin, vouched)
+	s.misplacedKeys(admin, trusted)
 	s.wrongPasswords(admin)
-	const typed = "typed-where-the-name-belongs-5519" // people do that, and names are folded
+	const typed = "typed-where-the-name-belongs-5519" // a common mistake, and names are case-folded
 	s.secret("password in place of the name", typed)
-	s.ask(http.StatusUnauthorized, logIn(typed, "whatever-it-may-be"))
+	s.send(http.StatusUnauthorized, logIn(typed, "whatever-it-may-be"))
 }
 
-// sealed keeps values encrypted, gets them back, and tries what is refused.
-func (s *search) sealed(service, key string) {
-	const first, second = "sealed-at-log-in-20394", "sealed-by-a-patch-88213"
-	s.secret("value sealed at log-in", first)
+// sealed stores and reads sealed values, and sends requests that are rejected.
+func (s *secretScanner) sealed(service, key string) {
+	const first, second = "sealed-at-login-20394", "sealed-by-a-patch-88213"
+	s.secret("value sealed at login", first)
 	s.secret("value sealed by a patch", second)
 	s.issue(
 		"key of a session with a sealed value",
-		vouch(service, markedUser, fields{"sealed_attributes": fields{"token": first}}),
+		trustedLogin(service, markedUser, fields{"sealed_attributes": fields{"token": first}}),
 	)
 	r := patch(service, key, "", fields{"token": second})
 	r.path = "/v1/session/sealed_attributes"
-	if a := s.ask(http.StatusOK, r); !strings.Contains(string(a.text), second) {
+	if a := s.send(http.StatusOK, r); !strings.Contains(string(a.text), second) {
 		s.t.Errorf("the service is not shown what it has sealed: %s", a.text)
 	}
 	r.body = fields{"hydrastore.token": second}
-	s.ask(http.StatusBadRequest, r)
+	s.send(http.StatusBadRequest, r)
 }
 
-// credentials are sealed without being asked for: at log-in, under an Idempotency-Key, carried over, by a patch, and in
-// requests that are refused.
-func (s *search) credentials(service string) {
-	const first, second = "credentials-at-log-in-60518", "credentials-by-a-patch-77031"
-	s.secret("credentials at log-in", first)
+// credentials covers the implicitly sealed attribute: at login, with an Idempotency-Key, carried over, in a patch, and
+// in rejected requests.
+func (s *secretScanner) credentials(service string) {
+	const first, second = "credentials-at-login-60518", "credentials-by-a-patch-77031"
+	s.secret("credentials at login", first)
 	s.secret("credentials by a patch", second)
 	r := logIn(adminName, adminPassword)
 	r.body = fields{
@@ -154,23 +154,23 @@ func (s *search) credentials(service string) {
 	r.headers = nil
 	key := s.issue("key of the session after it", r)
 	p := patch(service, key, "", fields{"credentials": []string{second}})
-	if a := s.ask(http.StatusOK, p); !strings.Contains(string(a.text), `"sealed_attributes":{"credentials":["`+second) {
+	if a := s.send(http.StatusOK, p); !strings.Contains(string(a.text), `"sealed_attributes":{"credentials":["`+second) {
 		s.t.Errorf("the service is not shown the credentials: %s", a.text)
 	}
-	s.ask(http.StatusPreconditionFailed, patch(service, key, `"1"`, fields{"credentials": second}))
+	s.send(http.StatusPreconditionFailed, patch(service, key, `"1"`, fields{"credentials": second}))
 }
 
 // idempotent issues two keys for one session.
-func (s *search) idempotent(service string) {
-	r := vouch(service, markedUser, nil)
+func (s *secretScanner) idempotent(service string) {
+	r := trustedLogin(service, markedUser, nil)
 	r.headers = map[string]string{"Idempotency-Key": "one-intent"}
 	s.issue("first key of a repeated create", r)
 	s.issue("second key of a repeated create", r)
 }
 
-// rotated gives a session other keys, by rotation and by proving its user anew, and uses one of them too late.
-func (s *search) rotated(service string) {
-	key := s.issue("key before its rotation", vouch(service, markedUser, nil))
+// rotated replaces a session's key by rotation and by re-authentication, and then uses a superseded key too late.
+func (s *secretScanner) rotated(service string) {
+	key := s.issue("key before its rotation", trustedLogin(service, markedUser, nil))
 	next := s.renew("key after its rotation", request{method: http.MethodPost, path: "/v1/session/rotate", key: key})
 	last := s.renew(
 		"key by a password",
@@ -181,7 +181,7 @@ func (s *search) rotated(service string) {
 			body:   fields{"password": userPassword},
 		},
 	)
-	s.ask(
+	s.send(
 		http.StatusUnauthorized,
 		request{
 			method: http.MethodPost,
@@ -190,13 +190,13 @@ func (s *search) rotated(service string) {
 			body:   fields{"password": "Not-the-right-one-at-all"},
 		},
 	)
-	s.ask(http.StatusUnauthorized, check(next)) // it has ended, so this ends the session
+	s.send(http.StatusUnauthorized, check(next)) // reuse of a superseded key revokes the session
 }
 
-// formats uses and misplaces keys of the formats of other systems.
-func (s *search) formats(admin, service string) {
+// formats uses and misuses keys in other systems' formats.
+func (s *secretScanner) formats(admin, service string) {
 	for _, format := range session.KeyFormats() {
-		s.ask(
+		s.send(
 			http.StatusOK,
 			request{
 				method: http.MethodPut,
@@ -205,8 +205,9 @@ func (s *search) formats(admin, service string) {
 				body:   fields{"key_format": format},
 			},
 		)
-		key := s.issue("key of format "+string(format), vouch(service, markedUser, fields{"policy": "in-" + string(format)}))
-		s.ask(http.StatusOK, check(key))
+		key := s.issue("key of format "+string(format),
+			trustedLogin(service, markedUser, fields{"policy": "in-" + string(format)}))
+		s.send(http.StatusOK, check(key))
 		s.renew(
 			"rotated key of format "+string(format),
 			request{method: http.MethodPost, path: "/v1/session/rotate", key: key},
@@ -216,19 +217,19 @@ func (s *search) formats(admin, service string) {
 	}
 }
 
-// protocols uses and misplaces keys and passwords as other systems' clients do. Their failures are no failures of HTTP,
-// and their answers echo the tokens that were sent: what is searched is what nodes keep and log.
-func (s *search) protocols(admin string) {
+// protocols uses and misuses keys and passwords over the compatibility protocols. Their errors are not HTTP errors and
+// their responses echo tokens, so only stored data and logs are searched.
+func (s *secretScanner) protocols(admin string) {
 	s.secret("protocol user's password", protocolPassword)
-	s.ask(http.StatusCreated, newProtocolUser(admin, protocolPassword))
-	made := decodeAs[fairComAnswer](
+	s.send(http.StatusCreated, newProtocolUser(admin, protocolPassword))
+	made := decodeAs[fairComResponse](
 		s.t,
-		s.ask(
+		s.send(
 			http.StatusOK,
 			fairCom("createSession", "", fields{"username": protocolUser, "password": protocolPassword}),
 		).text,
 	)
-	token, key := made.AuthToken, decodeAs[netXAnswer](s.t, s.ask(http.StatusOK, netX("authenticate", protocolUser,
+	token, key := made.AuthToken, decodeAs[netXResponse](s.t, s.send(http.StatusOK, netX("authenticate", protocolUser,
 		protocolPassword)).text).Result.(string)
 	s.key("FairCom's token", token)
 	s.key("NetX's key", key)
@@ -243,111 +244,111 @@ func (s *search) protocols(admin string) {
 		fairCom("deleteSession", token, nil), netX("closeSession", key), fairCom("pingSession", token, nil),
 		netX("validateSession", key),
 	} {
-		s.ask(http.StatusOK, r)
+		s.send(http.StatusOK, r)
 	}
 }
 
-// renew notes the key that a living session is given.
-func (s *search) renew(what string, r request) string {
-	key := s.ask(http.StatusOK, r).body.Key
+// renew records the new key of an existing session.
+func (s *secretScanner) renew(what string, r request) string {
+	key := s.send(http.StatusOK, r).body.Key
 	s.key(what, key)
 	return key
 }
 
-func (s *search) changePassword(admin, user string) {
+func (s *secretScanner) changePassword(admin, user string) {
 	const next = "Walnut-3-amber-tunnel"
 	s.secret("new password", next)
 	r := request{method: http.MethodPatch, path: "/v1/users/" + markedUser, key: admin, body: fields{"password": next}}
-	s.ask(http.StatusOK, r)
-	s.ask(http.StatusUnauthorized, check(user))
-	s.ask(http.StatusUnauthorized, logIn(markedUser, userPassword))
+	s.send(http.StatusOK, r)
+	s.send(http.StatusUnauthorized, check(user))
+	s.send(http.StatusUnauthorized, logIn(markedUser, userPassword))
 	s.issue("key by the new password", logIn(markedUser, next))
 }
 
-// wrongKeys presents keys that open nothing: well formed, damaged, and of another kind.
-func (s *search) wrongKeys(service string) {
+// wrongKeys presents invalid keys: well-formed, corrupt, and of another kind.
+func (s *secretScanner) wrongKeys(service string) {
 	unknown, err := session.NewKey(rand.Reader)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	s.key("unknown key", unknown.Reveal())
-	damaged := strings.ToUpper(unknown.Reveal())
-	s.secret("damaged key", damaged)
+	corrupt := strings.ToUpper(unknown.Reveal())
+	s.secret("corrupt key", corrupt)
 	const foreign = "ghp_someOtherServicesTokenThatCameHere"
 	s.secret("foreign token", foreign)
-	for _, key := range []string{unknown.Reveal(), damaged, foreign} {
+	for _, key := range []string{unknown.Reveal(), corrupt, foreign} {
 		s.wrongKey(service, key)
 	}
 }
 
-func (s *search) wrongKey(service, key string) {
-	s.ask(http.StatusUnauthorized, check(key))
-	s.ask(http.StatusNoContent, logOut(key))
-	r := look(service)
+func (s *secretScanner) wrongKey(service, key string) {
+	s.send(http.StatusUnauthorized, check(key))
+	s.send(http.StatusNoContent, logOut(key))
+	r := peek(service)
 	r.subject = key
-	s.ask(http.StatusUnauthorized, r)
-	s.ask(http.StatusUnauthorized, vouch(key, markedUser, nil))
-	s.ask(http.StatusUnauthorized, clusterStatus(key))
+	s.send(http.StatusUnauthorized, r)
+	s.send(http.StatusUnauthorized, trustedLogin(key, markedUser, nil))
+	s.send(http.StatusUnauthorized, clusterStatus(key))
 }
 
-// misplacedKeys puts keys where they do not belong, as people do.
-func (s *search) misplacedKeys(admin, key string) {
+// misplacedKeys sends keys in the wrong fields, as users do by mistake.
+func (s *secretScanner) misplacedKeys(admin, key string) {
 	get := func(path string) request { return request{method: http.MethodGet, path: path, key: admin} }
-	s.ask(http.StatusBadRequest, get("/v1/session?key="+key))
-	s.ask(http.StatusBadRequest, get("/v1/sessions?cursor="+key))
-	s.ask(http.StatusBadRequest, get("/v1/session?min_index="+key))
-	s.ask(0, get("/v1/sessions/"+key))
-	s.ask(http.StatusOK, get("/v1/users/"+key+"/sessions")) // a user that nobody knows has none
-	s.ask(0, get("/v1/policies/"+key))
-	s.ask(http.StatusNotFound, get("/v1/"+key))
-	s.ask(http.StatusBadRequest, vouch(admin, markedUser, fields{"policy": key}))
+	s.send(http.StatusBadRequest, get("/v1/session?key="+key))
+	s.send(http.StatusBadRequest, get("/v1/sessions?cursor="+key))
+	s.send(http.StatusBadRequest, get("/v1/session?min_index="+key))
+	s.send(0, get("/v1/sessions/"+key))
+	s.send(http.StatusOK, get("/v1/users/"+key+"/sessions")) // an unknown user has no sessions
+	s.send(0, get("/v1/policies/"+key))
+	s.send(http.StatusNotFound, get("/v1/"+key))
+	s.send(http.StatusBadRequest, trustedLogin(admin, markedUser, fields{"policy": key}))
 	r := patch(admin, key, `"`+key+`"`, fields{"a": 2})
-	s.ask(0, r)
-	s.ask(
+	s.send(0, r)
+	s.send(
 		http.StatusBadRequest,
 		request{method: http.MethodPost, path: "/v1/sessions", body: fields{"user": "x", "key": key}},
 	)
-	s.ask(
+	s.send(
 		http.StatusUnauthorized,
 		request{method: http.MethodGet, path: "/v1/session", headers: map[string]string{"Authorization": "Basic " + key}},
 	)
 }
 
-// wrongPasswords are refused by the rules, by the parser, and by comparison.
-func (s *search) wrongPasswords(admin string) {
+// wrongPasswords sends passwords that fail validation, parsing or comparison.
+func (s *secretScanner) wrongPasswords(admin string) {
 	for what, password := range map[string]string{
 		"wrong password": "Not-the-right-one-7731", "short password": "sh0rt!7",
 		"long password": strings.Repeat("very-long-9-", 90),
 	} {
 		s.secret(what, password)
-		s.ask(0, logIn(markedUser, password))
-		s.ask(0, logIn("nobody", password))
-		s.ask(0, newUser(admin, "other", password, "no such role"))
-		s.ask(
+		s.send(0, logIn(markedUser, password))
+		s.send(0, logIn("unknown-user", password))
+		s.send(0, newUser(admin, "other", password, "no such role"))
+		s.send(
 			http.StatusBadRequest,
 			request{method: http.MethodPost, path: "/v1/sessions", body: fields{"user": markedUser, "passwort": password}},
 		)
-		s.ask(http.StatusBadRequest, request{method: http.MethodPost, path: "/v1/sessions", body: []string{password}})
-		s.ask(
+		s.send(http.StatusBadRequest, request{method: http.MethodPost, path: "/v1/sessions", body: []string{password}})
+		s.send(
 			http.StatusBadRequest,
 			request{method: http.MethodPost, path: "/v1/sessions", body: fields{"user": []string{password}, "password": 7}},
 		)
-		s.ask(http.StatusUnsupportedMediaType, request{method: http.MethodPost, path: "/v1/sessions",
+		s.send(http.StatusUnsupportedMediaType, request{method: http.MethodPost, path: "/v1/sessions",
 			headers: map[string]string{
 				"Content-Type": "application/x-www-form-urlencoded",
 			}, body: "user=x&password=" + password})
 	}
 }
 
-// issue logs in at each node in turn and notes the key that comes back.
-func (s *search) issue(what string, r request) string {
-	key := s.ask(http.StatusCreated, r).body.Key
+// issue logs in on each node in turn and records the returned key.
+func (s *secretScanner) issue(what string, r request) string {
+	key := s.send(http.StatusCreated, r).body.Key
 	s.key(what, key)
 	return key
 }
 
-// key notes a session key: its text, and the bytes that the text stands for.
-func (s *search) key(what, key string) {
+// key records a session key, both as text and as decoded bytes.
+func (s *secretScanner) key(what, key string) {
 	s.secret(what, key)
 	parsed, err := session.ParseKey(key)
 	if err != nil {
@@ -374,13 +375,13 @@ func (s *search) key(what, key string) {
 	}
 }
 
-func (s *search) secret(what, text string) { s.secrets[what] = []byte(text) }
+func (s *secretScanner) secret(what, text string) { s.secrets[what] = []byte(text) }
 
-// ask does the request at one of the nodes; want 0 = any refusal. The text of a refusal is searched.
-func (s *search) ask(want int, r request) answer {
+// send sends the request to one of the nodes; want 0 = any error. Error responses are searched.
+func (s *secretScanner) send(want int, r request) httpResponse {
 	s.t.Helper()
 	node := s.c.nodes[(len(s.secrets)+s.problems)%len(s.c.nodes)]
-	l := newLine(node.api)
+	l := newHTTPConn(node.api)
 	defer l.close()
 	a, err := l.do(r)
 	if err != nil {
@@ -391,13 +392,13 @@ func (s *search) ask(want int, r request) answer {
 	}
 	if a.status >= 400 {
 		s.problems++
-		s.shown(fmt.Sprintf("the answer %d to a %s", a.status, r.method), a.text)
+		s.scanOutput(fmt.Sprintf("the response %d to a %s", a.status, r.method), a.text)
 	}
 	return a
 }
 
-// folder searches every file below a data folder.
-func (s *search) folder(dir string) {
+// scanDir searches every file below a data directory.
+func (s *secretScanner) scanDir(dir string) {
 	err := filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return err
@@ -408,7 +409,7 @@ func (s *search) folder(dir string) {
 		}
 		s.foundUser = s.foundUser || bytes.Contains(text, []byte(markedUser))
 		s.foundHash = s.foundHash || bytes.Contains(text, []byte(passwordHash))
-		s.text(name, text)
+		s.scan(name, text)
 		return nil
 	})
 	if err != nil {
@@ -416,24 +417,24 @@ func (s *search) folder(dir string) {
 	}
 }
 
-// passwordHash is how every hash of a password begins. They are in the log, and nowhere else.
+// passwordHash is the prefix of every password hash. Hashes may appear only in the Raft log.
 const passwordHash = "$argon2id$"
 
-// shown searches what people and programs get to read, where not even a hash of a password belongs.
-func (s *search) shown(where string, text []byte) {
-	s.text(where, text)
+// scanOutput searches output, which must not even contain a password hash.
+func (s *secretScanner) scanOutput(where string, text []byte) {
+	s.scan(where, text)
 	s.foundFailure = s.foundFailure || bytes.Contains(text, []byte(`"reason":"wrong_password"`))
 	if bytes.Contains(text, []byte(passwordHash)) {
 		s.t.Errorf("%s holds the hash of a password", where)
 	}
 }
 
-// text fails the test when a secret is there in any form.
-func (s *search) text(where string, text []byte) {
+// scan fails the test if text contains a secret in any encoding.
+func (s *secretScanner) scan(where string, text []byte) {
 	s.searched += len(text)
 	s.foundRoute = s.foundRoute || bytes.Contains(text, []byte(`"route":"/v1/sessions"`))
 	for what, secret := range s.secrets {
-		for form, value := range forms(secret) {
+		for form, value := range encodings(secret) {
 			if bytes.Contains(text, value) {
 				s.t.Errorf("%s holds the %s, %s", where, what, form)
 			}
@@ -441,8 +442,8 @@ func (s *search) text(where string, text []byte) {
 	}
 }
 
-// forms are the ways in which a secret could be written down.
-func forms(secret []byte) map[string][]byte {
+// encodings returns the encodings in which a secret could appear.
+func encodings(secret []byte) map[string][]byte {
 	return map[string][]byte{
 		"as it is":         secret,
 		"in hex":           []byte(hex.EncodeToString(secret)),
@@ -453,7 +454,7 @@ func forms(secret []byte) map[string][]byte {
 	}
 }
 
-// commandLine is what other users of the machine see of a process.
+// commandLine returns a process's command line as other users see it.
 func commandLine(t *testing.T, pid int) []byte {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))

@@ -13,13 +13,14 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
-// TestTwoNodesOverSentinels: nodes find the master through Sentinels, all over TLS, and wait for its replica. While
-// that is silent they are not ready and acknowledge nothing, not a repeated log-out either; when it has taken the
-// killed master's place, and that one is back as its replica, they serve what was acknowledged, without a restart.
-func TestTwoNodesOverSentinels(t *testing.T) {
+// Nodes find the master through Sentinels, over TLS, and wait for its replica. While the replica is unresponsive, they
+// are not ready and acknowledge nothing, not even a repeated logout. After it replaces the killed master, which returns
+// as its replica, they serve all acknowledged writes without a restart.
+func TestRedisBackend_Sentinel(t *testing.T) {
 	t.Parallel()
 	testutil.RequireProgram(t, "redis-server")
-	g, err := redistest.StartGuarded(t.Context(), filepath.Join(t.TempDir(), "redis"), redistest.GuardedOptions{TLS: true})
+	g, err := redistest.StartSentinelGroup(t.Context(), filepath.Join(t.TempDir(), "redis"),
+		redistest.SentinelOptions{TLS: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,28 +37,30 @@ func TestTwoNodesOverSentinels(t *testing.T) {
 		})
 	})
 	service := c.service(c.admin())
-	kept := c.must(0, http.StatusCreated, vouch(service, "ada", nil)).body.Key
-	ended := c.must(1, http.StatusCreated, vouch(service, "ada", nil)).body.Key
+	kept := c.must(0, http.StatusCreated, trustedLogin(service, "ada", nil)).body.Key
+	ended := c.must(1, http.StatusCreated, trustedLogin(service, "ada", nil)).body.Key
 	c.must(0, http.StatusOK, check(ended))
 
 	if err := g.Replicas[0].Pause(); err != nil {
 		t.Fatal(err)
 	}
 	awaitUnready(t, c)
-	var asked sync.WaitGroup // each waits for the whole request timeout
-	for i, requests := range [][]request{{logOut(ended), logOut(ended)}, {vouch(service, "bob", nil), check(kept)}} {
-		if a := c.ask(i, ready()); !strings.Contains(string(a.text), "storage.wait_replicas") {
-			t.Errorf("node %d is not ready, and does not say why: %s", i, a.text)
+	var wg sync.WaitGroup // each waits for the whole request timeout
+	for i, requests := range [][]request{
+		{logOut(ended), logOut(ended)}, {trustedLogin(service, "bob", nil), check(kept)},
+	} {
+		if a := c.send(i, ready()); !strings.Contains(string(a.text), "storage.wait_replicas") {
+			t.Errorf("node %d is not ready and gives no reason: %s", i, a.text)
 		}
-		asked.Go(func() {
+		wg.Go(func() {
 			for _, r := range requests {
-				if a := c.ask(i, r); a.status != http.StatusServiceUnavailable && a.status != http.StatusGatewayTimeout {
+				if a := c.send(i, r); a.status != http.StatusServiceUnavailable && a.status != http.StatusGatewayTimeout {
 					t.Errorf("%s %s without the replica: status %d: %s", r.method, r.path, a.status, a.text)
 				}
 			}
 		})
 	}
-	asked.Wait()
+	wg.Wait()
 	if err := g.Replicas[0].Continue(); err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +74,7 @@ func TestTwoNodesOverSentinels(t *testing.T) {
 		}
 		return nil
 	})
-	if err := g.Master.Follow(g.Replicas[0]); err != nil {
+	if err := g.Master.SetReplicaOf(g.Replicas[0]); err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Master.Resume(t.Context()); err != nil {

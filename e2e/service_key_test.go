@@ -5,18 +5,17 @@ import (
 	"testing"
 )
 
-// TestAServiceWhoseKeyHasEnded hears that it is its own, and that its user is still logged in, whatever it asks and at
-// whatever node.
-func TestAServiceWhoseKeyHasEnded(t *testing.T) {
+// For every request on every node, the error says that the service's key is invalid, not the user's.
+func TestServiceKey_RevokedIsDistinguishable(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	service := c.service(c.admin())
-	user := c.must(0, http.StatusCreated, vouch(service, "ada", nil)).body.Key
-	asks := func(i int, key string) map[string]answer {
+	user := c.must(0, http.StatusCreated, trustedLogin(service, "ada", nil)).body.Key
+	requests := func(i int, key string) map[string]httpResponse {
 		t.Helper()
-		l := newLine(c.nodes[i].api)
+		l := newHTTPConn(c.nodes[i].api)
 		defer l.close()
-		answers := map[string]answer{}
+		replies := map[string]httpResponse{}
 		for name, r := range map[string]request{
 			"check":       {method: http.MethodGet, path: "/v1/session", key: key, subject: user},
 			"local check": {method: http.MethodGet, path: "/v1/session?consistency=local", key: key, subject: user},
@@ -27,13 +26,13 @@ func TestAServiceWhoseKeyHasEnded(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			answers[name] = a
+			replies[name] = a
 		}
-		return answers
+		return replies
 	}
 	for i := range c.nodes {
-		c.must(i, http.StatusOK, check(user)) // the node knows of both log-ins, for its local checks
-		for name, a := range asks(i, service) {
+		c.must(i, http.StatusOK, check(user)) // the node has applied both logins, for local checks
+		for name, a := range requests(i, service) {
 			if a.status != http.StatusOK {
 				t.Errorf("%s at node %d: %d %s", name, i+1, a.status, a.text)
 			}
@@ -41,8 +40,8 @@ func TestAServiceWhoseKeyHasEnded(t *testing.T) {
 	}
 	c.must(1, http.StatusNoContent, logOut(service))
 	for i := range c.nodes {
-		c.must(i, http.StatusUnauthorized, check(service)) // the node knows of the log-out, for its local checks
-		for name, a := range asks(i, service) {
+		c.must(i, http.StatusUnauthorized, check(service)) // the node has applied the logout, for local checks
+		for name, a := range requests(i, service) {
 			if a.status != http.StatusUnauthorized || a.body.Code != "caller_unauthenticated" {
 				t.Errorf("%s at node %d after the service's end: %d %s", name, i+1, a.status, a.text)
 			}
@@ -52,7 +51,7 @@ func TestAServiceWhoseKeyHasEnded(t *testing.T) {
 	c.must(2, http.StatusNoContent, logOut(user))
 	for i := range c.nodes {
 		c.must(i, http.StatusUnauthorized, check(user))
-		for name, a := range asks(i, service) {
+		for name, a := range requests(i, service) {
 			if a.status != http.StatusUnauthorized || a.body.Code != "unauthenticated" {
 				t.Errorf("%s at node %d after the user's end: %d %s", name, i+1, a.status, a.text)
 			}

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TestWrongPasswordsAreThrottled: three wrong passwords, each at another node, and all nodes say when to come back.
-// Others log in meanwhile, and when that time has passed so does the user.
-func TestWrongPasswordsAreThrottled(t *testing.T) {
+// After three wrong passwords on three different nodes, all nodes return Retry-After. Other users can log in meanwhile,
+// and so can this user afterwards.
+func TestThrottle_WrongPasswords(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, func(_ int, settings fields) {
 		settings["throttle"] = fields{"window": "30s", "per_user": 3, "per_address": 30}
@@ -22,19 +22,19 @@ func TestWrongPasswordsAreThrottled(t *testing.T) {
 	}
 	wait := 0
 	for i := range 3 {
-		refused := c.must(i, http.StatusTooManyRequests, logIn("ada", userPassword))
-		seconds, err := strconv.Atoi(refused.header.Get("Retry-After"))
-		if err != nil || seconds < 1 || seconds > 10 || refused.body.Code != "throttled" {
+		rejected := c.must(i, http.StatusTooManyRequests, logIn("ada", userPassword))
+		seconds, err := strconv.Atoi(rejected.header.Get("Retry-After"))
+		if err != nil || seconds < 1 || seconds > 10 || rejected.body.Code != "throttled" {
 			t.Errorf(
 				"node %d: code %q, Retry-After %q; want throttled and 1 to 10 s",
 				i+1,
-				refused.body.Code,
-				refused.header.Get("Retry-After"),
+				rejected.body.Code,
+				rejected.header.Get("Retry-After"),
 			)
 		}
 		wait = max(wait, seconds)
 		c.must(i, http.StatusCreated, logIn("bob", userPassword))
 	}
-	time.Sleep(time.Duration(wait) * time.Second) // what the answer asks for
+	time.Sleep(time.Duration(wait) * time.Second) // as Retry-After requests
 	c.must(1, http.StatusCreated, logIn("ada", userPassword))
 }

@@ -10,32 +10,32 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// step is one question of a time line, since the log-in. The times leave room for a busy machine: the exact ones are
-// tested on the replicated clock (fsm: TestTimeLines).
+// step is one request of a timeline, timed from the login. The times allow for a busy machine. The fsm package tests
+// exact times on the replicated clock.
 type step struct {
 	at     time.Duration
-	ask    func(key string) request
+	build  func(key string) request
 	status int
 	prompt bool
-	from   string // the client's address; "" = the log-in's
+	from   string // the client's address; "" = the login's
 }
 
 const (
-	home = "198.51.100.4"
-	away = "203.0.113.9"
+	loginAddress = "198.51.100.4"
+	otherAddress = "203.0.113.9"
 )
 
-// No step comes nearer than this to a time that would change its answer.
-const mostLate = 900 * time.Millisecond
+// Every step is at least this far from a time that would change its response.
+const maxStepDelay = 900 * time.Millisecond
 
-// walk logs a user in and asks, at one node after the other. A walk in which the machine was late shows nothing, and
-// begins again.
-func (c *cluster) walk(t *testing.T, service, name string, login fields, steps ...step) {
+// runTimeline logs a user in and sends the steps to each node in turn. A run that the machine delayed is inconclusive
+// and starts over.
+func (c *cluster) runTimeline(t *testing.T, service, name string, login fields, steps ...step) {
 	t.Helper()
 	const walks = 5
-	login["client_ip"] = home
+	login["client_ip"] = loginAddress
 	for range walks {
-		if c.walkOnce(t, service, name, login, steps) {
+		if c.runTimelineOnce(t, service, name, login, steps) {
 			return
 		}
 		t.Logf("%s: begun again, since the machine was late", name)
@@ -43,26 +43,26 @@ func (c *cluster) walk(t *testing.T, service, name string, login fields, steps .
 	t.Errorf("%s: the machine was late %d times", name, walks)
 }
 
-// walkOnce tells whether it was a walk in time. Only such a one may fail the test.
-func (c *cluster) walkOnce(t *testing.T, service, name string, login fields, steps []step) (inTime bool) {
+// runTimelineOnce reports whether the run was on schedule. Only such a run may fail the test.
+func (c *cluster) runTimelineOnce(t *testing.T, service, name string, login fields, steps []step) (inTime bool) {
 	t.Helper()
 	began := time.Now()
-	key := c.must(0, http.StatusCreated, vouch(service, "walker", login)).body.Key
-	if time.Since(began) > mostLate {
+	key := c.must(0, http.StatusCreated, trustedLogin(service, "walker", login)).body.Key
+	if time.Since(began) > maxStepDelay {
 		return false
 	}
-	lines := c.lines()
+	lines := c.conns()
 	defer closeAll(lines)
 	for i, s := range steps {
 		time.Sleep(time.Until(began.Add(s.at)))
-		r := s.ask(key)
-		r.headers = map[string]string{"X-Forwarded-For": home}
+		r := s.build(key)
+		r.headers = map[string]string{"X-Forwarded-For": loginAddress}
 		if s.from != "" {
 			r.headers["X-Forwarded-For"] = s.from
 		}
 		a, err := lines[i%len(lines)].do(r)
 		switch {
-		case time.Since(began) > s.at+mostLate:
+		case time.Since(began) > s.at+maxStepDelay:
 			return false
 		case err != nil:
 			t.Errorf("%s, at %v: %v", name, s.at, err)
@@ -85,7 +85,7 @@ func (c *cluster) walkOnce(t *testing.T, service, name string, login fields, ste
 	return true
 }
 
-// repeat asks the same at each multiple of interval up to until.
+// repeat repeats a step at each multiple of interval up to until.
 func repeat(interval, until time.Duration, s step, more ...step) (all []step) {
 	for s.at = interval; s.at <= until; s.at += interval {
 		all = append(all, s)
@@ -93,11 +93,10 @@ func repeat(interval, until time.Duration, s step, more ...step) (all []step) {
 	return append(all, more...)
 }
 
-// TestTimeLinesInRealTime walks the time lines of the systems that presets mirror, shortened, in real time: the
-// policies' first values come from the configuration, in those systems' words where their units allow seconds. Two of
-// them last more than a minute, since a session ends a session.PromptPeriod after its user was asked to stay. Only
-// thorough tests walk these.
-func TestTimeLinesInRealTime(t *testing.T) {
+// Runs shortened timelines of the systems that the presets mirror, in real time. The policies come from the
+// configuration, with those systems' setting names where their units allow seconds. Two timelines take over a minute,
+// because a session expires session.PromptPeriod after the inactivity prompt. They run only in thorough mode.
+func TestPresets_RealTime(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, func(_ int, settings fields) {
 		settings["policies"] = fields{
@@ -112,92 +111,92 @@ func TestTimeLinesInRealTime(t *testing.T) {
 	permanent := c.must(
 		1,
 		http.StatusCreated,
-		vouch(service, "robot", fields{"policy": "faircom", "permanent": true}),
+		trustedLogin(service, "robot", fields{"policy": "faircom", "permanent": true}),
 	).body
 	walks := map[string]func(name string){
 		"netx, only tickles": func(name string) {
-			c.walk(t, service, name, fields{"policy": "netx"}, slices.Concat(
-				[]step{{at: s, ask: touch, status: good}},
-				repeat(6*s, 60*s, step{ask: touch, status: good, prompt: true}),
-				[]step{{at: 61 * s, ask: look, status: good, prompt: true}, {at: 67 * s, ask: touch, status: gone}})...)
+			c.runTimeline(t, service, name, fields{"policy": "netx"}, slices.Concat(
+				[]step{{at: s, build: touch, status: good}},
+				repeat(6*s, 60*s, step{build: touch, status: good, prompt: true}),
+				[]step{{at: 61 * s, build: peek, status: good, prompt: true}, {at: 67 * s, build: touch, status: gone}})...)
 		},
-		"netx, the answer to the prompt": func(name string) {
-			c.walk(t, service, name, fields{"policy": "netx"}, slices.Concat(
-				repeat(6*s, 54*s, step{ask: touch, status: good, prompt: true}),
+		"netx, responding to the prompt": func(name string) {
+			c.runTimeline(t, service, name, fields{"policy": "netx"}, slices.Concat(
+				repeat(6*s, 54*s, step{build: touch, status: good, prompt: true}),
 				[]step{
-					{at: 59 * s, ask: check, status: good},
-					{at: 60 * s, ask: touch, status: good},
-					{at: 67 * s, ask: touch, status: good, prompt: true},
+					{at: 59 * s, build: check, status: good},
+					{at: 60 * s, build: touch, status: good},
+					{at: 67 * s, build: touch, status: good, prompt: true},
 				},
 			)...)
 		},
 		"netx, no calls": func(name string) {
-			c.walk(
+			c.runTimeline(
 				t,
 				service,
 				name,
 				fields{"policy": "netx"},
-				step{at: 2 * s, ask: look, status: good},
-				step{at: 12 * s, ask: check, status: gone},
+				step{at: 2 * s, build: peek, status: good},
+				step{at: 12 * s, build: check, status: gone},
 			)
 		},
 		"flowtraq, each use resets the timer": func(name string) {
-			c.walk(
+			c.runTimeline(
 				t,
 				service,
 				name,
 				fields{"policy": "flowtraq"},
-				step{at: 3 * s, ask: check, status: good},
-				step{at: 6 * s, ask: check, status: good},
-				step{at: 9 * s, ask: check, status: good},
-				step{at: 17 * s, ask: check, status: gone},
+				step{at: 3 * s, build: check, status: good},
+				step{at: 6 * s, build: check, status: good},
+				step{at: 9 * s, build: check, status: good},
+				step{at: 17 * s, build: check, status: gone},
 			)
 		},
 		"flowtraq, elsewhere": func(name string) {
-			c.walk(
+			c.runTimeline(
 				t,
 				service,
 				name,
 				fields{"policy": "flowtraq"},
-				step{at: s, ask: check, status: gone, from: away},
-				step{at: 2 * s, ask: check, status: good},
-				step{at: 5 * s, ask: check, status: gone, from: away},
-				step{at: 10 * s, ask: check, status: gone},
+				step{at: s, build: check, status: gone, from: otherAddress},
+				step{at: 2 * s, build: check, status: good},
+				step{at: 5 * s, build: check, status: gone, from: otherAddress},
+				step{at: 10 * s, build: check, status: gone},
 			)
 		},
 		"faircom, pinged": func(name string) {
-			c.walk(
+			c.runTimeline(
 				t,
 				service,
 				name,
 				fields{"policy": "faircom", "idle_timeout_s": 3},
-				repeat(s, 10*s, step{ask: touch, status: good},
-					step{at: 15 * s, ask: touch, status: gone})...)
+				repeat(s, 10*s, step{build: touch, status: good},
+					step{at: 15 * s, build: touch, status: gone})...)
 		},
 		"faircom, two seconds": func(name string) {
-			c.walk(
+			c.runTimeline(
 				t,
 				service,
 				name,
 				fields{"policy": "faircom", "idle_timeout_s": 2},
-				step{at: 3500 * time.Millisecond, ask: touch, status: gone},
+				step{at: 3500 * time.Millisecond, build: touch, status: gone},
 			)
 		},
 		"tokenizer": func(name string) {
-			c.walk(
+			c.runTimeline(
 				t,
 				service,
 				name,
 				fields{"policy": "tokenizer"},
-				step{at: 3 * s, ask: check, status: good},
-				step{at: 6 * s, ask: check, status: good},
-				step{at: 8 * s, ask: look, status: good},
-				step{at: 14 * s, ask: check, status: gone},
+				step{at: 3 * s, build: check, status: good},
+				step{at: 6 * s, build: check, status: good},
+				step{at: 8 * s, build: peek, status: good},
+				step{at: 14 * s, build: check, status: gone},
 			)
 		},
 	}
 	if !testutil.Integration {
-		for _, name := range []string{"netx, only tickles", "netx, the answer to the prompt"} {
+		for _, name := range []string{"netx, only tickles", "netx, responding to the prompt"} {
 			t.Logf("%s: not walked, since it lasts more than a minute: -tags integration walks it", name)
 			delete(walks, name)
 		}

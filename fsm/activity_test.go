@@ -10,10 +10,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// dayOfEvents is the activity that events tell of, by the beginnings of steps.
-type dayOfEvents map[time.Time]session.ActivityStep
+// eventActivity is the activity derived from events, keyed by the start of each step.
+type eventActivity map[time.Time]session.ActivityStep
 
-func (d dayOfEvents) follow(applied *fsm.Applied) {
+func (d eventActivity) follow(applied *fsm.Applied) {
 	begin := time.UnixMilli(applied.ClockMS).UTC().Truncate(session.ActivityStepLength)
 	step := d[begin]
 	for _, e := range applied.Events {
@@ -33,7 +33,7 @@ func (d dayOfEvents) follow(applied *fsm.Applied) {
 	d[begin] = step
 }
 
-func (d dayOfEvents) compare(t *testing.T, m *fsm.Machine) {
+func (d eventActivity) compare(t *testing.T, m *fsm.Machine) {
 	t.Helper()
 	for _, got := range m.Activity(0) {
 		if want := d[got.Begin]; got.Logins != want.Logins || !maps.Equal(got.Ends, want.Ends) {
@@ -42,18 +42,18 @@ func (d dayOfEvents) compare(t *testing.T, m *fsm.Machine) {
 	}
 }
 
-// TestActivityCoversADay whatever the gaps between entries are: each step has the sessions that were there at its end.
-func TestActivityCoversADay(t *testing.T) {
+// Whatever the gaps between entries, each step records the session count at its end.
+func TestActivity_CoversOneDay(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.clock = time.Date(2026, 3, 1, 9, 5, 0, 0, time.UTC).UnixMilli()
-	permanent := vouched(1, "ann")
+	permanent := trustedLogin(1, "ann")
 	permanent.Permanent = true
 	allowed := timers("default", 1_800_000, 0, 0)
 	allowed.PermanentAllowed = ptr(true)
 	l.must(putPolicy(allowed))
 	l.must(create(permanent))
-	l.must(create(vouched(2, "bob")))
+	l.must(create(trustedLogin(2, "bob")))
 	sessions := func(at int64) (out []int) {
 		for _, step := range l.m.Activity(at) {
 			out = append(out, step.Sessions)
@@ -82,28 +82,28 @@ func TestActivityCoversADay(t *testing.T) {
 	}
 }
 
-// TestWrongPasswordsAreActivity: a password counts as wrong until its attempt is given back.
-func TestWrongPasswordsAreActivity(t *testing.T) {
+// A password counts as wrong until its attempt is refunded.
+func TestActivity_CountsWrongPasswords(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	limit := &fsmpb.AttemptLimit{Attempts: 10, WindowMs: 300_000}
 	try := func() *fsmpb.Attempt {
 		return l.must(takeAttempt(&fsmpb.TakeAttempt{PerUser: limit, UserHash: 7})).GetAttempt()
 	}
-	refused := func() (n int) {
+	rejected := func() (n int) {
 		for _, step := range l.m.Activity(l.clock) {
-			n += step.Refused
+			n += step.Rejected
 		}
 		return n
 	}
 	try()
 	right := try()
-	if got := refused(); got != 2 {
+	if got := rejected(); got != 2 {
 		t.Fatalf("two attempts under way: %d", got)
 	}
-	l.clock += session.ActivityStepLength.Milliseconds() // a right one of the step before
+	l.clock += session.ActivityStepLength.Milliseconds() // a correct one from the previous step
 	l.must(giveBack(right))
-	if got := refused(); got != 1 {
-		t.Fatalf("%d refused, want 1", got)
+	if got := rejected(); got != 1 {
+		t.Fatalf("%d rejected, want 1", got)
 	}
 }

@@ -13,14 +13,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// application is a service account that keeps sessions of its own. What it is like is a blob beside the account's
-// record.
+// application is a service account with a keyspace. Its settings are stored as a blob in the account's record.
 type application struct {
-	session.Application      // Sessions is not kept up
+	session.Application      // Sessions is not maintained
 	salt                     [32]byte
 	user                     uint32 // its account
-	visitors                 string // the user that those sessions belong to which are nobody's
-	sessions                 int    // recorded
+	anonymousOwner           string // name of the owner of its anonymous sessions
+	sessions                 int    // stored sessions
 	spaces                   []uint32
 	settings                 *Settings
 	generation               uint64 // see sameClassification
@@ -42,10 +41,10 @@ type Settings struct {
 	Reclassifying       bool     // stored keys may not match the settings yet
 }
 
-// space is a part of an application's sessions. What its record says of it never changes, so that snapshots read it
-// beside applies.
+// space holds an application's sessions with one database and prefix. Its identifying fields are immutable, so
+// snapshots can read them concurrently with Apply.
 type space struct {
-	of       *application // of which snapshots read the account's slot alone
+	app      *application // snapshots read only its account slot
 	database uint8
 	prefix   string
 	sessions *btree.BTreeG[uint64] // their sequence numbers
@@ -58,17 +57,17 @@ type spaceKey struct {
 	prefix   string
 }
 
-// spaceOf returns the space for a new session, and makes it if need be. Where an application has too many prefixes
-// already the session has none.
+// spaceOf returns the space for a new session, creating it if needed. If the application already has too many prefixes,
+// the session gets none.
 func (s *state) spaceOf(a *application, database uint8, prefix string) uint32 {
 	ss := &s.sessions
-	if place, known := ss.spacePlaces[spaceKey{a.user, database, prefix}]; known &&
-		(prefix == "" || ss.spaces[place].sessions.Len() > 0) {
-		return place
+	if index, known := ss.spaceIndexes[spaceKey{a.user, database, prefix}]; known &&
+		(prefix == "" || ss.spaces[index].sessions.Len() > 0) {
+		return index
 	}
 	used := 0
-	for _, place := range a.spaces {
-		if sp := ss.spaces[place]; sp.database == database && sp.prefix != "" && sp.sessions.Len() > 0 {
+	for _, index := range a.spaces {
+		if sp := ss.spaces[index]; sp.database == database && sp.prefix != "" && sp.sessions.Len() > 0 {
 			used++
 		}
 	}
@@ -76,32 +75,32 @@ func (s *state) spaceOf(a *application, database uint8, prefix string) uint32 {
 		prefix = ""
 	}
 	key := spaceKey{a.user, database, prefix}
-	if place, known := ss.spacePlaces[key]; known {
-		return place
+	if index, known := ss.spaceIndexes[key]; known {
+		return index
 	}
 	return ss.addSpace(&space{
-		of: a, database: database, prefix: strings.Clone(prefix), sessions: btree.NewOrderedG[uint64](accountsDegree),
+		app: a, database: database, prefix: strings.Clone(prefix), sessions: btree.NewOrderedG[uint64](accountsDegree),
 	})
 }
 
 // addSpace reuses the index of an empty space once the application has many, since clients choose prefixes.
 func (ss *sessions) addSpace(sp *space) (index uint32) {
-	a := sp.of
+	a := sp.app
 	empty := slices.IndexFunc(a.spaces, func(i uint32) bool { return ss.spaces[i].sessions.Len() == 0 })
 	if empty >= 0 && len(a.spaces) > session.MaxPrefixes {
 		index = a.spaces[empty]
-		delete(ss.spacePlaces, ss.spaces[index].key())
+		delete(ss.spaceIndexes, ss.spaces[index].key())
 		ss.spaces = slices.Clone(ss.spaces) // snapshots share the slice
 		ss.spaces[index] = sp
 	} else {
 		index = uint32(len(ss.spaces))
 		ss.spaces, a.spaces = append(ss.spaces, sp), append(a.spaces, index)
 	}
-	ss.spacePlaces[sp.key()] = index
+	ss.spaceIndexes[sp.key()] = index
 	return index
 }
 
-func (sp *space) key() spaceKey { return spaceKey{sp.of.user, sp.database, sp.prefix} }
+func (sp *space) key() spaceKey { return spaceKey{sp.app.user, sp.database, sp.prefix} }
 
 // addToSpace indexes and accounts the session of an application; removeFromSpace undoes that.
 func (s *state) addToSpace(r *sessionRec) {
@@ -110,37 +109,37 @@ func (s *state) addToSpace(r *sessionRec) {
 func (s *state) removeFromSpace(r *sessionRec) { s.updateSpace(r, -1, (*btree.BTreeG[uint64]).Delete) }
 
 func (s *state) updateSpace(r *sessionRec, sign int, update func(*btree.BTreeG[uint64], uint64) (uint64, bool)) {
-	if !r.ofApplication() {
+	if !r.inApplication() {
 		return
 	}
 	x := s.extrasOf(r)
 	sp := s.sessions.spaces[x.space]
-	if update(sp.sessions, r.seq); !s.isVisitor(r) {
-		sp.of.userSessions += sign
+	if update(sp.sessions, r.seq); !s.isAnonymous(r) {
+		sp.app.userSessions += sign
 	} else if !s.isUnreadable(r) {
-		update(sp.of.anonymous, r.seq)
+		update(sp.app.anonymous, r.seq)
 	}
-	sp.of.unreadable += sign * int(bit(s.isUnreadable(r)))
+	sp.app.unreadable += sign * int(bit(s.isUnreadable(r)))
 	sp.expiring += sign * int(bit(x.idleMS != 0))
-	sp.of.sessions += sign
-	sp.of.sessionBytes += int64(sign) * sessionSize(s.arena.Get(x.value))
+	sp.app.sessions += sign
+	sp.app.sessionBytes += int64(sign) * sessionSize(s.arena.Get(x.value))
 }
 
-// applicationOf returns the application that a session belongs to, nil when a key opens it.
+// applicationOf returns the application that a session belongs to, or nil for a native session.
 func (s *state) applicationOf(r *sessionRec) *application {
-	if !r.ofApplication() {
+	if !r.inApplication() {
 		return nil
 	}
-	return s.sessions.spaces[s.extrasOf(r).space].of
+	return s.sessions.spaces[s.extrasOf(r).space].app
 }
 
-// isVisitor reports whether a session is an application's and nobody's.
-func (s *state) isVisitor(r *sessionRec) bool {
+// isAnonymous reports whether r is an application session without a user.
+func (s *state) isAnonymous(r *sessionRec) bool {
 	a := s.applicationOf(r)
-	return a != nil && string(s.userName(r.user)) == a.visitors
+	return a != nil && string(s.userName(r.user)) == a.anonymousOwner
 }
 
-// findApplication returns the application of a folded name, nil when there is none.
+// findApplication returns the application with a folded name, or nil.
 func (s *state) findApplication(name string) *application {
 	if len(s.users.applications) == 0 {
 		return nil
@@ -148,9 +147,9 @@ func (s *state) findApplication(name string) *application {
 	return s.users.applications[s.findUser(name)]
 }
 
-// storeApplication puts what an application is like beside the record of its account, in place of what stood there.
+// storeApplication writes the application's settings to its account record.
 func (s *state) storeApplication(a *application) {
-	a.visitors = a.Name + session.PeopleMark
+	a.anonymousOwner = a.Name + session.RealmSeparator
 	a.settings = &Settings{
 		Application: a.Application, Salt: a.salt, Generation: a.generation, Reclassifying: a.reclassifying,
 	}
@@ -163,10 +162,10 @@ func (s *state) storeApplication(a *application) {
 	s.users.applications[a.user] = a
 }
 
-// SettingsToProto returns what an admin chooses of an application.
+// SettingsToProto converts the configurable fields of an application.
 func SettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
 	return &fsmpb.ApplicationSettings{
-		Policy: a.Policy, UserField: a.UserField, Realm: a.People, SessionPatterns: slices.Clone(a.SessionPatterns),
+		Policy: a.Policy, UserField: a.UserField, Realm: a.Realm, SessionPatterns: slices.Clone(a.SessionPatterns),
 		MaxMemoryBytes: a.MaxMemoryBytes, Eviction: string(a.Eviction), ScriptsDisabled: a.ScriptsDisabled,
 		Framework: a.Framework, Profile: a.Profile,
 	}
@@ -174,25 +173,25 @@ func SettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
 
 func newApplication(name string, m *fsmpb.ApplicationSettings, createdMS int64) *application {
 	return &application{generation: 1, Application: session.Application{
-		Name: name, Policy: m.GetPolicy(), UserField: m.GetUserField(), People: m.GetRealm(),
+		Name: name, Policy: m.GetPolicy(), UserField: m.GetUserField(), Realm: m.GetRealm(),
 		SessionPatterns: slices.Clone(m.GetSessionPatterns()), MaxMemoryBytes: m.GetMaxMemoryBytes(),
 		Eviction: session.Eviction(m.GetEviction()), ScriptsDisabled: m.GetScriptsDisabled(),
 		Framework: m.GetFramework(), Profile: m.GetProfile(), CreatedAt: time.UnixMilli(createdMS).UTC(),
 	}}
 }
 
-// shown is the application as others see it.
-func (a *application) shown() session.Application {
+// public returns a copy of the application for callers outside the package.
+func (a *application) public() session.Application {
 	out := a.Application
 	out.SessionPatterns, out.Sessions = slices.Clone(a.SessionPatterns), a.sessions
 	return out
 }
 
-// ApplicationOf returns the settings of the application that a key opens, or nil.
+// ApplicationOf returns the settings of the application that a key belongs to, or nil.
 func (m *Machine) ApplicationOf(key session.KeyHash) *Settings {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if a := m.openedBy(key); a != nil {
+	if a := m.applicationByKey(key); a != nil {
 		return a.settings
 	}
 	return nil
@@ -202,16 +201,16 @@ func (m *Machine) ApplicationOf(key session.KeyHash) *Settings {
 func (m *Machine) Application(name string) (a session.Application, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	of := m.state.findApplication(name)
-	if of == nil {
+	app := m.state.findApplication(name)
+	if app == nil {
 		return a, false
 	}
-	return m.state.describe(m.state.memoryUse(), of), true
+	return m.state.describe(m.state.memoryUse(), app), true
 }
 
 // Applications returns all applications in the order of their names.
 func (m *Machine) Applications() []session.Application {
-	return reading(m, func(s *state) []session.Application {
+	return withReadLock(m, func(s *state) []session.Application {
 		out := make([]session.Application, 0, len(s.users.applications))
 		use := s.memoryUse()
 		for _, a := range s.users.applications { // sorted below
@@ -241,7 +240,7 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 		return session.ErrNoSuchApplication()
 	case c.Key != nil && old != nil && s.users.recs.At(slot).disabled():
 		return session.ErrUserDisabled()
-	case c.Key != nil && s.isTaken(c.Key):
+	case c.Key != nil && s.keyOrIDTaken(c.Key):
 		return errChanged("key_hash")
 	case c.Key != nil && s.sessions.n >= maxSessions:
 		return errLimit("sessions")
@@ -253,7 +252,7 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 	return nil
 }
 
-// parseApplication judges what an application is to be like.
+// parseApplication validates the settings in a PutApplication.
 func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *session.Error) {
 	a = newApplication(c.Name, c.Settings, s.clock)
 	if err := session.ValidateApplication(a.Application); err != nil {
@@ -279,7 +278,7 @@ func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *
 	return a, nil
 }
 
-// keyPolicy is the policy of an application's key.
+// keyPolicy returns the policy name of an application key.
 func keyPolicy(key *fsmpb.CreateSession) string {
 	if key.Policy == "" {
 		return session.DefaultPolicyName
@@ -287,7 +286,7 @@ func keyPolicy(key *fsmpb.CreateSession) string {
 	return key.Policy
 }
 
-func (s *state) isTaken(key *fsmpb.CreateSession) bool {
+func (s *state) keyOrIDTaken(key *fsmpb.CreateSession) bool {
 	hash, _ := keyHash(key.KeyHash)
 	id, _ := sessionID(key.Id)
 	return s.keyTaken(hash) || s.findID(id) != 0
@@ -302,11 +301,11 @@ func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fs
 	setVersion(r, version)
 	s.reportUser(nil, s.account(a.user), version)
 	s.reportApplication(nil, a, version)
-	s.makeApplicationKey(a, c.Key)
+	s.createApplicationKey(a, c.Key)
 }
 
 func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application, r *fsmpb.Result) {
-	before := a.shown()
+	before := a.public()
 	next.CreatedAt = a.CreatedAt
 	if !sameClassification(a.Application, next.Application) {
 		a.generation, a.reclassifying = a.generation+1, a.memoryBytes() > 0
@@ -318,19 +317,20 @@ func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application,
 	setVersion(r, version)
 	s.reportApplication(&before, a, version)
 	if c.Key != nil {
-		s.makeApplicationKey(a, c.Key)
+		s.createApplicationKey(a, c.Key)
 	}
 }
 
-// makeApplicationKey makes the permanent session whose key opens an application's space. Limits do not count it.
-func (s *state) makeApplicationKey(a *application, key *fsmpb.CreateSession) {
+// createApplicationKey creates the permanent session whose key grants access to the application's keyspace. Limits do
+// not apply to it.
+func (s *state) createApplicationKey(a *application, key *fsmpb.CreateSession) {
 	index, _ := s.policies.find(keyPolicy(key))
 	rec := s.newSession(a.user, index)
 	rec.roles, rec.methods, rec.flags = roleService, methodService, sessionPermanent
 	rec.key, _ = keyHash(key.KeyHash)
 	rec.id, _ = sessionID(key.Id)
 	slot := s.placeSession(rec)
-	s.activity.now().logins++
+	s.activity.current().logins++
 	if s.events != nil {
 		s.reportSession(EventLogin, slot, func(e *Event) { e.Method = "trusted" })
 	}
@@ -347,23 +347,23 @@ func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *
 	case a.sessions > 0:
 		return session.ErrApplicationInUse()
 	}
-	account, was, version := s.account(a.user), a.shown(), s.nextVersion()
+	account, was, version := s.account(a.user), a.public(), s.nextVersion()
 	delete(s.users.applications, a.user)
-	for _, place := range a.spaces {
-		delete(s.sessions.spacePlaces, s.sessions.spaces[place].key())
+	for _, index := range a.spaces {
+		delete(s.sessions.spaceIndexes, s.sessions.spaces[index].key())
 	}
 	for db := range a.tables {
 		s.clearTable(a, db)
 	}
-	s.unstore(a.user)
+	s.deleteAccount(a.user)
 	setVersion(r, version)
 	s.reportApplication(&was, nil, version)
 	s.reportUser(account, nil, version)
 	return nil
 }
 
-// namedByApplication reports whether an application's sessions are made under a policy.
-func (s *state) namedByApplication(policy string) bool {
+// policyUsedByApplication reports whether any application creates its sessions under the policy.
+func (s *state) policyUsedByApplication(policy string) bool {
 	for _, a := range s.users.applications {
 		if a.Policy == policy {
 			return true
@@ -372,25 +372,25 @@ func (s *state) namedByApplication(policy string) bool {
 	return false
 }
 
-// knowsPeople reports whether a name can be that of an application's user: one of the applications has such users.
-func (s *state) knowsPeople(person string) bool {
-	people, id, _ := strings.Cut(person, session.PeopleMark)
+// inKnownRealm reports whether the name is an application user's in the realm of some application.
+func (s *state) inKnownRealm(appUser string) bool {
+	realm, id, _ := strings.Cut(appUser, session.RealmSeparator)
 	for _, a := range s.users.applications {
-		if id != "" && people == cmp.Or(a.People, a.Name) && a.People != session.PeopleOfCluster {
+		if id != "" && realm == cmp.Or(a.Realm, a.Name) && a.Realm != session.ClusterRealm {
 			return true
 		}
 	}
 	return false
 }
 
-// onlySwitches reports whether a change of a user disables or enables it, and nothing else. An application's user has a
-// record for that alone.
-func onlySwitches(c *fsmpb.PutUser) bool {
+// onlyTogglesDisabled reports whether a PutUser only disables or enables the user, the only change allowed for an
+// application user.
+func onlyTogglesDisabled(c *fsmpb.PutUser) bool {
 	return c.Mode == fsmpb.PutUser_MODE_UPDATE && c.Disabled != nil && c.PasswordHash == nil && c.Roles == nil &&
 		c.Policies == nil && c.Md5Login == nil && c.NewName == ""
 }
 
-// errPersonName refuses an account under the name of an application's user.
-func errPersonName() *session.Error {
-	return session.Invalid("user", "must not contain %q: users of applications have such names", session.PeopleMark)
+// errAppUserName rejects an account name that has the form of an application user's.
+func errAppUserName() *session.Error {
+	return session.Invalid("user", "must not contain %q: users of applications have such names", session.RealmSeparator)
 }

@@ -14,12 +14,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// shop is an application in a test, whose key is that of keyOf(0).
+// shop is a test application whose key is keyOf(0).
 type shop struct {
 	*log
 	name string
 	key  int
-	ids  int // given out
+	ids  int // ids used so far
 }
 
 func newShop(t testing.TB, o fsm.Options) *shop {
@@ -29,7 +29,7 @@ func newShop(t testing.TB, o fsm.Options) *shop {
 	return a
 }
 
-// application is one that is created, and whose key is that of keyOf(key).
+// application returns the command that creates an application with key keyOf(key).
 func application(name string, key int) *fsmpb.PutApplication {
 	return &fsmpb.PutApplication{
 		Name: name, Create: true, Salt: make([]byte, 32), Caller: system(),
@@ -87,7 +87,7 @@ func setText(n int, text, user string) *fsmpb.Operation {
 func (a *shop) exec(ops ...*fsmpb.Operation) fsm.Outcome {
 	a.t.Helper()
 	a.ids++
-	c := &fsmpb.Transact{Caller: authority(a.key), Transactions: []*fsmpb.Transaction{transaction(a.ids, ops...)}}
+	c := &fsmpb.Transact{Caller: callerKey(a.key), Transactions: []*fsmpb.Transaction{transaction(a.ids, ops...)}}
 	return fsm.OutcomeOf(a.must(transact(c)).GetTransact().Outcomes[0])
 }
 
@@ -122,13 +122,13 @@ func TestSessionKey_ExpiresAfterTTLAndWindow(t *testing.T) {
 	a := newShop(t, fsm.Options{})
 	a.done(setText(1, "cart", "shop/ann"))
 	if records, _, _ := a.m.ListSessions(session.Filter{User: "shop/ann"}, 0, 0, 100, 100); len(records) != 1 ||
-		records[0].Application != "shop" || records[0].Visitor || len(records[0].Attributes) != 0 {
+		records[0].Application != "shop" || records[0].Anonymous || len(records[0].Attributes) != 0 {
 		t.Fatalf("ann has %+v", records)
 	}
 	if _, ok := a.m.SessionByKey(hashOf(1)); ok {
 		t.Fatal("the name opens the session as a key does")
 	}
-	a.clock += 61_874 // a minute and the window, but for a millisecond
+	a.clock += 61_874 // one millisecond less than a minute plus the window
 	a.apply()
 	a.wantText(1, "cart")
 	a.clock++
@@ -179,12 +179,13 @@ func TestApplication_DisabledGetsNoKey(t *testing.T) {
 	restored(t, snapshotOf(t, a.m), fsm.Options{})
 }
 
-// Limits never refuse what an application saves. Its visitors go first, the oldest before others.
-func TestLimitsEvictVisitorsFirst(t *testing.T) {
+// Limits never reject an application's write. Its anonymous sessions are evicted first, oldest first.
+func TestLimits_EvictAnonymousFirst(t *testing.T) {
 	t.Parallel()
 	a := newShop(t, fsm.Options{})
 	policy := timers(session.DefaultPolicyName, 1_800_000, 0, 0)
-	policy.MaxSessions, policy.MaxSessionsPerUser = ptr(uint32(5)), ptr(uint32(2)) // on_limit: refuse
+	// with the default on_limit, which rejects
+	policy.MaxSessions, policy.MaxSessionsPerUser = ptr(uint32(5)), ptr(uint32(2))
 	a.must(putPolicy(policy))
 	save := func(n int, text, user string) {
 		t.Helper()
@@ -192,19 +193,19 @@ func TestLimitsEvictVisitorsFirst(t *testing.T) {
 		a.done(setText(n, text, user))
 	}
 	save(1, "ann", "shop/ann")
-	save(2, "visitor", "")
+	save(2, "anonymous", "")
 	save(3, "ann", "shop/ann")
-	save(4, "visitor", "")
+	save(4, "anonymous", "")
 	save(5, "ann", "shop/ann") // her third
 	a.wantText(1, "")
 	save(6, "bob", "shop/bob")
 	save(7, "bob", "shop/bob") // the sixth of all
 	a.wantText(2, "")
-	save(8, "visitor", "")
+	save(8, "anonymous", "")
 	a.wantText(4, "")
 	save(9, "cid", "shop/cid")
 	a.wantText(8, "")
-	save(10, "dora", "shop/dora") // nobody is a visitor
+	save(10, "dora", "shop/dora") // no anonymous session is left
 	a.wantText(3, "")
 	save(1, "late", "shop/ann")
 	a.wantText(1, "") // evicted for good

@@ -8,20 +8,21 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Reads wait for at most this much of an entry: between slices the state is consistent, and each command its own step.
+// Apply releases the lock after this much work, which bounds how long reads wait. The state is consistent between
+// slices, and each command is atomic.
 const (
 	commandsPerLock = 32
-	endsPerLock     = 8
-	// endsPerTurn is how many sessions an entry ends before others may have the processor: a quarter of a millisecond.
-	endsPerTurn = 64
+	removalsPerLock = 8
+	// removalsPerYield is how many sessions an entry removes before it yields the processor: about 0.25 ms of work.
+	removalsPerYield = 64
 )
 
-// Apply applies one entry of the log. An error means that this node cannot follow the log and must stop; the state is
-// then as it was before. data is not kept.
+// Apply applies one log entry. After an error the state is unchanged, and the node must stop because it cannot follow
+// the log. Apply does not retain data.
 func (m *Machine) Apply(index, term uint64, data []byte) (*Applied, error) {
 	s := m.state
 	if index <= s.index {
-		return nil, fmt.Errorf("apply entry %d: the state already stands at %d", index, s.index)
+		return nil, fmt.Errorf("apply entry %d: the state is already at %d", index, s.index)
 	}
 	entry, commands, err := decodeEntry(data, s.level)
 	if err != nil {
@@ -35,11 +36,11 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*Applied, error) {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
 	m.begin(index, entry.ClockMs)
-	out := &Applied{Index: index, ClockMS: s.clock, Ended: m.end(int(entry.MaxRemovals))}
+	out := &Applied{Index: index, ClockMS: s.clock, Ended: m.removeDue(int(entry.MaxRemovals))}
 	out.Batches = m.applyBatches(term, entry.Batches, commands)
 	out.Events = s.events.take()
 	out.Ended = append(out.Ended, s.endedByCommands...)
-	out.Emptied, out.SealQuestions, out.SealAnswers = s.emptied, s.sealQuestions, s.sealAnswers
+	out.Emptied, out.SealQueries, out.SealReplies = s.emptied, s.sealQueries, s.sealReplies
 	return out, nil
 }
 
@@ -49,10 +50,10 @@ func (m *Machine) locked(f func()) {
 	f()
 }
 
-// begin moves index and clock. From here on the entry cannot fail.
+// begin advances the index and the clock. After it the entry cannot fail.
 func (m *Machine) begin(index uint64, clock int64) {
 	s := m.state
-	oldest, newest := s.sharing.Bounds()
+	oldest, newest := s.snapshots.Bounds()
 	m.locked(func() {
 		s.shared = newest
 		s.index = index
@@ -62,16 +63,16 @@ func (m *Machine) begin(index uint64, clock int64) {
 		s.arena.Reclaim(oldest)
 		s.staging.expire(s.clock)
 		s.expireTables()
-		s.endedByCommands, s.emptied, s.sealQuestions, s.sealAnswers = nil, false, nil, nil
+		s.endedByCommands, s.emptied, s.sealQueries, s.sealReplies = nil, false, nil, nil
 		if s.open() {
-			s.endGraces()
+			s.expireGraces()
 		}
 	})
 }
 
-// end removes what is due, then what is revoked, and then users whom an import brought without a session, within one
-// budget: that of the entry, if it has one.
-func (m *Machine) end(budget int) []Ended {
+// removeDue removes expired sessions, then revoked sessions, then imported users without sessions. All share one
+// budget; 0 means the machine's default.
+func (m *Machine) removeDue(budget int) []Ended {
 	s := m.state
 	var ended []Ended
 	if !s.open() {
@@ -82,17 +83,17 @@ func (m *Machine) end(budget int) []Ended {
 	if budget == 0 {
 		budget = m.endsPerEntry
 	}
-	for turn := endsPerLock; budget > 0; turn += endsPerLock {
+	for turn := removalsPerLock; budget > 0; turn += removalsPerLock {
 		m.locked(func() {
-			for range min(budget, endsPerLock) {
+			for range min(budget, removalsPerLock) {
 				before := s.sessions.n
-				if ended, dead = s.endDue(ended); !dead {
+				if ended, dead = s.expireNext(ended); !dead {
 					ended, dead = s.purge(ended)
 				}
 				if more = dead || s.expireItem() || s.dropOrphan(); !more {
 					return
 				}
-				if budget -= max(1, before-s.sessions.n); budget <= 0 { // programs' sessions count, too
+				if budget -= max(1, before-s.sessions.n); budget <= 0 { // delegated sessions count too
 					return
 				}
 			}
@@ -100,8 +101,8 @@ func (m *Machine) end(budget int) []Ended {
 		if !more {
 			break
 		}
-		if turn%endsPerTurn == 0 {
-			runtime.Gosched() // a removal is never urgent: who waits for this processor goes first
+		if turn%removalsPerYield == 0 {
+			runtime.Gosched() // removal is never urgent, so let other goroutines run
 		}
 	}
 	s.quota = newQuotaWork(dead, m.endsPerEntry)
@@ -128,22 +129,22 @@ func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int
 
 func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Result) {
 	for len(commands) > 0 {
-		n := underOneLock(commands)
+		n := commandsForLock(commands)
 		m.locked(func() {
 			for i, c := range commands[:n] {
 				if err := m.state.apply(c, results[i]); err != nil {
-					results[i].Rejection = refusalOf(err)
+					results[i].Rejection = rejectionOf(err)
 				}
 			}
-			m.phase.Store(uint32(m.state.moving.phase))
+			m.phase.Store(uint32(m.state.migration.phase))
 		})
 		commands, results = commands[n:], results[n:]
 	}
 }
 
-// underOneLock tells how many of the commands, of which there are some, apply under one lock: an import is worth as
-// many as any.
-func underOneLock(commands []*fsmpb.Command) int {
+// commandsForLock returns how many of the commands (at least one) to apply under one lock. An import command uses up
+// the whole allowance.
+func commandsForLock(commands []*fsmpb.Command) int {
 	work := 0
 	for n, c := range commands {
 		switch k := c.Kind.(type) {
@@ -162,20 +163,20 @@ func underOneLock(commands []*fsmpb.Command) int {
 	return len(commands)
 }
 
-// apply applies one command. A command that fails changes nothing, except that a spent key ends its session; one that
-// succeeds is a use of the key behind its authority.
+// apply applies one command. A rejected command changes nothing, except that a superseded key revokes its session. A
+// successful one counts as a use of the caller's session.
 func (s *state) apply(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	if chunk := c.GetChunk(); chunk != nil {
 		return s.applyChunk(chunk, r)
 	}
-	s.by = authorized{}
-	s.events.nobody()
-	if s.closedTo(c) {
-		return s.movingNow().Refusal()
+	s.callerSession = authorized{}
+	s.events.clearActor()
+	if s.blockedByPhase(c) {
+		return s.migrationStatus().UnavailableError()
 	}
 	err := s.dispatch(c, r)
 	if err == nil {
-		s.useOfAuthority()
+		s.touchCaller()
 	}
 	return err
 }
@@ -215,9 +216,9 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_TakeAttempt:
 		return s.takeAttempt(k.TakeAttempt, r)
 	case *fsmpb.Command_RefundAttempt:
-		return s.giveBackAttempt(k.RefundAttempt)
+		return s.refundAttempt(k.RefundAttempt)
 	case *fsmpb.Command_ResetAttempts:
-		return s.forgetAttemptsOf(k.ResetAttempts, r)
+		return s.unlock(k.ResetAttempts, r)
 	case *fsmpb.Command_PutSealKey:
 		return s.putSealKey(k.PutSealKey, r)
 	case *fsmpb.Command_HoldSealKeys:
@@ -225,9 +226,9 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 			return errMalformed()
 		}
 	case *fsmpb.Command_QuerySealKeys:
-		return s.askSealKeys(k.QuerySealKeys)
+		return s.querySealKeys(k.QuerySealKeys)
 	case *fsmpb.Command_ReplySealKeys:
-		s.answerSealKeys(k.ReplySealKeys)
+		s.replySealKeys(k.ReplySealKeys)
 	case *fsmpb.Command_ReplaceSealed:
 		return s.replaceSealed(k.ReplaceSealed, r)
 	case *fsmpb.Command_PutLimits:
@@ -271,7 +272,7 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_DelegateSession:
 		return s.delegateSession(k.DelegateSession, r)
 	case *fsmpb.Command_RevokeIdentity:
-		return s.endIdentity(k.RevokeIdentity, r)
+		return s.logoutIdentity(k.RevokeIdentity, r)
 	case *fsmpb.Command_BindDevice:
 		return s.bindDevice(k.BindDevice, r)
 	case *fsmpb.Command_RotateByDevice:

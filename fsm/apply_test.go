@@ -15,7 +15,7 @@ import (
 
 // Thousands of sessions of three policies, used and revoked at random, restored in between, end in the order (deadline,
 // id).
-func TestSessionsEndInTheOrderOfDeadlineAndID(t *testing.T) {
+func TestExpiry_OrderedByDeadlineAndID(t *testing.T) {
 	t.Parallel()
 	const sessions = 12_000
 	random := rand.New(rand.NewPCG(7, 8))
@@ -27,7 +27,7 @@ func TestSessionsEndInTheOrderOfDeadlineAndID(t *testing.T) {
 	for i := 0; i < sessions; i += 100 {
 		var commands []*fsmpb.Command
 		for j := range 100 {
-			c := vouched(i+j, "user")
+			c := trustedLogin(i+j, "user")
 			c.Policy = policies[random.IntN(3)]
 			commands = append(commands, create(c))
 		}
@@ -41,7 +41,7 @@ func TestSessionsEndInTheOrderOfDeadlineAndID(t *testing.T) {
 		l.clock += int64(random.IntN(3)) * 100
 	}
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{HashSeed: 5})
-	// Longer for all: what was not due stays in order.
+	// Lengthen all timers: unexpired sessions stay in order.
 	l.must(putPolicy(timers("both", 55_000, 80_000, 2000)))
 	type end struct {
 		id       session.ID
@@ -77,15 +77,15 @@ func TestSessionsEndInTheOrderOfDeadlineAndID(t *testing.T) {
 	}
 }
 
-// An entry ends as many sessions as it says, up to the limit of that; others as many as all nodes agree on.
-func TestAnEntrySaysHowManyItEnds(t *testing.T) {
+// An entry removes as many sessions as its budget allows, up to the maximum. Entries without one use the default.
+func TestExpiry_EntryBudget(t *testing.T) {
 	t.Parallel()
 	const sessions = fsm.MaxEndsOfEntry + 500
 	l := newLog(t, fsm.Options{EndsPerEntry: 7})
 	for first := 0; first < sessions; first += 500 {
 		var commands []*fsmpb.Command
 		for n := first; n < min(first+500, sessions); n++ {
-			commands = append(commands, create(vouched(n, fmt.Sprintf("user%d", n/100))))
+			commands = append(commands, create(trustedLogin(n, fmt.Sprintf("user%d", n/100))))
 		}
 		l.apply(commands...)
 	}
@@ -96,7 +96,7 @@ func TestAnEntrySaysHowManyItEnds(t *testing.T) {
 	}{{0, 7}, {1, 1}, {300, 300}, {fsm.MaxEndsOfEntry, fsm.MaxEndsOfEntry}, {300,
 		sessions - 7 - 1 - 300 - fsm.MaxEndsOfEntry}, {300, 0}} {
 		if l.ends = c.says; len(l.apply().Ended) != c.want {
-			t.Errorf("an entry that says %d left %d sessions, want it to end %d", c.says, l.m.Stats().Sessions, c.want)
+			t.Errorf("an entry with budget %d left %d sessions, want it to remove %d", c.says, l.m.Stats().Sessions, c.want)
 		}
 	}
 }
@@ -122,9 +122,8 @@ func restored(t testing.TB, snapshot []byte, o fsm.Options) *fsm.Machine {
 	return m
 }
 
-// A history applied whole and the same history cut anywhere, with a snapshot between, give the same bytes, whatever
-// the seed of the hash tables.
-func TestReplayFromEveryCutGivesTheSameBytes(t *testing.T) {
+// A history gives the same snapshot whether applied whole or restored from a snapshot at any point, for any hash seed.
+func TestReplay_IsDeterministicFromAnySnapshot(t *testing.T) {
 	t.Parallel()
 	const entries = 120
 	for seed := range uint64(6) {
@@ -154,7 +153,7 @@ func TestReplayFromEveryCutGivesTheSameBytes(t *testing.T) {
 	}
 }
 
-// noteVersions tells the history which version was given last.
+// noteVersions passes the last assigned version to the history.
 func noteVersions(h *history, applied *fsm.Applied) {
 	for _, b := range applied.Batches {
 		for _, r := range b.Results {
@@ -162,7 +161,7 @@ func noteVersions(h *history, applied *fsm.Applied) {
 				h.attempts = append(h.attempts[max(0, len(h.attempts)-20):], a)
 			}
 			if v := r.GetVersion(); int(v) == h.sealKeys+1 {
-				h.sealKeys++ // perhaps only another version: an unknown key is of use, too
+				h.sealKeys++ // it may be another kind of version, but an unknown key is useful too
 			}
 			if v := r.GetVersion(); v != 0 {
 				h.last = v
@@ -174,26 +173,26 @@ func noteVersions(h *history, applied *fsm.Applied) {
 	}
 }
 
-// Whether somebody waits for results changes nothing but their payload.
-func TestUnawaitedBatchesGiveTheSameStateAndCodes(t *testing.T) {
+// Whether results are awaited affects only their payload.
+func TestAwaited_AffectsOnlyPayload(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
-			told := newLog(t, fsm.Options{})
+			result := newLog(t, fsm.Options{})
 			quiet := fsm.New(fsm.Options{Awaited: func(of uint64, _ string, _ uint64) bool {
 				if of != term {
-					t.Errorf("asked for term %d, want %d", of, term)
+					t.Errorf("called with term %d, want %d", of, term)
 				}
 				return false
 			}})
 			h := newHistory(seed)
 			sessions := 0
 			for range 200 {
-				told.clock += h.advance()
-				want := told.apply(h.entry()...)
+				result.clock += h.advance()
+				want := result.apply(h.entry()...)
 				noteVersions(h, want)
-				got, err := quiet.Apply(told.index, term, told.entries[len(told.entries)-1])
+				got, err := quiet.Apply(result.index, term, result.entries[len(result.entries)-1])
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -202,10 +201,10 @@ func TestUnawaitedBatchesGiveTheSameStateAndCodes(t *testing.T) {
 						g := got.Batches[b].Results[i]
 						if codeOf(g) != codeOf(w) || fieldOf(g) != fieldOf(w) || g.GetCount() != w.GetCount() ||
 							g.GetVersion() != w.GetVersion() {
-							t.Fatalf("entry %d, command %d: %v, want %v", told.index, i, g, w)
+							t.Fatalf("entry %d, command %d: %v, want %v", result.index, i, g, w)
 						}
 						if g.GetSession() != nil {
-							t.Fatalf("entry %d, command %d: a session that nobody waits for: %v", told.index, i, g)
+							t.Fatalf("entry %d, command %d: session payload in an unawaited batch: %v", result.index, i, g)
 						}
 						if w.GetSession() != nil {
 							sessions++
@@ -216,15 +215,15 @@ func TestUnawaitedBatchesGiveTheSameStateAndCodes(t *testing.T) {
 			if sessions == 0 {
 				t.Error("the history has no result with a session: this test shows nothing")
 			}
-			if !bytes.Equal(snapshotOf(t, quiet), snapshotOf(t, told.m)) {
+			if !bytes.Equal(snapshotOf(t, quiet), snapshotOf(t, result.m)) {
 				t.Error("the states differ")
 			}
 		})
 	}
 }
 
-// TestEverySessionThatGoesIsTold, by whatever cause, and no other.
-func TestEverySessionThatGoesIsTold(t *testing.T) {
+// Options.Removed is called for every removed session, whatever the cause, and for no other.
+func TestRemoved_ReportsEveryRemoval(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(10) {
 		recorded, causes := map[session.ID]bool{}, map[fsm.Cause]int{}
@@ -240,8 +239,8 @@ func TestEverySessionThatGoesIsTold(t *testing.T) {
 			l.clock += h.advance()
 			for _, command := range h.entry() {
 				if c := command.GetCreateSession(); c != nil && len(c.Id) == len(session.ID{}) {
-					// Recorded before it is known whether it is made. The history gives an id twice: the one before may go in the same
-					// entry, and then the new one is there.
+					// Record the id before knowing whether the session is created. The history reuses ids: the earlier session may be
+					// removed in the entry that creates the new one.
 					id := session.ID(c.Id)
 					was := recorded[id]
 					recorded[id] = true
@@ -253,7 +252,7 @@ func TestEverySessionThatGoesIsTold(t *testing.T) {
 					}
 					continue
 				}
-				made := madeOtherwise(command, recorded)
+				made := candidateIDs(command, recorded)
 				before := len(recorded)
 				l.do(command)
 				purged += before - len(recorded)
@@ -271,14 +270,14 @@ func TestEverySessionThatGoesIsTold(t *testing.T) {
 			t.Errorf("seed %d: none has gone", seed)
 		}
 		if causes[fsm.CauseLogout] == 0 || causes[fsm.CauseIdle] == 0 || causes[0] > 0 {
-			t.Errorf("seed %d: the causes are %v; want log-outs and ends by time among them", seed, causes)
+			t.Errorf("seed %d: the causes are %v; want logouts and timeouts among them", seed, causes)
 		}
 	}
 }
 
-// madeOtherwise gives the ids of sessions that a command for an application or a program may make, and records them:
-// one may go by the same command. Whoever has applied it looks which are there.
-func madeOtherwise(command *fsmpb.Command, recorded map[session.ID]bool) (made []session.ID) {
+// candidateIDs records and returns the ids of the application or delegated sessions that a command may create, since
+// the same command may remove one. The caller checks afterwards which exist.
+func candidateIDs(command *fsmpb.Command, recorded map[session.ID]bool) (made []session.ID) {
 	ids := [][]byte{command.GetPutApplication().GetKey().GetId(), command.GetDelegateSession().GetId()}
 	for _, tx := range command.GetTransact().GetTransactions() {
 		ids = append(ids, bytesOf(firstID(tx)))

@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// A session's attributes are one blob: per attribute, in the order of names, a byte with the name's length, three with
-// the value's, the name, the value.
+// A session's attributes are one blob, sorted by name. Each attribute is a 1-byte name length, a 3-byte value length,
+// the name and the value.
 const attributeHeader = 4
 
 func appendAttribute(blob []byte, name string, value []byte) []byte {
@@ -22,8 +22,7 @@ func appendAttribute(blob []byte, name string, value []byte) []byte {
 	return append(blob, value...)
 }
 
-// cutAttribute returns the first attribute of a blob that is not empty, and the rest. The slices share the blob's
-// memory.
+// cutAttribute splits a non-empty blob into its first attribute and the rest. The slices alias the blob.
 func cutAttribute(blob []byte) (name, value, rest []byte) {
 	n, v := int(blob[0]), int(blob[1])|int(blob[2])<<8|int(blob[3])<<16
 	at := attributeHeader + n
@@ -52,7 +51,7 @@ func filterAttributes(blob []byte, keep func(name string, value []byte) bool) (o
 	return out
 }
 
-// attributeQuota is the most bytes that attributes may have after a command. Each node says how it is set.
+// attributeQuota returns the attribute size limit for a command, which carries its node's setting.
 func attributeQuota(bytes uint32) int {
 	if bytes == 0 {
 		return session.DefaultAttributesBytes
@@ -60,7 +59,7 @@ func attributeQuota(bytes uint32) int {
 	return int(min(bytes, session.MaxAttributesBytes))
 }
 
-// checkChanges orders changes by name and judges each by itself.
+// checkChanges sorts changes by name and validates each one.
 func (s *state) checkChanges(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
 	if len(changes) > session.MaxAttributes {
 		return nil, session.ErrTooManyAttributes()
@@ -84,14 +83,13 @@ func (s *state) checkChanges(changes []*fsmpb.AttributeChange) ([]*fsmpb.Attribu
 	return changes, nil
 }
 
-// mergeAttributes returns the blob that changes, in the order of names, make of another one. It refuses to let names
-// and values grow beyond most bytes. Where they have more already, because a node with a higher limit took them, they
-// may stay.
-func mergeAttributes(blob []byte, changes []*fsmpb.AttributeChange, most int) (out []byte, err *session.Error) {
+// mergeAttributes applies sorted changes to a blob. It rejects growth of names and values beyond limit bytes. A blob
+// that is already larger, written by a node with a higher limit, may keep its size.
+func mergeAttributes(blob []byte, changes []*fsmpb.AttributeChange, limit int) (out []byte, err *session.Error) {
 	count, total := 0, 0
-	most = max(most, attributeBytes(blob))
+	limit = max(limit, attributeBytes(blob))
 	add := func(name string, value []byte) {
-		if count, total = count+1, total+len(name)+len(value); count <= session.MaxAttributes && total <= most {
+		if count, total = count+1, total+len(name)+len(value); count <= session.MaxAttributes && total <= limit {
 			out = appendAttribute(out, name, value)
 		}
 	}
@@ -112,13 +110,13 @@ func mergeAttributes(blob []byte, changes []*fsmpb.AttributeChange, most int) (o
 		}
 		changes = changes[1:]
 	}
-	if count > session.MaxAttributes || total > most {
-		return nil, session.ErrAttributesFull(most)
+	if count > session.MaxAttributes || total > limit {
+		return nil, session.ErrAttributesFull(limit)
 	}
 	return out, nil
 }
 
-// attributeBytes is how many bytes the names and values of a blob have.
+// attributeBytes returns the total size of a blob's names and values.
 func attributeBytes(blob []byte) (n int) {
 	for name, value := range eachAttribute(blob) {
 		n += len(name) + len(value)
@@ -126,8 +124,8 @@ func attributeBytes(blob []byte) (n int) {
 	return n
 }
 
-// firstAttributes returns the blob of a new session's attributes, laid over those of a session before it, if any.
-func (s *state) firstAttributes(before []byte, attributes []*fsmpb.Attribute, most int) ([]byte, *session.Error) {
+// initialAttributes returns the blob for a new session: its attributes merged into before, which may be nil.
+func (s *state) initialAttributes(before []byte, attributes []*fsmpb.Attribute, limit int) ([]byte, *session.Error) {
 	if len(attributes) == 0 {
 		return before, nil
 	}
@@ -139,10 +137,10 @@ func (s *state) firstAttributes(before []byte, attributes []*fsmpb.Attribute, mo
 	if err != nil {
 		return nil, err
 	}
-	return mergeAttributes(before, changes, most)
+	return mergeAttributes(before, changes, limit)
 }
 
-// attributesOf copies a blob out.
+// attributesOf decodes a copy of a blob.
 func attributesOf(blob []byte) (out []Attribute) {
 	for name, value := range eachAttribute(bytes.Clone(blob)) {
 		out = append(out, Attribute{Name: string(name), Value: value})
@@ -157,13 +155,13 @@ func encodeAttributes(list []Attribute) (out []*fsmpb.Attribute) {
 	return out
 }
 
-// mayWriteAttributes is the rule of a policy's attributes_write. Services and admins always may.
+// mayWriteAttributes implements a policy's attributes_write. Services and admins may always write.
 func mayWriteAttributes(mayActForOthers bool, w session.AttributesWriter) bool {
 	return mayActForOthers || w == session.WriteByBearer
 }
 
-// MayWriteAttributes reports whether a caller with these roles may write the session's attributes. A node asks for
-// those in its own memory; apply decides about all others.
+// MayWriteAttributes reports whether a caller with these roles may write the session's attributes. Nodes call it for
+// node-local attributes; Apply checks all others.
 func (r Record) MayWriteAttributes(roles []session.Role) bool {
 	return mayWriteAttributes(
 		slices.Contains(roles, session.RoleService) || slices.Contains(roles, session.RoleAdmin),
@@ -171,32 +169,33 @@ func (r Record) MayWriteAttributes(roles []session.Role) bool {
 	)
 }
 
-// CarriesAttributes reports whether a log-in takes along the attributes of the session that it replaces. What a user
-// could write itself must not get into a session whose attributes are the service's word.
+// CarriesAttributes reports whether a login inherits the attributes of the session that it replaces. User-writable
+// attributes must not enter a session whose attributes only services may write.
 func CarriesAttributes(from, to session.AttributesWriter) bool {
 	return from == session.WriteByService || to == session.WriteByBearer
 }
 
-// refusesAttributes reports whether a log-in brings attributes of its own that its policy leaves to services.
-func (s *state) refusesAttributes(c *fsmpb.CreateSession, l *login) bool {
-	own := c.WritesLocal || slices.ContainsFunc(c.Attributes, func(a *fsmpb.Attribute) bool { return !isReserved(a.Name) })
-	return own && !mayWriteAttributes(l.writer, s.policies.byIndex[l.policy].AttributesWrite)
+// forbidsAttributes reports whether a login sets attributes that its policy allows only services to write.
+func (s *state) forbidsAttributes(c *fsmpb.CreateSession, l *login) bool {
+	supplied := c.WritesLocal || slices.ContainsFunc(c.Attributes,
+		func(a *fsmpb.Attribute) bool { return !isReserved(a.Name) })
+	return supplied && !mayWriteAttributes(l.writer, s.policies.byIndex[l.policy].AttributesWrite)
 }
 
-// CarriedDigest is that of a session's attributes, in the order of their names, which a log-in in its place gets from
-// its node and not from apply: those that are sealed, which open in their own session only, and the credentials, which
-// the new session may keep sealed. As long as it stays the same the session may be patched while the log-in is under
-// way, and apply takes the rest along as it is then.
+// CarriedDigest hashes the attributes that the node, rather than Apply, carries over to a replacing login: sealed
+// values, which are bound to their session, and the credentials attribute, which the new session may seal. all must be
+// sorted by name. While the digest is unchanged, other attributes may be patched during the login, and Apply carries
+// over their latest values.
 func CarriedDigest(all []Attribute) [sha256.Size]byte {
 	var blob []byte
 	for _, a := range all {
 		blob = appendAttribute(blob, a.Name, a.Value)
 	}
-	return digestOfCarried(blob)
+	return carriedDigest(blob)
 }
 
-func digestOfCarried(blob []byte) [sha256.Size]byte {
+func carriedDigest(blob []byte) [sha256.Size]byte {
 	return sha256.Sum256(filterAttributes(blob, func(name string, value []byte) bool {
-		return !inTheOpen(value) || name == session.CredentialsAttribute
+		return !isUnsealed(value) || name == session.CredentialsAttribute
 	}))
 }

@@ -32,7 +32,7 @@ func newWriters(t *testing.T) writers {
 	return w
 }
 
-// login is a log-in with the user's password.
+// login is a password login.
 func (w writers) login(n int, user, policy string) *fsmpb.CreateSession {
 	version := w.ann
 	if user == "app" {
@@ -52,8 +52,8 @@ func attribute(name, value string) []*fsmpb.Attribute {
 	return []*fsmpb.Attribute{{Name: name, Value: []byte(value)}}
 }
 
-// TestWhoMayBringAttributes: a policy's attributes_write holds for log-ins as for patches.
-func TestWhoMayBringAttributes(t *testing.T) {
+// A policy's attributes_write applies to logins as it does to patches.
+func TestAttributesWrite_AppliesToLogin(t *testing.T) {
 	t.Parallel()
 	role := attribute("role", `"boss"`)
 	for name, c := range map[string]struct {
@@ -75,19 +75,19 @@ func TestWhoMayBringAttributes(t *testing.T) {
 		"where the bearer may": {"ann", "own", func(c *fsmpb.CreateSession) { c.Attributes = role }, codeOK},
 		"by a service with the password": {"ann", "default", func(c *fsmpb.CreateSession) {
 			c.Attributes,
-				c.Caller = role, authority(100, service)
+				c.Caller = role, callerKey(100, service)
 		}, codeOK},
 		"the same at the node": {"ann", "local", func(c *fsmpb.CreateSession) {
 			c.WritesLocal, c.Caller = true,
-				authority(100, service)
+				callerKey(100, service)
 		}, codeOK},
 		"by a user with another's": {"ann", "default", func(c *fsmpb.CreateSession) {
 			c.Attributes,
-				c.Caller = role, authority(1)
+				c.Caller = role, callerKey(1)
 		}, codeForbidden},
 		"by a service whose key is ended": {"ann", "default", func(c *fsmpb.CreateSession) {
 			c.Attributes,
-				c.Caller = role, authority(77, service)
+				c.Caller = role, callerKey(77, service)
 		}, codeUnauthenticated},
 		"by a service for itself": {"app", "default", func(c *fsmpb.CreateSession) { c.Attributes = role }, codeOK},
 	} {
@@ -95,7 +95,7 @@ func TestWhoMayBringAttributes(t *testing.T) {
 			t.Parallel()
 			w := newWriters(t)
 			w.must(sealCommand(putSealKey(0)))
-			old := vouched(1, "ann")
+			old := trustedLogin(1, "ann")
 			old.Attributes = attribute("role", `"guest"`)
 			w.must(create(old))
 			login := w.login(2, c.user, c.policy)
@@ -114,9 +114,8 @@ func TestWhoMayBringAttributes(t *testing.T) {
 	}
 }
 
-// TestWhatUsersWroteIsNotCarriedToServices: a log-in takes attributes along only where they are worth as much as in the
-// session before.
-func TestWhatUsersWroteIsNotCarriedToServices(t *testing.T) {
+// A login inherits attributes only if that does not raise their level of trust.
+func TestAttributesWrite_LimitsCarryOver(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ from, to, want string }{
 		{"default", "default", "[a hydrastore.x.a sealed]"}, {"default", "own", "[a hydrastore.x.a sealed]"},
@@ -124,7 +123,7 @@ func TestWhatUsersWroteIsNotCarriedToServices(t *testing.T) {
 	} {
 		w := newWriters(t)
 		w.must(sealCommand(putSealKey(0)))
-		first := vouched(1, "ann")
+		first := trustedLogin(1, "ann")
 		first.Policy, first.Attributes = c.from, append(attribute("a", "1"), attribute("hydrastore.x.a", "1")...)
 		w.must(create(first))
 		next := w.login(2, "ann", c.to)
@@ -144,9 +143,9 @@ func TestWhatUsersWroteIsNotCarriedToServices(t *testing.T) {
 	}
 }
 
-// TestARepetitionWritesNothing: a log-in whose answer was lost gets its session, though its policy has left attributes
-// to services since.
-func TestARepetitionWritesNothing(t *testing.T) {
+// A login whose response was lost gets its session on retry, even if the policy has since restricted attributes to
+// services.
+func TestAttributesWrite_AllowsRetry(t *testing.T) {
 	t.Parallel()
 	w := newWriters(t)
 	login := w.login(1, "ann", "own")

@@ -20,7 +20,7 @@ const benchBatch = 1000
 func createBatch(t testing.TB, clock int64, first, n int) []byte {
 	commands := make([]*fsmpb.Command, n)
 	for i := range commands {
-		commands[i] = create(vouched(first+i, fmt.Sprintf("user-%07d", first+i)))
+		commands[i] = create(trustedLogin(first+i, fmt.Sprintf("user-%07d", first+i)))
 	}
 	return encode(t, clock, commands...)
 }
@@ -74,7 +74,7 @@ func BenchmarkApplyCreateForFew(b *testing.B) {
 	for i := range batches {
 		commands := make([]*fsmpb.Command, users)
 		for u := range commands {
-			commands[u] = create(vouched(i*users+u, "user-"+strconv.Itoa(u)))
+			commands[u] = create(trustedLogin(i*users+u, "user-"+strconv.Itoa(u)))
 		}
 		entries = append(entries, encode(b, start+int64(i), commands...))
 	}
@@ -93,8 +93,8 @@ func BenchmarkApplyCreateForFew(b *testing.B) {
 	b.ReportMetric(float64(b.N)*users/b.Elapsed().Seconds(), "commands/s")
 }
 
-// BenchmarkSearch1M looks for users by the beginnings of their names, among a million sessions of which half have taken
-// the places of others. longest-look is for how long one call holds up applies.
+// BenchmarkSearch1M searches by user name prefix among a million sessions, half of them in reused slots. longest-look
+// is how long one call blocks Apply.
 func BenchmarkSearch1M(b *testing.B) {
 	m := filled(b, 1)
 	random := rand.New(rand.NewPCG(1, 1))
@@ -105,11 +105,11 @@ func BenchmarkSearch1M(b *testing.B) {
 			commands = append(commands, revokeKey(random.IntN(million)))
 		}
 		for i := range benchBatch / 2 {
-			commands = append(commands, create(vouched(n+i, fmt.Sprintf("guest-%07d", n+i))))
+			commands = append(commands, create(trustedLogin(n+i, fmt.Sprintf("guest-%07d", n+i))))
 		}
 		applyBench(b, m, start+600_000, commands...)
 	}
-	for _, prefix := range []string{"nobody", "user-0999", "guest-", "guest-149"} {
+	for _, prefix := range []string{"unknown", "user-0999", "guest-", "guest-149"} {
 		b.Run(prefix, func(b *testing.B) {
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
@@ -136,8 +136,8 @@ func BenchmarkSearch1M(b *testing.B) {
 	}
 }
 
-// BenchmarkDisable1M disables a user with a million sessions: they are dead in that very entry, and what the entries
-// take is reported.
+// BenchmarkDisable1M disables a user with a million sessions, which all become invalid in that entry, and reports the
+// time per entry.
 func BenchmarkDisable1M(b *testing.B) {
 	for range b.N {
 		m := filled(b, 2*million)

@@ -5,73 +5,73 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// caller is who a judged authority turned out to be.
+// caller is the authenticated issuer of a command.
 type caller struct {
 	system bool
 	user   uint32 // slot; 0 with system
 	roles  uint8
 }
 
-// authorized is the session behind the authority of the present command; seq 0 = none.
+// authorized is the caller's session in the current command; seq 0 = none.
 type authorized struct {
 	slot uint32
 	seq  uint64
 }
 
-// useOfAuthority records that a command which succeeded was a use of the key behind it, if it has left that session
-// alive.
-func (s *state) useOfAuthority() {
-	if s.by.seq != 0 && s.sessions.recs.At(s.by.slot).seq == s.by.seq && s.alive(s.by.slot) {
-		s.useSparingly(s.by.slot)
+// touchCaller records a successful command as a use of the caller's session, if that is still active.
+func (s *state) touchCaller() {
+	if s.callerSession.seq != 0 && s.sessions.recs.At(s.callerSession.slot).seq == s.callerSession.seq &&
+		s.alive(s.callerSession.slot) {
+		s.useIfStale(s.callerSession.slot)
 	}
 }
 
-// mayActForOthers tells whether the caller may vouch for users, choose any policy, and write attributes that bearers
-// may not.
+// mayActForOthers reports whether the caller may perform trusted logins, choose any policy, and write service-only
+// attributes.
 func (c caller) mayActForOthers() bool { return c.system || c.roles&(roleService|roleAdmin) != 0 }
 
-// judge judges a command's authority at the entry's clock. owner is the slot of the user that the command acts on, 0
-// when there is none: with or_owner that user needs no role.
-func (s *state) judge(a *fsmpb.Caller, owner uint32) (caller, *session.Error) {
+// authorize authenticates and authorizes a command's caller at the entry's clock. owner is the slot of the user that
+// the command acts on, or 0. With or_owner that user needs no role.
+func (s *state) authorize(a *fsmpb.Caller, owner uint32) (caller, *session.Error) {
 	if a == nil {
 		return caller{}, session.ErrUnauthenticated()
 	}
 	anyOf, known := roleSets.bits(a.AnyOf)
-	if !known || !validAddress(a.Address) || kinds(a) != 1 {
+	if !known || !validAddress(a.Address) || credentialCount(a) != 1 {
 		return caller{}, errMalformed()
 	}
 	if a.System {
-		s.events.system()
+		s.events.setSystemActor()
 		return caller{system: true}, nil
 	}
 	if a.Verified != nil {
-		return s.judgeVerified(a, anyOf, owner)
+		return s.authorizeVerified(a, anyOf, owner)
 	}
 	key, ok := keyHash(a.KeyHash)
 	if !ok {
 		return caller{}, errMalformed()
 	}
-	slot, _ := s.present(key, a.Address, a.Validated)
+	slot, _ := s.resolveKey(key, a.Address, a.Validated)
 	if slot == 0 {
 		return caller{}, session.ErrUnauthenticated()
 	}
 	rec := s.sessions.recs.At(slot)
 	c := caller{user: rec.user, roles: s.rolesOf(rec)}
 	if c.mayAct(a, anyOf, owner) {
-		s.by = authorized{slot: slot, seq: rec.seq}
-		s.actsBySession(slot, a.Address)
+		s.callerSession = authorized{slot: slot, seq: rec.seq}
+		s.setSessionActor(slot, a.Address)
 		return c, nil
 	}
 	return caller{}, errRole()
 }
 
-// mayAct tells whether the caller has one of the roles that an authority asks for, or needs none.
+// mayAct reports whether the caller has one of the required roles, or needs none.
 func (c caller) mayAct(a *fsmpb.Caller, anyOf uint8, owner uint32) bool {
 	return c.roles&anyOf != 0 || a.OrOwner && owner == c.user && owner != 0 || anyOf == 0 && !a.OrOwner
 }
 
-// kinds counts the ways in which an authority says whose it is: there is one.
-func kinds(a *fsmpb.Caller) (n int) {
+// credentialCount returns how many kinds of credentials a carries. Exactly one is valid.
+func credentialCount(a *fsmpb.Caller) (n int) {
 	for _, given := range []bool{a.System, len(a.KeyHash) > 0, a.Verified != nil} {
 		if given {
 			n++
@@ -80,9 +80,9 @@ func kinds(a *fsmpb.Caller) (n int) {
 	return n
 }
 
-// judgeVerified judges somebody whose password was verified. Who has no record has no session either, and nothing to
-// act on.
-func (s *state) judgeVerified(a *fsmpb.Caller, anyOf uint8, owner uint32) (caller, *session.Error) {
+// authorizeVerified authorizes a caller whose password was verified. A user without a record has no sessions to act on,
+// and is rejected.
+func (s *state) authorizeVerified(a *fsmpb.Caller, anyOf uint8, owner uint32) (caller, *session.Error) {
 	v := a.Verified
 	if !validUserName(v.User) {
 		return caller{}, errMalformed()
@@ -95,11 +95,11 @@ func (s *state) judgeVerified(a *fsmpb.Caller, anyOf uint8, owner uint32) (calle
 	case !c.mayAct(a, anyOf, owner):
 		return caller{}, errRole()
 	}
-	s.actsByPassword(v.User, a.Address)
+	s.setUserActor(v.User, a.Address)
 	return c, nil
 }
 
-// keyHash converts; false when the length is wrong.
+// keyHash converts bytes to a key hash. It returns false if the length is wrong.
 func keyHash(b []byte) (h session.KeyHash, ok bool) {
 	return h, len(b) == copy(h[:], b) && len(b) == len(h)
 }
@@ -113,23 +113,23 @@ func validAddress(b []byte) bool { return len(b) == 0 || len(b) == 16 }
 func validUserName(name string) bool { return name != "" && len(name) <= session.MaxUserNameBytes }
 
 func (s *state) requireAdmin(a *fsmpb.Caller) *session.Error {
-	by, err := s.judge(a, 0)
+	by, err := s.authorize(a, 0)
 	if err == nil && !by.isAdmin() {
 		return errRole()
 	}
 	return err
 }
 
-// The ways in which a session's user proved who it is, as bits.
+// The authentication methods of a session, as bits.
 const (
 	methodPassword = 1 << iota
 	methodService
 	methodDirectory
-	methodDelegation // it has not: the session is a program's. No other method goes with it
+	methodDelegation // a delegated session; excludes all other methods
 )
 
-// covered returns the roles whose rights some roles include: a service may do what a user may, an admin everything.
-func covered(roles uint8) uint8 {
+// impliedRoles returns the roles whose rights are included in roles: service includes user, and admin includes all.
+func impliedRoles(roles uint8) uint8 {
 	switch {
 	case roles&roleAdmin != 0:
 		return roleUser | roleService | roleAdmin
@@ -139,58 +139,58 @@ func covered(roles uint8) uint8 {
 	return roleUser
 }
 
-// rolesOf gives the roles in force for a session: what it was given and what its user still has. So a loss counts at
-// once, and a gain from the session's rotation. Users without account have no roles of their own.
+// rolesOf returns a session's effective roles: those it was given that its user still has. A lost role takes effect
+// immediately, a gained one at the next rotation. Users without an account have only the session's roles.
 //
-// The key of an application opens its space and does nothing else that takes a role: it stands in the settings of web
-// servers, and must not log anybody in.
+// An application key grants keyspace access and no other privilege: it is stored in web server configurations and must
+// not be able to log users in.
 func (s *state) rolesOf(r *sessionRec) uint8 {
 	if s.users.applications[r.user] != nil {
 		return roleUser
 	}
-	return s.rolesKept(r)
+	return s.retainedRoles(r)
 }
 
-// rolesKept gives the roles that a session was given, as far as its user still has them.
-func (s *state) rolesKept(r *sessionRec) uint8 {
-	if r.ofProgram() {
-		return common(r.roles, s.rolesKept(s.sessions.recs.At(s.parentOf(r))))
+// retainedRoles returns the roles that a session was given and its user still has.
+func (s *state) retainedRoles(r *sessionRec) uint8 {
+	if r.delegated() {
+		return commonRoles(r.roles, s.retainedRoles(s.sessions.recs.At(s.parentOf(r))))
 	}
 	u := s.users.recs.At(r.user)
 	if !u.stored() {
 		return r.roles
 	}
-	return common(r.roles, u.roles)
+	return commonRoles(r.roles, u.roles)
 }
 
-// common gives what both of two sets of roles allow.
-func common(a, b uint8) uint8 { return covered(a) & covered(b) & (a | b) }
+// commonRoles returns the roles that both sets allow.
+func commonRoles(a, b uint8) uint8 { return impliedRoles(a) & impliedRoles(b) & (a | b) }
 
-// opens returns the application whose space the key of a session opens; nil = none.
-func (s *state) opens(r *sessionRec) *application {
-	if of := s.users.applications[r.user]; of != nil && s.rolesKept(r)&roleService != 0 {
-		return of
+// applicationOfKey returns the application whose keyspace the session's key may access, or nil.
+func (s *state) applicationOfKey(r *sessionRec) *application {
+	if app := s.users.applications[r.user]; app != nil && s.retainedRoles(r)&roleService != 0 {
+		return app
 	}
 	return nil
 }
 
-// rolesDue gives the roles that a rotation would leave the session with. One for which only services have ever vouched
-// gains nothing by it: a service cannot come to an admin's session by vouching early.
-func (s *state) rolesDue(r *sessionRec) uint8 {
+// rolesAfterRotation returns the roles that a rotation would give the session. A session authenticated only by trusted
+// logins gains none, so a service cannot obtain an admin session by logging a user in before a promotion.
+func (s *state) rolesAfterRotation(r *sessionRec) uint8 {
 	u := s.users.recs.At(r.user)
-	if !u.stored() || r.methods == methodService || r.ofProgram() {
+	if !u.stored() || r.methods == methodService || r.delegated() {
 		return r.roles
 	}
 	return u.roles
 }
 
-// gains tells whether a rotation would give the session rights that it does not have.
-func (s *state) gains(r *sessionRec) bool {
-	return covered(s.rolesDue(r))&^covered(r.roles) != 0
+// gainsRights reports whether a rotation would give the session additional rights.
+func (s *state) gainsRights(r *sessionRec) bool {
+	return impliedRoles(s.rolesAfterRotation(r))&^impliedRoles(r.roles) != 0
 }
 
-// outsideRoles reads what an authenticator outside gives to a session; false when it names a role that there is not.
-func outsideRoles(l *fsmpb.RoleList) (uint8, bool) {
+// externalRoles converts the roles from an external authenticator. It returns false if one is unknown.
+func externalRoles(l *fsmpb.RoleList) (uint8, bool) {
 	roles, known := roleSets.bits(l.GetRoles())
 	if roles == 0 {
 		roles = roleUser
@@ -198,8 +198,8 @@ func outsideRoles(l *fsmpb.RoleList) (uint8, bool) {
 	return roles, known
 }
 
-func methodVerified(outside bool) uint8 {
-	if outside {
+func methodVerified(external bool) uint8 {
+	if external {
 		return methodDirectory
 	}
 	return methodPassword

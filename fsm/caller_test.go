@@ -16,7 +16,7 @@ func (l *log) setRoles(user string, roles ...fsmpb.Role) uint64 {
 	return l.must(update(&fsmpb.PutUser{Name: user, Roles: &fsmpb.RoleList{Roles: roles}})).GetVersion()
 }
 
-// wantRoles looks at a session's roles, and whether it is to be rotated.
+// wantRoles checks a session's roles and its Rotate flag.
 func (l *log) wantRoles(key int, rotate bool, want ...session.Role) {
 	l.t.Helper()
 	r, ok := l.m.SessionByKey(keyOf(key))
@@ -25,8 +25,8 @@ func (l *log) wantRoles(key int, rotate bool, want ...session.Role) {
 	}
 }
 
-// A gain waits for a rotation, whose old key ends at once; a loss does not wait.
-func TestMoreRightsNeedARotation(t *testing.T) {
+// A gained role needs a rotation, whose old key expires at once. A lost role applies immediately.
+func TestRoles_GainNeedsRotation(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
@@ -35,19 +35,19 @@ func TestMoreRightsNeedARotation(t *testing.T) {
 	l.must(login(1, "ann", v))
 	l.setRoles("ann", plain, admin)
 	l.wantRoles(1, true, session.RoleUser)
-	l.wantCode(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: authority(1, admin)}), codeForbidden)
+	l.wantCode(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: callerKey(1, admin)}), codeForbidden)
 	r := l.must(rotate(rotation(1, 2)))
 	if !slices.Equal(r.GetSession().Roles, []fsmpb.Role{admin, plain}) || r.GetSession().Rotate {
-		t.Fatalf("the rotation answers %v", r)
+		t.Fatalf("the rotation returned %v", r)
 	}
 	l.wantRoles(2, false, session.RoleAdmin, session.RoleUser)
-	l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: authority(2, admin)}))
+	l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: callerKey(2, admin)}))
 	if _, ok := l.m.SessionByKey(keyOf(1)); ok {
 		t.Fatal("the key from before has come to an admin's session")
 	}
 	l.setRoles("ann", plain)
 	l.wantRoles(2, true, session.RoleUser)
-	l.wantCode(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: authority(2, admin)}), codeForbidden)
+	l.wantCode(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: callerKey(2, admin)}), codeForbidden)
 	l.must(rotate(rotation(2, 3))) // a loss is no reason to end the old key at once
 	l.wantRoles(3, false, session.RoleUser)
 	l.wantRoles(2, true, session.RoleUser)
@@ -55,8 +55,8 @@ func TestMoreRightsNeedARotation(t *testing.T) {
 	l.wantRoles(3, true, session.RoleUser)
 }
 
-// A gain ends the graces of all earlier keys: they would lead to the session with its new rights.
-func TestAGainEndsAllGraces(t *testing.T) {
+// A gained role ends the grace periods of all earlier keys, which would otherwise lead to the new rights.
+func TestRoles_GainEndsGracePeriods(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
@@ -76,8 +76,8 @@ func TestAGainEndsAllGraces(t *testing.T) {
 	}
 }
 
-// Rights include one another: an admin that becomes a service can do what a service can, until it rotates and after.
-func TestRolesInForceAreThoseOfBoth(t *testing.T) {
+// Roles are nested: an admin demoted to service has a service's rights, before and after a rotation.
+func TestRoles_EffectiveAreIntersection(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		before, after []fsmpb.Role
@@ -99,27 +99,27 @@ func TestRolesInForceAreThoseOfBoth(t *testing.T) {
 	}
 }
 
-// A service that vouches for a user early does not come to what the user is given later, however often it rotates.
-func TestAVouchedSessionGainsNothing(t *testing.T) {
+// A session from a trusted login never gains roles that the user gets later, however often it rotates.
+func TestRoles_TrustedLoginGainsNothing(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	v := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_CREATE,
 		Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{admin}}, Caller: system()})).
 		GetVersion()
 	l.wantRoles(1, false, session.RoleUser)
 	l.must(rotate(rotation(1, 2)))
 	l.wantRoles(2, false, session.RoleUser)
-	vouch := rotation(2, 3)
-	vouch.Caller, vouch.Reauthentication = system(), &fsmpb.Reauthentication{Trusted: true}
-	l.wantCode(rotate(vouch), codeForbidden) // nobody vouches for an admin
+	trusted := rotation(2, 3)
+	trusted.Caller, trusted.Reauthentication = system(), &fsmpb.Reauthentication{Trusted: true}
+	l.wantCode(rotate(trusted), codeForbidden) // an admin cannot reauthenticate without a password
 	proved := rotation(2, 3)
 	proved.Reauthentication = &fsmpb.Reauthentication{UserVersion: v}
 	l.must(rotate(proved))
 	l.wantRoles(3, false, session.RoleAdmin)
 }
 
-func TestReauthenticationIsARotationThatSaysWhen(t *testing.T) {
+func TestReauthenticate_RotatesAndSetsAuthTime(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
@@ -135,7 +135,7 @@ func TestReauthenticationIsARotationThatSaysWhen(t *testing.T) {
 		c.Reauthentication = &fsmpb.Reauthentication{UserVersion: version}
 		return c
 	}
-	l.wantCode(rotate(retry(1, 3, v)), codeConflict) // whoever has the successor would lose its key
+	l.wantCode(rotate(retry(1, 3, v)), codeConflict) // the holder of the successor would lose its key
 	l.wantCode(rotate(retry(2, 3, v-1)), codeConflict)
 	if r, _ := l.m.SessionByKey(keyOf(2)); r.AuthMS != start {
 		t.Fatalf("authenticated at %d without a password", r.AuthMS)
@@ -144,13 +144,13 @@ func TestReauthenticationIsARotationThatSaysWhen(t *testing.T) {
 	if r.AuthMs != start+5000 || r.CreatedMs != start {
 		t.Fatalf("reauthenticated: %v", r)
 	}
-	vouch := rotation(3, 4)
-	vouch.Caller, vouch.Reauthentication = system(), &fsmpb.Reauthentication{Trusted: true}
+	trusted := rotation(3, 4)
+	trusted.Caller, trusted.Reauthentication = system(), &fsmpb.Reauthentication{Trusted: true}
 	l.clock += 100
-	r = l.must(rotate(vouch)).GetSession()
+	r = l.must(rotate(trusted)).GetSession()
 	if r.AuthMs != start+5100 ||
 		!slices.Equal(r.Methods, []fsmpb.Method{fsmpb.Method_METHOD_PASSWORD, fsmpb.Method_METHOD_SERVICE}) {
-		t.Fatalf("vouched for: %v", r)
+		t.Fatalf("trusted reauthentication: %v", r)
 	}
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
 	if r, ok := l.m.SessionByKey(keyOf(4)); !ok || r.AuthMS != start+5100 || len(r.Methods) != 2 {
@@ -163,8 +163,8 @@ func TestReauthenticationIsARotationThatSaysWhen(t *testing.T) {
 	}
 }
 
-// A log-in in place of a session takes over its attributes, if it is the same user's; the session ends either way.
-func TestALogInTakesThePlaceOfASession(t *testing.T) {
+// A login that replaces a session always ends it, and inherits its attributes if the user is the same.
+func TestLogin_ReplacesSession(t *testing.T) {
 	t.Parallel()
 	attributes := func(pairs ...string) (out []*fsmpb.Attribute) {
 		for i := 0; i < len(pairs); i += 2 {
@@ -182,10 +182,10 @@ func TestALogInTakesThePlaceOfASession(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := newLog(t, fsm.Options{})
-			first := vouched(1, "ann")
+			first := trustedLogin(1, "ann")
 			first.Attributes = attributes("cart", "[1]", "lang", `"de"`)
 			l.must(create(first))
-			second := vouched(2, c.user)
+			second := trustedLogin(2, c.user)
 			second.Replaces, second.Attributes = bytesOf(keyOf(1)), attributes("lang", `"fr"`)
 			applied := l.apply(create(second))
 			got := applied.Batches[0].Results[0].GetSession()
@@ -209,19 +209,19 @@ func TestALogInTakesThePlaceOfASession(t *testing.T) {
 	}
 }
 
-// TestAPermanentLogInReplacesNothing: who makes an API key with a browser's session keeps that session, and its
-// attributes stay where they are. A spent key ends its session all the same.
-func TestAPermanentLogInReplacesNothing(t *testing.T) {
+// Creating an API key from a browser session keeps that session and its attributes. A superseded key still revokes its
+// session.
+func TestLogin_PermanentReplacesNothing(t *testing.T) {
 	t.Parallel()
 	for _, user := range []string{"ann", "bob"} {
 		l := newLog(t, fsm.Options{})
 		l.must(putPolicy(allowing(timers("keys", 60_000, 0, 0))))
 		l.must(merge("keys", func(c *fsmpb.PutPolicy) { c.SingleSession, c.RotateGraceMs = ptr(true), ptr(int64(0)) }))
-		browser := vouched(1, "ann")
+		browser := trustedLogin(1, "ann")
 		browser.Policy, browser.Attributes = "keys", []*fsmpb.Attribute{{Name: "cart", Value: []byte("[1]")}}
 		l.must(create(browser))
 		permanent := func(n int) *fsmpb.CreateSession {
-			c := vouched(n, user)
+			c := trustedLogin(n, user)
 			c.Policy, c.Permanent, c.Replaces, c.CarriedDigest = "keys", true, bytesOf(keyOf(1)), carriedDigest()
 			return c
 		}
@@ -239,17 +239,17 @@ func TestAPermanentLogInReplacesNothing(t *testing.T) {
 	}
 }
 
-// TestALogInReplacesNoPermanentSession: a program may send its API key with every request, also with a log-in.
-func TestALogInReplacesNoPermanentSession(t *testing.T) {
+// A program may send its API key with every request, including a login.
+func TestLogin_KeepsPermanentSession(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(allowing(timers("keys", 60_000, 0, 0))))
-	program := vouched(1, "ann")
-	program.Policy, program.Permanent, program.Attributes = "keys", true, []*fsmpb.Attribute{
+	child := trustedLogin(1, "ann")
+	child.Policy, child.Permanent, child.Attributes = "keys", true, []*fsmpb.Attribute{
 		{Name: "cart", Value: []byte("[1]")},
 	}
-	l.must(create(program))
-	usual := vouched(2, "ann")
+	l.must(create(child))
+	usual := trustedLogin(2, "ann")
 	usual.Replaces = bytesOf(keyOf(1))
 	if made := l.must(create(usual)).GetSession(); len(made.GetAttributes()) != 0 {
 		t.Errorf("the new session has %v", made.Attributes)
@@ -258,21 +258,21 @@ func TestALogInReplacesNoPermanentSession(t *testing.T) {
 	l.wantLive(2, true)
 }
 
-// A log-in that fails ends nothing.
-func TestALogInThatFailsLeavesTheSession(t *testing.T) {
+// A failed login ends nothing.
+func TestLogin_FailureKeepsSession(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	credentials := fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")}
 	for _, change := range []func(c *fsmpb.CreateSession){
 		func(c *fsmpb.CreateSession) { c.Policy = "missing" },
-		func(c *fsmpb.CreateSession) { c.Caller = authority(1) },
+		func(c *fsmpb.CreateSession) { c.Caller = callerKey(1) },
 		func(c *fsmpb.CreateSession) { c.KeyHash = bytesOf(keyOf(1)) },
 		func(c *fsmpb.CreateSession) { c.Replaces = c.Replaces[1:] },
 		func(c *fsmpb.CreateSession) { c.CarriedDigest = carriedDigest(credentials) },
 		func(c *fsmpb.CreateSession) { c.CarriedDigest = carriedDigest()[1:] },
 	} {
-		c := vouched(2, "ann")
+		c := trustedLogin(2, "ann")
 		c.Replaces = bytesOf(keyOf(1))
 		change(c)
 		if r := l.do(create(c)); codeOf(r) == codeOK {
@@ -282,12 +282,12 @@ func TestALogInThatFailsLeavesTheSession(t *testing.T) {
 	}
 }
 
-// TestALogInWithStaleAttributesIsRetried: a patch of the credentials came between the node's look and the
-// log-in, which would undo it. Of what apply takes along itself, it takes what is there.
-func TestALogInWithStaleAttributesIsRetried(t *testing.T) {
+// The credentials were patched between the node's read and the login, which would undo the patch. Attributes that Apply
+// carries over itself have their latest values.
+func TestLogin_StaleAttributesAreOutdated(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	change := func(name, value string) {
 		t.Helper()
 		l.must(patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Caller: system(),
@@ -295,14 +295,14 @@ func TestALogInWithStaleAttributesIsRetried(t *testing.T) {
 	}
 	change("cart", "1")
 	change(session.CredentialsAttribute, "1")
-	c := vouched(2, "ann")
+	c := trustedLogin(2, "ann")
 	c.Replaces, c.CarriedDigest = bytesOf(keyOf(1)), carriedDigest()
 	r := l.do(create(c))
-	if !errors.Is(fsm.Refused(r), fsm.OutdatedCarried) {
+	if !errors.Is(fsm.ResultError(r), fsm.OutdatedCarried) {
 		t.Fatalf("got %v", r)
 	}
 	l.wantLive(1, true)
-	other := vouched(3, "bob") // takes nothing along from another user
+	other := trustedLogin(3, "bob") // inherits nothing from another user
 	other.CarriedDigest = c.CarriedDigest
 	l.must(create(other))
 	c.CarriedDigest = carriedDigest(fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")})

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// MaxChallengeSecretBytes bounds the sealed secret of an hour.
+	// MaxChallengeSecretBytes bounds the sealed challenge secret of one hour.
 	MaxChallengeSecretBytes = 128
 
-	challengeHourMS = int64(time.Hour / time.Millisecond)
-	challengeLifeMS = int64(session.ChallengeLifetime / time.Millisecond)
+	challengeHourMS     = int64(time.Hour / time.Millisecond)
+	challengeLifetimeMS = int64(session.ChallengeLifetime / time.Millisecond)
 )
 
 // challengeSecret signs the challenges of an hour.
@@ -25,15 +25,15 @@ type challengeSecret struct {
 	sealed []byte
 }
 
-// endMS is when none of the hour's challenges can be valid any more.
-func (c challengeSecret) endMS() int64 { return c.hourMS + challengeHourMS + challengeLifeMS }
+// expiryMS returns the time after which no challenge of the hour can be valid.
+func (c challengeSecret) expiryMS() int64 { return c.hourMS + challengeHourMS + challengeLifetimeMS }
 
 func (s *state) parseChallengeSecret(c *fsmpb.PutChallengeSecret) (challengeSecret, *session.Error) {
 	secret := challengeSecret{hourMS: c.HourMs, sealed: bytes.Clone(c.Secret)}
 	switch {
 	case !validHour(c.HourMs) || len(c.Secret) == 0 || len(c.Secret) > MaxChallengeSecretBytes:
 		return secret, errMalformed()
-	case c.HourMs > s.clock || secret.endMS() <= s.clock:
+	case c.HourMs > s.clock || secret.expiryMS() <= s.clock:
 		return secret, errChanged("hour")
 	}
 	return secret, nil
@@ -44,7 +44,7 @@ func (s *state) putChallengeSecret(c *fsmpb.PutChallengeSecret, r *fsmpb.Result)
 	if err != nil {
 		return err
 	}
-	if before, known := s.challengeSecret(c.HourMs); known && !underAnotherKey(before, secret.sealed) {
+	if before, known := s.challengeSecret(c.HourMs); known && !sealKeysDiffer(before, secret.sealed) {
 		setCount(r, 0)
 		return nil
 	}
@@ -53,17 +53,16 @@ func (s *state) putChallengeSecret(c *fsmpb.PutChallengeSecret, r *fsmpb.Result)
 	return nil
 }
 
-// underAnotherKey tells whether two sealed secrets have different seal keys. A node draws another secret only when it
-// has not the key of the first: after the safe password was changed nobody may have it any more, and there would be no
-// challenges for the rest of the hour.
-func underAnotherKey(before, after []byte) bool {
+// sealKeysDiffer reports whether two secrets are sealed under different keys. A node generates a second secret only if
+// it lacks the first one's key. After a passphrase change no node may have that key, and without a replacement there
+// would be no challenges for the rest of the hour.
+func sealKeysDiffer(before, after []byte) bool {
 	was, _, sealed := CutSealed(before)
-	is, _, sealedAnew := CutSealed(after)
-	return sealed && sealedAnew && was != is
+	is, _, sealedAfter := CutSealed(after)
+	return sealed && sealedAfter && was != is
 }
 
-// addChallengeSecret puts a secret in its hour's place, in the order of hours. Those of the past have been forgotten:
-// there are at most two.
+// addChallengeSecret inserts or replaces the secret of an hour. Expired secrets are pruned, so there are at most two.
 func (s *state) addChallengeSecret(secret challengeSecret) {
 	others := slices.DeleteFunc(s.challengeSecrets, func(c challengeSecret) bool { return c.hourMS == secret.hourMS })
 	s.challengeSecrets = append(others, secret)
@@ -83,7 +82,7 @@ func (s *state) challengeSecret(hourMS int64) ([]byte, bool) {
 
 func (s *state) useChallenge(c *fsmpb.UseChallenge) *session.Error {
 	if len(c.Hash) != 16 || !validHour(c.HourMs) || c.ExpiryMs <= c.HourMs ||
-		c.ExpiryMs > c.HourMs+challengeHourMS+challengeLifeMS {
+		c.ExpiryMs > c.HourMs+challengeHourMS+challengeLifetimeMS {
 		return errMalformed()
 	}
 	key := paddedKey([16]byte(c.Hash))
@@ -101,34 +100,34 @@ func (s *state) useChallenge(c *fsmpb.UseChallenge) *session.Error {
 	return nil
 }
 
-// ChallengeSecret returns the sealed secret of the hour that begins at hourMS. It must not be changed.
+// ChallengeSecret returns the sealed secret of the hour that begins at hourMS. The caller must not modify it.
 func (m *Machine) ChallengeSecret(hourMS int64) ([]byte, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.state.challengeSecret(hourMS)
 }
 
-// A verifier is the MD5 of a user's password, sealed like an attribute. Nodes that have the seal key can check by it
-// who knows the MD5 and does not send the password.
+// A verifier is the MD5 of a user's password, sealed like an attribute. Nodes with the seal key use it to authenticate
+// clients that send an MD5 digest instead of the password.
 
-// MaxVerifierBytes is the length of a sealed verifier: an MD5 and what sealing adds.
+// MaxVerifierBytes is the length of a sealed verifier: an MD5 plus the sealing overhead.
 const MaxVerifierBytes = 16 + session.SealOverheadBytes
 
-// verifierField is the field of refusals that are about a verifier.
+// verifierField is the Error.Field of rejections that concern a verifier.
 const verifierField = "md5_login"
 
-// possibleVerifier judges the form of a verifier; none is possible.
-func possibleVerifier(sealed []byte) bool {
+// wellFormedVerifier reports whether sealed is empty or has the form of a verifier.
+func wellFormedVerifier(sealed []byte) bool {
 	_, _, ok := CutSealed(sealed)
 	return len(sealed) == 0 || ok && len(sealed) == MaxVerifierBytes
 }
 
-// validVerifier tells whether a verifier may be kept: its key is known.
+// validVerifier reports whether a verifier is well formed and its seal key is known.
 func (s *state) validVerifier(sealed []byte) bool {
-	return possibleVerifier(sealed) && s.mayStore(sealed)
+	return wellFormedVerifier(sealed) && s.mayStore(sealed)
 }
 
-// mayKeepVerifier tells whether the verifier that a change brings, if it will be kept at all, is one that may be.
+// mayKeepVerifier reports whether a change's verifier is valid, or will not be stored anyway.
 func (s *state) mayKeepVerifier(slot uint32, c *userChange) bool {
 	on := slot != 0 && s.users.recs.At(slot).md5()
 	if c.md5 != nil {
@@ -137,8 +136,8 @@ func (s *state) mayKeepVerifier(slot uint32, c *userChange) bool {
 	return !on || s.validVerifier(c.verifier)
 }
 
-// changeMD5 brings log-ins by MD5 to what a change says. The verifier of a password that the change has ended is gone
-// already.
+// changeMD5 applies a change's MD5 login setting and verifier. The caller has already removed the verifier of a
+// replaced password.
 func (s *state) changeMD5(u *userRec, c userChange) {
 	if c.md5 != nil {
 		u.flags &^= userMD5
@@ -154,7 +153,7 @@ func (s *state) changeMD5(u *userRec, c userChange) {
 	}
 }
 
-// setVerifier puts a verifier in the place of the user's; nil removes it.
+// setVerifier replaces the user's verifier; nil removes it.
 func (s *state) setVerifier(u *userRec, sealed []byte) {
 	if u.verifier == 0 && len(sealed) == 0 {
 		return
@@ -165,7 +164,7 @@ func (s *state) setVerifier(u *userRec, sealed []byte) {
 	s.countSealedValue(sealed, 1)
 }
 
-// replaceVerifier puts a newly sealed verifier in the place of the one that still stands.
+// replaceVerifier stores a resealed verifier if the old one is unchanged.
 func (s *state) replaceVerifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.Error {
 	if !validUserName(c.User) || len(c.Id) != 0 || len(c.Changes) != 1 || c.Changes[0].Name != "" ||
 		len(c.Changes[0].New) == 0 ||

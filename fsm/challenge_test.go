@@ -11,12 +11,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// hourStart begins the hour of the tests' clock, 800 seconds before it.
+// hourStart is the start of the hour of the tests' clock, 800 seconds before it.
 const hourStart = start - start%3_600_000
 
 func hash16(n int) []byte { return bytesOf(idOf(n)) }
 
-// challengeFrom is a challenge that was issued at an instant.
+// challengeFrom uses a challenge that was issued at the given time.
 func challengeFrom(n int, issued int64) *fsmpb.Command {
 	return useChallenge(&fsmpb.UseChallenge{Hash: hash16(n), HourMs: issued - issued%3_600_000, ExpiryMs: issued + 60_000})
 }
@@ -28,13 +28,12 @@ func (l *log) wantField(c *fsmpb.Command, code session.Code, field string) {
 	}
 }
 
-// A challenge is good up to the 59th second, in which whoever checks it finds it, and once; the second in which it is
-// refused for its age uses nothing up.
-func TestAChallengeIsUsedOnceAndInTime(t *testing.T) {
+// A challenge is valid once, up to its 59th second. A rejection for age consumes nothing.
+func TestChallenge_SingleUseAndExpiry(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	issued := start
-	l.wantField(challengeFrom(1, issued), codeUnauthenticated, "") // nobody can have signed it
+	l.wantField(challengeFrom(1, issued), codeUnauthenticated, "") // no secret could have signed it
 	l.must(putSecret(&fsmpb.PutChallengeSecret{HourMs: hourStart, Secret: []byte("sealed")}))
 	l.must(challengeFrom(1, issued))
 	l.wantField(challengeFrom(1, issued), codeUnauthenticated, "")
@@ -51,9 +50,8 @@ func TestAChallengeIsUsedOnceAndInTime(t *testing.T) {
 	}
 }
 
-// The time line of LiveJournal's own example: issued in second 1073116031, good up to 1073116090, too old in
-// 1073116091.
-func TestTheExamplesTimeLine(t *testing.T) {
+// The timeline of LiveJournal's example: issued in second 1073116031, valid up to 1073116090, expired in 1073116091.
+func TestChallenge_LiveJournalExample(t *testing.T) {
 	t.Parallel()
 	const hour, issued = int64(1073113200), int64(1073116031)
 	l := newLog(t, fsm.Options{})
@@ -72,8 +70,8 @@ func TestTheExamplesTimeLine(t *testing.T) {
 	l.wantField(use(3), codeUnauthenticated, session.FieldChallenge)
 }
 
-// A secret stays, unless one comes that is sealed with another key: then nobody may be left who can open the first.
-func TestASecretUnderAnotherSealKeyTakesThePlace(t *testing.T) {
+// A secret is replaced only by one under another seal key, because no node may be able to decrypt the first.
+func TestChallengeSecret_ReplacedUnderNewSealKey(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	sealedWith := func(id uint32, text string) []byte {
@@ -102,7 +100,7 @@ func TestASecretUnderAnotherSealKeyTakesThePlace(t *testing.T) {
 }
 
 // Two uses in one entry, as from two nodes at the same moment.
-func TestOfTwoUsesInOneEntryOneIsGood(t *testing.T) {
+func TestChallenge_ConcurrentUse(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putSecret(&fsmpb.PutChallengeSecret{HourMs: hourStart, Secret: []byte("sealed")}))
@@ -112,8 +110,8 @@ func TestOfTwoUsesInOneEntryOneIsGood(t *testing.T) {
 	}
 }
 
-// The first secret of an hour stays, serves the challenges of its last minute, and goes by itself when they are over.
-func TestSecretsOfHours(t *testing.T) {
+// The first secret of an hour is kept until the challenges of its last minute have expired, then pruned.
+func TestChallengeSecret_Lifetime(t *testing.T) {
 	t.Parallel()
 	const hour = int64(3_600_000)
 	l := newLog(t, fsm.Options{})
@@ -155,7 +153,7 @@ func TestSecretsOfHours(t *testing.T) {
 	}
 }
 
-func TestMalformedUsesOfChallenges(t *testing.T) {
+func TestChallenge_RejectsMalformed(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putSecret(&fsmpb.PutChallengeSecret{HourMs: hourStart, Secret: []byte("sealed")}))
@@ -171,8 +169,8 @@ func TestMalformedUsesOfChallenges(t *testing.T) {
 	}
 }
 
-// What cannot be remembered is not good: a flood makes log-ins by challenge fail, and never lets one be used twice.
-func TestUsedChallengesAreBounded(t *testing.T) {
+// A full table rejects challenges: a flood makes challenge logins fail, but never allows a replay.
+func TestChallenge_BoundsUsed(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putSecret(&fsmpb.PutChallengeSecret{HourMs: hourStart, Secret: []byte("sealed")}))
@@ -225,8 +223,8 @@ func updateUser(name string, change func(*fsmpb.PutUser)) *fsmpb.Command {
 	return putUser(c)
 }
 
-// A verifier is there only while an admin wants it, and only the present password's.
-func TestAVerifierLivesAndDiesWithItsPassword(t *testing.T) {
+// A verifier exists only while MD5 login is enabled, and only for the current password.
+func TestVerifier_FollowsPassword(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(sealCommand(putSealKey(0)))
@@ -234,7 +232,7 @@ func TestAVerifierLivesAndDiesWithItsPassword(t *testing.T) {
 	with := func(hash string, verifier []byte) *fsmpb.Command {
 		return updateUser("ann", func(c *fsmpb.PutUser) { c.PasswordHash, c.Md5Verifier = &hash, verifier })
 	}
-	l.must(with("two", sealedMD5(1, 'x'))) // nobody wants it
+	l.must(with("two", sealedMD5(1, 'x'))) // MD5 login is disabled
 	l.wantVerifier("ann", nil)
 	l.must(updateUser("ann", func(c *fsmpb.PutUser) { c.Md5Login = ptr(true) }))
 	l.wantVerifier("ann", nil)
@@ -254,7 +252,7 @@ func TestAVerifierLivesAndDiesWithItsPassword(t *testing.T) {
 		return upgradePassword(&fsmpb.UpgradePassword{User: "ann", ExpectedVersion: version, Md5Verifier: sealedMD5(1, 'b')})
 	}
 	l.wantCode(later(u.Version-1), codeConflict)
-	l.must(later(u.Version)) // by the next log-in
+	l.must(later(u.Version)) // by the next login
 	l.wantVerifier("ann", sealedMD5(1, 'b'))
 	if after, _ := l.m.User("ann"); after.Version != u.Version || after.PasswordHash != "four" || !after.MD5Login {
 		t.Errorf("the user is %+v", after)
@@ -262,7 +260,7 @@ func TestAVerifierLivesAndDiesWithItsPassword(t *testing.T) {
 	l.must(updateUser("ann", func(c *fsmpb.PutUser) { c.Md5Login = ptr(false) }))
 	l.wantVerifier("ann", nil)
 	u, _ = l.m.User("ann")
-	l.must(later(u.Version)) // the log-in began before
+	l.must(later(u.Version)) // the login began before
 	l.wantVerifier("ann", nil)
 	l.must(updateUser("ann", func(c *fsmpb.PutUser) {
 		c.Md5Login, c.PasswordHash, c.Md5Verifier = ptr(true), ptr("five"), sealedMD5(1, 'c')
@@ -272,7 +270,7 @@ func TestAVerifierLivesAndDiesWithItsPassword(t *testing.T) {
 	l.wantUses(1, 0)
 }
 
-func TestVerifiersThatAreRefused(t *testing.T) {
+func TestVerifier_RejectsInvalid(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(sealCommand(putSealKey(0)))
@@ -293,7 +291,7 @@ func TestVerifiersThatAreRefused(t *testing.T) {
 		"upgrade unknown": {upgradePassword(&fsmpb.UpgradePassword{User: "ann", ExpectedVersion: 13,
 			Md5Verifier: sealedMD5(2, 'x')}), codeConflict},
 		"upgrade nothing": {upgradePassword(&fsmpb.UpgradePassword{User: "ann", ExpectedVersion: 13}), codeInvalid},
-		"reseal nobody's": {replaceSealed(&fsmpb.ReplaceSealed{User: "bob",
+		"reseal for unknown user": {replaceSealed(&fsmpb.ReplaceSealed{User: "bob",
 			Changes: []*fsmpb.SealedChange{{New: sealedMD5(1, 'x')}}}), codeNotFound},
 		"reseal to nothing": {replaceSealed(&fsmpb.ReplaceSealed{User: "ann", Changes: []*fsmpb.SealedChange{{}}}),
 			codeInvalid},
@@ -305,8 +303,8 @@ func TestVerifiersThatAreRefused(t *testing.T) {
 	l.wantVerifier("ann", nil)
 }
 
-// Users may change their password, and with it their verifier; whether there is one is not theirs to say.
-func TestUsersDoNotAllowThemselvesMD5(t *testing.T) {
+// Users may change their password and its verifier, but cannot enable or disable MD5 login.
+func TestVerifier_UsersCannotEnable(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putUser(account("ann", "one")))
@@ -325,16 +323,16 @@ func TestUsersDoNotAllowThemselvesMD5(t *testing.T) {
 	l.must(putUser(change))
 }
 
-// A command that is made on the strength of a password is judged by the record that the password was verified against.
-func TestVerifiedUsersAreJudgedAgain(t *testing.T) {
+// A password-authenticated command is authorized against the record that the password was verified with.
+func TestAuthorize_RechecksVerifiedUser(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putUser(account("ann", "one")))
 	l.must(putUser(account("bob", "one")))
 	u, _ := l.m.User("ann")
-	l.must(create(vouched(1, "ann")))
-	l.must(create(vouched(2, "bob")))
-	l.must(create(vouched(3, "carl")))
+	l.must(create(trustedLogin(1, "ann")))
+	l.must(create(trustedLogin(2, "bob")))
+	l.must(create(trustedLogin(3, "carl")))
 	own := func(user string, version uint64) *fsmpb.Caller {
 		a := verified(user, version)
 		a.OrOwner, a.AnyOf = true, []fsmpb.Role{admin}
@@ -346,37 +344,37 @@ func TestVerifiedUsersAreJudgedAgain(t *testing.T) {
 	both := func(a *fsmpb.Caller) *fsmpb.Command {
 		return revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{hash16(1), hash16(2)}, Caller: a})
 	}
-	outside := own("carl", 0)
-	outside.Verified.External = true
+	external := own("carl", 0)
+	external.Verified.External = true
 	twice := own("ann", u.Version)
 	twice.KeyHash = bytesOf(keyOf(1))
 	l.wantCode(revokeOf("ann", own("ann", u.Version-1)), codeUnauthenticated)
-	l.wantCode(revokeOf("ann", own("nobody", 0)), codeUnauthenticated)
+	l.wantCode(revokeOf("ann", own("unknown", 0)), codeUnauthenticated)
 	l.wantCode(revokeOf("bob", own("ann", u.Version)), codeForbidden)
 	l.wantCode(revokeOf("ann", twice), codeInvalid)
-	l.wantCode(revokeOf("ann", outside), codeForbidden)
+	l.wantCode(revokeOf("ann", external), codeForbidden)
 	if r := l.must(both(own("ann", u.Version))); r.GetCount() != 1 {
 		t.Fatalf("ended %d", r.GetCount())
 	}
-	if r := l.must(revokeOf("carl", outside)); r.GetCount() != 1 {
+	if r := l.must(revokeOf("carl", external)); r.GetCount() != 1 {
 		t.Fatalf("ended %d of carl's", r.GetCount())
 	}
-	l.must(create(vouched(4, "ann")))
+	l.must(create(trustedLogin(4, "ann")))
 	l.must(updateUser("ann", func(c *fsmpb.PutUser) { c.Disabled = ptr(true) }))
 	u, _ = l.m.User("ann")
 	l.wantCode(revokeOf("ann", own("ann", u.Version)), codeUnauthenticated)
 }
 
-// A session may ask for what its policy does not: then its key opens nothing elsewhere.
-func TestASessionBoundToItsAddress(t *testing.T) {
+// A session can request address binding that its policy does not. Its key is then invalid elsewhere.
+func TestBindAddress_PerSession(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	bound := vouched(1, "ann")
+	bound := trustedLogin(1, "ann")
 	bound.BindAddress = true
 	l.wantCode(create(bound), codeInvalid)
 	bound.Address = goldenAddress(1)
 	if s := l.must(create(bound)).GetSession(); s.BindAddress != fsmpb.AddressBinding_ADDRESS_BINDING_STRICT {
-		t.Errorf("the answer says %v", s.BindAddress)
+		t.Errorf("got binding %v", s.BindAddress)
 	}
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
 	at := func(n byte) *fsmpb.Command {

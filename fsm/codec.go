@@ -161,7 +161,7 @@ var (
 	keyFormats = enum[session.KeyFormat, fsmpb.KeyFormat]{
 		session.KeyNative, session.KeyHex32, session.KeyHex64, session.KeyAlnum25, session.KeyWS,
 	}
-	onLimits = enum[session.OnLimit, fsmpb.OnLimit]{session.OnLimitRefuse, session.OnLimitOldest, session.OnLimitIdle}
+	onLimits = enum[session.OnLimit, fsmpb.OnLimit]{session.OnLimitReject, session.OnLimitOldest, session.OnLimitIdle}
 )
 
 // encode returns the number of a value; that of the default for an unknown one, and 0 (unspecified) for nil.

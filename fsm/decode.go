@@ -18,17 +18,17 @@ const (
 	MaxEntryBytes = 1 << 20
 	// MaxEntryCommands bounds the commands of an entry; nodes propose far fewer.
 	MaxEntryCommands = 1 << 15
-	// MaxEndsOfEntry bounds how many sessions an entry may be told to end by itself.
+	// MaxEndsOfEntry bounds the number of expired or revoked sessions that an entry may ask to remove.
 	MaxEndsOfEntry = 4096
-	// MaxClockMS is the last millisecond of the year 9999: no sum of an instant and a timeout overflows.
+	// MaxClockMS is the last millisecond of the year 9999, so adding a timeout to a timestamp cannot overflow.
 	MaxClockMS = 253402300799999
 )
 
-// decodeEntry decodes and judges a whole entry before anything is applied. An error means that this code cannot know
-// what the entry would do to other nodes, so that the node must stop.
+// decodeEntry decodes and validates a whole entry before anything is applied. After an error the node must stop,
+// because it cannot know the entry's effect on other nodes.
 func decodeEntry(data []byte, level uint32) (*fsmpb.Entry, int, error) {
 	if len(data) > MaxEntryBytes {
-		return nil, 0, fmt.Errorf("entry has %d bytes, at most %d are possible", len(data), MaxEntryBytes)
+		return nil, 0, fmt.Errorf("entry has %d bytes, at most %d are allowed", len(data), MaxEntryBytes)
 	}
 	entry := &fsmpb.Entry{}
 	if err := entry.UnmarshalVT(data); err != nil {
@@ -47,7 +47,7 @@ func decodeEntry(data []byte, level uint32) (*fsmpb.Entry, int, error) {
 		return nil, 0, fmt.Errorf("entry has the clock %d, outside of 0 to %d", entry.ClockMs, int64(MaxClockMS))
 	case entry.MaxRemovals > MaxEndsOfEntry:
 		return nil, 0, fmt.Errorf(
-			"entry is to end %d sessions by itself, at most %d are possible",
+			"entry asks to remove %d sessions, at most %d are allowed",
 			entry.MaxRemovals,
 			MaxEndsOfEntry,
 		)
@@ -88,7 +88,7 @@ func hasUnknown(m proto.Message) bool { return len(m.ProtoReflect().GetUnknown()
 func checkCommand(c *fsmpb.Command) error {
 	if c.Kind == nil {
 		if c.Ignorable {
-			return nil // whatever else it holds
+			return nil // regardless of its other fields
 		}
 		return errors.New("command is of a kind that this release does not know: install a newer release on this node")
 	}

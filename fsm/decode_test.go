@@ -56,8 +56,8 @@ func goldenData(t *testing.T) (all []goldenDatum) {
 	return all
 }
 
-// Every message of every command is looked into: an unknown field anywhere stops the node.
-func TestUnknownFieldAnywhereStopsTheNode(t *testing.T) {
+// An unknown field in any message of any command stops the node.
+func TestDecode_UnknownFieldStopsNode(t *testing.T) {
 	t.Parallel()
 	visited := map[protoreflect.FullName]bool{}
 	for _, golden := range goldenData(t) {
@@ -89,18 +89,17 @@ func TestUnknownFieldAnywhereStopsTheNode(t *testing.T) {
 	}
 }
 
-// Every text of every command is looked at: one that is not UTF-8 stops the node, as it would with any other decoder of
-// protobuf.
-func TestBrokenTextAnywhereStopsTheNode(t *testing.T) {
+// Invalid UTF-8 in any string of any command stops the node, as it would with any other protobuf decoder.
+func TestDecode_InvalidUTF8StopsNode(t *testing.T) {
 	t.Parallel()
 	broken := map[protoreflect.FullName]bool{}
 	for _, golden := range goldenData(t) {
 		data := golden.entry
 		count := 0
-		walkTexts(decode(t, data).ProtoReflect(), func(protoreflect.FullName, func(string)) { count++ })
+		walkStrings(decode(t, data).ProtoReflect(), func(protoreflect.FullName, func(string)) { count++ })
 		for target := range count {
 			entry, at := decode(t, data), 0
-			walkTexts(entry.ProtoReflect(), func(name protoreflect.FullName, set func(string)) {
+			walkStrings(entry.ProtoReflect(), func(name protoreflect.FullName, set func(string)) {
 				if at == target {
 					set("a\xffn")
 					broken[name] = true
@@ -108,9 +107,9 @@ func TestBrokenTextAnywhereStopsTheNode(t *testing.T) {
 				at++
 			})
 			if entry.Batches[0].Commands[0].Kind == nil {
-				continue // whatever else it holds
+				continue // its other fields are ignored
 			}
-			bytes, err := entry.MarshalVT() // the other one refuses to
+			bytes, err := entry.MarshalVT() // proto.Marshal rejects invalid UTF-8
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -130,8 +129,8 @@ func TestBrokenTextAnywhereStopsTheNode(t *testing.T) {
 	}
 }
 
-// walkTexts visits every text within m that is not empty.
-func walkTexts(m protoreflect.Message, visit func(name protoreflect.FullName, set func(string))) {
+// walkStrings visits every non-empty string in m.
+func walkStrings(m protoreflect.Message, visit func(name protoreflect.FullName, set func(string))) {
 	walk(m, func(m protoreflect.Message) {
 		for i := range m.Descriptor().Fields().Len() {
 			f := m.Descriptor().Fields().Get(i)
@@ -177,7 +176,7 @@ func walk(m protoreflect.Message, visit func(protoreflect.Message)) {
 	}
 }
 
-func TestEntriesThatStopTheNode(t *testing.T) {
+func TestDecode_InvalidEntriesStopNode(t *testing.T) {
 	t.Parallel()
 	unknown := &fsmpb.Command{}
 	unknown.ProtoReflect().SetUnknown(unknownField)
@@ -186,7 +185,7 @@ func TestEntriesThatStopTheNode(t *testing.T) {
 			FormatLevel: 1,
 			ClockMs:     start,
 			Epoch:       term,
-			Batches:     []*fsmpb.Batch{{Commands: []*fsmpb.Command{create(vouched(1, "ann"))}}},
+			Batches:     []*fsmpb.Batch{{Commands: []*fsmpb.Command{create(trustedLogin(1, "ann"))}}},
 		}
 		change(e)
 		return marshal(t, e)
@@ -222,28 +221,28 @@ func TestEntriesThatStopTheNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := newLog(t, fsm.Options{})
-			l.must(create(vouched(9, "bob")))
+			l.must(create(trustedLogin(9, "bob")))
 			wantStop(t, l.m, c.data, c.sentence)
 		})
 	}
 }
 
-func TestAnIgnorableCommandOfALaterReleaseDoesNothing(t *testing.T) {
+func TestDecode_SkipsIgnorableCommand(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	c := &fsmpb.Command{Ignorable: true}
 	c.ProtoReflect().SetUnknown(unknownField)
-	results := l.apply(c, create(vouched(1, "ann"))).Batches[0].Results
+	results := l.apply(c, create(trustedLogin(1, "ann"))).Batches[0].Results
 	if results[0].Rejection != nil || results[0].Payload != nil || results[1].GetSession() == nil {
 		t.Fatalf("got %v", results)
 	}
 }
 
-func TestAnEntryOfAnotherEpochDoesNothing(t *testing.T) {
+func TestApply_IgnoresOtherEpoch(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	l.must(create(vouched(1, "ann")))
-	data := encode(t, start+3600_000, revokeKey(1), create(vouched(2, "bob")))
+	l.must(create(trustedLogin(1, "ann")))
+	data := encode(t, start+3600_000, revokeKey(1), create(trustedLogin(2, "bob")))
 	applied, err := l.m.Apply(l.index+1, term+1, data)
 	if err != nil || !applied.Ignored || applied.Batches != nil || applied.ClockMS != start {
 		t.Fatalf("got %+v, %v", applied, err)
@@ -259,7 +258,7 @@ func TestAnEntryOfAnotherEpochDoesNothing(t *testing.T) {
 	}
 }
 
-func TestTheClockNeverGoesBack(t *testing.T) {
+func TestApply_ClockIsMonotonic(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.apply()
@@ -302,7 +301,7 @@ func (l *log) reinstall() {
 func TestChunks_ApplyOnceWithTheLastAcrossSnapshots(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	chunks := inThreeChunks(t, 1<<63, create(vouched(1, "ada")))
+	chunks := inThreeChunks(t, 1<<63, create(trustedLogin(1, "ada")))
 	for _, c := range chunks {
 		l.wantCode(touch(1), session.CodeUnauthenticated)
 		l.clock += 29_000
@@ -316,7 +315,8 @@ func TestChunks_ApplyOnceWithTheLastAcrossSnapshots(t *testing.T) {
 
 func TestChunks_IncompleteCommandHasNoEffect(t *testing.T) {
 	t.Parallel()
-	chunks, other := inThreeChunks(t, 1, create(vouched(1, "ada"))), inThreeChunks(t, 2, create(vouched(2, "bob")))
+	chunks, other := inThreeChunks(t, 1, create(trustedLogin(1, "ada"))), inThreeChunks(t, 2,
+		create(trustedLogin(2, "bob")))
 	for name, disturb := range map[string]func(*log){
 		"expired":      func(l *log) { l.clock += 30_000 },
 		"another node": func(l *log) { l.origin = "node-b" },
@@ -337,10 +337,10 @@ func TestChunks_IncompleteCommandHasNoEffect(t *testing.T) {
 
 func TestChunks_ValidatedLikeDirectCommands(t *testing.T) {
 	t.Parallel()
-	unknown := create(vouched(1, "ada"))
+	unknown := create(trustedLogin(1, "ada"))
 	unknown.GetCreateSession().ProtoReflect().SetUnknown([]byte{0xf8, 0x7f, 1})
 	for name, c := range map[string]*fsmpb.Command{
-		"unknown field": unknown, "invalid UTF-8": create(vouched(1, "\xff")), "nested": chunk(&fsmpb.Chunk{Id: 1}),
+		"unknown field": unknown, "invalid UTF-8": create(trustedLogin(1, "\xff")), "nested": chunk(&fsmpb.Chunk{Id: 1}),
 	} {
 		l, chunks := newLog(t, fsm.Options{}), inThreeChunks(t, 1, c)
 		l.apply(chunks[:2]...)
@@ -348,7 +348,7 @@ func TestChunks_ValidatedLikeDirectCommands(t *testing.T) {
 			t.Errorf("%s: got %v at index %d, want an error at %d", name, err, l.m.Index(), l.index)
 		}
 	}
-	l, chunks := newLog(t, fsm.Options{}), inThreeChunks(t, 1, create(vouched(1, "ada")))
+	l, chunks := newLog(t, fsm.Options{}), inThreeChunks(t, 1, create(trustedLogin(1, "ada")))
 	l.must(&fsmpb.Command{Kind: &fsmpb.Command_CloseCluster{CloseCluster: &fsmpb.CloseCluster{}}})
 	l.apply(chunks[:2]...)
 	l.wantCode(chunks[2], session.CodeUnavailable)

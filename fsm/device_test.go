@@ -25,7 +25,7 @@ func devicePolicy(b fsmpb.DeviceBinding) *fsmpb.Command {
 
 // inPolicy makes the command that logs a user in under the policy of devicePolicy.
 func inPolicy(n int, user string) *fsmpb.CreateSession {
-	c := vouched(n, user)
+	c := trustedLogin(n, user)
 	c.Policy = "web"
 	return c
 }
@@ -48,14 +48,14 @@ func byDevice(id, key, successor int) *fsmpb.Command {
 	}}}
 }
 
-// opens reports whether a key is good now, for reads and for the log.
+// opens reports whether a key is valid now, both for reads and for commands.
 func (l *log) opens(key int) bool {
 	l.t.Helper()
-	l.apply() // reads know the time from the log
+	l.apply() // advances the clock for reads
 	_, found := l.m.SessionByKey(keyOf(key))
 	written := codeOf(l.do(touch(key))) == ""
 	if found != written {
-		l.t.Errorf("key %d: reads say %v, the log says %v", key, found, written)
+		l.t.Errorf("key %d: valid for reads %v, for commands %v", key, found, written)
 	}
 	return found
 }
@@ -69,22 +69,22 @@ func (l *log) wantOpen(when string, want bool, keys ...int) {
 	}
 }
 
-// boundSession has a session of ada, whose key 1 was followed by key 2 when it was bound.
+// boundSession creates a session of ada whose binding rotated key 1 to key 2.
 func boundSession(t *testing.T) *log {
 	t.Helper()
 	l := newLog(t, fsm.Options{Events: true})
 	l.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_OFFER))
 	l.must(create(inPolicy(1, "ada")))
 	if got := l.must(bind(bindDevice(1, 2))).GetSession(); !got.DeviceBound || got.KeyExpiryMs != l.clock+keyMS {
-		t.Errorf("the answer says bound %v until %d, want until %d", got.DeviceBound, got.KeyExpiryMs, l.clock+keyMS)
+		t.Errorf("got bound %v until %d, want until %d", got.DeviceBound, got.KeyExpiryMs, l.clock+keyMS)
 	}
 	return l
 }
 
-func TestKeysOfABoundSessionEndAndItsDeviceGetsTheNext(t *testing.T) {
+func TestDevice_RefreshesExpiringKeys(t *testing.T) {
 	t.Parallel()
 	l := boundSession(t)
-	l.wantOpen("right after the binding", true, 1, 2) // requests under way carry the earlier cookie
+	l.wantOpen("right after the binding", true, 1, 2) // requests in flight carry the earlier cookie
 	l.clock += 200_000
 	l.must(byDevice(1, 2, 3))
 	l.wantOpen("after a proof", true, 1, 2, 3)
@@ -99,7 +99,7 @@ func TestKeysOfABoundSessionEndAndItsDeviceGetsTheNext(t *testing.T) {
 	l.wantOpen("after a late proof", true, 4)
 }
 
-func TestOnlyTheDeviceRotatesABoundSession(t *testing.T) {
+func TestDevice_AloneMayRotate(t *testing.T) {
 	t.Parallel()
 	l := boundSession(t)
 	if r := l.do(rotate(rotation(2, 3))); codeOf(r) != session.CodeForbidden || fieldOf(r) != "device" {
@@ -111,7 +111,7 @@ func TestOnlyTheDeviceRotatesABoundSession(t *testing.T) {
 	if r := l.do(byDevice(1, 1, 3)); codeOf(r) != session.CodeConflict || fieldOf(r) != "key_hash" {
 		t.Errorf("a proof about an earlier key: got %v %q", codeOf(r), fieldOf(r))
 	}
-	l.wantCode(bind(bindDevice(2, 3)), session.CodeConflict) // a thief would bind his own
+	l.wantCode(bind(bindDevice(2, 3)), session.CodeConflict) // a thief could bind another device
 	l.wantOpen("after all that", true, 2)
 
 	again := rotation(2, 3)
@@ -124,12 +124,12 @@ func TestOnlyTheDeviceRotatesABoundSession(t *testing.T) {
 	l.must(byDevice(1, 3, 4))
 }
 
-// A program's session needs no device, so a stolen cookie would lead to a key that lasts.
-func TestABoundSessionMakesNoneForPrograms(t *testing.T) {
+// A delegated session needs no device, so a stolen cookie would yield a long-lived key.
+func TestDevice_ForbidsDelegation(t *testing.T) {
 	t.Parallel()
 	l := boundSession(t)
 	for _, by := range []*fsmpb.Caller{nil, system()} {
-		c := program(2, 3)
+		c := delegation(2, 3)
 		c.Caller = by
 		if r := l.do(delegate(c)); codeOf(r) != session.CodeForbidden || fieldOf(r) != "device" {
 			t.Errorf("by %v: got %v %q", by, codeOf(r), fieldOf(r))
@@ -140,53 +140,53 @@ func TestABoundSessionMakesNoneForPrograms(t *testing.T) {
 	l = newLog(t, fsm.Options{})
 	l.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_REQUIRE))
 	l.must(create(inPolicy(1, "ada")))
-	if r := l.do(delegate(program(1, 2))); codeOf(r) != session.CodeForbidden {
+	if r := l.do(delegate(delegation(1, 2))); codeOf(r) != session.CodeForbidden {
 		t.Errorf("before the device is bound: got %v", codeOf(r))
 	}
 }
 
-func TestABindingEndsWhatTheCookieMadeBefore(t *testing.T) {
+func TestDevice_BindingRevokesDelegated(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_OFFER))
 	l.must(create(inPolicy(1, "ada")))
-	l.must(delegate(program(1, 2)))
+	l.must(delegate(delegation(1, 2)))
 	l.wantOpen("before the binding", true, 1, 2)
 	l.must(bind(bindDevice(1, 3)))
 	l.wantOpen("after the binding", true, 3)
 	l.wantOpen("after the binding", false, 2)
 }
 
-func TestAStolenKeyOfABoundSessionIsReportedOnceAndEndsNothing(t *testing.T) {
+func TestDevice_ReportsStolenKeyOnce(t *testing.T) {
 	t.Parallel()
 	l := boundSession(t)
 	l.must(byDevice(1, 2, 3))
 	l.clock += keyMS
 	l.must(byDevice(1, 3, 4))
-	refusals := func() (n int) {
+	rejections := func() (n int) {
 		thief := touch(2)
 		thief.GetTouchSession().Address = bytesOf(idOf(9))
 		for _, command := range []*fsmpb.Command{thief, thief, revokeKey(1), create(replacing(inPolicy(50, "eve"), 3))} {
 			for _, e := range l.apply(command).Events {
-				if e.Kind == fsm.EventKeyRefused {
+				if e.Kind == fsm.EventKeyRejected {
 					n++
 					if e.User != "ada" || e.Session != idOf(1) || !e.Actor.Address.IsValid() {
-						t.Errorf("the trail has %+v", e)
+						t.Errorf("got event %+v", e)
 					}
 				}
 			}
 		}
 		return n
 	}
-	if n := refusals(); n != 1 {
+	if n := rejections(); n != 1 {
 		t.Errorf("three spent keys in four commands: %d reports, want 1", n)
 	}
-	if !l.m.SpentKeyReported(idOf(1)) {
-		t.Error("nodes are not told that it was reported")
+	if !l.m.SupersededKeyReported(idOf(1)) {
+		t.Error("SupersededKeyReported = false, want true")
 	}
 	l.wantOpen("after the theft", true, 4)
 	l.must(byDevice(1, 4, 5))
-	if n := refusals(); n != 1 {
+	if n := rejections(); n != 1 {
 		t.Errorf("after another proof: %d reports, want 1", n)
 	}
 }
@@ -196,13 +196,13 @@ func replacing(c *fsmpb.CreateSession, key int) *fsmpb.CreateSession {
 	return c
 }
 
-func TestASessionThatMustBeBoundEndsWithoutADevice(t *testing.T) {
+func TestDevice_RequiredBindingExpires(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{Events: true})
 	l.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_REQUIRE))
 	l.must(create(inPolicy(1, "ada")))
 	l.must(create(inPolicy(2, "bob")))
-	l.wantCode(rotate(rotation(2, 3)), session.CodeForbidden) // or it would go on for ever
+	l.wantCode(rotate(rotation(2, 3)), session.CodeForbidden) // otherwise rotations could extend it forever
 	l.must(bind(bindDevice(1, 11)))
 	window := session.DeviceRegistrationTime.Milliseconds()
 	if at, ok := l.m.NextDeadlineMS(); !ok || at != start+window {
@@ -219,10 +219,10 @@ func TestASessionThatMustBeBoundEndsWithoutADevice(t *testing.T) {
 	l.wantOpen("after it", false, 2)
 }
 
-func TestWhatCannotBeBoundIsRefused(t *testing.T) {
+func TestDevice_RejectsUnbindable(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	l.must(create(vouched(1, "ada")))
+	l.must(create(trustedLogin(1, "ada")))
 	l.wantCode(bind(bindDevice(1, 2)), session.CodeConflict) // its policy is off
 	l.wantCode(bind(bindDevice(8, 2)), session.CodeUnauthenticated)
 	l.wantCode(byDevice(1, 1, 2), session.CodeUnauthenticated)
@@ -241,7 +241,7 @@ func TestWhatCannotBeBoundIsRefused(t *testing.T) {
 	}
 }
 
-func TestBindingsSurviveSnapshotsAndMoves(t *testing.T) {
+func TestDevice_SurvivesSnapshotAndMigration(t *testing.T) {
 	t.Parallel()
 	l := boundSession(t)
 	l.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_REQUIRE))
@@ -250,16 +250,16 @@ func TestBindingsSurviveSnapshotsAndMoves(t *testing.T) {
 	again := newLog(t, fsm.Options{})
 	again.m, again.index = restored(t, snapshotOf(t, l.m), fsm.Options{}), l.index
 	moved := newLog(t, fsm.Options{})
-	moved.must(fill(moved, l.m, backup.Options{Restart: true, Origin: "first"}).Finish())
+	moved.must(importFrom(moved, l.m, backup.Options{Restart: true, Origin: "first"}).Finish())
 	moved.clock = l.clock
 	for name, l := range map[string]*log{"snapshot": again, "move": moved} {
 		after, found := l.m.Device(idOf(1))
 		if !found || !bytes.Equal(after.PublicKey, before.PublicKey) || !bytes.Equal(after.Secret, before.Secret) ||
-			after.KeyEndMS != before.KeyEndMS || len(after.Secret) != session.DeviceSecretBytes {
+			after.KeyExpiryMS != before.KeyExpiryMS || len(after.Secret) != session.DeviceSecretBytes {
 			t.Errorf("%s: got %+v, want %+v", name, after, before)
 		}
 		if p, _ := l.m.Policy("web"); p.DeviceBound != session.DeviceRequire {
-			t.Errorf("%s: the policy says %q", name, p.DeviceBound)
+			t.Errorf("%s: the policy has %q", name, p.DeviceBound)
 		}
 		l.clock += session.DeviceRegistrationTime.Milliseconds()
 		l.apply()
@@ -269,7 +269,7 @@ func TestBindingsSurviveSnapshotsAndMoves(t *testing.T) {
 	}
 }
 
-func TestARepeatedLogInToABoundSessionGetsAKeyThatWorks(t *testing.T) {
+func TestDevice_RetriedLoginGetsValidKey(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_OFFER))
@@ -289,8 +289,8 @@ func TestARepeatedLogInToABoundSessionGetsAKeyThatWorks(t *testing.T) {
 	l.wantOpen("a cookie's life later", false, 3)
 }
 
-// A browser asks for the next cookie whenever a page sends anything, and be it a tickle.
-func TestADevicesProofIsNoActivity(t *testing.T) {
+// A browser refreshes its cookie whenever a page sends any request, even a tickle.
+func TestDevice_ProofIsNotActivity(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	p := devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_OFFER)

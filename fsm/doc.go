@@ -1,7 +1,7 @@
 // Package fsm is the replicated state of Hydrastore: sessions, users and policies, and the commands that change them.
 //
-// It knows no network, clock, random source or disk. The same log gives the same state, byte for byte in its
-// snapshot, on every node and in every run. DESIGN.md tells how it is built and why.
+// It uses no network, clock, random source or disk. The same log produces the same state, and a byte-identical
+// snapshot, on every node and in every run. DESIGN.md describes the design.
 //
-// All instants are milliseconds since the Unix epoch, all durations milliseconds. Instants come from the log alone.
+// Timestamps are milliseconds since the Unix epoch and come only from the log. Durations are milliseconds.
 package fsm

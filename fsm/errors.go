@@ -10,14 +10,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// A command that cannot be done is refused with the error that its caller gets. Only the result carries it: the log and
-// snapshots hold no refusals, so their texts may change.
+// A rejected command's result carries the error for its caller. The log and snapshots contain no rejections, so the
+// messages may change between releases.
 
-// removalPause is how long a log-in should wait for ended sessions to be removed.
-const removalPause = time.Second
+// removalRetryAfter is how long a login should wait for dead sessions to be removed.
+const removalRetryAfter = time.Second
 
-// Refused returns the *session.Error that a command was refused with; nil if it was done.
-func Refused(r *fsmpb.Result) error {
+// ResultError returns the *session.Error with which a command was rejected, or nil if it succeeded.
+func ResultError(r *fsmpb.Result) error {
 	f := r.GetRejection()
 	if f == nil {
 		return nil
@@ -32,49 +32,49 @@ func Refused(r *fsmpb.Result) error {
 	return e
 }
 
-func refusalOf(e *session.Error) *fsmpb.Rejection {
+func rejectionOf(e *session.Error) *fsmpb.Rejection {
 	var o Outdated
-	_ = errors.As(e.Err, &o) // else it was refused for another reason
+	_ = errors.As(e.Err, &o) // o stays zero for other causes
 	return &fsmpb.Rejection{
 		Code:  string(e.Code),
 		Field: e.Field, Message: e.Message, RetryAfterMs: e.RetryAfter.Milliseconds(), Outdated: fsmpb.Outdated(o),
 	}
 }
 
-// Outdated is the cause of a refusal that comes from what the command's node did not know yet. When the node has
-// applied the refusing entry it asks anew, and the caller hears nothing of it.
+// Outdated is the cause of a rejection due to the proposing node's stale state. The node retries after it has applied
+// the rejecting entry, so the client sees no error.
 type Outdated fsmpb.Outdated
 
 const (
-	// OutdatedPolicy: the key format of a log-in's policy, or where it keeps attributes.
+	// OutdatedPolicy: the key format or attribute location of the login's policy changed.
 	OutdatedPolicy = Outdated(fsmpb.Outdated_OUTDATED_POLICY)
-	// OutdatedCarried: the attributes that a log-in takes along from the session that it replaces.
+	// OutdatedCarried: the attributes that a login inherits from the replaced session changed.
 	OutdatedCarried = Outdated(fsmpb.Outdated_OUTDATED_CARRIED)
-	// OutdatedPlace: the session's attributes are the nodes' own.
-	OutdatedPlace = Outdated(fsmpb.Outdated_OUTDATED_ATTRIBUTES_LOCAL)
+	// OutdatedLocation: the session's attributes are now node-local.
+	OutdatedLocation = Outdated(fsmpb.Outdated_OUTDATED_ATTRIBUTES_LOCAL)
 	// OutdatedStaging: the staging area is full, or no longer holds the earlier chunks of a large command.
 	OutdatedStaging = Outdated(fsmpb.Outdated_OUTDATED_STAGING)
 )
 
-// Error says what the node did not know.
+// Error describes what was stale.
 func (o Outdated) Error() string {
 	switch o {
 	case OutdatedPolicy:
-		return "the policy's key_format or attributes were changed meanwhile"
+		return "the policy's key_format or attributes were changed concurrently"
 	case OutdatedCarried:
-		return "the attributes that the log-in takes along were changed meanwhile"
-	case OutdatedPlace:
-		return "the policy keeps attributes elsewhere by now"
+		return "the attributes that the login inherits were changed concurrently"
+	case OutdatedLocation:
+		return "the policy now stores attributes elsewhere"
 	}
-	return "the node did not know the present state"
+	return "the node's state was stale"
 }
 
 func errOutdated(o Outdated) *session.Error {
-	return &session.Error{Code: session.CodeConflict, Message: o.Error() + "; ask again", Err: o}
+	return &session.Error{Code: session.CodeConflict, Message: o.Error() + "; try again", Err: o}
 }
 
-// about gives an error, if there is one, the field that the command calls it by.
-func about(field string, e *session.Error) *session.Error {
+// withField sets the field of e, which may be nil.
+func withField(field string, e *session.Error) *session.Error {
 	if e != nil {
 		e.Field = field
 	}
@@ -83,15 +83,15 @@ func about(field string, e *session.Error) *session.Error {
 
 func isForbidden(e *session.Error) bool { return e != nil && e.Code == session.CodeForbidden }
 
-// errMalformed refuses what no node of this release sends.
+// errMalformed rejects a command that no node of this release would send.
 func errMalformed() *session.Error { return errInvalid("") }
 
 func errInvalid(field string) *session.Error {
-	return session.Invalid(field, "the state machine refused this as malformed")
+	return session.Invalid(field, "the state machine rejected this as malformed")
 }
 
 func errRole() *session.Error {
-	return session.Errorf(session.CodeForbidden, "the caller's session has not the role that this needs")
+	return session.Errorf(session.CodeForbidden, "permission denied: the caller's session lacks the required role")
 }
 
 func errLimit(field string) *session.Error {
@@ -99,35 +99,34 @@ func errLimit(field string) *session.Error {
 }
 
 func errChanged(field string) *session.Error {
-	return about(
+	return withField(
 		field,
 		session.Errorf(
 			session.CodeConflict,
-			"it was changed by another request meanwhile; look at its present state and ask again",
+			"it was changed by a concurrent request; check its current state and try again",
 		),
 	)
 }
 
-// errRemoving refuses a log-in that ended sessions are in the way of.
+// errRemoving rejects a login at a limit that is filled by dead sessions awaiting removal.
 func errRemoving(limit string) *session.Error {
 	return &session.Error{
-		Code: session.CodeOverloaded, Field: limit, RetryAfter: removalPause,
-		Message: "sessions that have ended still count towards this limit until they are removed, which is under way; " +
-			"nothing was done",
+		Code: session.CodeOverloaded, Field: limit, RetryAfter: removalRetryAfter,
+		Message: "ended sessions count towards this limit until their removal completes; nothing was done",
 	}
 }
 
-// errSealKeyGone refuses a value that was sealed with a key which is not known any more.
+// errSealKeyGone rejects a value sealed with a retired key.
 func errSealKeyGone(field string) *session.Error {
 	return &session.Error{
 		Code:    session.CodeConflict,
 		Field:   field,
-		Message: "the seal key was retired meanwhile; ask again",
+		Message: "the seal key was retired meanwhile; try again",
 	}
 }
 
 func errExists(what string) *session.Error {
-	return &session.Error{Code: session.CodeExists, Field: what, Message: "there is one of this name already"}
+	return &session.Error{Code: session.CodeExists, Field: what, Message: "this name is already in use"}
 }
 
 func errPermanentIdle() *session.Error {
@@ -141,22 +140,22 @@ func errPermanentIdle() *session.Error {
 func errPolicyInUse() *session.Error {
 	return &session.Error{
 		Code: session.CodeConflict, Field: "policy",
-		Message: "the policy is in use: sessions live under it, users name it, or it is the default one",
+		Message: "the policy is in use: it has sessions, is assigned to users, or is the default one",
 	}
 }
 
-// errLifetimes refuses to shorten a lifetime once more than the state remembers.
+// errLifetimes rejects a lifetime change that would exceed maxLifetimeSteps.
 func errLifetimes() *session.Error {
 	return &session.Error{
 		Code: session.CodeConflict, Field: "absolute_lifetime_s",
 		Message: fmt.Sprintf(
-			"it was shortened %d times, and sessions of each time live still; wait until some of them end",
+			"it was shortened %d times, and sessions from each time are still active; wait until some of them expire",
 			maxLifetimeSteps,
 		),
 	}
 }
 
-// errThrottled refuses a password for which one of the counters, of a "user" or an "address", has no room.
+// errThrottled rejects a password attempt because a "user" or "address" counter is exhausted.
 func errThrottled(of string, perUser, perAddress *fsmpb.AttemptLimit, waitMS int64) *session.Error {
 	limit := perAddress
 	if of == "user" {
@@ -168,58 +167,58 @@ func errThrottled(of string, perUser, perAddress *fsmpb.AttemptLimit, waitMS int
 	)
 }
 
-// What stands in the way of a move or a restore.
+// errMigration returns a conflict that prevents a migration or restore.
 
-func errMove(field, text string) *session.Error {
+func errMigration(field, text string) *session.Error {
 	return &session.Error{Code: session.CodeConflict, Field: field, Message: text}
 }
 
-// errPhase refuses a step that the present phase does not allow.
+// errPhase rejects a step that the current phase does not allow.
 func errPhase(p Phase) *session.Error {
 	switch p {
 	case PhaseClosed:
-		return errMove(p.String(), "the cluster is closed, because its own sessions are being moved. "+
-			"To give that move up: hydrastore cluster open")
-	case PhaseMoved:
-		return errMove(p.String(), "the cluster's own sessions were moved to another one, which serves them. To move them "+
-			"back: hydrastore migrate --drop-target. If that cluster is lost for good: hydrastore cluster open --force")
-	case PhaseFilling:
-		return errMove(p.String(), "the cluster is being filled by a move or a restore, and serves when that is done. "+
-			"To give that up, and leave this cluster empty: hydrastore cluster open --force")
+		return errMigration(p.String(),
+			"the cluster is closed, because its own sessions are being moved. To abort the migration: hydrastore cluster open")
+	case PhaseMigrated:
+		return errMigration(p.String(),
+			"the cluster's own sessions were moved to another one, which serves them. To move them "+
+				"back: hydrastore migrate --drop-target. If that cluster is lost for good: hydrastore cluster open --force")
+	case PhaseRestoring:
+		return errMigration(p.String(), "a migration or restore into the cluster is in progress; it serves when that is "+
+			"done. To abort and leave this cluster empty: hydrastore cluster open --force")
 	}
-	return errMove(p.String(), "no move or restore into the cluster is under way")
+	return errMigration(p.String(), "no migration or restore into the cluster is in progress")
 }
 
 func errOverlap() *session.Error {
-	return errMove("history", "another move or restore has begun since")
+	return errMigration("history", "another migration or restore has begun since")
 }
 
 func errOrigin() *session.Error {
-	return errMove("origin", "another move or restore into the cluster is under way: repeat that one, "+
-		"or give it up with `hydrastore cluster open --force`")
+	return errMigration("origin", "another migration or restore into the cluster is in progress: repeat that one, or abort it with `hydrastore cluster open --force`")
 }
 
-func errFilled() *session.Error {
+func errAlreadyRestored() *session.Error {
 	return &session.Error{
-		Code: session.CodeExists, Field: "origin", Message: "this was brought here before, and the cluster has served it " +
-			"since",
+		Code: session.CodeExists, Field: "origin",
+		Message: "this was restored here before, and the cluster has served it since",
 	}
 }
 
 func errNotEmpty(what string) *session.Error {
-	return errMove(what, "the cluster holds other "+what+" than it should. A move needs an empty cluster, "+
+	return errMigration(what, "the cluster holds other "+what+" than it should. A migration needs an empty cluster, "+
 		"or --drop-target, which deletes what it holds")
 }
 
 func errReclosed() *session.Error {
-	return errMove("closing", "the cluster was opened, or closed by another move, since")
+	return errMigration("closing", "the cluster has since been reopened, or closed by another migration")
 }
 
-// errOther refuses a record that is there already, and differs.
-func errOther(field string) *session.Error {
-	return errMove(
+// errRecordDiffers rejects an imported record that already exists with different content.
+func errRecordDiffers(field string) *session.Error {
+	return errMigration(
 		field,
-		"the cluster has one of the records already, and it is another one: the source changes while it is read",
+		"the cluster already has a different version of a record: the source changed while it was read",
 	)
 }
 
@@ -227,34 +226,33 @@ func errRecord(field string) *session.Error {
 	if strings.HasSuffix(field, "_ms") {
 		return session.Invalid(
 			field,
-			"a record has an impossible time, or one in this cluster's future. If the clock of the other cluster is ahead, "+
-				"ask again when that time has passed",
+			"a record has an invalid time, or one in this cluster's future. If the clock of the other cluster is ahead, try "+
+				"again when that time has passed",
 		)
 	}
-	return session.Invalid(field, "a record is not possible, or does not fit the others: it fails at %q", field)
+	return session.Invalid(field, "a record is invalid or inconsistent with the others: it fails at %q", field)
 }
 
-// movePause is what clients are told to wait while the cluster is closed: longer than for a leader.
-const movePause = 10 * time.Second
+// migrationRetryAfter is the retry delay suggested to clients while the cluster is closed. It is longer than for an
+// election.
+const migrationRetryAfter = 10 * time.Second
 
-// Refusal is the error for all that a cluster does not do while it is not open. An operator may have nothing but this
-// message: it says why, since when, and what to do.
-func (m Moving) Refusal() *session.Error {
+// UnavailableError returns the error for requests to a cluster that is not open. It may be all that an operator sees,
+// so it states why, since when, and what to do.
+func (m MigrationStatus) UnavailableError() *session.Error {
 	since := time.UnixMilli(m.AtMS).UTC().Format(time.RFC3339)
 	text := "this cluster has been closed since " + since + ": "
 	switch {
 	case m.Phase == PhaseClosed:
-		text += "its sessions are being moved to another cluster. Nothing was changed. " +
-			"Operators: if the move does not go on, repeat `hydrastore migrate`, or give it up with `hydrastore cluster open`"
-	case m.Phase == PhaseMoved:
+		text += "its sessions are being moved to another cluster. Nothing was changed. Operators: if the migration has stalled, repeat `hydrastore migrate`, or abort it with `hydrastore cluster open`"
+	case m.Phase == PhaseMigrated:
 		text += "its sessions were moved to cluster " + m.Target + ". Nothing was changed. " +
 			"Operators: let applications use that cluster. If it never served, repeat `hydrastore migrate`"
 	case IsRestore(m):
-		text = "a backup has been restored into this cluster since " + since + ", and it serves nobody until that is " +
-			"done. Operators: if the restore does not go on, repeat `hydrastore restore`, which begins it anew"
+		text = "a backup has been restored into this cluster since " + since + ", and it does not serve until that is " +
+			"done. Operators: if the restore has stalled, repeat `hydrastore restore`, which restarts it"
 	default:
-		text += "another cluster's sessions are being moved into it. Nothing was changed. " +
-			"Operators: if the move does not go on, repeat `hydrastore migrate`, which begins it anew"
+		text += "another cluster's sessions are being moved into it. Nothing was changed. Operators: if the migration has stalled, repeat `hydrastore migrate`, which restarts it"
 	}
-	return &session.Error{Code: session.CodeUnavailable, RetryAfter: movePause, Message: text}
+	return &session.Error{Code: session.CodeUnavailable, RetryAfter: migrationRetryAfter, Message: text}
 }

@@ -8,22 +8,22 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// EventKind names what happened, as audit lines spell it. Each has a line in docs/audit.md.
+// EventKind is the name of an event in the audit log. docs/audit.md lists all kinds.
 type EventKind string
 
 const (
-	EventLogin         EventKind = "login"          // a session was made
-	EventLoginRepeated EventKind = "login_repeated" // a repeated create: the session made first has a new key
-	EventLoginFailed   EventKind = "login_failed"   // Reason tells why
-	EventKeyRotated    EventKind = "key_rotated"    // a session has another key
+	EventLogin         EventKind = "login"          // a session was created
+	EventLoginRepeated EventKind = "login_repeated" // a retried login: the original session has a new key
+	EventLoginFailed   EventKind = "login_failed"   // see Reason
+	EventKeyRotated    EventKind = "key_rotated"    // a session has a new key
 	// EventLoginAfterRevoke: see session.EventLoginAfterRevoke.
 	EventLoginAfterRevoke EventKind = "login_after_revoke"
-	// the same, and its user has proved anew who it is: Method tells how
+	// EventReauthenticated is a rotation in which the user authenticated again; see Method.
 	EventReauthenticated     EventKind = "reauthenticated"
-	EventDeviceBound         EventKind = "device_bound"          // a session is bound to a device from now on
-	EventKeyRefused          EventKind = "key_refused"           // a key of a bound session was used after its time
-	EventSessionEnded        EventKind = "session_ended"         // Cause tells why
-	EventUserSessionsRevoked EventKind = "user_sessions_revoked" // all of a user's, but Session: dead from here on
+	EventDeviceBound         EventKind = "device_bound"          // a session was bound to a device
+	EventKeyRejected         EventKind = "key_refused"           // an expired key of a bound session was used
+	EventSessionEnded        EventKind = "session_ended"         // see Cause
+	EventUserSessionsRevoked EventKind = "user_sessions_revoked" // all of a user's sessions except Session
 	EventUserCreated         EventKind = "user_created"
 	EventUserChanged         EventKind = "user_changed"
 	EventUserDeleted         EventKind = "user_deleted"
@@ -34,52 +34,51 @@ const (
 	EventApplicationCreated  EventKind = "application_created"
 	EventApplicationChanged  EventKind = "application_changed"
 	EventApplicationDeleted  EventKind = "application_deleted"
-	EventUnlocked            EventKind = "unlocked" // the wrong passwords of a user, or of an address, are forgotten
+	EventUnlocked            EventKind = "unlocked" // the failed logins of a user or address were reset
 	EventFormatLevel         EventKind = "format_level_raised"
-	// nothing that was there is there any more: what follows comes from another home
+	// EventImportBegun: the state was cleared, and imported data follows.
 	EventImportBegun     EventKind = "import_begun"
 	EventUserImported    EventKind = "user_imported"    // an account
-	EventSessionImported EventKind = "session_imported" // a session that was made in another home
+	EventSessionImported EventKind = "session_imported" // a session from another cluster or a backup
 	EventImportFinished  EventKind = "import_finished"
-	EventImportDropped   EventKind = "import_dropped" // it was given up: nothing of it is there any more
-	EventClusterClosed   EventKind = "cluster_closed" // nothing changes until it is opened
-	EventClusterMoved    EventKind = "cluster_moved"  // another cluster serves its sessions from here on
+	EventImportDropped   EventKind = "import_dropped" // aborted: the imported data was discarded
+	EventClusterClosed   EventKind = "cluster_closed" // nothing changes until it is reopened
+	EventClusterMigrated EventKind = "cluster_moved"  // another cluster now serves its sessions
 	EventClusterOpened   EventKind = "cluster_opened"
 	EventBackupStarted   EventKind = "backup_started"
 )
 
-// Event is something that an entry did and that an audit trail tells. It comes from the log alone, so that the events
-// of an entry, and their order, are the same on every node and at every replay. It holds no key, no password and no
-// hash of one.
+// Event is an effect of an entry, for the audit log. It depends only on the log, so an entry's events and their order
+// are the same on every node and in every replay. It contains no key or password, and no hash of one.
 type Event struct {
 	Kind EventKind
 
-	// What it is about. Zero = not said.
+	// The subject of the event. Zero fields do not apply.
 	User    string
 	Session session.ID
 	Number  uint64
 	Policy  string
-	// Application that keeps the session in a form of its own; "" = a key opens it. Audit lines leave it out.
+	// Application is the application that stores the session; "" = a native session. The audit log omits it.
 	Application string
-	Address     netip.Addr // where the session's user logged in, or tried to
+	Address     netip.Addr // client address of the login or login attempt
 	UserAgent   string
 	Version     uint64 // of the user or policy after the change; the format level
 
 	// how a log-in, or a reauthentication, was proved: "password", "directory", "trusted", "application" where a value of
 	// one names the user, or "delegation" where a session of the user made one for a program
 	Method    string
-	Label     string     // what its user calls the session
-	Parent    session.ID // that the session, a program's, acts for and ends with
-	Cause     Cause      // why a session ended, or those that were revoked at once
-	Reason    string     // why a log-in was refused
-	Field     string     // what Reason speaks of
-	Permanent bool       // the session, or those revoked at once, are permanent ones
-	// sessions revoked at once, or that a cluster has whose sessions are moved; failed log-ins reported at once
+	Label     string     // the user's name for the session
+	Parent    session.ID // of a delegated session
+	Cause     Cause      // why the session or sessions ended
+	Reason    string     // why a login was rejected
+	Field     string     // the field that Reason refers to
+	Permanent bool       // the session, or the sessions revoked together, are permanent
+	// Count is the number of sessions revoked or migrated, or of failed logins reported together.
 	Count  uint64
-	Users  uint64 // accounts that such a cluster has
-	Origin string // the home that it was filled from
+	Users  uint64 // accounts migrated
+	Origin string // the source of an import
 
-	// What a change made of a user or policy; nil before the first value and after the last.
+	// The values before and after a change. Before is nil for a creation, and After for a deletion.
 	UserBefore, UserAfter     *session.User
 	PolicyBefore, PolicyAfter *session.Policy
 	LimitsBefore, LimitsAfter *session.ClusterLimits
@@ -90,7 +89,8 @@ type Event struct {
 	Actor Actor
 }
 
-// Actor is who caused an event: a session, or the cluster itself and its operator, or, with neither, time.
+// Actor is the cause of an event: a session, or the system (the cluster or its operator). The zero Actor means a
+// timeout.
 type Actor struct {
 	System  bool
 	User    string
@@ -98,19 +98,19 @@ type Actor struct {
 	Address netip.Addr // where the command came from; invalid = unknown
 }
 
-// recorder gathers the events of one entry. A nil one gathers nothing; who builds an event looks first.
+// recorder collects the events of one entry. It is nil if events are disabled, which callers check before building one.
 type recorder struct {
 	events []Event
-	actor  Actor // of the present command
+	actor  Actor // of the current command
 }
 
-// add reports e, as an act of the present command's actor.
+// add records e with the current command's actor.
 func (r *recorder) add(e Event) {
 	e.Actor = r.actor
 	r.events = append(r.events, e)
 }
 
-// take hands over the entry's events and readies r for the next one.
+// take returns the entry's events and resets r.
 func (r *recorder) take() []Event {
 	if r == nil {
 		return nil
@@ -120,28 +120,28 @@ func (r *recorder) take() []Event {
 	return events
 }
 
-// nobody is the actor until a command's authority has been judged.
-func (r *recorder) nobody() {
+// clearActor leaves the actor empty until a command's caller is authorized.
+func (r *recorder) clearActor() {
 	if r != nil {
 		r.actor = Actor{}
 	}
 }
 
-// stranger is the actor of what a key does that opens nothing, unless a service presents it.
-func (r *recorder) stranger(address []byte) {
+// setUnauthenticatedActor attributes the effects of an invalid key to its address, unless a service presented the key.
+func (r *recorder) setUnauthenticatedActor(address []byte) {
 	if r != nil && r.actor == (Actor{}) {
 		r.actor = Actor{Address: addressOf(address)}
 	}
 }
 
-func (r *recorder) system() {
+func (r *recorder) setSystemActor() {
 	if r != nil {
 		r.actor = Actor{System: true}
 	}
 }
 
-// actsBySession makes a living session the actor of what follows, asking from address.
-func (s *state) actsBySession(slot uint32, address []byte) {
+// setSessionActor attributes the following events to an active session at address.
+func (s *state) setSessionActor(slot uint32, address []byte) {
 	if s.events == nil {
 		return
 	}
@@ -149,28 +149,28 @@ func (s *state) actsBySession(slot uint32, address []byte) {
 	s.events.actor = Actor{User: string(s.userName(r.user)), Session: r.id, Address: addressOf(address)}
 }
 
-// actsByPassword makes a user without session the actor of what follows, asking from address.
-func (s *state) actsByPassword(user string, address []byte) {
+// setUserActor attributes the following events to a user without a session, at address.
+func (s *state) setUserActor(user string, address []byte) {
 	if s.events != nil {
 		s.events.actor = Actor{User: user, Address: addressOf(address)}
 	}
 }
 
-// actsByLogin makes the session that a log-in with a password is about to make the actor of what follows.
-func (s *state) actsByLogin(c *fsmpb.CreateSession, id session.ID) {
+// setLoginActor attributes the following events to the session that a password login is about to create.
+func (s *state) setLoginActor(c *fsmpb.CreateSession, id session.ID) {
 	if s.events != nil && !c.Trusted {
 		s.events.actor = Actor{User: c.User, Session: id, Address: addressOf(c.Address)}
 	}
 }
 
-// byTime runs f as an act of nobody.
-func (s *state) byTime(f func()) {
+// withoutActor runs f with an empty actor, as for a timeout.
+func (s *state) withoutActor(f func()) {
 	if s.events == nil {
 		f()
 		return
 	}
 	actor := s.events.actor
-	s.events.nobody()
+	s.events.clearActor()
 	f()
 	s.events.actor = actor
 }
@@ -182,7 +182,7 @@ func addressOf(b []byte) netip.Addr {
 	return netip.AddrFrom16([16]byte(b)).Unmap()
 }
 
-// reportSession reports something about a recorded session; finish adds what is particular.
+// reportSession emits an event about a stored session. finish sets the fields specific to the kind.
 func (s *state) reportSession(kind EventKind, slot uint32, finish func(*Event)) {
 	r := s.sessions.recs.At(slot)
 	e := Event{
@@ -199,7 +199,7 @@ func (s *state) reportSession(kind EventKind, slot uint32, finish func(*Event)) 
 	s.events.add(e)
 }
 
-// reportRotation tells that a session has another key.
+// reportRotation emits the event for a rotation or reauthentication.
 func (s *state) reportRotation(slot uint32, rot *rotation) {
 	if s.events == nil {
 		return
@@ -216,7 +216,7 @@ func (s *state) reportRotation(slot uint32, rot *rotation) {
 	s.reportSession(kind, slot, func(e *Event) { e.Method = method })
 }
 
-// reportLogin tells what a create came to.
+// reportLogin emits the event for the outcome of a CreateSession.
 func (s *state) reportLogin(c *fsmpb.CreateSession, repeated bool, err *session.Error) {
 	if s.events == nil {
 		return
@@ -246,7 +246,7 @@ func (s *state) reportLogin(c *fsmpb.CreateSession, repeated bool, err *session.
 	if repeated {
 		e.Kind = EventLoginRepeated
 	}
-	made := s.sessions.recs.At(s.shown)
+	made := s.sessions.recs.At(s.resultSlot)
 	e.Session, e.Number, e.Permanent = made.id, made.number, made.permanent()
 	e.Policy, e.UserAgent = s.policies.byIndex[made.policy].Name, string(s.arena.Get(made.agent))
 	if !c.Trusted {
@@ -265,7 +265,7 @@ func (s *state) reportBackup(c *fsmpb.ReportBackup) *session.Error {
 	return nil
 }
 
-// loginFailed reports a log-in that no create followed.
+// loginFailed reports a login that failed before a CreateSession was proposed.
 func (s *state) loginFailed(c *fsmpb.LoginFailed) *session.Error {
 	reason, known := loginFailures[c.Reason]
 	if !known || !validAddress(c.Address) || c.User != "" && !validUserName(c.User) ||
@@ -299,7 +299,7 @@ var loginFailures = map[fsmpb.LoginFailed_Reason]string{
 	fsmpb.LoginFailed_REASON_NO_VERIFIER:  "no_md5_login",
 }
 
-// account copies an account for an event, nil when there is none or nobody asks.
+// account copies an account for an event. It returns nil if there is no account or events are disabled.
 func (s *state) account(slot uint32) *UserRecord {
 	if s.events == nil || slot == 0 || !s.users.recs.At(slot).stored() {
 		return nil
@@ -308,7 +308,7 @@ func (s *state) account(slot uint32) *UserRecord {
 	return &u
 }
 
-// reportUser reports what became of an account.
+// reportUser emits the event for a created, changed or deleted account.
 func (s *state) reportUser(before, after *UserRecord, version uint64) {
 	if s.events == nil {
 		return
@@ -326,7 +326,7 @@ func (s *state) reportUser(before, after *UserRecord, version uint64) {
 	s.events.add(e)
 }
 
-// reportPolicy reports what became of a policy.
+// reportPolicy emits the event for a created, changed or deleted policy.
 func (s *state) reportPolicy(before, after *session.Policy, version uint64) {
 	if s.events == nil {
 		return
@@ -343,14 +343,14 @@ func (s *state) reportPolicy(before, after *session.Policy, version uint64) {
 	s.events.add(e)
 }
 
-// reportApplication reports what became of an application. a is nil when it is deleted.
+// reportApplication emits the event for a created, changed or deleted application. a is nil for a deletion.
 func (s *state) reportApplication(before *session.Application, a *application, version uint64) {
 	if s.events == nil {
 		return
 	}
 	e := Event{Kind: EventApplicationChanged, Version: version, ApplicationBefore: before}
 	if a != nil {
-		after := a.shown()
+		after := a.public()
 		e.User, e.ApplicationAfter = after.Name, &after
 	}
 	switch {
@@ -362,22 +362,22 @@ func (s *state) reportApplication(before *session.Application, a *application, v
 	s.events.add(e)
 }
 
-// Cause says why a session ended. Each has a name below, and a line in docs/audit.md.
+// Cause is the reason why a session ended. Each is listed in causeNames and docs/audit.md.
 type Cause uint8
 
 const (
 	CauseIdle     Cause = iota + 1 // unused for longer than its idle timeout and window
 	CauseAbsolute                  // at the end of its absolute lifetime
 	CauseUser                      // its user was disabled, deleted, given a new password, or had its sessions revoked
-	CauseLogout                    // whoever presents its key logged out
-	CauseRevoked                   // named by its id, by its user or an admin
-	// nothing but tickles for longer than the policy's inactivity timeout, the time to answer, and window
+	CauseLogout                    // a client presented its key to log out
+	CauseRevoked                   // revoked by id, by its user or an admin
+	// CauseInactive: only tickles for longer than the inactivity timeout, prompt period and window.
 	CauseInactive
-	CauseReused   // a rotated key was used after its grace
-	CauseReplaced // by a log-in that presented its key, or by one under a policy with one session a user
-	CauseEvicted  // to make room for a new session under a limit
-	CauseParent   // with the session that had made it for a program
-	CauseProvider // its user's identity provider has logged the user out
+	CauseReused   // a rotated key was used after its grace period
+	CauseReplaced // by a login that presented its key, or under single_session
+	CauseEvicted  // by a new session at a limit
+	CauseParent   // the parent of a delegated session ended
+	CauseProvider // the user logged out at an identity provider
 	CauseUnbound  // its policy has device_bound: require, and no device was bound to it in time
 )
 
@@ -389,7 +389,7 @@ var causeNames = [...]string{
 	CauseUnbound: "unbound",
 }
 
-// Causes are all that there are.
+// Causes returns all causes.
 func Causes() []Cause {
 	all := make([]Cause, 0, len(causeNames)-1)
 	for c := range causeNames[1:] {
@@ -398,7 +398,7 @@ func Causes() []Cause {
 	return all
 }
 
-// String names the cause as metrics and events spell it.
+// String returns the name used in metrics and events.
 func (c Cause) String() string {
 	if c == 0 || int(c) >= len(causeNames) {
 		return "unknown"

@@ -14,19 +14,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// commandEvents says which events each kind of command may report. A kind that reports none has its reason here.
+// commandEvents lists the events that each kind of command may emit. A kind without events has its reason here.
 var commandEvents = map[string][]fsm.EventKind{
 	"create_session":       {fsm.EventLogin, fsm.EventLoginRepeated, fsm.EventLoginFailed, fsm.EventSessionEnded},
 	"rotate_session":       {fsm.EventKeyRotated, fsm.EventReauthenticated},
-	"touch_session":        nil, // a use is no change of a session; requests are in the log of requests
-	"patch_attributes":     nil, // what an application keeps in a session is its own affair
-	"alter_session":        nil, // it begins and ends nothing; how long it lives from now on is in the session
-	"patch_preferences":    nil, // what a user keeps for itself is its own affair
+	"touch_session":        nil, // a use does not change the session; the request log covers it
+	"patch_attributes":     nil, // application data is not audited
+	"alter_session":        nil, // creates and ends nothing; the new timeout is visible in the session
+	"patch_preferences":    nil, // user preferences are not audited
 	"revoke_session":       {fsm.EventSessionEnded},
 	"revoke_sessions":      {fsm.EventSessionEnded},
 	"revoke_user_sessions": {fsm.EventUserSessionsRevoked},
 	"put_user":             {fsm.EventUserCreated, fsm.EventUserChanged},
-	"upgrade_password":     nil, // the user and its password stay what they are
+	"upgrade_password":     nil, // the user and the password are unchanged
 	"delete_user":          {fsm.EventUserDeleted},
 	"put_policy":           {fsm.EventPolicyCreated, fsm.EventPolicyChanged},
 	"delete_policy":        {fsm.EventPolicyDeleted},
@@ -36,14 +36,14 @@ var commandEvents = map[string][]fsm.EventKind{
 	"report_backup":        {fsm.EventBackupStarted},
 	"no_op":                nil, // it does nothing
 	"login_failed":         {fsm.EventLoginFailed},
-	"put_seal_key":         nil, // how a node keeps values; no user, session or policy changes
+	"put_seal_key":         nil, // no user, session or policy changes
 	"hold_seal_keys":       nil,
 	"query_seal_keys":      nil,
 	"reply_seal_keys":      nil,
-	"replace_sealed":       nil, // the same values, sealed anew
-	"take_attempt":         nil, // a try: what came of it, a log-in or a failed one, is reported by another command
-	"put_challenge_secret": nil, // what the next log-ins by challenge are signed with
-	"use_challenge":        nil, // a step of a log-in, as take_attempt is
+	"replace_sealed":       nil, // the same values, resealed
+	"take_attempt":         nil, // another command reports the outcome of the login
+	"put_challenge_secret": nil, // only the signing secret for challenges
+	"use_challenge":        nil, // a step of a login, like take_attempt
 	"begin_import": {
 		fsm.EventImportBegun,
 		fsm.EventPolicyCreated,
@@ -56,7 +56,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	"import_sessions":  {fsm.EventSessionImported},
 	"finish_import":    {fsm.EventImportFinished},
 	"close_cluster":    {fsm.EventClusterClosed},
-	"leave_cluster":    {fsm.EventClusterMoved},
+	"leave_cluster":    {fsm.EventClusterMigrated},
 	"open_cluster":     {fsm.EventClusterOpened},
 	"put_application": {
 		fsm.EventUserCreated, fsm.EventApplicationCreated, fsm.EventApplicationChanged, fsm.EventLogin,
@@ -64,20 +64,20 @@ var commandEvents = map[string][]fsm.EventKind{
 	"delete_application": {fsm.EventApplicationDeleted, fsm.EventUserDeleted},
 	"transact":           {fsm.EventLogin, fsm.EventKeyRotated, fsm.EventSessionEnded},
 	"classify":           {fsm.EventApplicationChanged},
-	"import_keys":        nil, // plain keys are no sessions
+	"import_keys":        nil, // plain keys are not sessions
 	"delegate_session":   {fsm.EventLogin},
 	"revoke_identity":    {fsm.EventSessionEnded, fsm.EventUserSessionsRevoked},
 	"bind_device":        {fsm.EventDeviceBound},
 	"rotate_by_device":   nil, // it happens every few minutes
 	"chunk":              nil, // the last one reports the events of its command
 	"report_memory":      nil, // node configuration
-	"hold_lease":         nil, // which node does the cluster's work
-	"refund_attempt":     nil, // the log-in it belongs to has failed for another reason than the password
+	"hold_lease":         nil, // internal coordination
+	"refund_attempt":     nil, // its login failed for a reason other than the password
 }
 
-// TestEveryCommandHasItsEvents applies the golden history, which holds every command: each reports what the table says,
-// and every one that reports anything does so at least once.
-func TestEveryCommandHasItsEvents(t *testing.T) {
+// The golden history contains every command. Each emits only the events in the table, and emits one at least once if it
+// has any.
+func TestEvents_MatchCommandTable(t *testing.T) {
 	t.Parallel()
 	kinds := (&fsmpb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("kind")
 	reported := map[string]bool{}
@@ -99,7 +99,7 @@ func TestEveryCommandHasItsEvents(t *testing.T) {
 		events, known := commandEvents[name]
 		if !known {
 			t.Errorf(
-				"the command %s is not in the table: let apply report what an audit trail needs, or say here why that is nothing",
+				"the command %s is not in the table: emit the events that the audit log needs, or state here why there are none",
 				name,
 			)
 		}
@@ -110,9 +110,8 @@ func TestEveryCommandHasItsEvents(t *testing.T) {
 	}
 }
 
-// TestEverySessionsBeginAndEndIsReportedOnce: over random histories the reported log-ins and ends, and nothing else,
-// explain which sessions the model has after each entry.
-func TestEverySessionsBeginAndEndIsReportedOnce(t *testing.T) {
+// Over random histories, the login and end events alone determine the model's sessions after each entry.
+func TestEvents_ReportEachSessionOnce(t *testing.T) {
 	t.Parallel()
 	for seed := range seeds() {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -120,7 +119,7 @@ func TestEverySessionsBeginAndEndIsReportedOnce(t *testing.T) {
 			h := newHistory(1000 + seed)
 			ends := 1 + h.IntN(6)
 			l, m := newLog(t, fsm.Options{EndsPerEntry: ends, HashSeed: seed, Events: true}), newModel(ends)
-			recorded, days := map[session.ID]bool{}, dayOfEvents{}
+			recorded, days := map[session.ID]bool{}, eventActivity{}
 			for range 300 {
 				l.clock += h.advance()
 				h.follow(l.m)
@@ -140,7 +139,7 @@ func TestEverySessionsBeginAndEndIsReportedOnce(t *testing.T) {
 	}
 }
 
-// follow keeps account of the sessions that events tell of.
+// follow tracks the sessions according to events.
 func follow(t *testing.T, recorded map[session.ID]bool, applied *fsm.Applied) {
 	t.Helper()
 	var byItself []fsm.Cause
@@ -167,38 +166,37 @@ func follow(t *testing.T, recorded map[session.ID]bool, applied *fsm.Applied) {
 	}
 	var ended []fsm.Cause
 	for _, e := range applied.Ended {
-		if reported[e.ID] || !strings.HasSuffix(e.User, "/") { // of visitors of applications there are no events
+		if reported[e.ID] || !strings.HasSuffix(e.User, "/") { // anonymous application sessions have no events
 			ended = append(ended, e.Cause)
 		}
 	}
-	if !slices.Equal(programsLast(byItself), programsLast(ended)) {
+	if !slices.Equal(delegatedLast(byItself), delegatedLast(ended)) {
 		t.Fatalf("entry %d: ended %+v, reported %v", applied.Index, applied.Ended, byItself)
 	}
 }
 
-// programsLast moves the ends of programs' sessions to the end. Events tell of them right behind their parents, the
-// list of what ended does not.
-func programsLast(causes []fsm.Cause) []fsm.Cause {
+// delegatedLast moves the ends of delegated sessions to the back. Events list them next to their parents, but
+// Applied.Ended does not.
+func delegatedLast(causes []fsm.Cause) []fsm.Cause {
 	others := slices.DeleteFunc(slices.Clone(causes), func(c fsm.Cause) bool { return c == fsm.CauseParent })
 	return append(others, slices.Repeat([]fsm.Cause{fsm.CauseParent}, len(causes)-len(others))...)
 }
 
 func compareRecorded(t *testing.T, got map[session.ID]bool, m *model) {
 	t.Helper()
-	known := m.of(func(s *modelSession) bool { return !s.isVisitor() })
+	known := m.of(func(s *modelSession) bool { return !s.isAnonymous() })
 	if len(got) != len(known) {
 		t.Fatalf("entry %d: events leave %d sessions, the model has %d", m.index, len(got), len(known))
 	}
 	for _, s := range known {
 		if !got[s.id] {
-			t.Fatalf("entry %d: no event tells of %v", m.index, s.id)
+			t.Fatalf("entry %d: no event for %v", m.index, s.id)
 		}
 	}
 }
 
-// TestEventsChangeNothing: with and without events a history gives the same answers and bytes, and with them the same
-// ones from any snapshot on.
-func TestEventsChangeNothing(t *testing.T) {
+// A history gives the same results and snapshots with and without events, and the same events from any snapshot on.
+func TestEvents_DoNotAffectState(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(5) {
 		h := newHistory(2000 + seed)
@@ -213,14 +211,14 @@ func TestEventsChangeNothing(t *testing.T) {
 			a, b, c := silent.apply(commands...), telling.apply(commands...), replayed.apply(commands...)
 			noteVersions(h, a)
 			if a.Events != nil {
-				t.Fatalf("events %v, nobody asked", a.Events)
+				t.Fatalf("got events %v, although disabled", a.Events)
 			}
 			if !reflect.DeepEqual(b.Events, c.Events) {
 				t.Fatalf("seed %d, entry %d: events\n%+v, after a restore\n%+v", seed, b.Index, b.Events, c.Events)
 			}
 			b.Events = nil
 			if fmt.Sprintf("%+v", a.Ended) != fmt.Sprintf("%+v", b.Ended) || len(a.Batches) != len(b.Batches) {
-				t.Fatalf("seed %d, entry %d: other answers with events", seed, a.Index)
+				t.Fatalf("seed %d, entry %d: results differ with events", seed, a.Index)
 			}
 			if h.chance(20) {
 				replayed.m = restored(t, snapshotOf(t, replayed.m), fsm.Options{HashSeed: h.Uint64(), Events: true})
@@ -232,7 +230,7 @@ func TestEventsChangeNothing(t *testing.T) {
 	}
 }
 
-// eventText is an event as a line that a test can read.
+// eventText formats an event as one line.
 func eventText(e fsm.Event) string {
 	text := []string{string(e.Kind)}
 	add := func(name string, value any) {
@@ -275,8 +273,8 @@ func eventText(e fsm.Event) string {
 	return strings.Join(text, " ")
 }
 
-// TestWhatEventsTell is a script: commands, and what they report.
-func TestWhatEventsTell(t *testing.T) {
+// A script of commands and their expected events.
+func TestEvents_Script(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{Events: true})
 	byPassword := func(n int, version uint64) *fsmpb.Command {
@@ -290,8 +288,8 @@ func TestWhatEventsTell(t *testing.T) {
 			},
 		)
 	}
-	byService := vouched(3, "bob")
-	byService.Caller, byService.Address = authority(2, service), goldenAddress(7)
+	byService := trustedLogin(3, "bob")
+	byService.Caller, byService.Address = callerKey(2, service), goldenAddress(7)
 	byService.Caller.Address = goldenAddress(2)
 	byAnn := &fsmpb.Caller{
 		KeyHash: bytesOf(keyOf(1)),
@@ -300,7 +298,7 @@ func TestWhatEventsTell(t *testing.T) {
 		Address: goldenAddress(9),
 	}
 	repeat := func(n int) *fsmpb.Command {
-		c := vouched(n, "bob")
+		c := trustedLogin(n, "bob")
 		c.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(50)), BodyHash: bytesOf(keyOf(51))}
 		return create(c)
 	}
@@ -311,12 +309,12 @@ func TestWhatEventsTell(t *testing.T) {
 	}
 	proved := rotation(20, 22)
 	proved.Reauthentication, proved.Caller = &fsmpb.Reauthentication{Trusted: true}, system()
-	over := vouched(30, "eve")
+	over := trustedLogin(30, "eve")
 	over.Replaces = bytesOf(keyOf(9))
 	byPasswordOfRoot := verified("root", 30, admin)
 	byPasswordOfRoot.Address = goldenAddress(4)
 	logOut := revoke(&fsmpb.RevokeSession{KeyHash: bytesOf(keyOf(4)), Address: goldenAddress(8)})
-	known := vouched(2, "gus")
+	known := trustedLogin(2, "gus")
 	known.Policy, known.SubjectHash = "default", identityOf(1)
 	for i, step := range []struct {
 		command *fsmpb.Command
@@ -366,21 +364,21 @@ func TestWhatEventsTell(t *testing.T) {
 		{loginFailed(&fsmpb.LoginFailed{Reason: fsmpb.LoginFailed_REASON_UNREPORTED, Count: 7}),
 			"login_failed method=password reason=unreported count=7"},
 		{loginFailed(&fsmpb.LoginFailed{Reason: 99}), ""},
-		{create(vouched(7, "eve")), "login session=7 user=eve number=3 policy=default method=trusted system=true"},
+		{create(trustedLogin(7, "eve")), "login session=7 user=eve number=3 policy=default method=trusted system=true"},
 		{rotate(rotation(7, 20)), "key_rotated session=7 by=7 user=eve number=3 policy=default actor=eve"},
 		{rotate(rotation(7, 21)), ""},
 		{rotate(proved), "reauthenticated session=7 user=eve number=3 policy=default method=trusted system=true"},
 		{&fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{KeyHash: bytesOf(keyOf(7)),
 			Address: goldenAddress(66)}}},
 			"session_ended session=7 user=eve number=3 policy=default cause=reused_key actor-from=192.0.2.66"},
-		{create(vouched(9, "eve")), "login session=9 user=eve number=4 policy=default method=trusted system=true"},
+		{create(trustedLogin(9, "eve")), "login session=9 user=eve number=4 policy=default method=trusted system=true"},
 		{create(over), "session_ended session=9 user=eve number=4 policy=default cause=replaced system=true\n" +
 			"login user=eve number=5 policy=default method=trusted system=true"},
 		{putUser(&fsmpb.PutUser{Name: "eve", Mode: fsmpb.PutUser_MODE_CREATE, Caller: byPasswordOfRoot}),
 			"user_created user=eve actor=root actor-from=192.0.2.4"},
 		{create(&fsmpb.CreateSession{User: "ann"}), "login_failed user=ann method=password reason=invalid_request"},
 		{create(known), "login session=2 user=gus number=4 policy=default method=trusted system=true"},
-		{delegate(program(2, 3)), "login session=3 by=2 user=gus number=5 policy=default method=delegation actor=gus " +
+		{delegate(delegation(2, 3)), "login session=3 by=2 user=gus number=5 policy=default method=delegation actor=gus " +
 			"label=backup script"},
 		{endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: system()}),
 			"session_ended session=2 user=gus number=4 policy=default cause=identity_provider system=true\n" +
@@ -396,8 +394,8 @@ func TestWhatEventsTell(t *testing.T) {
 	}
 }
 
-// TestEventsHoldNoSecret: neither the hash of a key nor that of a password is in any event.
-func TestEventsHoldNoSecret(t *testing.T) {
+// No event contains a key hash or a password hash.
+func TestEvents_ContainNoSecret(t *testing.T) {
 	t.Parallel()
 	all := ""
 	for _, history := range goldenHistories() {
@@ -425,13 +423,13 @@ func TestEventsHoldNoSecret(t *testing.T) {
 	}
 }
 
-// TestAddressesOfEvents: the unknown address is not shown as one of zeros.
-func TestAddressesOfEvents(t *testing.T) {
+// An unknown address is not reported as all zeros.
+func TestEvents_UnknownAddress(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{Events: true})
-	none := vouched(1, "ann")
+	none := trustedLogin(1, "ann")
 	none.Address = make([]byte, 16)
-	six := vouched(2, "ann")
+	six := trustedLogin(2, "ann")
 	v6 := netip.MustParseAddr("2001:db8::1").As16()
 	six.Address = v6[:]
 	events := l.apply(create(none), create(six)).Events

@@ -8,40 +8,39 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// What a session's flags say.
+// The bits of sessionRec.flags.
 const (
-	sessionPermanent     = 1 << iota // no timer ends it
-	sessionOwnIdle                   // it has an idle timeout of its own: see extras
+	sessionPermanent     = 1 << iota // never expires
+	sessionIdleOverride              // has a per-session idle timeout: see extras
 	sessionTickled                   // its last recorded use was a tickle: see extras
-	sessionBound                     // to its address, whatever its policy says
-	sessionOwned                     // one node alone serves it: see extras
-	sessionOfApplication             // its key is the hash of a name, and opens nothing: see extras
+	sessionAddressBound              // bound to its address, regardless of its policy
+	sessionNodeLocal                 // served by one node only: see extras
+	sessionInApplication             // its key is the hash of a Redis key and cannot authenticate: see extras
 	sessionRelated                   // it has relations: see extras
-	sessionOfDevice                  // it is bound to a device, or must be soon: see extras
+	sessionNeedsDevice               // it is bound to a device, or must be soon: see extras
 
-	flagsWithExtras = sessionOwnIdle | sessionTickled | sessionOwned | sessionOfApplication | sessionRelated |
-		sessionOfDevice
+	flagsWithExtras = sessionIdleOverride | sessionTickled | sessionNodeLocal | sessionInApplication | sessionRelated |
+		sessionNeedsDevice
 )
 
-func (r *sessionRec) permanent() bool { return r.flags&sessionPermanent != 0 }
-func (r *sessionRec) ownIdle() bool   { return r.flags&sessionOwnIdle != 0 }
-func (r *sessionRec) tickled() bool   { return r.flags&sessionTickled != 0 }
+func (r *sessionRec) permanent() bool       { return r.flags&sessionPermanent != 0 }
+func (r *sessionRec) hasIdleOverride() bool { return r.flags&sessionIdleOverride != 0 }
+func (r *sessionRec) tickled() bool         { return r.flags&sessionTickled != 0 }
 
-func (r *sessionRec) ofApplication() bool { return r.flags&sessionOfApplication != 0 }
+func (r *sessionRec) inApplication() bool { return r.flags&sessionInApplication != 0 }
 
-// extras are what few sessions have, kept in the arena.
+// extras are rarely used session fields, stored in the arena.
 type extras struct {
-	idleMS, windowMS int64   // with sessionOwnIdle; idleMS 0 = no idle timeout
-	activityMS       int64   // with sessionTickled: the last recorded use that was no tickle
-	node             uint32  // with sessionOwned: the place of its owner among nodes
+	idleMS, windowMS int64   // with sessionIdleOverride; idleMS 0 = no idle timeout
+	activityMS       int64   // with sessionTickled: the last recorded use other than a tickle
+	node             uint32  // with sessionNodeLocal: the owner's index in nodes
 	related          mem.Ref // with sessionRelated: its relations
 
-	// With sessionOfApplication: what the application keeps in it, and its place among spaces. The value is the session's:
-	// it goes with it.
+	// With sessionInApplication: the application's value, which is freed with the session, and the index of its space.
 	value mem.Ref
 	space uint32
 
-	device deviceExtras // with sessionOfDevice
+	device deviceExtras // with sessionNeedsDevice
 }
 
 const extrasBytes = 5 * 8 // device extras follow in sessions that have some
@@ -63,47 +62,47 @@ func parseExtras(b []byte) (x extras) {
 	return x
 }
 
-// setExtras stores what the record's flags say that it has.
+// setExtras stores x if the record's flags call for extras.
 func (s *state) setExtras(r *sessionRec, x extras) {
 	s.arena.Drop(r.extras, s.shared)
 	r.extras = 0
 	if r.flags&flagsWithExtras != 0 {
-		var room [extrasBytes + deviceExtrasBytes]byte
+		var buf [extrasBytes + deviceExtrasBytes]byte
 		b := appendUints(
-			room[:0], uint64(x.idleMS), uint64(x.windowMS), uint64(x.activityMS),
+			buf[:0], uint64(x.idleMS), uint64(x.windowMS), uint64(x.activityMS),
 			uint64(x.related)<<32|uint64(x.node), uint64(x.space)<<32|uint64(x.value),
 		)
-		if r.ofDevice() {
+		if r.needsDevice() {
 			b = x.device.append(b)
 		}
 		r.extras = s.arena.Put(b)
 	}
 }
 
-// ownIdle converts an idle timeout; false when no session can have it.
-func ownIdle(ms int64) (time.Duration, bool) {
+// idleOverride converts a per-session idle timeout. It returns false if it is out of range.
+func idleOverride(ms int64) (time.Duration, bool) {
 	if ms < 0 || ms > session.MaxTimeout.Milliseconds() {
 		return 0, false
 	}
 	idle := time.Duration(ms) * time.Millisecond
-	return idle, session.ValidateOwnIdleTimeout(idle) == nil
+	return idle, session.ValidateSessionIdleTimeout(idle) == nil
 }
 
-// ownEnd is when a session with an idle timeout of its own ends through it. No change of its policy moves it.
-func (x extras) ownEnd(lastUse int64) int64 {
+// idleExpiry returns when a per-session idle timeout expires. Policy changes do not affect it.
+func (x extras) idleExpiry(lastUse int64) int64 {
 	if x.idleMS == 0 {
 		return forever
 	}
 	return lastUse + x.idleMS + x.windowMS
 }
 
-// ends are the instants at which a session ends through each of its timers.
-type ends struct{ idle, inactive, absolute int64 }
+// expiries are the times at which each of a session's timers expires.
+type expiries struct{ idle, inactive, absolute int64 }
 
-func (e ends) first() int64 { return min(e.idle, e.inactive, e.absolute) }
+func (e expiries) first() int64 { return min(e.idle, e.inactive, e.absolute) }
 
-// cause names the timer that ends the session first.
-func (e ends) cause() Cause {
+// cause returns the cause for the timer that expires first.
+func (e expiries) cause() Cause {
 	switch e.first() {
 	case e.absolute:
 		return CauseAbsolute
@@ -113,28 +112,30 @@ func (e ends) cause() Cause {
 	return CauseInactive
 }
 
-func (s *state) endsOf(r *sessionRec) ends { return s.endsUnder(s.policies.byIndex[r.policy], r) }
+func (s *state) expiriesOf(r *sessionRec) expiries {
+	return s.expiriesUnder(s.policies.byIndex[r.policy], r)
+}
 
-// endsUnder is endsOf if the session's policy were p.
-func (s *state) endsUnder(p *policy, r *sessionRec) ends {
+// expiriesUnder is expiriesOf as if the session's policy were p.
+func (s *state) expiriesUnder(p *policy, r *sessionRec) expiries {
 	if r.flags == 0 {
-		return ends{p.uses.end(r.lastUseMS), p.activities.end(r.lastUseMS), p.absoluteEnd(r.createdMS)}
+		return expiries{p.uses.expiry(r.lastUseMS), p.activities.expiry(r.lastUseMS), p.absoluteExpiry(r.createdMS)}
 	}
 	if r.permanent() {
-		return ends{forever, forever, forever}
+		return expiries{forever, forever, forever}
 	}
 	x := s.extrasOf(r)
-	if r.ofProgram() { // its parent's end is its own
-		return ends{x.ownEnd(r.lastUseMS), forever, forever}
+	if r.delegated() { // it otherwise ends with its parent
+		return expiries{x.idleExpiry(r.lastUseMS), forever, forever}
 	}
-	e := ends{p.uses.end(r.lastUseMS), p.activities.end(r.lastActivity(x)), p.absoluteEnd(r.createdMS)}
-	if r.ownIdle() {
-		e.idle = x.ownEnd(r.lastUseMS)
+	e := expiries{p.uses.expiry(r.lastUseMS), p.activities.expiry(r.lastActivity(x)), p.absoluteExpiry(r.createdMS)}
+	if r.hasIdleOverride() {
+		e.idle = x.idleExpiry(r.lastUseMS)
 	}
 	return e
 }
 
-func (s *state) deadline(r *sessionRec) int64 { return s.endsOf(r).first() }
+func (s *state) deadline(r *sessionRec) int64 { return s.expiriesOf(r).first() }
 
 func (r *sessionRec) lastActivity(x extras) int64 {
 	if r.tickled() {
@@ -143,41 +144,41 @@ func (r *sessionRec) lastActivity(x extras) int64 {
 	return r.lastUseMS
 }
 
-// idleMS is the idle timeout that the session follows, 0 when there is none.
+// idleMS returns the session's effective idle timeout, or 0 for none.
 func (s *state) idleMS(r *sessionRec) int64 {
 	switch {
 	case r.permanent():
 		return 0
-	case r.ownIdle():
+	case r.hasIdleOverride():
 		return s.extrasOf(r).idleMS
 	}
 	return s.policies.byIndex[r.policy].IdleTimeout.Milliseconds()
 }
 
 func (s *state) inactivityMS(r *sessionRec) int64 {
-	if r.permanent() || r.ofProgram() {
+	if r.permanent() || r.delegated() {
 		return 0
 	}
 	return s.policies.byIndex[r.policy].InactivityTimeout.Milliseconds()
 }
 
-// windowMS is the session's touch window: within it all its timers cover uses that are not recorded.
+// windowMS returns the session's touch window, within which all its timers allow for unrecorded uses.
 func (s *state) windowMS(r *sessionRec) int64 {
 	window := s.policies.byIndex[r.policy].windowMS()
-	if x := s.extrasOf(r); r.ownIdle() && x.idleMS != 0 {
+	if x := s.extrasOf(r); r.hasIdleOverride() && x.idleMS != 0 {
 		window = min(window, x.windowMS)
 	}
 	return window
 }
 
-// arm puts a session into the heaps that its timers need. A permanent one stands in none, and a program's in none that
-// limits look into.
+// arm adds a session to the heaps for its timers. Permanent sessions are in no heap. Delegated sessions are not in the
+// heaps used for eviction.
 func (s *state) arm(slot uint32) {
 	r := s.sessions.recs.At(slot)
 	p := s.policies.byIndex[r.policy]
-	if r.ofProgram() {
+	if r.delegated() {
 		if x := s.extrasOf(r); x.idleMS != 0 {
-			p.own.push(slot, x.ownEnd(r.lastUseMS))
+			p.overridden.push(slot, x.idleExpiry(r.lastUseMS))
 		}
 		return
 	}
@@ -188,15 +189,15 @@ func (s *state) arm(slot uint32) {
 	p.absolute.push(slot, r.createdMS)
 	x := s.extrasOf(r)
 	switch {
-	case !r.ownIdle():
+	case !r.hasIdleOverride():
 		p.idle.push(slot, r.lastUseMS)
 	case x.idleMS != 0:
-		p.own.push(slot, x.ownEnd(r.lastUseMS))
+		p.overridden.push(slot, x.idleExpiry(r.lastUseMS))
 	}
-	if r.ownIdle() || r.tickled() {
+	if r.hasIdleOverride() || r.tickled() {
 		p.inactive.push(slot, r.lastActivity(x))
 	}
-	if r.ownIdle() {
+	if r.hasIdleOverride() {
 		p.recent.push(slot, r.lastUseMS)
 	}
 }
@@ -204,9 +205,9 @@ func (s *state) arm(slot uint32) {
 func (s *state) disarm(slot uint32) {
 	r := s.sessions.recs.At(slot)
 	p := s.policies.byIndex[r.policy]
-	if r.ofProgram() {
+	if r.delegated() {
 		if s.extrasOf(r).idleMS != 0 {
-			p.own.remove(slot)
+			p.overridden.remove(slot)
 		}
 		return
 	}
@@ -216,38 +217,38 @@ func (s *state) disarm(slot uint32) {
 	}
 	p.absolute.remove(slot)
 	switch {
-	case !r.ownIdle():
+	case !r.hasIdleOverride():
 		p.idle.remove(slot)
 	case s.extrasOf(r).idleMS != 0:
-		p.own.remove(slot)
+		p.overridden.remove(slot)
 	}
-	if r.ownIdle() || r.tickled() {
+	if r.hasIdleOverride() || r.tickled() {
 		p.inactive.remove(slot)
 	}
-	if r.ownIdle() {
+	if r.hasIdleOverride() {
 		p.recent.remove(slot)
 	}
 }
 
-// use records an activity at the clock, or a tickle. Only a session judged alive may be used: a use revives nothing.
+// use records an activity or a tickle at the current clock. The session must be active: a use never revives one.
 func (s *state) use(slot uint32, tickle bool) { s.useAt(slot, tickle, s.clock) }
 
-// useAt is use for one that was at an instant, which is the clock at the latest. A later use may be recorded already.
+// useAt is use at a given time, no later than the clock. A later use may already be recorded.
 //
-// Where nothing but use ends sessions a tickle is as good as an activity, and is recorded as one: so all sessions have
-// an activity to count from when their policy gets an inactivity timeout.
+// Under a policy without an inactivity timeout, a tickle is recorded as an activity. Every session thus has a last
+// activity if the policy gains such a timeout.
 func (s *state) useAt(slot uint32, tickle bool, at int64) {
 	r := s.mutSession(slot)
 	p := s.policies.byIndex[r.policy]
 	if r.permanent() {
-		s.usedAt(slot, max(r.lastUseMS, at))
+		s.setLastUse(slot, max(r.lastUseMS, at))
 		return
 	}
 	if tickle && p.NoTickle {
 		return
 	}
-	if r.ofProgram() {
-		s.useProgramAt(slot, max(r.lastUseMS, at))
+	if r.delegated() {
+		s.useDelegatedAt(slot, max(r.lastUseMS, at))
 		return
 	}
 	if tickle = tickle && p.InactivityTimeout > 0; !tickle {
@@ -258,28 +259,28 @@ func (s *state) useAt(slot uint32, tickle bool, at int64) {
 	if at <= r.lastUseMS {
 		return
 	}
-	s.usedAt(slot, at)
-	if !r.ownIdle() {
-		p.idle.later(slot, at)
+	s.setLastUse(slot, at)
+	if !r.hasIdleOverride() {
+		p.idle.increaseKey(slot, at)
 		return
 	}
-	p.recent.later(slot, at)
+	p.recent.increaseKey(slot, at)
 	if x := s.extrasOf(r); x.idleMS != 0 {
-		p.own.later(slot, x.ownEnd(at))
+		p.overridden.increaseKey(slot, x.idleExpiry(at))
 	}
 }
 
-// useProgramAt is useAt for a program's session, which has one timer at most.
-func (s *state) useProgramAt(slot uint32, at int64) {
-	s.usedAt(slot, at)
+// useDelegatedAt is useAt for a delegated session, which has at most one timer.
+func (s *state) useDelegatedAt(slot uint32, at int64) {
+	s.setLastUse(slot, at)
 	r := s.sessions.recs.At(slot)
 	if x := s.extrasOf(r); x.idleMS != 0 {
-		s.policies.byIndex[r.policy].own.later(slot, x.ownEnd(at))
+		s.policies.byIndex[r.policy].overridden.increaseKey(slot, x.idleExpiry(at))
 	}
 }
 
-// noteActivity makes an instant the session's last activity, unless a later one is recorded. If it is not before the
-// last use, use makes it the last use, which then stands for both.
+// noteActivity records at as the session's last activity, unless a later one is recorded. If at is not before the last
+// use, useAt stores it as the last use, which then serves as both.
 func (s *state) noteActivity(slot uint32, r *sessionRec, p *policy, at int64) {
 	x := s.extrasOf(r)
 	if at <= r.lastActivity(x) {
@@ -288,16 +289,16 @@ func (s *state) noteActivity(slot uint32, r *sessionRec, p *policy, at int64) {
 	if at < r.lastUseMS { // a tickle came after it
 		x.activityMS = at
 		s.setExtras(r, x)
-		p.inactive.later(slot, at)
+		p.inactive.increaseKey(slot, at)
 		return
 	}
-	if r.ownIdle() {
-		p.inactive.later(slot, at)
+	if r.hasIdleOverride() {
+		p.inactive.increaseKey(slot, at)
 	}
 	if !r.tickled() {
 		return
 	}
-	if !r.ownIdle() {
+	if !r.hasIdleOverride() {
 		p.inactive.remove(slot)
 	}
 	x.activityMS = 0
@@ -305,12 +306,12 @@ func (s *state) noteActivity(slot uint32, r *sessionRec, p *policy, at int64) {
 	s.setExtras(r, x)
 }
 
-// noteTickle keeps the last activity apart before use moves the last use.
+// noteTickle saves the last activity separately before a tickle advances the last use.
 func (s *state) noteTickle(slot uint32, r *sessionRec, p *policy) {
 	if r.tickled() {
 		return
 	}
-	if !r.ownIdle() {
+	if !r.hasIdleOverride() {
 		p.inactive.push(slot, r.lastUseMS)
 	}
 	x := s.extrasOf(r)
@@ -319,55 +320,55 @@ func (s *state) noteTickle(slot uint32, r *sessionRec, p *policy) {
 	s.setExtras(r, x)
 }
 
-// useSparingly records an activity if half of the touch window has passed since the last recorded one. Until the whole
-// of it has, the deadlines cover uses that are not recorded.
-func (s *state) useSparingly(slot uint32) {
+// useIfStale records an activity if more than half the touch window has passed since the last one. Deadlines allow for
+// unrecorded uses within the whole window.
+func (s *state) useIfStale(slot uint32) {
 	r := s.sessions.recs.At(slot)
 	if s.clock-r.lastActivity(s.extrasOf(r)) > s.windowMS(r)/2 {
 		s.use(slot, false)
 	}
 }
 
-// binding is what the address of a session's log-in means for it.
+// binding returns the effective address binding of a session.
 func (s *state) binding(r *sessionRec) session.AddressBinding {
-	if r.flags&sessionBound != 0 {
+	if r.flags&sessionAddressBound != 0 {
 		return session.BindStrict
 	}
 	return s.policies.byIndex[r.policy].BindAddress
 }
 
-// bound reports whether a key may be presented at an address: 16 bytes, or none when it is not known. Another address
-// of the same client will do.
-func (s *state) bound(slot uint32, address []byte) bool {
+// allowsAddress reports whether the session's key may be presented from an address (16 bytes, or empty if unknown). Any
+// address of the same client network is accepted.
+func (s *state) allowsAddress(slot uint32, address []byte) bool {
 	r := s.sessions.recs.At(slot)
 	return s.binding(r) != session.BindStrict || r.address == ([16]byte{}) ||
 		len(address) == len(r.address) && sameClient(r.address, [16]byte(address))
 }
 
-// orZero spells "never" as it is spelled outside of this package.
-func orZero(instant int64) int64 {
-	if instant == forever {
+// orZero converts forever to 0, which means "never" outside this package.
+func orZero(timestamp int64) int64 {
+	if timestamp == forever {
 		return 0
 	}
-	return instant
+	return timestamp
 }
 
-// shownEnds are the ends that a session's user is told: nothing outlives its parent.
-func (s *state) shownEnds(r *sessionRec) ends {
-	e := s.endsOf(r)
-	if r.ofProgram() {
+// publicExpiries returns the expiries reported to clients. Those of a delegated session are capped by its parent's.
+func (s *state) publicExpiries(r *sessionRec) expiries {
+	e := s.expiriesOf(r)
+	if r.delegated() {
 		e.absolute = s.deadline(s.sessions.recs.At(s.parentOf(r)))
 	}
 	return e
 }
 
-// endDue ends the session that ends first, when its time has come.
-func (s *state) endDue(ended []Ended) ([]Ended, bool) {
+// expireNext removes the session with the earliest deadline, if that has passed.
+func (s *state) expireNext(ended []Ended) ([]Ended, bool) {
 	d, ok := s.policies.first()
 	if !ok || d.deadline > s.clock {
 		return ended, false
 	}
-	cause := s.endsOf(s.sessions.recs.At(d.slot)).cause()
+	cause := s.expiriesOf(s.sessions.recs.At(d.slot)).cause()
 	ended = append(ended, s.endedEvent(d.slot, d.deadline, cause))
 	s.removeSession(d.slot, cause)
 	return ended, true
@@ -378,9 +379,9 @@ func (s *state) endedEvent(slot uint32, deadline int64, cause Cause) Ended {
 	return Ended{ID: r.id, Number: r.number, User: string(s.userName(r.user)), Cause: cause, DeadlineMS: orZero(deadline)}
 }
 
-// nextDeadline is the earliest instant at which the state has something to end, the grace of a key and the secret of an
-// hour's challenges among it: what their end makes unreadable shall not wait for the next write. While the cluster is
-// not open no session ends.
+// nextDeadline returns the earliest time at which something expires. This includes grace periods and challenge secrets,
+// so that their secrets are erased without waiting for the next write. Sessions do not expire while the cluster is not
+// open.
 func (s *state) nextDeadline() (at int64, ok bool) {
 	if s.open() {
 		if s.users.purgeHead != 0 || s.users.orphans.Len() > 0 {
@@ -396,8 +397,8 @@ func (s *state) nextDeadline() (at int64, ok bool) {
 			at, ok = grace.ms, true
 		}
 	}
-	if secrets := s.challengeSecrets; len(secrets) > 0 && (!ok || secrets[0].endMS() < at) {
-		at, ok = secrets[0].endMS(), true
+	if secrets := s.challengeSecrets; len(secrets) > 0 && (!ok || secrets[0].expiryMS() < at) {
+		at, ok = secrets[0].expiryMS(), true
 	}
 	return at, ok
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// tickle makes the command that keeps a session alive and is no activity.
+// tickle returns the command that extends a session without counting as activity.
 func tickle(n int) *fsmpb.Command {
 	c := touch(n)
 	c.GetTouchSession().Tickle = true
@@ -27,7 +27,7 @@ func merge(name string, more func(*fsmpb.PutPolicy)) *fsmpb.Command {
 	return with(&fsmpb.PutPolicy{Name: name, Mode: fsmpb.PutPolicy_MODE_MERGE, Caller: system()}, more)
 }
 
-// endsAt lets time pass by one millisecond steps around an instant: the session must live before it and end at it.
+// endsAt steps the clock by milliseconds around at: the session must be active before it and expire at it.
 func (l *log) endsAt(n int, at int64, cause fsm.Cause) {
 	l.t.Helper()
 	l.clock = at - 1
@@ -44,11 +44,11 @@ func (l *log) endsAt(n int, at int64, cause fsm.Cause) {
 	l.wantLive(n, false)
 }
 
-func TestTicklesKeepAliveAndAreNoActivity(t *testing.T) {
+func TestTickle_ExtendsWithoutActivity(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(with(timers("default", 10_000, 0, 200), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(25_000)) }))
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	for range 10 {
 		l.clock += 8000
 		if st := l.must(tickle(1)).GetSession(); st.LastUseMs != l.clock || st.LastActivityMs != start {
@@ -59,7 +59,7 @@ func TestTicklesKeepAliveAndAreNoActivity(t *testing.T) {
 	l.endsAt(1, start+25_000+60_000+200, fsm.CauseInactive)
 }
 
-func TestAnyActivityInTheLastMinuteIsTheAnswer(t *testing.T) {
+func TestInactivity_ActivityConfirmsPrompt(t *testing.T) {
 	t.Parallel()
 	for name, activity := range map[string]*fsmpb.Command{
 		"a use":   touch(1),
@@ -69,7 +69,7 @@ func TestAnyActivityInTheLastMinuteIsTheAnswer(t *testing.T) {
 			t.Parallel()
 			l := newLog(t, fsm.Options{})
 			l.must(with(timers("default", 0, 0, 0), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(5000)) }))
-			l.must(create(vouched(1, "ann")))
+			l.must(create(trustedLogin(1, "ann")))
 			l.clock += 64_000
 			l.must(tickle(1))
 			l.clock += 999
@@ -81,11 +81,11 @@ func TestAnyActivityInTheLastMinuteIsTheAnswer(t *testing.T) {
 	}
 }
 
-func TestNoTickleLeavesEveryTimerAlone(t *testing.T) {
+func TestTickle_DisabledExtendsNothing(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(with(timers("default", 10_000, 0, 0), func(p *fsmpb.PutPolicy) { p.NoTickle = ptr(true) }))
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	l.clock += 5000
 	if st := l.must(tickle(1)).GetSession(); st.LastUseMs != start || !st.NoTickle {
 		t.Fatalf("after a tickle: %v", st)
@@ -93,17 +93,17 @@ func TestNoTickleLeavesEveryTimerAlone(t *testing.T) {
 	l.endsAt(1, start+10_000, fsm.CauseIdle)
 }
 
-// An inactivity timeout that is turned on holds for living sessions, from their last use of any kind; turned off, it is
-// forgotten.
-func TestAnInactivityTimeoutTurnedOnHoldsAtOnce(t *testing.T) {
+// A newly enabled inactivity timeout applies to active sessions, from their last use of any kind. Disabling it removes
+// it.
+func TestInactivity_AppliesWhenEnabled(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 300_000, 0, 0)))
 	for n := range 3 {
-		l.must(create(vouched(n, "ann")))
+		l.must(create(trustedLogin(n, "ann")))
 	}
 	l.clock += 100_000
-	l.must(tickle(1)) // nothing but use counts yet
+	l.must(tickle(1)) // no inactivity timeout yet
 	l.must(touch(2))
 	on := merge("default", func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(30_000)) })
 	l.must(on)
@@ -119,8 +119,8 @@ func TestAnInactivityTimeoutTurnedOnHoldsAtOnce(t *testing.T) {
 	l.endsAt(2, start+180_000+300_000, fsm.CauseIdle)
 }
 
-// What was due when an inactivity timeout got longer or was turned off stays dead, tickled or not.
-func TestALongerInactivityTimeoutRevivesNothing(t *testing.T) {
+// Sessions that had expired when the inactivity timeout was lengthened or disabled stay dead, tickled or not.
+func TestInactivity_LongerTimeoutRevivesNothing(t *testing.T) {
 	t.Parallel()
 	for _, longer := range []int64{0, 600_000} {
 		t.Run(fmt.Sprint(longer), func(t *testing.T) {
@@ -128,10 +128,10 @@ func TestALongerInactivityTimeoutRevivesNothing(t *testing.T) {
 			l := newLog(t, fsm.Options{EndsPerEntry: 1})
 			l.must(with(timers("default", 100_000, 0, 0), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(10_000)) }))
 			for n := range 6 {
-				l.must(create(vouched(n, "ann")))
+				l.must(create(trustedLogin(n, "ann")))
 			}
 			l.clock += 20_000
-			l.must(create(vouched(10, "ann")))
+			l.must(create(trustedLogin(10, "ann")))
 			l.must(tickle(1))
 			l.must(tickle(2))
 			l.clock += 49_999
@@ -153,15 +153,15 @@ func TestALongerInactivityTimeoutRevivesNothing(t *testing.T) {
 	}
 }
 
-func TestAStrictPolicyBindsToTheAddress(t *testing.T) {
+func TestBindAddress_Strict(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	strict := func(p *fsmpb.PutPolicy) { p.BindAddress = fsmpb.AddressBinding_ADDRESS_BINDING_STRICT }
 	l.must(with(timers("default", 10_000, 0, 0), strict))
 	l.must(putUser(account("root", "hash", fsmpb.Role_ROLE_ADMIN)))
-	l.wantCode(create(vouched(1, "ann")), codeInvalid) // there is nothing to bind it to
+	l.wantCode(create(trustedLogin(1, "ann")), codeInvalid) // there is nothing to bind it to
 	from := func(n int, user string, address []byte) *fsmpb.Command {
-		c := vouched(n, user)
+		c := trustedLogin(n, user)
 		c.Address = address
 		return create(c)
 	}
@@ -177,28 +177,28 @@ func TestAStrictPolicyBindsToTheAddress(t *testing.T) {
 	l.clock += 5000
 	for _, wrong := range [][]byte{goldenAddress(2), nil} {
 		if r := l.do(at(wrong)); codeOf(r) != codeUnauthenticated || fieldOf(r) != fieldOf(l.do(touch(77))) {
-			t.Fatalf("at %v: %v, want the answer of an unknown key", wrong, r)
+			t.Fatalf("at %v: %v, want the result for an unknown key", wrong, r)
 		}
 		l.wantCode(patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Address: wrong}), codeUnauthenticated)
 	}
-	// A service's own key is bound too, also where it only vouches.
-	by := vouched(3, "bob")
-	by.Address, by.Caller = goldenAddress(3), authority(2, fsmpb.Role_ROLE_ADMIN)
+	// A service's own key is bound too, even in a trusted login.
+	by := trustedLogin(3, "bob")
+	by.Address, by.Caller = goldenAddress(3), callerKey(2, fsmpb.Role_ROLE_ADMIN)
 	by.Caller.Address = goldenAddress(9)
 	l.wantCode(create(by), codeUnauthenticated)
 	if st := l.must(at(goldenAddress(1))).GetSession(); st.LastUseMs != l.clock {
 		t.Fatalf("at the right address: %v", st)
 	}
-	// A log-out is answered as done, so it is done, wherever it comes from.
+	// A logout always reports success, so it must take effect from any address.
 	if r := l.must(revokeKey(1)); r.GetCount() != 1 {
-		t.Fatalf("log-out: %v", r)
+		t.Fatalf("logout: %v", r)
 	}
 	l.endsAt(2, start+10_000, fsm.CauseIdle) // nothing at the wrong address kept it alive
 }
 
-// A repeated log-in hands out a new key of the session made first. At another address that key would open nothing, and
-// the first one would have died for it.
-func TestALogInIsNotRepeatedAtAWrongAddress(t *testing.T) {
+// A retried login issues a new key for the first session. At another address that key would be invalid, and the first
+// key lost.
+func TestBindAddress_RejectsRetryFromOtherAddress(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(
@@ -208,7 +208,7 @@ func TestALogInIsNotRepeatedAtAWrongAddress(t *testing.T) {
 		),
 	)
 	at := func(n int, address []byte) *fsmpb.Command {
-		c := vouched(n, "ann")
+		c := trustedLogin(n, "ann")
 		c.Address, c.Idempotency = address, &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(100)), BodyHash: bytesOf(keyOf(101))}
 		return create(c)
 	}
@@ -221,7 +221,7 @@ func TestALogInIsNotRepeatedAtAWrongAddress(t *testing.T) {
 	l.wantLive(1, true)
 	l.wantLive(2, false)
 	if r, _ := l.m.SessionByKey(keyOf(1)); r.LastUseMS != start {
-		t.Fatalf("a log-in at a wrong address was a use: %+v", r)
+		t.Fatalf("a login at a wrong address counted as a use: %+v", r)
 	}
 	if r := l.must(at(3, goldenAddress(1))); !r.Repeated {
 		t.Fatalf("at the right address: %v", r)
@@ -231,14 +231,14 @@ func TestALogInIsNotRepeatedAtAWrongAddress(t *testing.T) {
 	}
 }
 
-// A living session follows its policy, but one whose address nobody told is bound to nothing.
-func TestBindingFollowsThePolicy(t *testing.T) {
+// An active session follows its policy, but one without a known address is never bound.
+func TestBindAddress_FollowsPolicy(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	known := vouched(1, "ann")
+	known := trustedLogin(1, "ann")
 	known.Address = goldenAddress(1)
 	l.must(create(known))
-	l.must(create(vouched(2, "ann")))
+	l.must(create(trustedLogin(2, "ann")))
 	for _, c := range []struct {
 		binding fsmpb.AddressBinding
 		want    session.Code
@@ -253,7 +253,7 @@ func TestBindingFollowsThePolicy(t *testing.T) {
 	}
 }
 
-func TestPermanentSessionsSurviveAllButTheirEnd(t *testing.T) {
+func TestPermanent_EndsOnlyByRevocation(t *testing.T) {
 	t.Parallel()
 	all := session.Filter{Permanent: true}
 	for name, c := range map[string]struct {
@@ -262,8 +262,9 @@ func TestPermanentSessionsSurviveAllButTheirEnd(t *testing.T) {
 	}{
 		"another password": {putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("new"),
 			Caller: system()}), true},
-		"password, asked to": {putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("new"),
-			RevokePermanent: true, Caller: system()}), false},
+		"password, with revocation": {putUser(
+			&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("new"),
+				RevokePermanent: true, Caller: system()}), false},
 		"the others revoked": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()}), true},
 		"revoked": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Permanent: true, Caller: system()}),
 			false},
@@ -280,13 +281,13 @@ func TestPermanentSessionsSurviveAllButTheirEnd(t *testing.T) {
 			}))
 			l.must(putUser(account("ann", "old")))
 			for n := range 4 {
-				p := vouched(n, "ann")
+				p := trustedLogin(n, "ann")
 				p.Permanent = true
 				if st := l.must(create(p)).GetSession(); !st.Permanent || st.DeadlineMs != 0 || st.IdleMs != 0 ||
 					st.AbsoluteExpiryMs != 0 {
 					t.Fatalf("created %v", st)
 				}
-				l.must(create(vouched(10+n, "ann")))
+				l.must(create(trustedLogin(10+n, "ann")))
 			}
 			l.must(c.end)
 			l.clock += 1_000_000_000 // long after every timer
@@ -311,10 +312,10 @@ func TestPermanentSessionsSurviveAllButTheirEnd(t *testing.T) {
 	}
 }
 
-func TestPermanentSessionsNeedTheirPolicysLeave(t *testing.T) {
+func TestPermanent_RequiresPolicyPermission(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	c := vouched(1, "ann")
+	c := trustedLogin(1, "ann")
 	c.Permanent = true
 	if r := l.do(create(c)); codeOf(r) != codeForbidden || fieldOf(r) != "permanent" {
 		t.Fatalf("got %v", r)
@@ -329,14 +330,14 @@ func TestPermanentSessionsNeedTheirPolicysLeave(t *testing.T) {
 	if at, ok := l.m.NextDeadlineMS(); ok {
 		t.Fatalf("something ends at %d", at)
 	}
-	// What is taken back later does not reach those that are there.
+	// Withdrawing the permission does not affect existing sessions.
 	l.must(merge("keys", func(p *fsmpb.PutPolicy) { p.PermanentAllowed = ptr(false) }))
 	l.wantLive(1, true)
 	l.must(revokeKey(1))
 	l.must(deletePolicy(&fsmpb.DeletePolicy{Name: "keys", Caller: system()}))
 }
 
-func TestASessionsOwnIdleTimeout(t *testing.T) {
+func TestSession_IdleTimeoutOverride(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 10_000, 0, 500)))
@@ -354,7 +355,7 @@ func TestASessionsOwnIdleTimeout(t *testing.T) {
 		"beyond the most":    {own(login(20, "root", root), session.MaxTimeout.Milliseconds()+1), codeInvalid},
 		"beyond all numbers": {own(login(20, "root", root), 1<<62), codeInvalid},
 		"permanent, with timer": {own(create(func() *fsmpb.CreateSession {
-			c := vouched(20,
+			c := trustedLogin(20,
 				"ann")
 			c.Permanent = true
 			return c
@@ -366,9 +367,9 @@ func TestASessionsOwnIdleTimeout(t *testing.T) {
 	}
 	l.must(own(login(1, "ann", ann), 3000))
 	l.must(own(login(2, "root", root), 40_000))
-	l.must(own(create(vouched(3, "ann")), 0))
-	l.must(create(vouched(4, "ann")))
-	l.must(putPolicy(timers("default", 20_000, 0, 0))) // moves the others only
+	l.must(own(create(trustedLogin(3, "ann")), 0))
+	l.must(create(trustedLogin(4, "ann")))
+	l.must(putPolicy(timers("default", 20_000, 0, 0))) // affects only the other sessions
 	l.endsAt(1, start+3000+500, fsm.CauseIdle)
 	l.endsAt(4, start+20_000, fsm.CauseIdle)
 	l.must(touch(2))
@@ -380,27 +381,27 @@ func TestASessionsOwnIdleTimeout(t *testing.T) {
 	l.clock += 1_000_000_000
 	l.apply()
 	l.wantLive(3, true)
-	l.must(putPolicy(timers("default", 20_000, 5000, 0))) // the absolute lifetime is everybody's
+	l.must(putPolicy(timers("default", 20_000, 5000, 0))) // the absolute lifetime applies to all
 	l.wantLive(3, false)
 }
 
-// usedAt gives a use the instant at which it was.
+// usedAt sets the time at which a use happened.
 func usedAt(c *fsmpb.Command, at int64) *fsmpb.Command {
 	c.GetTouchSession().UsedMs = at
 	return c
 }
 
-// TestALateUseCountsFromWhenItWas: the entry of a use can come seconds after it, with the next leader's time.
-func TestALateUseCountsFromWhenItWas(t *testing.T) {
+// A use can reach the log seconds later, with the next leader's time.
+func TestTouch_DelayedUseKeepsItsTime(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(with(timers("default", 10_000, 0, 200), func(p *fsmpb.PutPolicy) { p.InactivityMs = ptr(int64(25_000)) }))
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	for _, step := range []struct {
 		name           string
 		passed         int64
 		use            *fsmpb.Command
-		used, activity int64 // what is recorded then, since the start
+		used, activity int64 // expected recorded times, relative to start
 	}{
 		{"a late use", 6000, usedAt(touch(1), start+1000), 1000, 1000},
 		{"a late tickle", 7000, usedAt(tickle(1), start+5000), 5000, 1000},

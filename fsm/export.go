@@ -50,10 +50,10 @@ func (m *Machine) ExportSessions() iter.Seq[ExportedSession] {
 	return func(yield func(ExportedSession) bool) {
 		s, e, scratch := m.state, m.state.encoder(), &fsmpb.StoredSession{}
 		for slot, r := range s.sessionsInOrder() {
-			if !s.moves(slot) {
+			if !s.exportable(slot) {
 				continue
 			}
-			ends := s.shownEnds(r)
+			ends := s.publicExpiries(r)
 			if !yield(ExportedSession{proto.CloneOf(e.encodeSession(r, scratch)), orZero(ends.first()), orZero(ends.absolute)}) {
 				return
 			}
@@ -61,18 +61,18 @@ func (m *Machine) ExportSessions() iter.Seq[ExportedSession] {
 	}
 }
 
-// moves tells whether a session is one of those that can be moved.
-func (s *state) moves(slot uint32) bool {
+// exportable reports whether ExportSessions includes a session.
+func (s *state) exportable(slot uint32) bool {
 	at := s.clock
-	switch s.moving.phase {
-	case PhaseFilling:
+	switch s.migration.phase {
+	case PhaseRestoring:
 		return true
-	case PhaseClosed, PhaseMoved:
-		at = s.moving.atMS
+	case PhaseClosed, PhaseMigrated:
+		at = s.migration.atMS
 	}
 	r := s.sessions.recs.At(slot)
 	u := s.users.recs.At(r.user)
-	return !u.disabled() && !s.revoked(u, r) && at < s.deadline(r) && (!r.ofProgram() || s.moves(s.parentOf(r)))
+	return !u.disabled() && !s.revoked(u, r) && at < s.deadline(r) && (!r.delegated() || s.exportable(s.parentOf(r)))
 }
 
 // ExportTombstones returns the tombstones and bans, including the bans of revoked sessions that await removal.

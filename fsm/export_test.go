@@ -19,11 +19,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// exported is all that a machine gives to a move.
+// exported is everything that a machine exports for a migration.
 type exported struct {
 	cluster   *fsmpb.BeginImport
 	revisions []*fsmpb.StoredRevisions
-	users     []*fsmpb.StoredUser // in the order of their names
+	users     []*fsmpb.StoredUser // sorted by name
 	sessions  []fsm.ExportedSession
 }
 
@@ -39,22 +39,22 @@ func equalMessages[M proto.Message](a, b []M) bool {
 	return slices.EqualFunc(a, b, func(x, y M) bool { return proto.Equal(x, y) })
 }
 
-// moves tells whether a session is moved, as the model sees it.
-func (m *model) moves(s *modelSession) bool {
+// exportable reports whether the model exports a session.
+func (m *model) exportable(s *modelSession) bool {
 	at := m.clock
-	switch m.moving.Phase {
-	case fsm.PhaseFilling:
+	switch m.migration.Phase {
+	case fsm.PhaseRestoring:
 		return true
-	case fsm.PhaseClosed, fsm.PhaseMoved:
-		at = m.moving.AtMS
+	case fsm.PhaseClosed, fsm.PhaseMigrated:
+		at = m.migration.AtMS
 	}
-	return !s.revoked && !s.user.disabled && at < s.deadline() && (s.parent == nil || m.moves(s.parent))
+	return !s.revoked && !s.user.disabled && at < s.deadline() && (s.parent == nil || m.exportable(s.parent))
 }
 
 func compareExports(t *testing.T, got *fsm.Machine, want *model) {
 	t.Helper()
 	e := exportOf(got)
-	moved := want.of(want.moves)
+	moved := want.of(want.exportable)
 	if len(e.sessions) != len(moved) || len(e.users) != len(want.users) {
 		t.Fatalf(
 			"%d sessions and %d users are exported, want %d and %d",
@@ -67,8 +67,8 @@ func compareExports(t *testing.T, got *fsm.Machine, want *model) {
 	for i, s := range moved {
 		x := e.sessions[i]
 		w := fsm.ExportedSession{
-			StoredSession: x.StoredSession, DeadlineMS: zeroIfNever(s.shownDeadline()),
-			AbsoluteEndMS: zeroIfNever(s.shownAbsoluteEnd()),
+			StoredSession: x.StoredSession, DeadlineMS: zeroIfNever(s.publicDeadline()),
+			AbsoluteEndMS: zeroIfNever(s.publicAbsoluteExpiry()),
 		}
 		if x != w {
 			t.Fatalf("exported %+v, want %+v", x, w)
@@ -85,13 +85,13 @@ func compareExports(t *testing.T, got *fsm.Machine, want *model) {
 	if c := e.cluster; c.Floor != want.floor || c.Version != want.version || c.LastSealKey != want.lastSealKey ||
 		len(c.SealKeys) != len(want.sealKeys) ||
 		len(c.Policies) != len(want.policies) ||
-		c.Limits.Version != want.version2 {
+		c.Limits.Version != want.limitsVersion {
 		t.Fatalf("exported %+v", c)
 	}
 }
 
-// asMoved is the session in the form in which it is moved. Whether the successor of a key whose grace is over has been
-// forgotten shows in the key alone.
+// asMoved returns the session's export form. Only the retired keys show whether an expired key's successor has been
+// erased.
 func (s *modelSession) asMoved(retired []*fsmpb.RetiredKey) *fsmpb.StoredSession {
 	out := &fsmpb.StoredSession{
 		KeyHash: s.key[:], Id: s.id[:], User: s.user.name, Policy: s.policy.name, Number: s.number, CreatedMs: s.created,
@@ -144,12 +144,12 @@ func (u *modelUser) asMoved(created int64) *fsmpb.StoredUser {
 	return out
 }
 
-// fill brings what a machine holds into a cluster, as far as its being whole.
-func fill(l *log, from *fsm.Machine, o backup.Options) *backup.Content {
+// importFrom imports a machine's state into a cluster, up to but excluding the finish.
+func importFrom(l *log, from *fsm.Machine, o backup.Options) *backup.Content {
 	l.t.Helper()
 	c := backup.NewContent(from, o)
 	l.must(c.Begin(l.m.History()))
-	if err := c.Fill(l.m.Moving(), 2000, func(c *fsmpb.Command) error {
+	if err := c.Import(l.m.MigrationStatus(), 2000, func(c *fsmpb.Command) error {
 		l.must(c)
 		l.clock += 100 // which changes nothing
 		return nil
@@ -182,9 +182,9 @@ func wantSameExport(t *testing.T, got, want exported) {
 	}
 }
 
-// What a random history has made is moved into a fresh cluster, which then is exported the same, and goes on like the
-// model of the first one, less what is not moved: see model.movedTo.
-func TestAMovedClusterGoesOnAsBefore(t *testing.T) {
+// A random history is migrated into a fresh cluster, which must export the same and behave like the source's model,
+// apart from what is not migrated: see model.migrated.
+func TestMigration_PreservesBehaviour(t *testing.T) {
 	t.Parallel()
 	for seed := range seeds() {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -194,14 +194,14 @@ func TestAMovedClusterGoesOnAsBefore(t *testing.T) {
 			ends := 1 + h.IntN(6)
 			o := fsm.Options{EndsPerEntry: ends, HashSeed: seed, Self: firstNode}
 			first, before := newLog(t, o), newModel(ends)
-			goOn(t, h, first, before, 200)
-			now := first.m.Moving()
-			for _, c := range []*fsmpb.Command{finishFilling(now.Filling, now.Origin, uint64(now.Accounts),
+			applyAndCompare(t, h, first, before, 200)
+			now := first.m.MigrationStatus()
+			for _, c := range []*fsmpb.Command{finishRestore(now.RestoreNumber, now.Origin, uint64(now.Accounts),
 				uint64(now.Sessions)), forceOpen(), closeCluster()} {
 				first.do(c)
 				before.apply(first.index, first.clock, []*fsmpb.Command{c})
 			}
-			if now = first.m.Moving(); now.Phase != fsm.PhaseClosed {
+			if now = first.m.MigrationStatus(); now.Phase != fsm.PhaseClosed {
 				t.Fatalf("not closed: %+v", now)
 			}
 			want := exportOf(first.m)
@@ -211,22 +211,22 @@ func TestAMovedClusterGoesOnAsBefore(t *testing.T) {
 			wantSameExport(t, exportOf(first.m), want)
 
 			second := newLog(t, o)
-			second.clock = first.m.Moving().AtMS
-			fill(second, first.m, backup.Options{Restart: true, Origin: "first"})
+			second.clock = first.m.MigrationStatus().AtMS
+			importFrom(second, first.m, backup.Options{Restart: true, Origin: "first"})
 			wantSameExport(t, exportOf(second.m), want)
 			second.m = restored(t, snapshotOf(t, second.m), o)
 			wantSameExport(t, exportOf(second.m), want)
-			now = second.m.Moving()
+			now = second.m.MigrationStatus()
 			second.must(finishImport("first", uint64(now.Accounts), uint64(now.Sessions)))
 			before.banRevoked()
-			after := before.movedTo(first.m.Moving().AtMS)
-			after.bans, after.endedNames = before.bans, before.endedNames
+			after := before.migrated(first.m.MigrationStatus().AtMS)
+			after.bans, after.tombstones = before.bans, before.tombstones
 			maps.DeleteFunc(after.bans, func(_ modelBan, until int64) bool { return until <= first.m.ClockMS() })
-			maps.DeleteFunc(after.endedNames, func(_ session.KeyHash, end *modelEnd) bool {
+			maps.DeleteFunc(after.tombstones, func(_ session.KeyHash, end *modelTombstone) bool {
 				end.seq = 0
 				return end.until <= first.m.ClockMS()
 			})
-			after.clock, after.history, after.moving = second.m.ClockMS(), firstFilling+1, fsm.Moving{
+			after.clock, after.history, after.migration = second.m.ClockMS(), firstRestore+1, fsm.MigrationStatus{
 				Origin:   "first",
 				SealLast: want.cluster.LastSealKey,
 			}
@@ -238,15 +238,15 @@ func TestAMovedClusterGoesOnAsBefore(t *testing.T) {
 				after.apply(second.index, second.clock, nil)
 			}
 			compareReads(t, h, second.m, after)
-			goOn(t, h, second, after, 150)
+			applyAndCompare(t, h, second, after, 150)
 		})
 	}
 }
 
 func shellsOf(m *model) int { return len(m.users) - m.accounts() }
 
-// goOn applies some entries of a history to a machine and its model and compares them.
-func goOn(t *testing.T, h *history, l *log, want *model, entries int) {
+// applyAndCompare applies some entries of a history to a machine and its model, and compares them.
+func applyAndCompare(t *testing.T, h *history, l *log, want *model, entries int) {
 	t.Helper()
 	for range entries {
 		l.clock += h.advance()
@@ -262,9 +262,8 @@ func goOn(t *testing.T, h *history, l *log, want *model, entries int) {
 	}
 }
 
-// TestABackupBringsBackWhatThereWas: the state that a random history has made is saved and restored, later, into
-// another cluster, which is new or has a history of its own.
-func TestABackupBringsBackWhatThereWas(t *testing.T) {
+// The state of a random history is saved, and restored later into another cluster that is new or has its own history.
+func TestBackup_RestoresRandomHistory(t *testing.T) {
 	t.Parallel()
 	for seed := range seeds() {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -282,7 +281,7 @@ func TestABackupBringsBackWhatThereWas(t *testing.T) {
 				}
 				second.clock = max(second.m.ClockMS(), first.m.ClockMS()) + later
 				o.Origin = "backup"
-				c := fill(second, file, o)
+				c := importFrom(second, file, o)
 				wantRestored(t, second.m, first.m, c, o)
 				second.must(c.Finish())
 				if second.m.Phase() != fsm.PhaseOpen {
@@ -293,7 +292,7 @@ func TestABackupBringsBackWhatThereWas(t *testing.T) {
 	}
 }
 
-// usedCluster applies a random history and leaves a cluster that serves.
+// usedCluster applies a random history and leaves the cluster open.
 func usedCluster(t *testing.T, h *history, entries int) *log {
 	t.Helper()
 	l := newLog(t, fsm.Options{})
@@ -302,18 +301,18 @@ func usedCluster(t *testing.T, h *history, entries int) *log {
 		h.follow(l.m)
 		noteVersions(h, l.apply(h.entry()...))
 	}
-	now := l.m.Moving()
-	l.apply(finishFilling(now.Filling, now.Origin, uint64(now.Accounts), uint64(now.Sessions)), openCluster())
-	if now.Phase == fsm.PhaseMoved {
+	now := l.m.MigrationStatus()
+	l.apply(finishRestore(now.RestoreNumber, now.Origin, uint64(now.Accounts), uint64(now.Sessions)), openCluster())
+	if now.Phase == fsm.PhaseMigrated {
 		l.must(&fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: &fsmpb.OpenCluster{Force: true}}})
 	}
 	if l.m.Phase() != fsm.PhaseOpen {
-		t.Fatalf("the cluster does not serve: %+v", l.m.Moving())
+		t.Fatalf("the cluster does not serve: %+v", l.m.MigrationStatus())
 	}
 	return l
 }
 
-// throughFile saves a machine and reads the file into another one, whose snapshot has the same bytes.
+// throughFile backs up a machine and restores the file into another, whose snapshot must be identical.
 func throughFile(t *testing.T, m *fsm.Machine) *fsm.Machine {
 	t.Helper()
 	var file bytes.Buffer
@@ -322,11 +321,11 @@ func throughFile(t *testing.T, m *fsm.Machine) *fsm.Machine {
 	if err := backup.Write(&file, "first", s, encryption.Keyring{}); err != nil {
 		t.Fatal(err)
 	}
-	for range 20 { // of what the history has made, one bit is another, or the end is missing
+	for range 20 { // flip one bit, or truncate
 		changed, at := bytes.Clone(file.Bytes()), rand.IntN(file.Len())
 		changed[at] ^= 1 << rand.IntN(8)
-		for _, damaged := range [][]byte{changed, file.Bytes()[:at]} {
-			r, err := backup.NewReader(bytes.NewReader(damaged))
+		for _, corrupt := range [][]byte{changed, file.Bytes()[:at]} {
+			r, err := backup.NewReader(bytes.NewReader(corrupt))
 			if err == nil {
 				err = r.Restore(fsm.New(fsm.Options{}), encryption.Keyring{})
 			}
@@ -349,31 +348,31 @@ func throughFile(t *testing.T, m *fsm.Machine) *fsm.Machine {
 	return read
 }
 
-// wantRestored compares a cluster that is filled with the one that the backup was taken from.
+// wantRestored compares a restored cluster with the source of the backup.
 func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Content, o backup.Options) {
 	t.Helper()
-	into, want, have := got.Moving(), exportOf(from), exportOf(got)
+	into, want, have := got.MigrationStatus(), exportOf(from), exportOf(got)
 	later := int64(0)
 	if o.Extend {
 		later = into.AtMS - from.ClockMS()
 	}
-	living := slices.DeleteFunc(want.sessions, func(s fsm.ExportedSession) bool {
+	active := slices.DeleteFunc(want.sessions, func(s fsm.ExportedSession) bool {
 		_, ofApplication := from.Application(s.User)
 		return o.DropSessions && (!ofApplication || !s.Permanent) || s.DeadlineMS != 0 && s.DeadlineMS+later <= into.AtMS
 	})
-	if len(have.sessions) != len(living) || c.Sessions != len(living) ||
-		!o.DropSessions && c.TimedOut != len(want.sessions)-len(living) {
+	if len(have.sessions) != len(active) || c.Sessions != len(active) ||
+		!o.DropSessions && c.TimedOut != len(want.sessions)-len(active) {
 		t.Fatalf(
-			"%+v: %d sessions, told of %d and %d timed out, want %d",
+			"%+v: %d sessions, reported %d and %d timed out, want %d",
 			o,
 			len(have.sessions),
 			c.Sessions,
 			c.TimedOut,
-			len(living),
+			len(active),
 		)
 	}
-	for i, s := range living {
-		as := laterBy(s, later)
+	for i, s := range active {
+		as := shiftedBy(s, later)
 		if o.DropSessions {
 			as.Attributes = nil
 		}
@@ -416,12 +415,12 @@ func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Content, o bac
 	}
 }
 
-// laterBy is a session all of whose instants are later.
-func laterBy(s fsm.ExportedSession, ms int64) fsm.ExportedSession {
+// shiftedBy returns s with all timestamps shifted.
+func shiftedBy(s fsm.ExportedSession, ms int64) fsm.ExportedSession {
 	add := func(instants ...*int64) {
-		for _, instant := range instants {
-			if *instant != 0 {
-				*instant += ms
+		for _, timestamp := range instants {
+			if *timestamp != 0 {
+				*timestamp += ms
 			}
 		}
 	}
@@ -433,7 +432,7 @@ func laterBy(s fsm.ExportedSession, ms int64) fsm.ExportedSession {
 	return s
 }
 
-// withKey is a value as it stands where the ids of seal keys are higher.
+// withKey adds offset to the seal key id of a value.
 func withKey(value []byte, offset uint32) []byte {
 	if id, sealed, ok := fsm.CutSealed(value); ok {
 		return append(fsm.SealHeader(id+offset), sealed...)

@@ -18,10 +18,10 @@ func goldenEntries(f testing.TB, steps []goldenStep) (entries [][]byte) {
 	return entries
 }
 
-// Any bytes at all are an entry that applies, or an error that changes nothing; and what they made can be restored.
+// Any input either applies or fails without changing anything, and the resulting state can be restored.
 func FuzzApply(f *testing.F) {
 	entries := goldenEntries(f, goldenSteps())
-	for _, e := range append(entries, goldenEntries(f, goldenMove())...) {
+	for _, e := range append(entries, goldenEntries(f, goldenMigration())...) {
 		f.Add(e)
 	}
 	h := newHistory(1)
@@ -37,9 +37,9 @@ func FuzzApply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) { applyAnything(t, entries, data) })
 }
 
-// The same in a cluster that is being filled, where other commands than anywhere else change the state.
-func FuzzApplyWhileFilling(f *testing.F) {
-	entries := goldenEntries(f, goldenMove())
+// The same during a restore, when a different set of commands changes the state.
+func FuzzApplyWhileRestoring(f *testing.F) {
+	entries := goldenEntries(f, goldenMigration())
 	for _, e := range entries {
 		f.Add(e)
 	}
@@ -67,7 +67,7 @@ func applyAnything(t *testing.T, entries [][]byte, data []byte) {
 		return
 	}
 	var entry fsmpb.Entry
-	// The machine's own decoder: the other one also refuses varints of more than 64 bits, which both read alike otherwise.
+	// Use the machine's decoder: proto.Unmarshal differs only in rejecting varints of more than 64 bits.
 	if err := entry.UnmarshalVT(data); err != nil || !applied.Ignored && len(applied.Batches) != len(entry.Batches) {
 		t.Fatalf("applied %+v, %v", applied, err)
 	}
@@ -76,8 +76,8 @@ func applyAnything(t *testing.T, entries [][]byte, data []byte) {
 	}
 }
 
-// Any bytes at all are a snapshot that restores, or an error that changes nothing. The fuzzer works on the blocks'
-// payloads, whose checksums are made right, so that it gets behind them.
+// Any input either restores or fails without changing anything. Checksums are repaired so that the fuzzer reaches the
+// record decoders.
 func FuzzRestore(f *testing.F) {
 	data := sample(f)
 	f.Add(data)
@@ -85,7 +85,8 @@ func FuzzRestore(f *testing.F) {
 	f.Add([]byte("HYDRAFSM\x01\x00\x00\x00"))
 	l := newLog(f, fsm.Options{})
 	f.Add(snapshotOf(f, l.m))
-	for _, e := range goldenEntries(f, goldenMove()) { // of a cluster in each phase, and with users who have no session
+	for _, e := range goldenEntries(f, goldenMigration()) {
+		// of a cluster in each phase, and with users who have no session
 		l.index++
 		if _, err := l.m.Apply(l.index, term, e); err != nil {
 			f.Fatal(err)
@@ -93,9 +94,9 @@ func FuzzRestore(f *testing.F) {
 		f.Add(snapshotOf(f, l.m))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, d := range [][]byte{data, mended(data)} {
+		for _, d := range [][]byte{data, withValidChecksums(data)} {
 			m := fsm.New(fsm.Options{})
-			if _, err := m.Apply(1, term, encode(t, start, create(vouched(1, "ann")))); err != nil {
+			if _, err := m.Apply(1, term, encode(t, start, create(trustedLogin(1, "ann")))); err != nil {
 				t.Fatal(err)
 			}
 			before := snapshotOf(t, m)
@@ -112,8 +113,8 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// atTheBound tells whether a snapshot holds a counter at the bound of what a restore accepts: the next change would
-// pass it.
+// atTheBound reports whether a snapshot has a counter at the maximum that Restore accepts, which the next change would
+// exceed.
 func atTheBound(data []byte) bool {
 	for i := range data {
 		if n, _ := binary.Uvarint(data[i:]); n <= 1<<62 && n > 1<<62-1<<20 {
@@ -123,8 +124,8 @@ func atTheBound(data []byte) bool {
 	return false
 }
 
-// mended makes the checksums and the trailer of a snapshot right, as far as its blocks can be told.
-func mended(data []byte) []byte {
+// withValidChecksums repairs a snapshot's checksums and trailer, as far as its blocks can be parsed.
+func withValidChecksums(data []byte) []byte {
 	const header, head = 12, 5
 	table := crc32.MakeTable(crc32.Castagnoli)
 	out := bytes.Clone(data)
@@ -145,7 +146,7 @@ func mended(data []byte) []byte {
 	return out
 }
 
-// exercise does something of everything with a state that was restored from who knows what: nothing may panic.
+// exercise runs all kinds of operations on a state restored from arbitrary input. None may panic.
 func exercise(t *testing.T, m *fsm.Machine) {
 	h := newHistory(5)
 	h.made = 40

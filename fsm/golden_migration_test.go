@@ -6,12 +6,12 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
-// firstFilling is the number of the filling that begins first in a cluster.
-const firstFilling = 2
+// firstRestore is the number of a cluster's first restore.
+const firstRestore = 2
 
-// goldenMove is a history in which each command that moves sessions succeeds, with all its fields. It ends in a moved
-// cluster.
-func goldenMove() []goldenStep {
+// goldenMigration is a history in which every migration command succeeds, with all its fields. It ends in
+// PhaseMigrated.
+func goldenMigration() []goldenStep {
 	const origin = "golden-home"
 	standard := timers("default", 1_800_000, 43_200_000, -1)
 	standard.Caller = nil
@@ -143,7 +143,7 @@ func goldenMove() []goldenStep {
 		{"import_keys", &fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
 			Origin: origin, ImportId: 3, Keys: []*fsmpb.StoredKey{goldenListPart(0), goldenListPart(2), goldenListPart(0)},
 			Tombstones: []*fsmpb.Tombstone{{Name: bytesOf(hashOf(7)), User: bytesOf(idOf(7)), ExpireAt: start + 600_000}}}}}},
-		{"finish_import", finishFilling(3, origin, 3, 5)},
+		{"finish_import", finishRestore(3, origin, 3, 5)},
 		{"close_cluster", closeCluster()},
 		{"open_cluster", openClosing(1)},
 		{"close_cluster_again", closeCluster()},
@@ -163,28 +163,28 @@ func beginImport(c *fsmpb.BeginImport) *fsmpb.Command {
 }
 
 func importRevisions(c *fsmpb.ImportRevisions) *fsmpb.Command {
-	c.ImportId = cmp.Or(c.ImportId, firstFilling)
+	c.ImportId = cmp.Or(c.ImportId, firstRestore)
 	return &fsmpb.Command{Kind: &fsmpb.Command_ImportRevisions{ImportRevisions: c}}
 }
 
 func importUsers(c *fsmpb.ImportUsers) *fsmpb.Command {
-	c.ImportId = cmp.Or(c.ImportId, firstFilling)
+	c.ImportId = cmp.Or(c.ImportId, firstRestore)
 	return &fsmpb.Command{Kind: &fsmpb.Command_ImportUsers{ImportUsers: c}}
 }
 
 func importSessions(c *fsmpb.ImportSessions) *fsmpb.Command {
-	c.ImportId = cmp.Or(c.ImportId, firstFilling)
+	c.ImportId = cmp.Or(c.ImportId, firstRestore)
 	return &fsmpb.Command{Kind: &fsmpb.Command_ImportSessions{ImportSessions: c}}
 }
 
 func finishImport(origin string, users, sessions uint64) *fsmpb.Command {
-	return finishFilling(firstFilling, origin, users, sessions)
+	return finishRestore(firstRestore, origin, users, sessions)
 }
 
-func finishFilling(filling uint64, origin string, users, sessions uint64) *fsmpb.Command {
+func finishRestore(restoreNumber uint64, origin string, users, sessions uint64) *fsmpb.Command {
 	return &fsmpb.Command{
 		Kind: &fsmpb.Command_FinishImport{
-			FinishImport: &fsmpb.FinishImport{Origin: origin, Users: users, Sessions: sessions, ImportId: filling},
+			FinishImport: &fsmpb.FinishImport{Origin: origin, Users: users, Sessions: sessions, ImportId: restoreNumber},
 		},
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-var writeGolden = flag.Bool("update", false, "write the golden files anew")
+var writeGolden = flag.Bool("update", false, "rewrite the golden files")
 
 // goldenStep is a command of a golden history, and its file's name.
 type goldenStep struct {
@@ -25,18 +25,18 @@ type goldenStep struct {
 	command *fsmpb.Command
 }
 
-// goldenHistory is a history from the first entry on, and the file of the state that it makes.
+// goldenHistory is a history from the first entry on, and the file with its resulting snapshot.
 type goldenHistory struct {
 	snapshot string
 	steps    []goldenStep
 }
 
-// goldenHistories are those in which, together, every command succeeds once, with all its fields.
+// goldenHistories together contain a successful instance of every command, with all its fields.
 func goldenHistories() []goldenHistory {
-	return []goldenHistory{{"snapshot.golden", goldenSteps()}, {"snapshot_moved.golden", goldenMove()}}
+	return []goldenHistory{{"snapshot.golden", goldenSteps()}, {"snapshot_moved.golden", goldenMigration()}}
 }
 
-// goldenSteps holds all commands but those that move sessions.
+// goldenSteps holds all commands except those for migration.
 func goldenSteps() []goldenStep {
 	admin := account("ann", "$argon2id$ann", fsmpb.Role_ROLE_ADMIN, fsmpb.Role_ROLE_USER)
 	admin.Mode = fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN
@@ -71,13 +71,13 @@ func goldenSteps() []goldenStep {
 	shop.Salt = bytesOf(keyOf(73))
 	byService := &fsmpb.CreateSession{
 		KeyHash: bytesOf(keyOf(2)),
-		Id:      bytesOf(idOf(2)), User: "zoë", Trusted: true, Caller: authority(1, fsmpb.Role_ROLE_ADMIN),
+		Id:      bytesOf(idOf(2)), User: "zoë", Trusted: true, Caller: callerKey(1, fsmpb.Role_ROLE_ADMIN),
 		Policy: "web", Address: goldenAddress(2), UserAgent: "Mozilla/5.0",
 		Attributes:  []*fsmpb.Attribute{{Name: "cart", Value: []byte(`[1,2]`)}, {Name: "lang", Value: []byte(`"fr"`)}},
 		Idempotency: &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(100)), BodyHash: bytesOf(keyOf(101))},
 	}
 	byService.Caller.Address, byService.Caller.Validated = goldenAddress(1), true
-	third := vouched(3, "zoë")
+	third := trustedLogin(3, "zoë")
 	limit := &fsmpb.AttemptLimit{Attempts: 10, WindowMs: 300_000}
 	attempt := &fsmpb.TakeAttempt{
 		Address:    goldenAddress(3),
@@ -98,13 +98,13 @@ func goldenSteps() []goldenStep {
 		UserVersion: 11,
 		Attempt:     taken(1),
 	}
-	fourth := vouched(4, "yan")
-	fifth := vouched(20, "yan")
+	fourth := trustedLogin(4, "yan")
+	fifth := trustedLogin(20, "yan")
 	fifth.Permanent, fifth.Policy, fifth.Address = true, "web", goldenAddress(20)
-	sixth := vouched(21, "yan")
+	sixth := trustedLogin(21, "yan")
 	sixth.IdleMs = ptr(int64(600_000))
 	reauthenticated := rotationAt(40, 41)
-	reauthenticated.Caller, reauthenticated.Reauthentication = authority(
+	reauthenticated.Caller, reauthenticated.Reauthentication = callerKey(
 		1,
 		fsmpb.Role_ROLE_ADMIN,
 	), &fsmpb.Reauthentication{
@@ -112,14 +112,14 @@ func goldenSteps() []goldenStep {
 	}
 	withPassword := rotation(1, 42)
 	withPassword.Validated = true
-	outside := rotationAt(50, 51)
-	outside.Address, outside.Reauthentication = goldenAddress(5), &fsmpb.Reauthentication{
+	external := rotationAt(50, 51)
+	external.Address, external.Reauthentication = goldenAddress(5), &fsmpb.Reauthentication{
 		External: true, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER, fsmpb.Role_ROLE_ADMIN}},
 	}
 	withPassword.Address, withPassword.Reauthentication = goldenAddress(1), &fsmpb.Reauthentication{UserVersion: 11}
-	over := vouched(30, "zoë")
+	over := trustedLogin(30, "zoë")
 	over.Replaces, over.Address = bytesOf(keyOf(43)), goldenAddress(2)
-	tookAlong := vouched(62, "zoë")
+	tookAlong := trustedLogin(62, "zoë")
 	tookAlong.Replaces, tookAlong.CarriedDigest = bytesOf(keyOf(60)), carriedDigest()
 	withMD5 := account("old", "$argon2id$old")
 	withMD5.Md5Login, withMD5.Md5Verifier, withMD5.Caller = ptr(true),
@@ -132,23 +132,23 @@ func goldenSteps() []goldenStep {
 			fsmpb.Role_ROLE_ADMIN,
 		)
 	withMD5.Caller.Address, withMD5.Caller.Verified.External = goldenAddress(1), false
-	bound := vouched(61, "yan")
+	bound := trustedLogin(61, "yan")
 	bound.BindAddress, bound.Address = true, goldenAddress(20)
-	replacing := vouched(6, "zoë")
+	replacing := trustedLogin(6, "zoë")
 	replacing.Policy, replacing.Address = "web", goldenAddress(2)
 	hex := timers("hex", 120_000, 0, 1000)
 	hex.KeyFormat, hex.AttributesLocal = fsmpb.KeyFormat_KEY_FORMAT_HEX32, ptr(true)
-	withHex := vouched(60, "zoë")
+	withHex := trustedLogin(60, "zoë")
 	withHex.Policy, withHex.KeyFormat, withHex.AttributesLocal = "hex", hex.KeyFormat, true
-	local := vouched(63, "yan")
+	local := trustedLogin(63, "yan")
 	local.Policy, local.KeyFormat, local.AttributesLocal, local.WritesLocal = "hex", hex.KeyFormat, true, true
 	device := timers("device", 600_000, 0, 0)
 	device.DeviceBound = fsmpb.DeviceBinding_DEVICE_BINDING_REQUIRE
-	onDevice := vouched(190, "yan")
+	onDevice := trustedLogin(190, "yan")
 	onDevice.Policy = "device"
 	binding := bindDevice(190, 191)
 	binding.Address = goldenAddress(9)
-	nodeOnly := vouched(65, "yan")
+	nodeOnly := trustedLogin(65, "yan")
 	nodeOnly.NodeOnly = true
 	carrying := &fsmpb.CreateSession{
 		KeyHash:     bytesOf(keyOf(64)),
@@ -161,14 +161,14 @@ func goldenSteps() []goldenStep {
 	carrying.ReplacesValidated = true
 	carrying.Attributes = []*fsmpb.Attribute{{Name: "cart", Value: []byte("[3]")}}
 	carrying.Carried = []*fsmpb.Attribute{{Name: "token", Value: sealedValue(2, 'c')}}
-	known := vouched(90, "yan")
+	known := trustedLogin(90, "yan")
 	known.Label, known.SubjectHash, known.SidHash = "phone", identityOf(1), identityOf(2)
-	other := vouched(92, "yan")
+	other := trustedLogin(92, "yan")
 	other.SubjectHash, other.SidHash = identityOf(1), identityOf(3)
-	script := program(90, 91)
+	script := delegation(90, 91)
 	script.Address, script.Caller, script.Validated = goldenAddress(5), system(), true
 	script.IdleMs, script.UserAgent = ptr(int64(60_000)), "backup/1"
-	ending := vouched(66, "yan")
+	ending := trustedLogin(66, "yan")
 	ending.RevokeId = bytesOf(idOf(65))
 	return []goldenStep{
 		{"put_user", putUser(admin)},
@@ -179,10 +179,10 @@ func goldenSteps() []goldenStep {
 		{"create_session_fourth", create(fourth)},
 		{"touch_session", &fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{
 			KeyHash: bytesOf(keyOf(2)),
-			Address: goldenAddress(2), Caller: authority(1, fsmpb.Role_ROLE_ADMIN), Tickle: true, Validated: true}}}},
+			Address: goldenAddress(2), Caller: callerKey(1, fsmpb.Role_ROLE_ADMIN), Tickle: true, Validated: true}}}},
 		{"patch_attributes", patch(&fsmpb.PatchAttributes{
 			Validated: true,
-			KeyHash:   bytesOf(keyOf(2)), Address: goldenAddress(2), IfVersion: ptr(uint64(14)), Caller: authority(1),
+			KeyHash:   bytesOf(keyOf(2)), Address: goldenAddress(2), IfVersion: ptr(uint64(14)), Caller: callerKey(1),
 			Changes: []*fsmpb.AttributeChange{{Name: "cart", Delete: true}, {Name: "theme", Value: []byte(`{"dark":true}`)}}})},
 		{"revoke_session", revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(4)), Caller: &fsmpb.Caller{
 			KeyHash: bytesOf(keyOf(1)), AnyOf: []fsmpb.Role{fsmpb.Role_ROLE_ADMIN}, OrOwner: true}})},
@@ -192,7 +192,7 @@ func goldenSteps() []goldenStep {
 		},
 		{
 			"revoke_user_sessions",
-			revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Caller: authority(1)}),
+			revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(1)), Caller: callerKey(1)}),
 		},
 		{"put_user_service", putUser(account("svc", "$argon2id$svc", fsmpb.Role_ROLE_SERVICE))},
 		{"put_user_update", putUser(&fsmpb.PutUser{
@@ -203,12 +203,12 @@ func goldenSteps() []goldenStep {
 		{"put_user_gone", putUser(account("gone", "$argon2id$gone"))},
 		{
 			"delete_user",
-			deleteUser(&fsmpb.DeleteUser{Name: "gone", ExpectedVersion: ptr(uint64(24)), Caller: authority(1)}),
+			deleteUser(&fsmpb.DeleteUser{Name: "gone", ExpectedVersion: ptr(uint64(24)), Caller: callerKey(1)}),
 		},
 		{"put_policy_gone", putPolicy(timers("gone", 1000, 0, 0))},
 		{
 			"delete_policy",
-			deletePolicy(&fsmpb.DeletePolicy{Name: "gone", ExpectedVersion: ptr(uint64(26)), Caller: authority(1)}),
+			deletePolicy(&fsmpb.DeletePolicy{Name: "gone", ExpectedVersion: ptr(uint64(26)), Caller: callerKey(1)}),
 		},
 		{
 			"set_format_level",
@@ -226,7 +226,7 @@ func goldenSteps() []goldenStep {
 				GrantsPolicy: true,
 				Roles:        &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}},
 			}})},
-		{"rotate_session_outside", rotate(outside)},
+		{"rotate_session_outside", rotate(external)},
 		{
 			"upgrade_password",
 			upgradePassword(&fsmpb.UpgradePassword{User: "ann", ExpectedVersion: 11, PasswordHash: "$argon2id$dearer"}),
@@ -250,7 +250,7 @@ func goldenSteps() []goldenStep {
 		{"rotate_session_password", rotate(withPassword)},
 		{"rotate_session_fourth", rotate(rotationAt(41, 43))},
 		{"create_session_over", create(over)},
-		{"create_session_to_seal", create(vouched(40, "sealer"))},
+		{"create_session_to_seal", create(trustedLogin(40, "sealer"))},
 		{"put_seal_key", sealCommand(putSealKey(0))},
 		{"hold_seal_keys", holdSealKeys("node-a", 1)},
 		{
@@ -275,7 +275,7 @@ func goldenSteps() []goldenStep {
 		},
 		{"put_limits", putLimits(&fsmpb.PutLimits{
 			MaxSessions: ptr(uint32(1_000_000)),
-			OnLimit:     fsmpb.OnLimit_ON_LIMIT_EVICT_OLDEST, ExpectedVersion: ptr(uint64(0)), Caller: authority(42)})},
+			OnLimit:     fsmpb.OnLimit_ON_LIMIT_EVICT_OLDEST, ExpectedVersion: ptr(uint64(0)), Caller: callerKey(42)})},
 		{"put_policy_single", putPolicy(single)},
 		{"create_session_replacing", create(replacing)},
 		{"put_user_md5", putUser(withMD5)},
@@ -301,7 +301,7 @@ func goldenSteps() []goldenStep {
 		{"alter_session", alter(&fsmpb.AlterSession{
 			Validated: true,
 			KeyHash:   bytesOf(keyOf(6)),
-			Address:   goldenAddress(2), Caller: authority(42, fsmpb.Role_ROLE_ADMIN), IdleMs: ptr(int64(90_000)),
+			Address:   goldenAddress(2), Caller: callerKey(42, fsmpb.Role_ROLE_ADMIN), IdleMs: ptr(int64(90_000)),
 			Changes: []*fsmpb.AttributeChange{{Name: "hydrastore.x.note", Value: []byte(`"mine"`)}}})},
 		{"patch_preferences", patchPreferences(&fsmpb.PatchPreferences{
 			Validated: true,
@@ -326,7 +326,7 @@ func goldenSteps() []goldenStep {
 			Changes: []*fsmpb.AttributeChange{{Name: "long", Value: []byte("1")}}})},
 		{"put_application", putApplication(shop)},
 		{"transact", transact(&fsmpb.Transact{
-			Caller: authority(70), MaxValueBytes: 100_000, Transactions: goldenTransactions(), Ticket: 3, Application: "shop",
+			Caller: callerKey(70), MaxValueBytes: 100_000, Transactions: goldenTransactions(), Ticket: 3, Application: "shop",
 			Incidents: []*fsmpb.Incident{{Kind: "unsupported_command", Detail: "xadd", Count: 2}}})},
 		{"put_application_again", putApplication(&fsmpb.PutApplication{
 			Name: "shop", Settings: &fsmpb.ApplicationSettings{Policy: "default"}, Caller: system(),
@@ -335,8 +335,8 @@ func goldenSteps() []goldenStep {
 			Application: "shop", Generation: 2, DetectedFramework: "laravel"}}}},
 		{"put_application_other", putApplication(application("forum", 72))},
 		{"delete_application", deleteApplication(&fsmpb.DeleteApplication{Name: "forum", Caller: system()})},
-		{"ask_seal_keys", askSealKeys().Command()},
-		{"answer_seal_keys", fsm.SealAnswer{Question: askSealKeys().ID, Node: "node-a", Opens: true}.Command()},
+		{"ask_seal_keys", sealQuery().Command()},
+		{"answer_seal_keys", fsm.SealReply{QueryID: sealQuery().ID, Node: "node-a", Opens: true}.Command()},
 		{"create_session_identity", create(known)},
 		{"delegate_session", delegate(script)},
 		{"create_session_identity_other", create(other)},
@@ -374,7 +374,7 @@ func goldenTransactions() []*fsmpb.Transaction {
 	}
 }
 
-// rotationAt rotates a key where the session of the golden history is bound to.
+// rotationAt rotates a key from the address that the golden history's session is bound to.
 func rotationAt(n, successor int) *fsmpb.RotateSession {
 	c := rotation(n, successor)
 	c.Address = goldenAddress(2)
@@ -400,9 +400,8 @@ func goldenLogs(t *testing.T, see func(name string, entry []byte, r *fsmpb.Resul
 	return logs
 }
 
-// The bytes of every command, and what it answers, are part of the format level: where this test fails, a level is
-// missing.
-func TestCommandsKeepTheirBytes(t *testing.T) {
+// The encoding and result of every command are part of the format level. If this test fails, a new level is needed.
+func TestGolden_CommandEncoding(t *testing.T) {
 	t.Parallel()
 	goldenLogs(t, func(name string, entry []byte, r *fsmpb.Result) {
 		result, err := proto.MarshalOptions{Deterministic: true}.Marshal(r)
@@ -417,8 +416,8 @@ func TestCommandsKeepTheirBytes(t *testing.T) {
 	})
 }
 
-// The entries that stand in the golden files, fed as they are, make the states of the golden snapshots.
-func TestGoldenEntriesMakeTheGoldenSnapshot(t *testing.T) {
+// Applying the entries in the golden files produces the golden snapshots.
+func TestGolden_Snapshot(t *testing.T) {
 	t.Parallel()
 	logs := goldenLogs(t, func(string, []byte, *fsmpb.Result) {})
 	for n, history := range goldenHistories() {
@@ -439,7 +438,7 @@ func TestGoldenEntriesMakeTheGoldenSnapshot(t *testing.T) {
 	}
 }
 
-// goldenEntry is the entry that stands in a golden file.
+// goldenEntry reads the entry in a golden file.
 func goldenEntry(t *testing.T, name string) []byte {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", name+".golden"))

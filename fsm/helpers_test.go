@@ -19,14 +19,14 @@ const start = int64(1_700_000_000_000)
 
 const term = 3
 
-// log feeds a machine as the cluster would, and keeps what it was fed.
+// log applies entries to a machine as a cluster would, and records them.
 type log struct {
 	t       testing.TB
 	m       *fsm.Machine
 	index   uint64
 	clock   int64
-	origin  string // the node whose batches they are
-	ends    uint32 // how many sessions its entries say that they end; 0 = nothing
+	origin  string // the node that proposes the batches
+	ends    uint32 // removal budget of its entries; 0 = the default
 	entries [][]byte
 }
 
@@ -40,7 +40,7 @@ func encode(t testing.TB, clock int64, commands ...*fsmpb.Command) []byte {
 	return encodeEnding(t, clock, 0, "node-a", commands...)
 }
 
-// encodeEnding is encode for an entry that says how many sessions it ends.
+// encodeEnding is encode for an entry with a removal budget.
 func encodeEnding(t testing.TB, clock int64, ends uint32, origin string, commands ...*fsmpb.Command) []byte {
 	t.Helper()
 	entry := &fsmpb.Entry{FormatLevel: 1, ClockMs: clock, Epoch: term, MaxRemovals: ends}
@@ -54,7 +54,7 @@ func encodeEnding(t testing.TB, clock int64, ends uint32, origin string, command
 	return data
 }
 
-// apply applies one entry and returns what came of it.
+// apply applies one entry and returns its outcome.
 func (l *log) apply(commands ...*fsmpb.Command) *fsm.Applied {
 	l.t.Helper()
 	l.index++
@@ -112,12 +112,12 @@ func bytesOf[T ~[16]byte | ~[32]byte](v T) []byte {
 
 func system() *fsmpb.Caller { return &fsmpb.Caller{System: true} }
 
-func authority(key int, anyOf ...fsmpb.Role) *fsmpb.Caller {
+func callerKey(key int, anyOf ...fsmpb.Role) *fsmpb.Caller {
 	return &fsmpb.Caller{KeyHash: bytesOf(keyOf(key)), AnyOf: anyOf}
 }
 
-// vouched makes the command that logs a user in on the cluster's own word.
-func vouched(n int, user string) *fsmpb.CreateSession {
+// trustedLogin returns a trusted login by the system caller.
+func trustedLogin(n int, user string) *fsmpb.CreateSession {
 	return &fsmpb.CreateSession{
 		KeyHash: bytesOf(keyOf(n)),
 		Id:      bytesOf(idOf(n)),
@@ -194,9 +194,9 @@ func holdSealKeys(node string, ids ...uint32) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_HoldSealKeys{HoldSealKeys: &fsmpb.HoldSealKeys{Node: node, Ids: ids}}}
 }
 
-// askSealKeys asks about one key that no cluster has.
-func askSealKeys() fsm.SealQuestion {
-	return fsm.SealQuestion{ID: 7, Keys: []fsm.SealKey{{MemoryKiB: 64, Iterations: 3, Parallelism: 4}}}
+// sealQuery queries one key that no cluster has.
+func sealQuery() fsm.SealQuery {
+	return fsm.SealQuery{ID: 7, Keys: []fsm.SealKey{{MemoryKiB: 64, Iterations: 3, Parallelism: 4}}}
 }
 
 func replaceSealed(c *fsmpb.ReplaceSealed) *fsmpb.Command {
@@ -221,7 +221,7 @@ func useChallenge(c *fsmpb.UseChallenge) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_UseChallenge{UseChallenge: c}}
 }
 
-// verified is the authority of a user whose password was verified.
+// verified is the caller for a user whose password was verified.
 func verified(user string, version uint64, anyOf ...fsmpb.Role) *fsmpb.Caller {
 	return &fsmpb.Caller{Verified: &fsmpb.VerifiedUser{User: user, UserVersion: version}, AnyOf: anyOf}
 }
@@ -250,7 +250,7 @@ func loginFailed(c *fsmpb.LoginFailed) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_LoginFailed{LoginFailed: c}}
 }
 
-// timers is a policy that is put as a whole.
+// timers returns a PutPolicy that replaces the whole policy.
 func timers(name string, idle, absolute, window int64) *fsmpb.PutPolicy {
 	return &fsmpb.PutPolicy{
 		Name: name, Mode: fsmpb.PutPolicy_MODE_PUT, IdleMs: &idle, AbsoluteMs: &absolute, TouchWindowMs: &window,
@@ -275,12 +275,12 @@ func rotation(n, successor int) *fsmpb.RotateSession {
 	}
 }
 
-// sealed stands for a sealed key: the machine cannot look into it.
+// sealed is a fake sealed key, which the machine treats as opaque.
 func sealed(n, successor int) []byte {
 	return fmt.Appendf(nil, "%-*s", session.SealedKeyBytes, fmt.Sprintf("%d under %d", successor, n))
 }
 
-// account is a user that is created.
+// account returns a PutUser that creates a user.
 func account(name, password string, roles ...fsmpb.Role) *fsmpb.PutUser {
 	return &fsmpb.PutUser{
 		Name: name, Mode: fsmpb.PutUser_MODE_CREATE, PasswordHash: &password, Roles: &fsmpb.RoleList{Roles: roles},
@@ -290,7 +290,7 @@ func account(name, password string, roles ...fsmpb.Role) *fsmpb.PutUser {
 
 func ptr[T any](v T) *T { return &v }
 
-// codeOf is the code that a command was refused with; "" = it was done.
+// codeOf returns the code of a command's rejection; "" = success.
 func codeOf(r *fsmpb.Result) session.Code { return session.Code(r.GetRejection().GetCode()) }
 
 func fieldOf(r *fsmpb.Result) string { return r.GetRejection().GetField() }

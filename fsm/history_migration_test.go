@@ -10,34 +10,34 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// historyOrigin is the home that clusters of random histories are filled from.
+// historyOrigin is the source of imports in random histories.
 const historyOrigin = "elsewhere"
 
-// move is a command that moves sessions, often enough to get through a move; nil = another command is due.
-func (h *history) move() *fsmpb.Command {
+// migrationCommand returns migration commands often enough to complete one, and otherwise nil.
+func (h *history) migrationCommand() *fsmpb.Command {
 	if h.m == nil {
 		return nil
 	}
-	switch now := h.m.Moving(); now.Phase {
-	case fsm.PhaseFilling:
-		return h.fill(now)
+	switch now := h.m.MigrationStatus(); now.Phase {
+	case fsm.PhaseRestoring:
+		return h.importCommand(now)
 	case fsm.PhaseClosed:
 		switch {
 		case h.chance(25):
-			return openClosing(pick(h, []uint64{0, now.Closing, now.Closing, now.Closing - 1}))
+			return openClosing(pick(h, []uint64{0, now.CloseNumber, now.CloseNumber, now.CloseNumber - 1}))
 		case h.chance(10):
 			return closeCluster()
 		case h.chance(5):
-			return leaveCluster(now.Closing-h.Uint64N(2), historyOrigin)
+			return leaveCluster(now.CloseNumber-h.Uint64N(2), historyOrigin)
 		case h.chance(10):
-			return h.anyMove(now)
+			return h.anyMigrationCommand(now)
 		}
-	case fsm.PhaseMoved:
+	case fsm.PhaseMigrated:
 		switch {
 		case h.chance(20):
 			return forceOpen()
 		case h.chance(20):
-			return h.anyMove(now)
+			return h.anyMigrationCommand(now)
 		}
 	default:
 		switch {
@@ -46,13 +46,13 @@ func (h *history) move() *fsmpb.Command {
 		case h.IntN(200) == 0:
 			return closeCluster()
 		case h.IntN(200) == 0:
-			return h.anyMove(now)
+			return h.anyMigrationCommand(now)
 		}
 	}
 	return nil
 }
 
-func (h *history) fill(now fsm.Moving) *fsmpb.Command {
+func (h *history) importCommand(now fsm.MigrationStatus) *fsmpb.Command {
 	switch n := h.IntN(100); {
 	case n < 6:
 		return importRevisions(h.importRevisions())
@@ -61,17 +61,17 @@ func (h *history) fill(now fsm.Moving) *fsmpb.Command {
 	case n < 75:
 		return importSessions(h.importSessions())
 	case n < 80:
-		return h.anyMove(now)
+		return h.anyMigrationCommand(now)
 	case n < 88:
 		return nil
 	case now.Sessions < 5 && n < 98:
 		return importUsers(h.importUsers())
 	}
-	return finishFilling(h.filling(), historyOrigin, uint64(now.Accounts), uint64(now.Sessions))
+	return finishRestore(h.restoreNumber(), historyOrigin, uint64(now.Accounts), uint64(now.Sessions))
 }
 
-// anyMove mostly comes at the wrong time.
-func (h *history) anyMove(now fsm.Moving) *fsmpb.Command {
+// anyMigrationCommand usually comes in the wrong phase.
+func (h *history) anyMigrationCommand(now fsm.MigrationStatus) *fsmpb.Command {
 	origin := historyOrigin
 	if h.chance(20) {
 		origin = "nowhere"
@@ -90,7 +90,7 @@ func (h *history) anyMove(now fsm.Moving) *fsmpb.Command {
 		c.Origin = origin
 		return importSessions(c)
 	case 3:
-		return finishFilling(h.filling(), origin, uint64(now.Accounts)+h.Uint64N(2), uint64(now.Sessions)+h.Uint64N(2))
+		return finishRestore(h.restoreNumber(), origin, uint64(now.Accounts)+h.Uint64N(2), uint64(now.Sessions)+h.Uint64N(2))
 	case 4:
 		return openCluster()
 	case 5:
@@ -98,7 +98,7 @@ func (h *history) anyMove(now fsm.Moving) *fsmpb.Command {
 		c.Origin = origin
 		return importRevisions(c)
 	case 6:
-		return leaveCluster(now.Closing, origin)
+		return leaveCluster(now.CloseNumber, origin)
 	case 7:
 		if h.chance(10) {
 			return forceOpen()
@@ -107,8 +107,8 @@ func (h *history) anyMove(now fsm.Moving) *fsmpb.Command {
 	return closeCluster()
 }
 
-// filling is mostly the one that is under way.
-func (h *history) filling() uint64 {
+// restoreNumber is usually that of the restore in progress.
+func (h *history) restoreNumber() uint64 {
 	if h.chance(3) {
 		return 1 + h.Uint64N(h.m.History()+1)
 	}
@@ -116,7 +116,7 @@ func (h *history) filling() uint64 {
 }
 
 func (h *history) importRevisions() *fsmpb.ImportRevisions {
-	c := &fsmpb.ImportRevisions{Origin: historyOrigin, ImportId: h.filling()}
+	c := &fsmpb.ImportRevisions{Origin: historyOrigin, ImportId: h.restoreNumber()}
 	for _, name := range historyPolicies {
 		if !h.chance(50) {
 			continue
@@ -168,7 +168,7 @@ func (h *history) beginImport() *fsmpb.BeginImport {
 			Version:     h.Uint64N(502),
 		}
 	}
-	c.History = h.filling()
+	c.History = h.restoreNumber()
 	return c
 }
 
@@ -187,7 +187,7 @@ func (h *history) movedPolicy(name string) *fsmpb.PutPolicy {
 }
 
 func (h *history) importUsers() *fsmpb.ImportUsers {
-	c := &fsmpb.ImportUsers{Origin: historyOrigin, ImportId: h.filling()}
+	c := &fsmpb.ImportUsers{Origin: historyOrigin, ImportId: h.restoreNumber()}
 	for _, name := range historyUsers {
 		switch known := h.movedUsers[name]; {
 		case known != nil && h.chance(2):
@@ -235,7 +235,7 @@ func (h *history) movedUser(name string) *fsmpb.StoredUser {
 
 // importSessions sends some that it has sent before, and some new ones.
 func (h *history) importSessions() *fsmpb.ImportSessions {
-	c := &fsmpb.ImportSessions{Origin: historyOrigin, ImportId: h.filling()}
+	c := &fsmpb.ImportSessions{Origin: historyOrigin, ImportId: h.restoreNumber()}
 	if n := len(h.movedSessions); n > 0 && h.chance(30) {
 		from := h.IntN(n)
 		c.Sessions = append(c.Sessions, h.movedSessions[from:min(n, from+3)]...)
@@ -304,19 +304,19 @@ func (h *history) movedSession() *fsmpb.StoredSession {
 		h.made++
 		s.Retired = append(s.Retired, key)
 	}
-	h.spoil(s)
+	h.invalidate(s)
 	return s
 }
 
-// spoil makes few of the sessions impossible.
-func (h *history) spoil(s *fsmpb.StoredSession) {
+// invalidate occasionally makes a session invalid.
+func (h *history) invalidate(s *fsmpb.StoredSession) {
 	switch h.IntN(150) {
 	case 0:
 		s.Number = 0
 	case 1:
 		s.Number = 2000
 	case 2:
-		s.User = "nobody"
+		s.User = "unknown"
 	case 3:
 		s.Policy = "missing"
 	case 4:

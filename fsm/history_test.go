@@ -11,28 +11,28 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// history draws random commands from a small world, so that they often meet: the same users, policies, keys, requests.
+// history generates random commands over few users, policies, keys and requests, so that they often interact.
 type history struct {
 	*rand.Rand
-	made  int // keys and ids given out
-	next  int // the last successor, rotated on from rather often
+	made  int // keys and ids used so far
+	next  int // the last successor, which is often rotated again
 	last  uint64
-	crowd bool // mostly log-ins, under limits
+	crowd bool // mostly logins, under limits
 
-	applications int            // how many commands of a hundred are theirs
-	keys         map[string]int // the last ones that were made for them
+	applications int            // percentage of application commands
+	keys         map[string]int // the latest key of each application
 
 	attempts []*fsmpb.Attempt // taken, the last few
 	sealKeys int              // the last id given
 
-	m             *fsm.Machine // what the commands are for; nil = sessions are not moved
-	filled        bool         // it begins with a move into the machine
-	numbers       uint64       // the highest of a session that was moved
+	m             *fsm.Machine // the target of the commands; nil = no migrations
+	filled        bool         // starts with an import
+	numbers       uint64       // the highest number of an imported session
 	movedUsers    map[string]*fsmpb.StoredUser
 	movedSessions []*fsmpb.StoredSession
 }
 
-// follow lets the history move sessions in and out of a machine.
+// follow lets the history migrate sessions into and out of a machine.
 func (h *history) follow(m *fsm.Machine) {
 	_, last := m.SealKeys()
 	h.m, h.sealKeys = m, int(last)
@@ -55,7 +55,7 @@ func pick[T any](h *history, from []T) T { return from[h.IntN(len(from))] }
 
 func (h *history) chance(percent int) bool { return h.IntN(100) < percent }
 
-// known is the number of a key that was given out, rather a late one; its session may have ended.
+// known returns the number of an issued key, usually a recent one. Its session may have ended.
 func (h *history) known() int {
 	if h.chance(50) {
 		return max(0, h.made-1-h.IntN(10))
@@ -80,14 +80,14 @@ var historyAddresses = []netip.Addr{
 	netip.MustParseAddr("2001:db8:0:1::1"), netip.MustParseAddr("2001:db8:0:1::2"), netip.MustParseAddr("2001:db8:0:2::1"),
 }
 
-func (h *history) authority() *fsmpb.Caller {
+func (h *history) caller() *fsmpb.Caller {
 	switch h.IntN(10) {
 	case 0:
 		return nil
 	case 1:
 		return &fsmpb.Caller{KeyHash: []byte("short")}
 	case 2, 3:
-		a := authority(h.known())
+		a := callerKey(h.known())
 		if h.chance(40) {
 			a = verified(pick(h, historyUsers), h.last)
 			if a.Verified.External = h.chance(20); a.Verified.External && h.chance(70) {
@@ -133,7 +133,7 @@ func (h *history) entry() []*fsmpb.Command {
 }
 
 func (h *history) command() *fsmpb.Command {
-	if c := h.move(); c != nil {
+	if c := h.migrationCommand(); c != nil {
 		return c
 	}
 	if h.crowd && h.chance(85) {
@@ -171,7 +171,7 @@ func (h *history) command() *fsmpb.Command {
 	case n < 57:
 		c := &fsmpb.TouchSession{
 			KeyHash: h.key(),
-			Address: h.address(), Caller: h.optionalAuthority(), Tickle: h.chance(50), Validated: h.chance(50),
+			Address: h.address(), Caller: h.optionalCaller(), Tickle: h.chance(50), Validated: h.chance(50),
 		}
 		if h.m != nil && h.chance(50) {
 			c.UsedMs = max(0, h.m.ClockMS()+500-int64(h.IntN(5000)))
@@ -182,13 +182,13 @@ func (h *history) command() *fsmpb.Command {
 	case n < 72:
 		return h.revoke()
 	case n < 76:
-		c := &fsmpb.RevokeSessions{Caller: h.authority()}
+		c := &fsmpb.RevokeSessions{Caller: h.caller()}
 		for range h.IntN(5) {
 			c.Ids = append(c.Ids, bytesOf(idOf(h.known())))
 		}
 		return revokeMany(c)
 	case n < 80:
-		c := &fsmpb.RevokeUserSessions{User: h.user(), Caller: h.authority(), Permanent: h.chance(40)}
+		c := &fsmpb.RevokeUserSessions{User: h.user(), Caller: h.caller(), Permanent: h.chance(40)}
 		if h.chance(50) {
 			c.ExceptId = bytesOf(idOf(h.known()))
 		}
@@ -199,13 +199,13 @@ func (h *history) command() *fsmpb.Command {
 		return h.upgradePassword()
 	case n < 93:
 		return deleteUser(
-			&fsmpb.DeleteUser{Name: h.user(), Caller: h.authority(), ExpectedVersion: h.version()},
+			&fsmpb.DeleteUser{Name: h.user(), Caller: h.caller(), ExpectedVersion: h.version()},
 		)
 	case n < 97:
 		return putPolicy(h.putPolicy())
 	case n < 98:
 		return deletePolicy(
-			&fsmpb.DeletePolicy{Name: pick(h, historyPolicies), Caller: h.authority(), ExpectedVersion: h.version()},
+			&fsmpb.DeletePolicy{Name: pick(h, historyPolicies), Caller: h.caller(), ExpectedVersion: h.version()},
 		)
 	case n < 99 && h.chance(50):
 		return loginFailed(h.loginFailed())
@@ -219,8 +219,8 @@ func (h *history) command() *fsmpb.Command {
 	return putLimits(h.putLimits())
 }
 
-// limit is a limit up to most, one that is none, or one that is not possible.
-func (h *history) limit(most, impossible int) *uint32 {
+// limit returns a valid limit, no limit, or an invalid one.
+func (h *history) limit(limit, impossible int) *uint32 {
 	if h.chance(3) {
 		return ptr(uint32(impossible))
 	}
@@ -228,13 +228,13 @@ func (h *history) limit(most, impossible int) *uint32 {
 		return ptr(uint32(0))
 	}
 	if !h.crowd {
-		most *= 5 // met now and then
+		limit *= 5 // reached occasionally
 	}
-	return ptr(uint32(1 + h.IntN(most)))
+	return ptr(uint32(1 + h.IntN(limit)))
 }
 
 func (h *history) putLimits() *fsmpb.PutLimits {
-	c := &fsmpb.PutLimits{OnLimit: fsmpb.OnLimit(h.IntN(5)), Caller: h.authority(), ExpectedVersion: h.version()}
+	c := &fsmpb.PutLimits{OnLimit: fsmpb.OnLimit(h.IntN(5)), Caller: h.caller(), ExpectedVersion: h.version()}
 	if h.chance(80) {
 		c.MaxSessions = h.limit(30, session.MaxSessions+1)
 	}
@@ -266,7 +266,7 @@ func (h *history) network() []byte {
 	return append([]byte{0x20, 1, 0xd, 0xb8, 0, byte(h.IntN(2)), 0, byte(h.IntN(2))}, 0, 0, 0, 0, 0, 0, 0, byte(h.IntN(4)))
 }
 
-// attempt is one that was taken, given back before, or never taken; nil sometimes.
+// attempt returns one that was taken, already refunded, or never taken; sometimes nil.
 func (h *history) attempt() *fsmpb.Attempt {
 	if len(h.attempts) == 0 || h.chance(10) {
 		return nil
@@ -283,14 +283,14 @@ func (h *history) attempt() *fsmpb.Attempt {
 	return a
 }
 
-func (h *history) optionalAuthority() *fsmpb.Caller {
+func (h *history) optionalCaller() *fsmpb.Caller {
 	if h.chance(70) {
 		return nil
 	}
-	return h.authority()
+	return h.caller()
 }
 
-// version is a user's or policy's version that may be current: the test tells which was given last.
+// version returns a user or policy version that may be current, based on the last one that the test noted.
 func (h *history) version() *uint64 {
 	switch h.IntN(8) {
 	case 0:
@@ -308,17 +308,17 @@ func (h *history) create() *fsmpb.CreateSession {
 	} else {
 		h.made++
 	}
-	c := vouched(n, h.user())
+	c := trustedLogin(n, h.user())
 	c.Address = h.address()
 	if h.chance(20) {
-		c.Caller = h.authority()
+		c.Caller = h.caller()
 	}
 	if h.chance(25) {
 		c.Trusted, c.UserVersion = false, h.last
 		if h.chance(70) {
 			c.Caller = nil
 		}
-		h.goOutside(c)
+		h.makeExternal(c)
 	}
 	if h.chance(40) {
 		c.Policy = pick(h, append(historyPolicies, "missing"))
@@ -369,7 +369,7 @@ func (h *history) create() *fsmpb.CreateSession {
 	return c
 }
 
-// carriedDigest is mostly that of a session that has nothing which a node would take along.
+// carriedDigest is usually that of a session without node-carried attributes.
 func (h *history) carriedDigest() []byte {
 	if h.chance(5) {
 		return []byte{1, 2, 3}
@@ -397,13 +397,13 @@ func (h *history) rotation() *fsmpb.RotateSession {
 	if h.chance(85) {
 		return c
 	}
-	c.Address, c.Caller = h.address(), h.optionalAuthority()
+	c.Address, c.Caller = h.address(), h.optionalCaller()
 	if h.chance(15) {
 		c.SealedSuccessor = c.SealedSuccessor[1:]
 	}
 	switch h.IntN(3) {
 	case 0:
-		c.Reauthentication = &fsmpb.Reauthentication{UserVersion: h.last, External: h.chance(50), Roles: h.outsideRoles()}
+		c.Reauthentication = &fsmpb.Reauthentication{UserVersion: h.last, External: h.chance(50), Roles: h.externalRoles()}
 		if c.Reauthentication.External && h.chance(70) {
 			c.Reauthentication.UserVersion = 0
 		}
@@ -413,19 +413,19 @@ func (h *history) rotation() *fsmpb.RotateSession {
 	return c
 }
 
-// goOutside makes some of the log-ins such that no password of the cluster was verified for.
-func (h *history) goOutside(c *fsmpb.CreateSession) {
+// makeExternal turns some logins into externally verified ones.
+func (h *history) makeExternal(c *fsmpb.CreateSession) {
 	if h.chance(50) {
 		return
 	}
-	c.External = &fsmpb.ExternalLogin{GrantsPolicy: h.chance(40), Roles: h.outsideRoles()}
+	c.External = &fsmpb.ExternalLogin{GrantsPolicy: h.chance(40), Roles: h.externalRoles()}
 	if h.chance(60) {
 		c.UserVersion = 0
 	}
 }
 
-// outsideRoles are what a directory's groups give.
-func (h *history) outsideRoles() *fsmpb.RoleList {
+// externalRoles returns roles as a directory's groups would give them.
+func (h *history) externalRoles() *fsmpb.RoleList {
 	if h.chance(50) {
 		return nil
 	}
@@ -465,7 +465,7 @@ func (h *history) seal() *fsmpb.Command {
 		}
 		return holdSealKeys(fmt.Sprint("node-", h.IntN(70)), ids...)
 	case 3:
-		return pick(h, []*fsmpb.Command{askSealKeys().Command(), fsm.SealAnswer{Node: "node-1"}.Command()})
+		return pick(h, []*fsmpb.Command{sealQuery().Command(), fsm.SealReply{Node: "node-1"}.Command()})
 	}
 	if h.chance(20) {
 		return replaceSealed(
@@ -483,7 +483,7 @@ func (h *history) seal() *fsmpb.Command {
 	return replaceSealed(c)
 }
 
-// verifier is one that may be stored, mostly.
+// verifier returns a verifier that is usually valid.
 func (h *history) verifier() []byte {
 	if h.chance(5) {
 		return h.sealedValue()
@@ -535,7 +535,7 @@ func (h *history) patch() *fsmpb.PatchAttributes {
 	c := &fsmpb.PatchAttributes{
 		KeyHash:   bytesOf(keyOf(h.known())),
 		Address:   h.address(),
-		Caller:    h.authority(),
+		Caller:    h.caller(),
 		Validated: h.chance(50),
 	}
 	if h.chance(20) {
@@ -551,7 +551,7 @@ func (h *history) patch() *fsmpb.PatchAttributes {
 	return c
 }
 
-// alter changes what a session has of its own, or its user.
+// alter changes per-session settings or user preferences.
 func (h *history) alter() *fsmpb.Command {
 	var changes []*fsmpb.AttributeChange
 	for range h.IntN(3) {
@@ -570,7 +570,7 @@ func (h *history) alter() *fsmpb.Command {
 	c := &fsmpb.AlterSession{
 		KeyHash:   key,
 		Address:   h.address(),
-		Caller:    h.optionalAuthority(),
+		Caller:    h.optionalCaller(),
 		Changes:   changes,
 		Validated: h.chance(50),
 	}
@@ -581,9 +581,9 @@ func (h *history) alter() *fsmpb.Command {
 }
 
 func (h *history) revoke() *fsmpb.Command {
-	c := &fsmpb.RevokeSession{Caller: h.authority()}
+	c := &fsmpb.RevokeSession{Caller: h.caller()}
 	if h.chance(50) {
-		c.KeyHash, c.Caller, c.Address = h.key(), h.optionalAuthority(), h.address()
+		c.KeyHash, c.Caller, c.Address = h.key(), h.optionalCaller(), h.address()
 	} else {
 		c.Id = bytesOf(idOf(h.known()))
 	}
@@ -603,7 +603,7 @@ func (h *history) loginFailed() *fsmpb.LoginFailed {
 
 func (h *history) putUser() *fsmpb.PutUser {
 	c := &fsmpb.PutUser{
-		Name: h.user(), Mode: fsmpb.PutUser_Mode(h.IntN(4)), Caller: h.authority(), ExpectedVersion: h.version(),
+		Name: h.user(), Mode: fsmpb.PutUser_Mode(h.IntN(4)), Caller: h.caller(), ExpectedVersion: h.version(),
 	}
 	if h.chance(40) {
 		c.PasswordHash = ptr(fmt.Sprintf("hash-%d", h.IntN(3)))
@@ -638,7 +638,7 @@ func (h *history) putPolicy() *fsmpb.PutPolicy {
 	c := timers(pick(h, historyPolicies), idle, absolute, int64(h.IntN(4))*100-1)
 	c.AttributesWrite = fsmpb.AttributesWriter(1 + h.IntN(2))
 	c.Mode = fsmpb.PutPolicy_Mode(h.IntN(4))
-	c.Caller, c.ExpectedVersion = h.authority(), h.version()
+	c.Caller, c.ExpectedVersion = h.caller(), h.version()
 	h.rules(c)
 	if h.chance(30) {
 		c.IdleMs = nil
@@ -680,7 +680,7 @@ func (h *history) rules(c *fsmpb.PutPolicy) {
 	}
 }
 
-// keyFormat is mostly the one that a policy of this name has, so that its log-ins succeed.
+// keyFormat is usually the named policy's format, so that its logins succeed.
 func (h *history) keyFormat(policy string) fsmpb.KeyFormat {
 	if h.chance(3) {
 		return fsmpb.KeyFormat(h.IntN(7))
@@ -727,24 +727,24 @@ func (h *history) filter() (f session.Filter) {
 	return f
 }
 
-// historyNames is how many names applications of random histories use. Each has a half of them: salts keep the names of
-// applications apart.
+// historyNames is how many Redis keys the applications of random histories use. Each gets half, because salts keep
+// their hashes apart.
 const historyNames = 12
 
 var (
 	historyApplications = []string{"shop", "desk"}
-	historyPersons      = []string{"", "shop/1", "shop/2", "desk/1", "desk/"}
+	historyAppUsers     = []string{"", "shop/1", "shop/2", "desk/1", "desk/"}
 )
 
-// user is seldom an application, or one of its users.
+// user is occasionally an application or an application user.
 func (h *history) user() string {
 	if h.chance(5) {
-		return pick(h, append(historyApplications, historyPersons[1:]...))
+		return pick(h, append(historyApplications, historyAppUsers[1:]...))
 	}
 	return pick(h, historyUsers)
 }
 
-// key is seldom the hash of an application's name, which opens nothing.
+// key is occasionally the hash of an application's Redis key, which cannot authenticate.
 func (h *history) key() []byte {
 	if h.chance(5) {
 		return h.name(h.IntN(2))
@@ -764,11 +764,11 @@ func (h *history) application() *fsmpb.Command {
 		return h.putApplication(name)
 	}
 	if h.chance(2) {
-		return deleteApplication(&fsmpb.DeleteApplication{Name: name, Caller: h.authority()})
+		return deleteApplication(&fsmpb.DeleteApplication{Name: name, Caller: h.caller()})
 	}
-	by := authority(key)
+	by := callerKey(key)
 	if h.chance(4) {
-		by = h.authority()
+		by = h.caller()
 	}
 	c := &fsmpb.Transact{Caller: by}
 	for range 1 + h.IntN(3) {
@@ -782,10 +782,10 @@ func (h *history) putApplication(name string) *fsmpb.Command {
 	c := application(name, h.made)
 	c.Create, c.Settings.Policy = h.chance(80), pick(h, append(historyPolicies, "default", "default"))
 	if name == "desk" {
-		c.Settings.Realm = session.PeopleOfCluster
+		c.Settings.Realm = session.ClusterRealm
 	}
 	if h.chance(20) {
-		c.Caller = h.authority()
+		c.Caller = h.caller()
 	}
 	if !c.Create {
 		c.Salt = nil
@@ -805,7 +805,7 @@ func (h *history) operation(which int) (op *fsmpb.Operation) {
 		operation("set", key(), value, "px", ttl),
 	})
 	if op.Db = uint32(h.IntN(5) / 4); op.Name == "set" {
-		hint := &fsmpb.OwnerHint{Owner: pick(h, append(historyPersons, "", "ann", "bob")), FreshIds: h.chance(10)}
+		hint := &fsmpb.OwnerHint{Owner: pick(h, append(historyAppUsers, "", "ann", "bob")), FreshIds: h.chance(10)}
 		hint.LoginChangesId = h.chance(10)
 		if op.Hints = append(op.Hints, hint); h.chance(10) && h.m != nil {
 			hint.LoadedSeq = max(1, h.m.LastSeq()-h.Uint64N(5))

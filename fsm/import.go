@@ -25,9 +25,9 @@ func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) *session.Erro
 	return nil
 }
 
-// MayBeFilled returns the error that a filling would be refused with, and changes nothing.
-func (m *Machine) MayBeFilled(c *fsmpb.BeginImport) error {
-	return reading(m, func(s *state) error {
+// CheckImport returns the error with which a BeginImport would be rejected. It changes nothing.
+func (m *Machine) CheckImport(c *fsmpb.BeginImport) error {
+	return withReadLock(m, func(s *state) error {
 		err := s.mayBeFilled(c)
 		if err == nil {
 			_, err = s.decodeCluster(c, s.importBounds())
@@ -39,37 +39,37 @@ func (m *Machine) MayBeFilled(c *fsmpb.BeginImport) error {
 	})
 }
 
-// mayBeFilled judges whether a filling may begin. One that begins anew forgets what an earlier one of its origin has
-// brought, or with restart whatever is there, unless that is closed.
+// mayBeFilled checks whether an import may begin. A repeated import discards the data of an earlier one from the same
+// origin. With Restart it discards any data, unless the cluster is closed.
 func (s *state) mayBeFilled(c *fsmpb.BeginImport) *session.Error {
 	switch {
-	case s.moving.phase == PhaseClosed: // it may be the very home that all comes from
+	case s.migration.phase == PhaseClosed: // this cluster may be the source itself
 		return errPhase(PhaseClosed)
-	case c.History != s.history: // it comes late: a filling has begun since, or has ended and is in use
+	case c.History != s.history: // a stale command: another import has begun or completed since
 		return errOverlap()
-	case s.moving.phase != PhaseFilling && s.moving.origin == c.Origin: // it was in use since: nothing may undo that
-		return errFilled()
+	case s.migration.phase != PhaseRestoring && s.migration.origin == c.Origin:
+		// it has served since, and that must not be undone
+		return errAlreadyRestored()
 	case c.Restart:
-	case s.moving.phase == PhaseFilling && s.moving.origin != c.Origin:
+	case s.migration.phase == PhaseRestoring && s.migration.origin != c.Origin:
 		return errOrigin()
-	case s.moving.phase == PhaseFilling:
-	case s.moving.phase == PhaseMoved:
-		return errPhase(PhaseMoved)
+	case s.migration.phase == PhaseRestoring:
+	case s.migration.phase == PhaseMigrated:
+		return errPhase(PhaseMigrated)
 	case s.users.accounts.Len() > 0:
 		return errNotEmpty("users")
 	case s.sessions.n > 0:
 		return errNotEmpty("sessions")
-	case s.users.shells > 0: // they are about to go, and their numbers must not be given out again
+	case s.users.shells > 0: // they await removal, and their numbers must not be reused
 		return errNotEmpty("users")
 	}
 	return nil
 }
 
-// sealsOfNodes are the seal keys without those that a filling, which begins anew now, has brought. Nothing is sealed
-// with any of them.
+// sealsOfNodes returns the seal keys except those of an aborted import. None of them is in use.
 func (s *state) sealsOfNodes() (keys []SealKey) {
 	for _, k := range s.seals.keys {
-		if !s.maySealMore(k) {
+		if !s.neededByRestore(k) {
 			k.Uses = 0
 			keys = append(keys, k)
 		}
@@ -77,24 +77,25 @@ func (s *state) sealsOfNodes() (keys []SealKey) {
 	return keys
 }
 
-// startImport empties the state, at once, whatever it holds, and puts what was judged into it.
+// startImport clears the state and installs the validated configuration.
 func (s *state) startImport(c *fsmpb.BeginImport, in decodedCluster) {
 	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
 	s.history++
-	s.moving = moving{
-		phase: PhaseFilling, closing: s.moving.closing, origin: c.Origin, atMS: s.clock, sealOffset: s.seals.last,
-		sealLast: s.seals.last + c.LastSealKey,
+	s.migration = migrationState{
+		phase: PhaseRestoring, closeNumber: s.migration.closeNumber, origin: c.Origin, atMS: s.clock,
+		sealOffset: s.seals.last,
+		sealLast:   s.seals.last + c.LastSealKey,
 	}
-	s.reportMove(EventImportBegun)
-	s.empty()
+	s.reportMigration(EventImportBegun)
+	s.clearData()
 	s.insertCluster(c, in)
 	s.reportImported(policiesBefore, limitsBefore)
 }
 
-// empty forgets all users, sessions and policies, in as little time as there are many. What counts up for all goes on,
-// so that no sequence number or version is given out twice; what lasts minutes, such as Idempotency-Keys and counters
-// of attempts, goes in its time. Running snapshots keep what they have frozen.
-func (s *state) empty() {
+// clearData discards all users, sessions and policies at once. Counters continue, so no sequence number or version is
+// reused. Short-lived records, such as idempotency records and throttle counters, expire normally. Running snapshots
+// keep their frozen data.
+func (s *state) clearData() {
 	s.emptied = true
 	s.listeners.reportGap()
 	for _, ban := range s.pendingBans() {
@@ -105,10 +106,10 @@ func (s *state) empty() {
 	s.initUsers()
 	s.policies = policies{}
 	s.arena = mem.Arena{}
-	s.activity.forget()
+	s.activity.reset()
 }
 
-// reportImported tells which policies and limits are others than before an import.
+// reportImported emits events for the policies and limits that an import changed.
 func (s *state) reportImported(policies []session.Policy, limits session.ClusterLimits) {
 	if s.events == nil {
 		return
@@ -136,8 +137,8 @@ func named(policies []session.Policy, name string) *session.Policy {
 	return nil
 }
 
-// MaxImport bounds the users, or sessions, of one command. Each entry costs a write to the disk of every server, so
-// there should be few. Nobody is served meanwhile, so it matters little how long one takes.
+// MaxImport bounds the users or sessions of one command. It is large because each entry costs a disk write on every
+// server, and latency does not matter while the cluster is not serving.
 const MaxImport = 4096
 
 func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *session.Error {
@@ -157,7 +158,7 @@ func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *sess
 		switch histories[p] = steps; {
 		case slices.Equal(p.steps, steps):
 		case len(p.steps) > 0:
-			return errOther("revisions")
+			return errRecordDiffers("revisions")
 		default:
 			fresh = append(fresh, p)
 		}
@@ -181,7 +182,7 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 	if err != nil {
 		return err
 	}
-	s.events.system()
+	s.events.setSystemActor()
 	for i := range users {
 		s.users.serial++
 		slot := s.insertUser(&users[i], s.users.serial)
@@ -233,9 +234,9 @@ func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *sessio
 	if err != nil {
 		return err
 	}
-	s.events.system()
+	s.events.setSystemActor()
 	for _, n := range sessions {
-		if slot := s.insertSession(n, s.sessions.lastSeq+1); s.events != nil && !s.isVisitor(s.sessions.recs.At(slot)) {
+		if slot := s.insertSession(n, s.sessions.lastSeq+1); s.events != nil && !s.isAnonymous(s.sessions.recs.At(slot)) {
 			s.reportSession(EventSessionImported, slot, func(e *Event) { e.UserAgent = n.agent })
 		}
 	}
@@ -260,7 +261,7 @@ func (s *state) newSessions(records []*fsmpb.StoredSession) ([]*decodedSession, 
 		if slot := s.findID(n.rec.id); slot != 0 {
 			stored, _ := s.decodeSession(e.encodeSession(s.sessions.recs.At(slot), &fsmpb.StoredSession{}), snapshotBounds)
 			if !reflect.DeepEqual(stored, n) {
-				return nil, errOther("id")
+				return nil, errRecordDiffers("id")
 			}
 			continue
 		}

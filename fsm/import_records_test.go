@@ -13,17 +13,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestImportSessionsJudges: what a restore would refuse, an import does, and says what is wrong.
-func TestImportSessionsJudges(t *testing.T) {
+// An import rejects what Restore would reject, and names the invalid field.
+func TestImportSessions_Validates(t *testing.T) {
 	t.Parallel()
 	with := func(change func(*fsmpb.StoredSession)) []*fsmpb.StoredSession {
-		s := moved(2)
+		s := importedSessionOfAnn(2)
 		change(s)
-		return []*fsmpb.StoredSession{moved(1), s}
+		return []*fsmpb.StoredSession{importedSessionOfAnn(1), s}
 	}
 	many := func(n int) (all []*fsmpb.StoredSession) {
 		for i := range n {
-			all = append(all, moved(i+1))
+			all = append(all, importedSessionOfAnn(i+1))
 		}
 		return all
 	}
@@ -98,7 +98,7 @@ func TestImportSessionsJudges(t *testing.T) {
 			s.Attributes = []*fsmpb.Attribute{{Name: "a"},
 				{Name: "a"}}
 		}), codeInvalid, "attributes"},
-		"sealed by nobody": {with(func(s *fsmpb.StoredSession) {
+		"unknown seal key": {with(func(s *fsmpb.StoredSession) {
 			s.Attributes = []*fsmpb.Attribute{{Name: "a", Value: sealedValue(7, 'a')}}
 		}), codeConflict, "attributes"},
 		"proved in the future": {with(func(s *fsmpb.StoredSession) { s.AuthMs = start + 1 }), codeInvalid, "auth_ms"},
@@ -121,7 +121,7 @@ func TestImportSessionsJudges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := filling(t, fsm.Options{})
+			l := restoringLog(t, fsm.Options{})
 			l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "cid", LastNumber: 10_000},
 				{
 					Name:       "off",
@@ -129,7 +129,7 @@ func TestImportSessionsJudges(t *testing.T) {
 					Account:    &fsmpb.StoredAccount{Roles: []fsmpb.Role{plain}, Version: 1, Disabled: true},
 				}}}))
 			if c.code != codeOK {
-				wantRefusal(l, sessionsOf(c.sessions...), c.code, c.field)
+				wantRejection(l, sessionsOf(c.sessions...), c.code, c.field)
 				return
 			}
 			if r := l.must(sessionsOf(c.sessions...)); r.GetCount() != uint64(len(c.sessions)) {
@@ -156,14 +156,14 @@ func TestImportSessionsJudges(t *testing.T) {
 					t.Errorf("change %d: got %v %q, want a conflict", i, codeOf(r), fieldOf(r))
 				}
 			}
-			other := moved(9_000)
+			other := importedSessionOfAnn(9_000)
 			other.User, other.KeyHash = "cid", c.sessions[0].KeyHash
-			wantRefusal(l, sessionsOf(other), codeConflict, "key_hash")
+			wantRejection(l, sessionsOf(other), codeConflict, "key_hash")
 		})
 	}
 }
 
-func TestImportUsersJudges(t *testing.T) {
+func TestImportUsers_Validates(t *testing.T) {
 	t.Parallel()
 	with := func(change func(*fsmpb.StoredUser)) []*fsmpb.StoredUser {
 		u := &fsmpb.StoredUser{Name: "bob", LastNumber: 4, Account: &fsmpb.StoredAccount{
@@ -220,7 +220,7 @@ func TestImportUsersJudges(t *testing.T) {
 			u.Account.Policies = make([]string,
 				session.MaxPoliciesPerUser+1)
 		}), codeTooLarge, "policies"},
-		"sealed by nobody": {with(func(u *fsmpb.StoredUser) { u.Account.Md5Verifier = sealedMD5(9, 'm') }), codeInvalid,
+		"unknown seal key": {with(func(u *fsmpb.StoredUser) { u.Account.Md5Verifier = sealedMD5(9, 'm') }), codeInvalid,
 			"md5_login"},
 		"verified": {with(func(u *fsmpb.StoredUser) { u.Account.Md5Verifier = sealedMD5(1, 'm') }), codeOK, ""},
 		"verifier not wanted": {with(func(u *fsmpb.StoredUser) {
@@ -234,11 +234,11 @@ func TestImportUsersJudges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := filling(t, fsm.Options{})
+			l := restoringLog(t, fsm.Options{})
 			l.must(sealCommand(putSealKey(0)))
 			command := importUsers(&fsmpb.ImportUsers{Origin: "home", Users: c.users})
 			if c.code != codeOK {
-				wantRefusal(l, command, c.code, c.field)
+				wantRejection(l, command, c.code, c.field)
 				return
 			}
 			for _, want := range []int{len(c.users), 0} {
@@ -260,10 +260,10 @@ func TestImportUsersJudges(t *testing.T) {
 	}
 }
 
-// TestUsersWithoutSessionsGoAfterAnImport, one by one, and leave their numbers.
-func TestUsersWithoutSessionsGoAfterAnImport(t *testing.T) {
+// Orphans are removed gradually, and their session numbers are not reused.
+func TestImport_RemovesOrphans(t *testing.T) {
 	t.Parallel()
-	l := filling(t, fsm.Options{EndsPerEntry: 2})
+	l := restoringLog(t, fsm.Options{EndsPerEntry: 2})
 	for i := range 5 {
 		l.must(
 			importUsers(
@@ -274,10 +274,10 @@ func TestUsersWithoutSessionsGoAfterAnImport(t *testing.T) {
 			),
 		)
 	}
-	l.must(sessionsOf(moved(1)))
+	l.must(sessionsOf(importedSessionOfAnn(1)))
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{EndsPerEntry: 2})
 	l.must(finishImport("home", 0, 1))
-	l.must(create(vouched(500, "bare-3")))
+	l.must(create(trustedLogin(500, "bare-3")))
 	for _, want := range []int{4, 2, 2} { // ann and bare-3 have sessions
 		if got := l.m.Stats().ShellUsers; got != want {
 			t.Errorf("%d users without account, want %d", got, want)
@@ -288,10 +288,10 @@ func TestUsersWithoutSessionsGoAfterAnImport(t *testing.T) {
 		l.m = restored(t, snapshotOf(t, l.m), fsm.Options{EndsPerEntry: 2})
 		l.apply()
 	}
-	if n := l.must(create(vouched(501, "new"))).GetSession().Number; n <= 20_004 {
+	if n := l.must(create(trustedLogin(501, "new"))).GetSession().Number; n <= 20_004 {
 		t.Errorf("a new user's first session has number %d, which another user's had", n)
 	}
-	if n := l.must(create(vouched(502, "bare-3"))).GetSession().Number; n != 20_005 {
+	if n := l.must(create(trustedLogin(502, "bare-3"))).GetSession().Number; n != 20_005 {
 		t.Errorf("number %d, want 20005: one more than the user's last but one", n)
 	}
 }
@@ -306,8 +306,8 @@ func TestImportUsers_LimitsApplications(t *testing.T) {
 			},
 		}})
 	}
-	l := filling(t, fsm.Options{})
-	wantRefusal(l, importUsers(&fsmpb.ImportUsers{Origin: "home", Users: users}), codeInvalid, "application")
+	l := restoringLog(t, fsm.Options{})
+	wantRejection(l, importUsers(&fsmpb.ImportUsers{Origin: "home", Users: users}), codeInvalid, "application")
 	for _, want := range []uint64{session.MaxApplications, 0} {
 		if got := l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: users[1:]})).GetCount(); got != want {
 			t.Errorf("imported %d users, want %d", got, want)

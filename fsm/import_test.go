@@ -13,19 +13,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestWhatIsInUseIsNotFilledAgain from the same origin: that would undo all log-outs since.
-func TestWhatIsInUseIsNotFilledAgain(t *testing.T) {
+// Importing the same origin again would undo all logouts since.
+func TestImport_RejectsRepeatAfterServing(t *testing.T) {
 	t.Parallel()
-	l := filling(t, fsm.Options{})
-	l.must(sessionsOf(moved(1)))
+	l := restoringLog(t, fsm.Options{})
+	l.must(sessionsOf(importedSessionOfAnn(1)))
 	l.must(finishImport("home", 0, 1))
 	second := smallImport("home")
 	second.Restart, second.History = true, l.m.History()
-	wantRefusal(l, beginImport(second), session.CodeExists, "origin")
+	wantRejection(l, beginImport(second), session.CodeExists, "origin")
 }
 
-// TestAFillingIsGivenUp: the cluster serves again, as a new one does.
-func TestAFillingIsGivenUp(t *testing.T) {
+// After an aborted import, the cluster serves like a new one.
+func TestImport_Abort(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(sealCommand(putSealKey(0)))
@@ -39,8 +39,8 @@ func TestAFillingIsGivenUp(t *testing.T) {
 	c.Policies[1].Policy.Name = "web"
 	l.must(beginImport(c))
 	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 10_000}}}))
-	l.must(sessionsOf(moved(1)))
-	wantRefusal(l, openCluster(), codeConflict, "restoring")
+	l.must(sessionsOf(importedSessionOfAnn(1)))
+	wantRejection(l, openCluster(), codeConflict, "restoring")
 	history := l.m.History()
 	l.must(forceOpen())
 
@@ -50,18 +50,18 @@ func TestAFillingIsGivenUp(t *testing.T) {
 		l.m.Limits().MaxSessions != 0 {
 		t.Errorf("seal keys %v, %+v, limits %+v", keys, st, l.m.Limits())
 	}
-	if now := l.m.Moving(); now != (fsm.Moving{}) || l.m.History() != history+1 {
+	if now := l.m.MigrationStatus(); now != (fsm.MigrationStatus{}) || l.m.History() != history+1 {
 		t.Errorf("%+v in history %d after %d", now, l.m.History(), history)
 	}
-	wantRefusal(l, sessionsOf(moved(1)), codeConflict, "open") // of the filling that was given up
+	wantRejection(l, sessionsOf(importedSessionOfAnn(1)), codeConflict, "open") // belongs to the aborted import
 	snapshot := snapshotOf(t, l.m)
 	if !bytes.Equal(snapshotOf(t, restored(t, snapshot, fsm.Options{})), snapshot) {
 		t.Error("the restored state is another")
 	}
-	l.must(create(vouched(1, "bob")))
+	l.must(create(trustedLogin(1, "bob")))
 }
 
-func TestBeginImportJudges(t *testing.T) {
+func TestBeginImport_Validates(t *testing.T) {
 	t.Parallel()
 	key := putSealKey(0)
 	seal := func(id uint32) *fsmpb.StoredSealKey {
@@ -136,12 +136,13 @@ func TestBeginImportJudges(t *testing.T) {
 			l := newLog(t, fsm.Options{})
 			l.must(sealCommand(putSealKey(0))) // a node's own
 			if c.code != codeOK {
-				wantRefusal(l, c.command, c.code, c.field)
+				wantRejection(l, c.command, c.code, c.field)
 				return
 			}
-			if r, now := l.must(c.command), l.m.Moving(); r.GetImportId() != firstFilling || now.Filling != firstFilling ||
+			if r, now := l.must(c.command), l.m.MigrationStatus(); r.GetImportId() != firstRestore ||
+				now.RestoreNumber != firstRestore ||
 				now.AtMS != l.clock {
-				t.Errorf("begun: %v, %+v; want number %d at %d", r, now, firstFilling, l.clock)
+				t.Errorf("begun: %v, %+v; want number %d at %d", r, now, firstRestore, l.clock)
 			}
 			restored(t, snapshotOf(t, l.m), fsm.Options{})
 			keys, _ := l.m.SealKeys()
@@ -153,15 +154,15 @@ func TestBeginImportJudges(t *testing.T) {
 	}
 }
 
-// TestWhoMayBeFilled: an open cluster that holds nobody, and once from each home.
-func TestWhoMayBeFilled(t *testing.T) {
+// Only an open, empty cluster accepts an import, and only once per origin.
+func TestBeginImport_Preconditions(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	begin := func(origin string) *fsmpb.Command { return beginImport(smallImport(origin)) }
-	l.must(create(vouched(1, "bob")))
-	wantRefusal(l, begin("home"), codeConflict, "sessions")
+	l.must(create(trustedLogin(1, "bob")))
+	wantRejection(l, begin("home"), codeConflict, "sessions")
 	l.must(putUser(account("ann", "$hash")))
-	wantRefusal(l, begin("home"), codeConflict, "users")
+	wantRejection(l, begin("home"), codeConflict, "users")
 	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}))
 	if r := l.apply(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: system()}),
 		begin("home")).Batches[0].Results[1]; fieldOf(
@@ -171,39 +172,39 @@ func TestWhoMayBeFilled(t *testing.T) {
 	}
 	l.apply()
 	l.must(closeCluster())
-	anew := smallImport("home")
-	anew.Restart = true
-	wantRefusal(l, begin("home"), codeConflict, "closed")
-	wantRefusal(l, beginImport(anew), codeConflict, "closed")
-	wantRefusal(l, sessionsOf(moved(1)), codeConflict, "closed")
+	again := smallImport("home")
+	again.Restart = true
+	wantRejection(l, begin("home"), codeConflict, "closed")
+	wantRejection(l, beginImport(again), codeConflict, "closed")
+	wantRejection(l, sessionsOf(importedSessionOfAnn(1)), codeConflict, "closed")
 	l.must(openCluster())
-	wantRefusal(l, sessionsOf(moved(1)), codeConflict, "open")
+	wantRejection(l, sessionsOf(importedSessionOfAnn(1)), codeConflict, "open")
 	l.must(begin("home"))
-	wantRefusal(l, begin("home"), codeConflict, "history") // the same command, which comes again
+	wantRejection(l, begin("home"), codeConflict, "history") // a duplicate of the same command
 	begin = func(origin string) *fsmpb.Command {
 		c := smallImport(origin)
 		c.History = l.m.History()
 		return beginImport(c)
 	}
-	wantRefusal(l, begin("another"), codeConflict, "origin")
-	wantRefusal(l, closeCluster(), codeConflict, "restoring")
-	wantRefusal(l, openCluster(), codeConflict, "restoring")
-	wantRefusal(l, finishImport("another", 0, 0), codeConflict, "origin")
-	wantRefusal(l, finishImport("home", 1, 0), codeConflict, "users")
-	wantRefusal(l, finishImport("home", 0, 1), codeConflict, "sessions")
+	wantRejection(l, begin("another"), codeConflict, "origin")
+	wantRejection(l, closeCluster(), codeConflict, "restoring")
+	wantRejection(l, openCluster(), codeConflict, "restoring")
+	wantRejection(l, finishImport("another", 0, 0), codeConflict, "origin")
+	wantRejection(l, finishImport("home", 1, 0), codeConflict, "users")
+	wantRejection(l, finishImport("home", 0, 1), codeConflict, "sessions")
 	history := l.m.History()
 	l.must(finishImport("home", 0, 0))
-	if now := l.m.Moving(); now != (fsm.Moving{Closing: 1, Origin: "home", SealLast: 0}) || l.m.History() != history+1 {
+	if now := l.m.MigrationStatus(); now != (fsm.MigrationStatus{CloseNumber: 1, Origin: "home", SealLast: 0}) ||
+		l.m.History() != history+1 {
 		t.Errorf("%+v in history %d, want to be open in %d", now, l.m.History(), history+1)
 	}
-	wantRefusal(l, begin("home"), session.CodeExists, "origin")
-	wantRefusal(l, finishImport("home", 0, 0), session.CodeExists, "origin")
+	wantRejection(l, begin("home"), session.CodeExists, "origin")
+	wantRejection(l, finishImport("home", 0, 0), session.CodeExists, "origin")
 	l.must(begin("another"))
 }
 
-// TestAnImportBeginsAnew: whatever a filling has brought is gone at once, and nothing that counts up is given out
-// twice.
-func TestAnImportBeginsAnew(t *testing.T) {
+// A restart discards the imported data at once, and reuses no counter value.
+func TestImport_Restart(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(sealCommand(putSealKey(0)))
@@ -212,11 +213,11 @@ func TestAnImportBeginsAnew(t *testing.T) {
 		{Id: 2, Salt: make([]byte, 16), MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: make([]byte, 16)},
 	}, 2
 	l.must(beginImport(first))
-	if now := l.m.Moving(); now.SealOffset != 1 {
+	if now := l.m.MigrationStatus(); now.SealOffset != 1 {
 		t.Fatalf("seal keys are moved by %d, want 1", now.SealOffset)
 	}
 	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50}}}))
-	sealing := moved(7)
+	sealing := importedSessionOfAnn(7)
 	sealing.Attributes = []*fsmpb.Attribute{{Name: "token", Value: sealedValue(3, 't')}}
 	l.must(sessionsOf(sealing))
 	l.must(sealCommand(putSealKey(3))) // of a node, meanwhile
@@ -225,21 +226,21 @@ func TestAnImportBeginsAnew(t *testing.T) {
 	want := snapshotOf(t, l.m)
 	late := []*fsmpb.Command{
 		importRevisions(&fsmpb.ImportRevisions{Origin: "home"}),
-		importUsers(&fsmpb.ImportUsers{Origin: "home"}), sessionsOf(moved(8)), finishImport("home", 0, 1),
+		importUsers(&fsmpb.ImportUsers{Origin: "home"}), sessionsOf(importedSessionOfAnn(8)), finishImport("home", 0, 1),
 		beginImport(first),
 	}
 	first = proto.Clone(first).(*fsmpb.BeginImport)
-	first.History = firstFilling
+	first.History = firstRestore
 	l.clock += 1000
-	if filling := l.must(beginImport(first)).GetImportId(); filling != firstFilling+1 {
-		t.Errorf("begun anew as %d, want %d", filling, firstFilling+1)
+	if restoreNumber := l.must(beginImport(first)).GetImportId(); restoreNumber != firstRestore+1 {
+		t.Errorf("restarted as %d, want %d", restoreNumber, firstRestore+1)
 	}
 	for _, c := range late {
-		wantRefusal(l, c, codeConflict, "history")
+		wantRejection(l, c, codeConflict, "history")
 	}
-	now := l.m.Moving()
+	now := l.m.MigrationStatus()
 	if now.Sessions != 0 || now.SealOffset != 4 || now.AtMS != l.clock {
-		t.Errorf("begun anew: %+v", now)
+		t.Errorf("restarted: %+v", now)
 	}
 	keys, last := l.m.SealKeys()
 	var ids []uint32
@@ -256,7 +257,7 @@ func TestAnImportBeginsAnew(t *testing.T) {
 		importUsers(
 			&fsmpb.ImportUsers{
 				Origin:   "home",
-				ImportId: firstFilling + 1,
+				ImportId: firstRestore + 1,
 				Users:    []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50}},
 			},
 		),
@@ -265,7 +266,7 @@ func TestAnImportBeginsAnew(t *testing.T) {
 	sealing.Attributes[0].Value = sealedValue(6, 't')
 	l.must(
 		importSessions(
-			&fsmpb.ImportSessions{Origin: "home", ImportId: firstFilling + 1, Sessions: []*fsmpb.StoredSession{sealing}},
+			&fsmpb.ImportSessions{Origin: "home", ImportId: firstRestore + 1, Sessions: []*fsmpb.StoredSession{sealing}},
 		),
 	)
 	if l.m.LastSeq() != before+1 || before != 1 {
@@ -277,12 +278,12 @@ func TestAnImportBeginsAnew(t *testing.T) {
 	}
 }
 
-// TestAFillingMayForgetAnOpenCluster: with restart nothing that is there stands in the way, and nothing of it is left.
-func TestAFillingMayForgetAnOpenCluster(t *testing.T) {
+// With Restart, existing data does not prevent the import, and none of it remains.
+func TestImport_ReplacesOpenCluster(t *testing.T) {
 	t.Parallel()
 	m := restored(t, sample(t), fsm.Options{EndsPerEntry: 1, Events: true})
 	l := &log{t: t, m: m, index: m.Index(), clock: m.ClockMS()}
-	if m.Moving().Phase != fsm.PhaseOpen || m.Stats().Sessions == 0 || m.Stats().PendingPurges == 0 ||
+	if m.MigrationStatus().Phase != fsm.PhaseOpen || m.Stats().Sessions == 0 || m.Stats().PendingPurges == 0 ||
 		m.Stats().GraceSessions == 0 {
 		t.Fatalf("the sample has too little: %+v", m.Stats())
 	}
@@ -291,7 +292,7 @@ func TestAFillingMayForgetAnOpenCluster(t *testing.T) {
 	c.History = history
 	l.wantCode(beginImport(proto.Clone(c).(*fsmpb.BeginImport)), codeConflict)
 	c.Restart = true
-	accounts, sessions := m.Moving().Accounts, m.Moving().Sessions
+	accounts, sessions := m.MigrationStatus().Accounts, m.MigrationStatus().Sessions
 	applied := l.apply(beginImport(c))
 	if !applied.Emptied || codeOf(applied.Batches[0].Results[0]) != codeOK {
 		t.Fatalf("begun: %v, emptied %v", applied.Batches[0].Results[0], applied.Emptied)
@@ -301,7 +302,7 @@ func TestAFillingMayForgetAnOpenCluster(t *testing.T) {
 	ended := len(applied.Ended)
 	if began.Users != uint64(accounts) || began.Count != uint64(sessions-ended) {
 		t.Errorf(
-			"the event tells of %d users and %d sessions, want %d and %d",
+			"the event reports %d users and %d sessions, want %d and %d",
 			began.Users,
 			began.Count,
 			accounts,
@@ -329,22 +330,21 @@ func TestAFillingMayForgetAnOpenCluster(t *testing.T) {
 	if l.apply().Emptied {
 		t.Error("emptied again")
 	}
-	living := moved(1)
-	living.LastUseMs, living.LastActivityMs = l.clock, l.clock
+	active := importedSessionOfAnn(1)
+	active.LastUseMs, active.LastActivityMs = l.clock, l.clock
 	l.must(
 		importSessions(&fsmpb.ImportSessions{Origin: "home", ImportId: history + 1,
-			Sessions: []*fsmpb.StoredSession{living}}),
+			Sessions: []*fsmpb.StoredSession{active}}),
 	)
-	l.must(finishFilling(history+1, "home", 0, 1))
+	l.must(finishRestore(history+1, "home", 0, 1))
 	if m.History() != history+2 {
 		t.Errorf("history %d after %d", m.History(), history)
 	}
 	l.must(touch(1))
 }
 
-// TestASealKeyStaysForWhatItSeals: a filling may yet bring values of a moved key that seals nothing so far, so no
-// node's new key takes its place.
-func TestASealKeyStaysForWhatItSeals(t *testing.T) {
+// Values sealed with a so far unused imported key may still arrive, so a node's new key must not evict it.
+func TestImport_KeepsUnusedSealKeys(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	c := smallImport("home")
@@ -357,13 +357,13 @@ func TestASealKeyStaysForWhatItSeals(t *testing.T) {
 	}
 	c.LastSealKey = session.MaxSealKeys
 	l.must(beginImport(c))
-	wantRefusal(l, sealCommand(putSealKey(session.MaxSealKeys)), codeTooLarge, "seal_keys")
+	wantRejection(l, sealCommand(putSealKey(session.MaxSealKeys)), codeTooLarge, "seal_keys")
 	l.must(finishImport("home", 0, 0))
 	l.must(sealCommand(putSealKey(session.MaxSealKeys)))
 }
 
-// TestVersionsAfterAnImportAreNew: nobody who knows a version of the other home takes a change here for it.
-func TestVersionsAfterAnImportAreNew(t *testing.T) {
+// A client that knows a version from the source must not mistake a later change for it.
+func TestImport_DoesNotReuseVersions(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	c := smallImport("home")
@@ -378,7 +378,7 @@ func TestVersionsAfterAnImportAreNew(t *testing.T) {
 			},
 		),
 	)
-	s := moved(1)
+	s := importedSessionOfAnn(1)
 	s.AttributesVersion = 5_000_000
 	l.must(sessionsOf(s))
 	l.must(finishImport("home", 1, 1))
@@ -404,18 +404,17 @@ func TestVersionsAfterAnImportAreNew(t *testing.T) {
 	}
 }
 
-// TestABeginningThatComesLateForgetsNothing: a filling that was to begin anew was on its way for long, and another one
-// has ended meanwhile and is in use.
-func TestABeginningThatComesLateForgetsNothing(t *testing.T) {
+// A restart command is delayed until another import has completed and is serving.
+func TestBeginImport_RejectsStale(t *testing.T) {
 	t.Parallel()
-	l := filling(t, fsm.Options{})
+	l := restoringLog(t, fsm.Options{})
 	late := smallImport("home")
 	late.Restart, late.History = true, l.m.History()
-	l.must(sessionsOf(moved(1)))
+	l.must(sessionsOf(importedSessionOfAnn(1)))
 	l.must(finishImport("home", 0, 1))
-	wantRefusal(l, beginImport(late), codeConflict, "history")
+	wantRejection(l, beginImport(late), codeConflict, "history")
 	late.History = l.m.History()
-	wantRefusal(l, beginImport(late), session.CodeExists, "origin") // it is in use since
+	wantRejection(l, beginImport(late), session.CodeExists, "origin") // it has served since
 	late.Origin = "elsewhere"
 	l.must(beginImport(late))
 }
@@ -429,8 +428,8 @@ func revisionsOf(policy string, n int) *fsmpb.StoredRevisions {
 	return p
 }
 
-// TestImportRevisionsJudges: what no log can have made, and what is recorded already and is another one.
-func TestImportRevisionsJudges(t *testing.T) {
+// Invalid revisions, and ones that differ from those already stored, are rejected.
+func TestImportRevisions_Validates(t *testing.T) {
 	t.Parallel()
 	of := func(lifetimes ...*fsmpb.StoredLifetime) []*fsmpb.StoredRevisions {
 		return []*fsmpb.StoredRevisions{{Policy: "default", Lifetimes: lifetimes}}
@@ -447,10 +446,10 @@ func TestImportRevisionsJudges(t *testing.T) {
 		field   string
 		count   uint64
 	}{
-		"none":          {nil, codeOK, "", 0},
-		"says nothing":  {of(nothing(256)...), codeOK, "", 0},
-		"says too much": {of(nothing(257)...), codeTooLarge, "revisions", 0},
-		"of no policy":  {[]*fsmpb.StoredRevisions{revisionsOf("web", 1)}, codeInvalid, "revisions", 0},
+		"none":         {nil, codeOK, "", 0},
+		"no effect":    {of(nothing(256)...), codeOK, "", 0},
+		"too many":     {of(nothing(257)...), codeTooLarge, "revisions", 0},
+		"of no policy": {[]*fsmpb.StoredRevisions{revisionsOf("web", 1)}, codeInvalid, "revisions", 0},
 		"twice": {
 			[]*fsmpb.StoredRevisions{revisionsOf("default", 1), revisionsOf("default", 1)}, codeInvalid, "revisions", 0},
 		"of just now": {of(&fsmpb.StoredLifetime{UntilMs: start + 60_000, LifetimeMs: 1000}), codeOK, "", 1},
@@ -470,7 +469,7 @@ func TestImportRevisionsJudges(t *testing.T) {
 			l.must(beginImport(smallImport("home")))
 			command := importRevisions(&fsmpb.ImportRevisions{Origin: "home", Policies: c.history})
 			if c.code != codeOK {
-				wantRefusal(l, command, c.code, c.field)
+				wantRejection(l, command, c.code, c.field)
 				return
 			}
 			for _, want := range []uint64{c.count, 0} {
@@ -483,7 +482,7 @@ func TestImportRevisionsJudges(t *testing.T) {
 				t.Error("the restored state is another")
 			}
 			if c.count > 0 {
-				wantRefusal(
+				wantRejection(
 					l,
 					importRevisions(&fsmpb.ImportRevisions{
 						Origin: "home", Policies: []*fsmpb.StoredRevisions{revisionsOf("default", 3)},
@@ -496,19 +495,18 @@ func TestImportRevisionsJudges(t *testing.T) {
 	}
 }
 
-// TestPolicyHistoryComesBeforeSessions: after them it is passed over or refused, and so it never ends one that was
-// recorded as living.
-func TestPolicyHistoryComesBeforeSessions(t *testing.T) {
+// After sessions, revisions are ignored or rejected, so they never expire a session that was imported as active.
+func TestImportRevisions_MustPrecedeSessions(t *testing.T) {
 	t.Parallel()
-	l := filling(t, fsm.Options{})
+	l := restoringLog(t, fsm.Options{})
 	history := importRevisions(&fsmpb.ImportRevisions{
 		Origin: "home", Policies: []*fsmpb.StoredRevisions{revisionsOf("default", 2)},
 	})
-	wantRefusal(l, importRevisions(&fsmpb.ImportRevisions{Origin: "elsewhere"}), codeConflict, "origin")
+	wantRejection(l, importRevisions(&fsmpb.ImportRevisions{Origin: "elsewhere"}), codeConflict, "origin")
 	l.must(history)
-	l.must(sessionsOf(moved(1)))
+	l.must(sessionsOf(importedSessionOfAnn(1)))
 	l.must(history)
-	other := filling(t, fsm.Options{})
-	other.must(sessionsOf(moved(1)))
-	wantRefusal(other, history, codeConflict, "sessions")
+	other := restoringLog(t, fsm.Options{})
+	other.must(sessionsOf(importedSessionOfAnn(1)))
+	wantRejection(other, history, codeConflict, "sessions")
 }

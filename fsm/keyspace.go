@@ -30,7 +30,7 @@ const errMalformedOperation keyspace.Error = "ERR malformed operation"
 // Outcome is the result of a transaction. Its replies have encoded keys.
 type Outcome struct {
 	session.TransactionResult
-	// Conflict: a script has seen other replies than the state gives now, or the keys are reserved. Nothing was done.
+	// Conflict: a script saw replies that differ from the current state, or the keys are reserved. Nothing was done.
 	Conflict      bool
 	HiddenPattern bool                   // see session.IncidentHiddenPattern
 	Loaded        []*fsmpb.LoadedSession // the first few session keys that were read
@@ -41,15 +41,15 @@ const maxLoaded = 4
 
 // authorizeApplication returns the application whose key a command presents.
 func (s *state) authorizeApplication(c *fsmpb.Transact) (*application, *session.Error) {
-	by, err := s.judge(c.Caller, 0)
+	by, err := s.authorize(c.Caller, 0)
 	if err != nil {
 		return nil, err
 	}
 	if app := s.findApplication(c.Application); app != nil && by.system {
 		return app, nil
 	}
-	if s.by.seq != 0 {
-		if app := s.opens(s.sessions.recs.At(s.by.slot)); app != nil {
+	if s.callerSession.seq != 0 {
+		if app := s.applicationOfKey(s.sessions.recs.At(s.callerSession.slot)); app != nil {
 			return app, nil
 		}
 	}
@@ -343,7 +343,7 @@ func (s *state) reserve(a *application, c claim, ticket uint64) uint64 {
 // MustWait reports whether the holder of a ticket is still behind another reservation. The result changes only when an
 // entry is applied.
 func (m *Machine) MustWait(application string, ticket uint64) bool {
-	return reading(m, func(s *state) bool {
+	return withReadLock(m, func(s *state) bool {
 		a := s.findApplication(application)
 		return a != nil && s.mustWait(a, claim(stringOf(a.tables[reservationDatabase].Get(ticketHash(ticket)))), ticket)
 	})

@@ -52,7 +52,7 @@ func (o *overlay) removeOld(c *cell) {
 		if it := o.app.tables[c.db].Get(c.hash); it != nil {
 			s.removeItem(o.app, c.db, it, keyspace.ClassExpired)
 		} else if slot := s.findKey(c.hash); slot != 0 && c.db < keyspace.Databases {
-			s.endDead(slot)
+			s.removeDead(slot)
 		}
 	}
 	if c.observesTombstone() {
@@ -63,7 +63,7 @@ func (o *overlay) removeOld(c *cell) {
 	case c.owner == "":
 		s.removeSession(c.session.slot, CauseLogout)
 	default:
-		s.endByCommand(c.session.slot, CauseReplaced)
+		s.removeAndReport(c.session.slot, CauseReplaced)
 	}
 }
 

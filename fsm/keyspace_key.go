@@ -108,7 +108,7 @@ func (s *state) keyOf(r *sessionRec) keyRef {
 	return keyRef{address: address{int(in.database), r.key}, name: in.prefix, isSession: true}
 }
 
-// tableExpiry is the first instant at which a table has an expired key.
+// tableExpiry is the earliest time at which a table has an expired key.
 type tableExpiry struct {
 	at  int64 // 0 = never
 	app *application

@@ -11,7 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Access says on whose behalf, and when, a node runs commands on its copy of the state.
+// Access specifies the application and the time for commands that a node runs on its copy of the state.
 type Access struct {
 	Key           session.KeyHash // of the application
 	NowMS         int64           // the log's time
@@ -41,19 +41,19 @@ func (t Touch) Operation() *fsmpb.Operation {
 	return &fsmpb.Operation{Db: uint32(t.key.db), Name: OpTouch, Args: args}
 }
 
-// openedBy returns the application that a key opens, or nil. The caller holds the lock.
-func (m *Machine) openedBy(key session.KeyHash) *application {
-	if slot, _ := m.state.live(key, m.self()); slot != 0 {
-		return m.state.opens(m.state.sessions.recs.At(slot))
+// applicationByKey returns the application that a key belongs to, or nil. The caller holds the lock.
+func (m *Machine) applicationByKey(key session.KeyHash) *application {
+	if slot, _ := m.state.findValidKey(key, m.self()); slot != 0 {
+		return m.state.applicationOfKey(m.state.sessions.recs.At(slot))
 	}
 	return nil
 }
 
-// DryRun runs a transaction on the present state and discards its writes.
+// DryRun runs a transaction on the current state and discards its writes.
 func (m *Machine) DryRun(access Access, tx *fsmpb.Transaction) (out DryRun) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	a := m.openedBy(access.Key)
+	a := m.applicationByKey(access.Key)
 	if a == nil {
 		out.Err = session.ErrUnauthenticated()
 		return out
@@ -113,8 +113,8 @@ type Draft struct {
 
 // NewDraft starts a draft. Its time stands still, as it does for a script in Redis.
 func (m *Machine) NewDraft(access Access) *Draft {
-	return reading(m, func(s *state) *Draft {
-		o := s.newOverlay(m.openedBy(access.Key), max(access.NowMS, s.clock), access.MaxValueBytes)
+	return withReadLock(m, func(s *state) *Draft {
+		o := s.newOverlay(m.applicationByKey(access.Key), max(access.NowMS, s.clock), access.MaxValueBytes)
 		return &Draft{m: m, key: access.Key, o: o}
 	})
 }
@@ -136,7 +136,7 @@ func (d *Draft) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
 func (d *Draft) Peek(op *fsmpb.Operation) (keyspace.Reply, error) {
 	d.m.mu.RLock()
 	defer d.m.mu.RUnlock()
-	switch a := d.m.openedBy(d.key); {
+	switch a := d.m.applicationByKey(d.key); {
 	case a == nil:
 		return keyspace.Reply{}, session.ErrUnauthenticated()
 	case a != d.o.app:

@@ -118,7 +118,7 @@ func (o *overlay) loadSession(c *cell) {
 	if x.idleMS != 0 {
 		c.ExpireAt = max(r.lastUseMS+x.idleMS, o.now)
 	}
-	if !s.isVisitor(r) {
+	if !s.isAnonymous(r) {
 		c.owner = string(s.userName(r.user))
 	}
 	c.session = &storedSession{
@@ -148,15 +148,15 @@ func (o *overlay) ttlOf(c *cell, p *policy) sessionTTL {
 		return c.continues.sessionTTL
 	}
 	ttl := min(max(c.ExpireAt-o.now, 1), session.MaxTimeout.Milliseconds())
-	return sessionTTL{o.s.clock, ttl, p.ownWindowMS(ttl)}
+	return sessionTTL{o.s.clock, ttl, p.sessionWindowMS(ttl)}
 }
 
 // setContent stores a cell's value, prefix and TTL in a record.
 func (o *overlay) setContent(r *sessionRec, c *cell, t sessionTTL) {
 	s := o.s
 	s.arena.Drop(s.extrasOf(r).value, s.shared)
-	if r.flags &^= sessionOwnIdle; t.ttl != 0 {
-		r.flags |= sessionOwnIdle
+	if r.flags &^= sessionIdleOverride; t.ttl != 0 {
+		r.flags |= sessionIdleOverride
 	}
 	s.setExtras(r, extras{
 		value: s.arena.Put(c.blob), space: s.spaceOf(o.app, uint8(c.db), c.name), idleMS: t.ttl, windowMS: t.window,
@@ -184,7 +184,7 @@ func (o *overlay) updateSession(c *cell) {
 }
 
 func (o *overlay) createSession(c *cell) {
-	s, owner := o.s, cmp.Or(c.owner, o.app.visitors)
+	s, owner := o.s, cmp.Or(c.owner, o.app.anonymousOwner)
 	index, p := s.policies.find(o.app.Policy)
 	user := s.findUser(owner)
 	s.enforceQuotasFor(o.app, user, index, c.owner != "")
@@ -193,7 +193,7 @@ func (o *overlay) createSession(c *cell) {
 	}
 	r, t := s.newSession(user, index), o.ttlOf(c, p)
 	r.key, r.lastUseMS, r.attributesVersion = c.hash, t.usedAt, 0
-	r.roles, r.methods, r.flags = roleUser, methodService, sessionOfApplication
+	r.roles, r.methods, r.flags = roleUser, methodService, sessionInApplication
 	for r.id == (session.ID{}) || s.findID(r.id) != 0 {
 		copy(r.id[:], appendUints(nil, o.random().Uint64(), o.random().Uint64()))
 	}
@@ -202,7 +202,7 @@ func (o *overlay) createSession(c *cell) {
 	if c.owner == "" {
 		return
 	}
-	s.activity.now().logins++
+	s.activity.current().logins++
 	if s.events != nil {
 		s.reportSession(EventLogin, slot, func(e *Event) { e.Method = "application" })
 	}
@@ -224,8 +224,8 @@ func (o *overlay) validateSession(c *cell) error {
 		return nil
 	case o.s.sessions.n+len(o.cells) > maxSessions:
 		return ErrOutOfMemory
-	case !c.keepsIdentity() && c.owner != "" && (!validUserName(c.owner) || c.owner == o.app.visitors ||
-		!session.IsPerson(c.owner) && o.app.People != session.PeopleOfCluster):
+	case !c.keepsIdentity() && c.owner != "" && (!validUserName(c.owner) || c.owner == o.app.anonymousOwner ||
+		!session.IsAppUser(c.owner) && o.app.Realm != session.ClusterRealm):
 		return errMalformedOperation
 	}
 	return o.admit(c, c.owner)
@@ -233,7 +233,7 @@ func (o *overlay) validateSession(c *cell) error {
 
 // admit checks that a user may have a session under a key.
 func (o *overlay) admit(c *cell, user string) error {
-	if slot := o.s.findUser(cmp.Or(user, o.app.visitors)); slot != 0 && o.s.users.recs.At(slot).disabled() {
+	if slot := o.s.findUser(cmp.Or(user, o.app.anonymousOwner)); slot != 0 && o.s.users.recs.At(slot).disabled() {
 		return keyspace.Error("NOPERM the user of this session is disabled")
 	}
 	if o.isBanned(c, user) {
@@ -250,7 +250,7 @@ func (o *overlay) admit(c *cell, user string) error {
 const ErrOldGeneration keyspace.Error = "TRYAGAIN the profile of the application has changed"
 
 func sameClassification(a, b session.Application) bool {
-	return a.Framework == b.Framework && a.Profile == b.Profile && a.UserField == b.UserField && a.People == b.People &&
+	return a.Framework == b.Framework && a.Profile == b.Profile && a.UserField == b.UserField && a.Realm == b.Realm &&
 		slices.Equal(a.SessionPatterns, b.SessionPatterns)
 }
 
@@ -264,14 +264,14 @@ func (s *state) classify(c *fsmpb.Classify, r *fsmpb.Result) {
 	case a.Framework == "" && a.Profile == "" && len(c.DetectedFramework) <= session.MaxApplicationNameBytes:
 		next := &application{Application: a.Application}
 		next.Framework = c.DetectedFramework
-		s.events.system()
+		s.events.setSystemActor()
 		s.changeApplication(&fsmpb.PutApplication{}, a, next, r)
 	}
 }
 
 // Settings returns the settings of an application by its folded name, or nil.
 func (m *Machine) Settings(application string) *Settings {
-	return reading(m, func(s *state) *Settings {
+	return withReadLock(m, func(s *state) *Settings {
 		if a := s.findApplication(application); a != nil {
 			return a.settings
 		}

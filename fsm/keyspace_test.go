@@ -54,7 +54,7 @@ func TestKeyspace_ReplicasAgree(t *testing.T) {
 			}
 			a.clock += g.Int64N(100)
 			replica.clock = a.clock
-			c := transact(&fsmpb.Transact{Caller: authority(0), Transactions: []*fsmpb.Transaction{tx}})
+			c := transact(&fsmpb.Transact{Caller: callerKey(0), Transactions: []*fsmpb.Transaction{tx}})
 			if want, got := a.must(c), replica.must(c); !proto.Equal(got, want) {
 				t.Fatalf("%v: got %v, want %v", tx, got, want)
 			}
@@ -120,7 +120,7 @@ func TestScript_ConflictReservesItsKeys(t *testing.T) {
 	}
 	submit := func(what string, tx *fsmpb.Transaction, ticket uint64, wantDone bool) uint64 {
 		t.Helper()
-		c := &fsmpb.Transact{Caller: authority(0), Transactions: []*fsmpb.Transaction{tx}, Ticket: ticket}
+		c := &fsmpb.Transact{Caller: callerKey(0), Transactions: []*fsmpb.Transaction{tx}, Ticket: ticket}
 		r := a.must(transact(c)).GetTransact()
 		if (len(r.Outcomes) == 1) != wantDone || (r.Ticket == 0) != wantDone {
 			t.Fatalf("%s: got %v", what, r)

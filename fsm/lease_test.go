@@ -16,7 +16,7 @@ func holdLease(c *fsmpb.HoldLease) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_HoldLease{HoldLease: c}}
 }
 
-// lease of random histories: few names, so that nodes meet.
+// lease uses few names, so that nodes contend.
 func (h *history) lease() *fsmpb.Command {
 	c := &fsmpb.HoldLease{Name: leaseNames()[h.IntN(len(leaseNames()))], LeaseMs: int64(h.IntN(5)) * 500}
 	if h.chance(50) {
@@ -32,10 +32,10 @@ func (m *model) holdLease(c *fsmpb.HoldLease, r *fsmpb.Result) {
 	switch {
 	case len(c.Name) > 64:
 		set(r, session.CodeInvalid, "")
-	case l.Node != m.origin && l.EndMS > m.clock:
+	case l.Node != m.origin && l.ExpiryMS > m.clock:
 		count(r, 0)
 	default:
-		if l.Node, l.EndMS = m.origin, m.clock+c.LeaseMs; c.Note != nil || l.Note == nil {
+		if l.Node, l.ExpiryMS = m.origin, m.clock+c.LeaseMs; c.Note != nil || l.Note == nil {
 			l.Note = append([]byte{}, c.Note...)
 		}
 		m.leases[c.Name] = l
@@ -52,8 +52,8 @@ func compareLeases(t *testing.T, got *fsm.Machine, want *model) {
 	}
 }
 
-// TestOneNodeHoldsALease until its time is over or the node gives it back. What it has noted stays, over snapshots too.
-func TestOneNodeHoldsALease(t *testing.T) {
+// A node holds a lease until it expires or is released. Its note is kept, also across snapshots.
+func TestLease_IsExclusive(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	hold := func(node string, ms int64, note string) uint64 {
@@ -92,7 +92,7 @@ func TestOneNodeHoldsALease(t *testing.T) {
 	want("a", "three")
 }
 
-func TestLeasesAreBounded(t *testing.T) {
+func TestLease_CountIsBounded(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	code := func(c *fsmpb.HoldLease) session.Code {

@@ -24,13 +24,12 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
-// TestOneHistoryThroughAllLogs sends one random history through each kind of log. After each command all answers are
-// equal, and all snapshots byte for byte.
-func TestOneHistoryThroughAllLogs(t *testing.T) {
+// One random history goes through each kind of log. After each command all results and snapshots must be identical.
+func TestLogs_AgreeOnOneHistory(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
-	// A log may write an entry that only carries time at a moment of its own. The indexes differ from there on, and
-	// versions are made of them: the history begins anew. It is rare.
+	// Rarely, a log writes a clock-only entry at a time of its own choosing. Indexes, and thus versions, then differ, so
+	// the history is retried.
 	for range 10 {
 		if sameThroughAll(t, seed) {
 			return
@@ -41,8 +40,8 @@ func TestOneHistoryThroughAllLogs(t *testing.T) {
 
 // sameThroughAll returns false when the logs count their entries differently.
 func sameThroughAll(t *testing.T, seed uint64) bool {
-	clock, h := &setClock{}, newHistory(seed)
-	logs, most := startLogs(t, clock), 0
+	clock, h := &manualClock{}, newHistory(seed)
+	logs, limit := startLogs(t, clock), 0
 	for step := range 300 {
 		clock.passed.Add(max(0, h.advance()))
 		alignLogs(t, logs)
@@ -61,31 +60,31 @@ func sameThroughAll(t *testing.T, seed uint64) bool {
 				return false
 			}
 			if !proto.Equal(got, want) {
-				t.Fatalf("seed %d, step %d: %v\n%s answers %v\n%s answers %v", seed, step, c, l.name, got, logs[0].name, want)
+				t.Fatalf("seed %d, step %d: %v\n%s returns %v\n%s returns %v", seed, step, c, l.name, got, logs[0].name, want)
 			}
 			if !bytes.Equal(snapshotOf(t, l.machine), state) {
 				t.Fatalf("seed %d, step %d: after %v the states of %s and %s differ", seed, step, c, l.name, logs[0].name)
 			}
 		}
-		most = max(most, logs[0].machine.Stats().Sessions)
+		limit = max(limit, logs[0].machine.Stats().Sessions)
 		noteVersions(h, &fsm.Applied{Batches: []fsm.AppliedBatch{{Results: []*fsmpb.Result{want}}}})
 	}
-	if most == 0 {
+	if limit == 0 {
 		t.Errorf("seed %d: the history has made no session", seed)
 	}
 	return true
 }
 
-// setClock stands still until a test moves it.
-type setClock struct{ passed atomic.Int64 } // ms
+// manualClock advances only when a test sets it.
+type manualClock struct{ passed atomic.Int64 } // ms
 
-func (c *setClock) Wall() time.Time { return time.UnixMilli(start + c.passed.Load()) }
-func (c *setClock) Monotonic() time.Duration {
+func (c *manualClock) Wall() time.Time { return time.UnixMilli(start + c.passed.Load()) }
+func (c *manualClock) Monotonic() time.Duration {
 	return time.Duration(c.passed.Load()) * time.Millisecond
 }
 
-// follower is a machine that follows a log of its own.
-type follower struct {
+// replica is a machine with its own log.
+type replica struct {
 	name    string
 	machine *fsm.Machine
 	log     interface {
@@ -96,7 +95,7 @@ type follower struct {
 	}
 }
 
-func (f *follower) submit(t *testing.T, c *fsmpb.Command) (*fsmpb.Result, uint64) {
+func (f *replica) submit(t *testing.T, c *fsmpb.Command) (*fsmpb.Result, uint64) {
 	t.Helper()
 	r, index, err := f.log.Submit(t.Context(), c)
 	if err != nil {
@@ -105,23 +104,23 @@ func (f *follower) submit(t *testing.T, c *fsmpb.Command) (*fsmpb.Result, uint64
 	return r, index
 }
 
-// alignLogs brings the time to all machines, and fills up the logs that have fewer entries.
-func alignLogs(t *testing.T, logs []*follower) {
+// alignLogs advances the clock of all machines, and pads the logs that have fewer entries.
+func alignLogs(t *testing.T, logs []*replica) {
 	t.Helper()
 	indexes := make([]uint64, len(logs))
 	for first := true; first || slices.Min(indexes) < slices.Max(indexes); first = false {
-		most := slices.Max(indexes)
+		limit := slices.Max(indexes)
 		for i, l := range logs {
-			if first || indexes[i] < most {
+			if first || indexes[i] < limit {
 				_, indexes[i] = l.submit(t, &fsmpb.Command{Kind: &fsmpb.Command_NoOp{NoOp: &fsmpb.NoOp{}}})
 			}
 		}
 	}
 }
 
-func startLogs(t *testing.T, clock *setClock) []*follower {
+func startLogs(t *testing.T, clock *manualClock) []*replica {
 	t.Helper()
-	logs := []*follower{overRaft(t, clock), overStore(t, "a store in memory", memory.New(clock.Wall), clock)}
+	logs := []*replica{overRaft(t, clock), overStore(t, "a store in memory", memory.New(clock.Wall), clock)}
 	if testutil.Integration {
 		server, err := redistest.Start(t.Context(), t.TempDir(), redistest.Options{})
 		if err != nil {
@@ -150,10 +149,10 @@ func startLogs(t *testing.T, clock *setClock) []*follower {
 	return logs
 }
 
-// timedStore tells the test's time.
+// timedStore reports the test's time.
 type timedStore struct {
 	storelog.Store
-	clock *setClock
+	clock *manualClock
 }
 
 func (s timedStore) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
@@ -161,9 +160,9 @@ func (s timedStore) Get(ctx context.Context, names ...string) ([]storelog.Record
 	return records, s.clock.Wall(), err
 }
 
-// newFollower makes a machine whose log is still to be given.
-func newFollower(name string) *follower {
-	f := &follower{name: name}
+// newReplica returns a replica without a log.
+func newReplica(name string) *replica {
+	f := &replica{name: name}
 	f.machine = fsm.New(
 		fsm.Options{HashSeed: rand.Uint64(), Awaited: func(term uint64, origin string, incarnation uint64) bool {
 			return f.log.Awaits(term, origin, incarnation)
@@ -172,11 +171,11 @@ func newFollower(name string) *follower {
 	return f
 }
 
-func overStore(t *testing.T, name string, store storelog.Store, clock *setClock) *follower {
+func overStore(t *testing.T, name string, store storelog.Store, clock *manualClock) *replica {
 	t.Helper()
-	f, c := newFollower(name), storelog.DefaultConfig()
+	f, c := newReplica(name), storelog.DefaultConfig()
 	c.Store, c.Monotonic, c.RequestTimeout, c.Logger = store, clock.Monotonic, time.Minute, slog.New(slog.DiscardHandler)
-	c.Poll = time.Hour // it writes what the test sends, and nothing by itself
+	c.Poll = time.Hour // so it writes only what the test sends
 	c.Fatal = func(err error) { t.Errorf("%s: %v", name, err) }
 	f.log = storelog.New(c, f.machine, storelog.Hooks{
 		Applied: func(*fsm.Applied) {}, Restored: func() {}, Snapshot: func(uint64) {}, Seed: func(context.Context) {},
@@ -184,9 +183,9 @@ func overStore(t *testing.T, name string, store storelog.Store, clock *setClock)
 	return f
 }
 
-func overRaft(t *testing.T, clock *setClock) *follower {
+func overRaft(t *testing.T, clock *manualClock) *replica {
 	t.Helper()
-	f, c := newFollower("Raft"), cluster.DefaultConfig()
+	f, c := newReplica("Raft"), cluster.DefaultConfig()
 	c.Dir, c.PeerListen, c.GossipListen, c.Logger = t.TempDir(), "127.0.0.1:0", "127.0.0.1:0", slog.New(
 		slog.DiscardHandler,
 	)

@@ -10,40 +10,40 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Options of a Machine.
+// Options configure a Machine.
 type Options struct {
 	// HashSeed seeds the in-memory hash tables against crafted names and addresses. It may differ between nodes and
 	// runs: nothing that is replicated or written depends on it.
 	HashSeed uint64
-	// EndsPerEntry bounds how many sessions one entry ends by itself that does not say so; 0 = DefaultEndsPerEntry. It is
-	// part of the replicated rules: all nodes of a cluster must use the same value.
+	// EndsPerEntry bounds how many expired or revoked sessions an entry removes, unless the entry sets its own bound; 0 =
+	// DefaultEndsPerEntry. It is part of the replicated rules: all nodes of a cluster must use the same value.
 	EndsPerEntry int
-	// Awaited tells whether anybody on this node waits for the results of a batch: those of others come with their code
-	// alone, which saves two nodes of three much of the work. It is called on the applying goroutine. It may differ
-	// between nodes and runs: the state does not depend on it. nil = all are awaited.
+	// Awaited reports whether a caller on this node waits for a batch's results. Other batches get no session payloads,
+	// which saves much work on two of three nodes. It is called on the applying goroutine. The state does not depend on
+	// it, so it may differ between nodes and runs. nil = all batches are awaited.
 	Awaited func(term uint64, origin string, incarnation uint64) bool
-	// Removed is told the id of every session that is taken out of the state, and why it ended, on the applying goroutine
-	// and with the state locked: it must not ask the machine anything. Sessions that Restore, or a filling that begins
-	// (Applied.Emptied), puts out of the way at once are not told. nil = nobody.
+	// Removed, if not nil, is called with the id and cause of every removed session. It runs on the applying goroutine
+	// with the state locked, so it must not call the Machine. It is not called for sessions discarded by Restore or by the
+	// start of an import (Applied.Emptied).
 	Removed func(session.ID, Cause)
-	// Self returns the id of this node. Reads show no session that another node owns. It is called by readers, with the
-	// state locked. nil = this is no node.
+	// Self returns this node's id. Reads hide the node-local sessions of other nodes. Readers call it with the state
+	// locked. nil = the Machine is not part of a node.
 	Self func() string
-	// Events makes Apply tell what it did. It may differ between nodes and runs: the state does not depend on it.
+	// Events makes Apply return events. The state does not depend on it, so it may differ between nodes and runs.
 	Events bool
 }
 
 const (
-	// DefaultEndsPerEntry keeps the ending of a backlog around a millisecond an entry.
+	// DefaultEndsPerEntry keeps the removal of a backlog to about a millisecond per entry.
 	DefaultEndsPerEntry = 128
 	// SupportedFormatLevel is the highest format level that this code applies.
 	SupportedFormatLevel = 1
 )
 
-// Machine is the replicated state machine. Apply, Snapshot and Restore belong to one goroutine, in log order; all
-// other methods are safe to call from any goroutine at any time, and see each command of an entry whole or not at all.
+// Machine is the replicated state machine. Apply, Snapshot and Restore must be called from one goroutine, in log order.
+// All other methods are safe for concurrent use and see each command atomically.
 type Machine struct {
-	// mu is held for writing by slices of an entry, for reading by reads. The applying goroutine reads without it.
+	// mu is write-locked for each slice of an entry and read-locked by reads. The applying goroutine reads without it.
 	mu           sync.RWMutex
 	state        *state
 	seed         uint64
@@ -52,12 +52,11 @@ type Machine struct {
 	awaited      func(term uint64, origin string, incarnation uint64) bool
 	self         func() string
 	listeners    listeners     // guarded by mu
-	events       *recorder     // nil = nobody asks
-	phase        atomic.Uint32 // of state.moving, for those who ask at every request
+	events       *recorder     // nil = events are disabled
+	phase        atomic.Uint32 // copy of state.migration.phase for lock-free reads
 }
 
-// New makes a machine as it stands before the first entry: it has the policy "default" with the first values of
-// session.DefaultPolicy, and nothing else.
+// New returns a machine in its initial state, which holds only the policy "default" from session.DefaultPolicy.
 func New(o Options) *Machine {
 	m := &Machine{
 		state: newState(o.HashSeed), seed: o.HashSeed, endsPerEntry: o.EndsPerEntry, awaited: o.Awaited, self: o.Self,
@@ -80,13 +79,13 @@ func New(o Options) *Machine {
 	return m
 }
 
-// state is everything that the log has made. Apply writes it, reads read it, a restore replaces it as a whole.
+// state is the result of applying the log. Apply modifies it, and Restore replaces it as a whole.
 type state struct {
 	index   uint64 // of the last applied entry
 	clock   int64
 	level   uint32
 	history uint64
-	version uint64 // the highest version that a user or a policy was given
+	version uint64 // the highest version assigned to a user or policy
 
 	sessions sessions
 	users    users
@@ -103,35 +102,35 @@ type state struct {
 	tombstones, bans *ttlmap.Map[tombstone]
 	logouts          *ttlmap.Map[struct{}] // used logout tokens
 
-	sharing   mem.Snapshots
-	shared    uint64 // the newest snapshot that ran when the present entry began
-	hasher    mem.Hasher
-	by        authorized
-	events    *recorder // nil = nobody asks
-	removed   func(session.ID, Cause)
-	listeners listeners
-	origin    string // the node whose batch is applied
-	awaited   bool   // somebody waits for the results of that
-	shown     uint32 // the session that the present command's result is about; 0 = none
+	snapshots     mem.Snapshots
+	shared        uint64 // the newest snapshot that was running when the current entry began
+	hasher        mem.Hasher
+	callerSession authorized
+	events        *recorder // nil = events are disabled
+	removed       func(session.ID, Cause)
+	listeners     listeners
+	origin        string // the node whose batch is being applied
+	awaited       bool   // a caller waits for that batch's results
+	resultSlot    uint32 // the session in the current command's result; 0 = none
 
 	smallest  NodeMemory
 	staging   staging
-	assembled map[*fsmpb.Chunk]*fsmpb.Command // the large commands that the present entry completes
+	assembled map[*fsmpb.Chunk]*fsmpb.Command // the large commands that the current entry completes
 
-	leases   []lease // in the order of their names
-	activity activity
-	moving   moving
-	limits   session.ClusterLimits
-	quota    quotaWork
-	pinned   uint32 // a user that stays though its last session goes: the one that logs in
+	leases    []lease // sorted by name
+	activity  activity
+	migration migrationState
+	limits    session.ClusterLimits
+	quota     quotaWork
+	pinned    uint32 // the user logging in, kept even if its last session is removed
 
-	endedByCommands []Ended // in the present entry
-	emptied         bool    // by it
-	sealQuestions   []SealQuestion
-	sealAnswers     []SealAnswer
+	endedByCommands []Ended // in the current entry
+	emptied         bool    // by the current entry
+	sealQueries     []SealQuery
+	sealReplies     []SealReply
 }
 
-// newState is the state before the first entry: a policy "default", nobody and nothing else.
+// newState returns the initial state, which holds only the policy "default".
 func newState(seed uint64) *state {
 	s := emptyState(seed)
 	s.level, s.history = 1, 1
@@ -140,7 +139,7 @@ func newState(seed uint64) *state {
 }
 
 func emptyState(seed uint64) *state {
-	s := &state{hasher: mem.Hasher(seed), limits: session.ClusterLimits{OnLimit: session.OnLimitRefuse}}
+	s := &state{hasher: mem.Hasher(seed), limits: session.ClusterLimits{OnLimit: session.OnLimitReject}}
 	s.idem = ttlmap.New[idempotentLogin](ttlmap.ByInsertion, s.hasher, &s.shared)
 	s.attempts = ttlmap.New[uint64](ttlmap.ByInsertion, s.hasher, &s.shared)
 	s.knownNetworks = ttlmap.New[struct{}](ttlmap.ByInsertion, s.hasher, &s.shared)
@@ -160,37 +159,38 @@ func (s *state) expireTables() {
 	s.tombstones.Expire(s.clock)
 	s.bans.Expire(s.clock)
 	s.logouts.Expire(s.clock)
-	for len(s.challengeSecrets) > 0 && s.challengeSecrets[0].endMS() <= s.clock {
+	for len(s.challengeSecrets) > 0 && s.challengeSecrets[0].expiryMS() <= s.clock {
 		s.challengeSecrets = s.challengeSecrets[1:]
 	}
 }
 
-// nextVersion gives the version of a changed user or policy: the index of the entry, or more when earlier changes have
-// used that up. So it only grows, and two changes in one entry never share a version.
+// nextVersion returns the version for a changed user or policy: the entry's index, or higher if that is already used.
+// Versions strictly increase, even within one entry.
 func (s *state) nextVersion() uint64 {
 	s.version = max(s.index, s.version+1)
 	return s.version
 }
 
-// Applied is the outcome of one entry. It is the caller's.
+// Applied is the outcome of one entry. The caller owns it.
 type Applied struct {
 	Index   uint64
 	ClockMS int64 // the replicated clock after the entry
-	// Ignored: the entry was meant for another epoch than the log's term. It has changed nothing, not even the clock.
+	// Ignored reports that the entry's epoch differs from its log term. It changed nothing, not even the clock.
 	Ignored bool
 	Batches []AppliedBatch
-	// in the order in which they ended: first those that were due, then what commands ended beside their purpose
+	// Ended lists the expired sessions first, then those removed as side effects of commands, each in removal order.
 	Ended []Ended
-	// Emptied: a filling began, and all users and sessions that there were are forgotten, none of them among Ended.
+	// Emptied reports that an import began and discarded all users and sessions. They are not listed in Ended.
 	Emptied bool
-	// What nodes ask each other about seal keys. It is not part of the state: whoever restores a snapshot misses it.
-	SealQuestions []SealQuestion
-	SealAnswers   []SealAnswer
-	Events        []Event // in the order in which they happened; nil unless Options.Events asks for them
+	// Messages between nodes about seal keys. They are not part of the state, so a node that restores a snapshot misses
+	// them.
+	SealQueries []SealQuery
+	SealReplies []SealReply
+	Events      []Event // in order; nil unless Options.Events is set
 }
 
-// AppliedBatch has the results of one batch's commands, in their order. What Options.Awaited does not ask for has no
-// payload of sessions.
+// AppliedBatch holds the results of one batch's commands, in order. They have no session payloads unless
+// Options.Awaited returns true.
 type AppliedBatch struct {
 	Origin      string
 	Incarnation uint64
@@ -198,7 +198,7 @@ type AppliedBatch struct {
 	Results     []*fsmpb.Result
 }
 
-// Ended is a session that the machine removed in an entry, without a command that names it by its id or its user.
+// Ended is a session that an entry removed without a command that targets it by id or user.
 type Ended struct {
 	ID         session.ID
 	Number     uint64

@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// These constants are part of the replicated rules. docs/adr/0100-memory-quotas.md derives them.
+// These constants are part of the replicated rules. docs/adr/0100-memory-quotas-in-bytes.md derives them.
 const (
 	reservedBytes = 256 << 20 // of a node, for log caches, buffers and password hashing
 	stateCopies   = 3         // the state, a snapshot being written, and a snapshot being installed
@@ -53,12 +53,12 @@ func (s *state) reportMemory(c *fsmpb.ReportMemory) *session.Error {
 
 // SmallestNode returns the node that determines the cluster's budget.
 func (m *Machine) SmallestNode() NodeMemory {
-	return reading(m, func(s *state) NodeMemory { return s.smallest })
+	return withReadLock(m, func(s *state) NodeMemory { return s.smallest })
 }
 
 // MemoryBytes returns the accounted bytes of the state. They are the same on all nodes at the same index.
 func (m *Machine) MemoryBytes() int64 {
-	return reading(m, func(s *state) int64 { return s.memoryUse().total })
+	return withReadLock(m, func(s *state) int64 { return s.memoryUse().total })
 }
 
 // memoryUse sums up the accounted bytes and the settings of applications.
@@ -238,7 +238,7 @@ func (o *overlay) evictAnonymous() bool {
 	if victim == 0 || o.work > 2*maxWorkBytes {
 		return false
 	}
-	s.endByCommand(victim, CauseEvicted)
+	s.removeAndReport(victim, CauseEvicted)
 	return true
 }
 
@@ -271,7 +271,7 @@ func (s *state) databaseUsage(a *application, db int) session.DatabaseUsage {
 
 // describe returns an application with its usage.
 func (s *state) describe(u memoryUse, a *application) session.Application {
-	out := a.shown()
+	out := a.public()
 	out.Usage = session.ApplicationUsage{
 		MemoryBytes: a.memoryBytes(), QuotaBytes: s.quotaAt(u, a), Incidents: a.incidents(),
 	}

@@ -7,94 +7,95 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Phase says whether a cluster serves, and if not, why.
+// Phase specifies whether a cluster is serving, and if not, why.
 type Phase uint8
 
 const (
-	PhaseOpen    Phase = iota // the cluster serves
-	PhaseFilling              // a backup, or another cluster's content, is being brought into it
-	PhaseClosed               // its sessions are about to be moved
-	PhaseMoved                // its sessions were moved: another cluster serves them
+	PhaseOpen      Phase = iota // serving
+	PhaseRestoring              // a backup or another cluster's state is being restored
+	PhaseClosed                 // frozen for a migration
+	PhaseMigrated               // another cluster serves its sessions
 )
 
-// String names the phase.
+// String returns the name of the phase.
 func (p Phase) String() string {
 	switch p {
-	case PhaseFilling:
+	case PhaseRestoring:
 		return "restoring"
 	case PhaseClosed:
 		return "closed"
-	case PhaseMoved:
+	case PhaseMigrated:
 		return "migrated"
 	}
 	return "open"
 }
 
-// MaxOriginBytes bounds the name of what a cluster was filled from, and of the cluster that its sessions were moved to.
+// MaxOriginBytes bounds the names of a restore's source and of a migration's target.
 const MaxOriginBytes = 64
 
-// Moving tells about the move of a cluster's sessions.
-type Moving struct {
-	Phase      Phase
-	Filling    uint64 // which one it is, of all that were begun; 0 while the cluster is not being filled
-	Closing    uint64 // which one was the last, of all
-	Origin     string // what fills the cluster, or has filled it; "" = nothing
-	Target     string // the cluster that has the sessions of a moved one
-	AtMS       int64  // since when nothing but the move changes the cluster; 0 while it is open
-	SealOffset uint32 // what was added to the ids of the origin's seal keys
-	SealLast   uint32 // the highest of them here; nodes have added those above it since
-	Accounts   int
-	Sessions   int // recorded: ExportSessions of a closed cluster leaves those out that do not live
+// MigrationStatus is the state of a cluster's migration or restore.
+type MigrationStatus struct {
+	Phase         Phase
+	RestoreNumber uint64 // identifies the restore in progress; 0 = none
+	CloseNumber   uint64 // identifies the latest close
+	Origin        string // source of the current or last restore; "" = none
+	Target        string // after a migration, the cluster that serves the sessions
+	AtMS          int64  // when the cluster stopped serving; 0 while it is open
+	SealOffset    uint32 // added to the ids of the source's seal keys
+	SealLast      uint32 // highest id of those keys here; higher ids were added by nodes
+	Accounts      int
+	Sessions      int // stored, including dead ones that ExportSessions omits
 }
 
-// moving is what the state knows of moves.
-type moving struct {
-	phase      Phase
-	closing    uint64 // how often a move out of it has closed the cluster, or found it closed
-	origin     string
-	target     string // of PhaseMoved
-	atMS       int64
-	sealOffset uint32
-	sealLast   uint32 // the highest id of the origin's seal keys here; those that nodes have added since are higher
+// migrationState is the replicated state of migrations and restores.
+type migrationState struct {
+	phase       Phase
+	closeNumber uint64 // number of CloseCluster commands accepted
+	origin      string
+	target      string // in PhaseMigrated
+	atMS        int64
+	sealOffset  uint32
+	sealLast    uint32 // highest id of the source's seal keys here; higher ids were added by nodes
 }
 
-// Moving tells whether the cluster's sessions are being moved, in one look.
-func (m *Machine) Moving() Moving {
-	return reading(m, (*state).movingNow)
+// MigrationStatus returns a consistent view of the migration state.
+func (m *Machine) MigrationStatus() MigrationStatus {
+	return withReadLock(m, (*state).migrationStatus)
 }
 
-func (s *state) movingNow() Moving {
-	now := Moving{
-		Phase: s.moving.phase, Closing: s.moving.closing, Origin: s.moving.origin, Target: s.moving.target,
-		AtMS: s.moving.atMS, SealOffset: s.moving.sealOffset, SealLast: s.moving.sealLast,
+func (s *state) migrationStatus() MigrationStatus {
+	now := MigrationStatus{
+		Phase: s.migration.phase, CloseNumber: s.migration.closeNumber, Origin: s.migration.origin,
+		Target: s.migration.target,
+		AtMS:   s.migration.atMS, SealOffset: s.migration.sealOffset, SealLast: s.migration.sealLast,
 		Accounts: s.users.accounts.Len(), Sessions: s.sessions.n,
 	}
-	if now.Phase == PhaseFilling {
-		now.Filling = s.history
+	if now.Phase == PhaseRestoring {
+		now.RestoreNumber = s.history
 	}
 	return now
 }
 
-// RestoreOrigin begins the origin of a cluster that a backup fills, or has filled.
+// RestoreOrigin is the prefix of Origin when the source is a backup.
 const RestoreOrigin = "backup "
 
-// IsRestore reports whether it is a backup that fills the cluster, or has filled it.
-func IsRestore(m Moving) bool { return strings.HasPrefix(m.Origin, RestoreOrigin) }
+// IsRestore reports whether the source of the current or last restore is a backup.
+func IsRestore(m MigrationStatus) bool { return strings.HasPrefix(m.Origin, RestoreOrigin) }
 
-// Phase is Moving().Phase, at no cost.
+// Phase returns MigrationStatus().Phase without locking.
 func (m *Machine) Phase() Phase { return Phase(m.phase.Load()) }
 
-// open tells whether the cluster serves. Otherwise nothing but a move changes it, time neither.
-func (s *state) open() bool { return s.moving.phase == PhaseOpen }
+// open reports whether the cluster is serving. Otherwise only migration commands change it, and nothing expires.
+func (s *state) open() bool { return s.migration.phase == PhaseOpen }
 
-// closedTo tells whether a command has to wait until the cluster is open.
-func (s *state) closedTo(c *fsmpb.Command) bool {
+// blockedByPhase reports whether a command must be rejected because the cluster is not open.
+func (s *state) blockedByPhase(c *fsmpb.Command) bool {
 	if s.open() {
 		return false
 	}
 	switch k := c.Kind.(type) {
 	case *fsmpb.Command_ReportBackup:
-		return !k.ReportBackup.GetCaller().GetSystem() // using a session would change it
+		return !k.ReportBackup.GetCaller().GetSystem() // using a session would modify it
 	case *fsmpb.Command_BeginImport, *fsmpb.Command_ImportRevisions,
 		*fsmpb.Command_ImportUsers, *fsmpb.Command_ImportSessions,
 		*fsmpb.Command_ImportKeys, *fsmpb.Command_FinishImport,
@@ -111,9 +112,9 @@ func (s *state) closedTo(c *fsmpb.Command) bool {
 // one: its origin may no longer have the records of the first.
 func (s *state) checkImport(id uint64, origin string) *session.Error {
 	switch {
-	case s.moving.phase != PhaseFilling:
-		return errPhase(s.moving.phase)
-	case s.moving.origin != origin:
+	case s.migration.phase != PhaseRestoring:
+		return errPhase(s.migration.phase)
+	case s.migration.origin != origin:
 		return errOrigin()
 	case s.history != id:
 		return errOverlap()
@@ -121,38 +122,38 @@ func (s *state) checkImport(id uint64, origin string) *session.Error {
 	return nil
 }
 
-// closeCluster makes each closing another one: a move that fails opens what it has closed, and must not where another
-// move has relied on that since. A moved cluster keeps its closing, so that the move which has left it can be repeated.
+// closeCluster gives each close a new number. A failed migration reopens what it closed, but must not if another
+// migration has closed the cluster since. A migrated cluster keeps its number, so that the completed migration can be
+// repeated.
 func (s *state) closeCluster(r *fsmpb.Result) *session.Error {
 	switch {
-	case s.moving.phase == PhaseFilling:
-		return errPhase(PhaseFilling)
-	case s.moving.phase == PhaseMoved:
+	case s.migration.phase == PhaseRestoring:
+		return errPhase(PhaseRestoring)
+	case s.migration.phase == PhaseMigrated:
 	case s.open():
-		s.moving.phase, s.moving.atMS = PhaseClosed, s.clock
-		s.reportMove(EventClusterClosed)
+		s.migration.phase, s.migration.atMS = PhaseClosed, s.clock
+		s.reportMigration(EventClusterClosed)
 		fallthrough
 	default:
-		s.moving.closing++
+		s.migration.closeNumber++
 	}
-	r.Payload = &fsmpb.Result_CloseId{CloseId: s.moving.closing}
+	r.Payload = &fsmpb.Result_CloseId{CloseId: s.migration.closeNumber}
 	return nil
 }
 
-// leaveCluster decides a move: before it nobody but this cluster may serve its sessions, and after it nobody but the
-// target.
+// leaveCluster commits a migration. Before it only this cluster may serve the sessions, and after it only the target.
 func (s *state) leaveCluster(c *fsmpb.LeaveCluster) *session.Error {
 	switch {
 	case c.Target == "" || len(c.Target) > MaxOriginBytes:
 		return errRecord("target")
-	case s.moving.phase == PhaseMoved && s.moving.target != c.Target:
-		return errPhase(PhaseMoved)
-	case s.moving.phase == PhaseMoved:
-	case s.moving.phase != PhaseClosed || s.moving.closing != c.CloseId:
+	case s.migration.phase == PhaseMigrated && s.migration.target != c.Target:
+		return errPhase(PhaseMigrated)
+	case s.migration.phase == PhaseMigrated:
+	case s.migration.phase != PhaseClosed || s.migration.closeNumber != c.CloseId:
 		return errReclosed()
 	default:
-		s.moving.phase, s.moving.target = PhaseMoved, c.Target
-		s.reportMove(EventClusterMoved)
+		s.migration.phase, s.migration.target = PhaseMigrated, c.Target
+		s.reportMigration(EventClusterMigrated)
 	}
 	return nil
 }
@@ -161,41 +162,41 @@ func (s *state) openCluster(c *fsmpb.OpenCluster) *session.Error {
 	switch {
 	case s.open():
 		return nil
-	case !c.Force && s.moving.phase != PhaseClosed:
-		return errPhase(s.moving.phase)
-	case s.moving.phase == PhaseFilling:
-		s.dropFilling()
-	case c.CloseId != 0 && c.CloseId != s.moving.closing:
+	case !c.Force && s.migration.phase != PhaseClosed:
+		return errPhase(s.migration.phase)
+	case s.migration.phase == PhaseRestoring:
+		s.abortRestore()
+	case c.CloseId != 0 && c.CloseId != s.migration.closeNumber:
 		return errReclosed()
 	}
-	s.serve()
-	s.reportMove(EventClusterOpened)
+	s.resumeServing()
+	s.reportMigration(EventClusterOpened)
 	return nil
 }
 
-// dropFilling leaves the cluster as a new one is, but for what counts up.
-func (s *state) dropFilling() {
+// abortRestore resets the cluster to its initial state, except for monotonic counters.
+func (s *state) abortRestore() {
 	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
-	s.reportMove(EventImportDropped)
+	s.reportMigration(EventImportDropped)
 	s.history++
 	s.seals.keys = s.sealsOfNodes()
-	s.moving = moving{phase: PhaseFilling, closing: s.moving.closing}
-	s.empty()
+	s.migration = migrationState{phase: PhaseRestoring, closeNumber: s.migration.closeNumber}
+	s.clearData()
 	s.policies.add(newPolicy(session.DefaultPolicy(), &s.sessions))
-	s.limits = session.ClusterLimits{OnLimit: session.OnLimitRefuse}
+	s.limits = session.ClusterLimits{OnLimit: session.OnLimitReject}
 	s.reportImported(policiesBefore, limitsBefore)
 }
 
-// serve opens the cluster. What has become due meanwhile ends as any backlog does.
-func (s *state) serve() {
-	s.moving.phase, s.moving.atMS, s.moving.target = PhaseOpen, 0, ""
+// resumeServing opens the cluster. Sessions that expired meanwhile are removed as a backlog.
+func (s *state) resumeServing() {
+	s.migration.phase, s.migration.atMS, s.migration.target = PhaseOpen, 0, ""
 	s.quota.backlog = true
 }
 
-// finishImport ends the filling. Users who came without a session go one by one, as ended sessions do.
+// finishImport completes a restore. Imported users without sessions are then removed gradually, like expired sessions.
 func (s *state) finishImport(c *fsmpb.FinishImport) *session.Error {
-	if s.open() && c.Origin != "" && s.moving.origin == c.Origin {
-		return errFilled()
+	if s.open() && c.Origin != "" && s.migration.origin == c.Origin {
+		return errAlreadyRestored()
 	}
 	switch err := s.checkImport(c.ImportId, c.Origin); {
 	case err != nil:
@@ -206,47 +207,47 @@ func (s *state) finishImport(c *fsmpb.FinishImport) *session.Error {
 		return errNotEmpty("sessions")
 	default:
 		s.history++
-		s.serve()
-		s.reportMove(EventImportFinished)
+		s.resumeServing()
+		s.reportMigration(EventImportFinished)
 		s.removeBanned()
 	}
 	return nil
 }
 
-// reportMove tells of a step of a move, and what the cluster holds then.
-func (s *state) reportMove(kind EventKind) {
+// reportMigration emits an event for a migration step, with the current user and session counts.
+func (s *state) reportMigration(kind EventKind) {
 	if s.events == nil {
 		return
 	}
-	s.events.system()
+	s.events.setSystemActor()
 	s.events.add(
-		Event{Kind: kind, Origin: s.moving.origin, Users: uint64(s.users.accounts.Len()), Count: uint64(s.sessions.n)},
+		Event{Kind: kind, Origin: s.migration.origin, Users: uint64(s.users.accounts.Len()), Count: uint64(s.sessions.n)},
 	)
 }
 
-func (m *moving) encode() *fsmpb.MigrationState {
+func (m *migrationState) encode() *fsmpb.MigrationState {
 	return &fsmpb.MigrationState{
-		Phase: uint32(m.phase), CloseId: m.closing, Origin: m.origin, Target: m.target, SinceMs: m.atMS,
+		Phase: uint32(m.phase), CloseId: m.closeNumber, Origin: m.origin, Target: m.target, SinceMs: m.atMS,
 		SealOffset: m.sealOffset, SealLast: m.sealLast,
 	}
 }
 
 func (s *state) restoreMigration(m *fsmpb.MigrationState) bool {
-	if m == nil || m.Phase > uint32(PhaseMoved) {
+	if m == nil || m.Phase > uint32(PhaseMigrated) {
 		return false
 	}
-	s.moving = moving{
-		phase: Phase(m.Phase), closing: m.CloseId, origin: m.Origin, target: m.Target, atMS: m.SinceMs,
+	s.migration = migrationState{
+		phase: Phase(m.Phase), closeNumber: m.CloseId, origin: m.Origin, target: m.Target, atMS: m.SinceMs,
 		sealOffset: m.SealOffset, sealLast: m.SealLast,
 	}
 	switch {
 	case m.SinceMs < 0 || m.SinceMs > s.clock || m.CloseId > snapshotBounds.counter,
-		max(len(m.Origin), len(m.Target)) > MaxOriginBytes || (s.moving.phase == PhaseMoved) != (m.Target != ""),
+		max(len(m.Origin), len(m.Target)) > MaxOriginBytes || (s.migration.phase == PhaseMigrated) != (m.Target != ""),
 		m.SealOffset > m.SealLast || m.SealLast > s.seals.last || m.Origin == "" && m.SealLast > 0:
 		return false
 	case s.open():
 		return m.SinceMs == 0
-	case s.moving.phase == PhaseFilling:
+	case s.migration.phase == PhaseRestoring:
 		return m.Origin != ""
 	}
 	return m.CloseId > 0

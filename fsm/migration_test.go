@@ -13,7 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// smallImport is the least that a cluster is filled with: its policy, with long timers.
+// smallImport is a minimal import: one policy with long timers.
 func smallImport(origin string) *fsmpb.BeginImport {
 	standard := timers("default", 3_600_000, 0, 0)
 	standard.Caller = nil
@@ -25,8 +25,8 @@ func smallImport(origin string) *fsmpb.BeginImport {
 	}
 }
 
-// moved is a session of ann's that was made and used a second ago.
-func moved(n int) *fsmpb.StoredSession {
+// importedSessionOfAnn returns a session that was created and used a second ago.
+func importedSessionOfAnn(n int) *fsmpb.StoredSession {
 	return &fsmpb.StoredSession{
 		KeyHash: bytesOf(keyOf(n)),
 		Id:      bytesOf(idOf(n)), User: "ann", Policy: "default", Number: uint64(n), CreatedMs: start - 1000,
@@ -36,8 +36,8 @@ func moved(n int) *fsmpb.StoredSession {
 	}
 }
 
-// filling is a log whose cluster is being filled from "home", with ann in it.
-func filling(t testing.TB, o fsm.Options) *log {
+// restoringLog returns a log whose cluster is importing from "home" and already has ann.
+func restoringLog(t testing.TB, o fsm.Options) *log {
 	t.Helper()
 	l := newLog(t, o)
 	l.must(beginImport(smallImport("home")))
@@ -49,8 +49,8 @@ func sessionsOf(sessions ...*fsmpb.StoredSession) *fsmpb.Command {
 	return importSessions(&fsmpb.ImportSessions{Origin: "home", Sessions: sessions})
 }
 
-// wantRefusal applies a command that fails and changes nothing.
-func wantRefusal(l *log, c *fsmpb.Command, code session.Code, field string) {
+// wantRejection applies a command that must fail and change nothing.
+func wantRejection(l *log, c *fsmpb.Command, code session.Code, field string) {
 	l.t.Helper()
 	before := snapshotOf(l.t, l.m)
 	if r := l.do(c); codeOf(r) != code || fieldOf(r) != field {
@@ -61,33 +61,33 @@ func wantRefusal(l *log, c *fsmpb.Command, code session.Code, field string) {
 	}
 }
 
-// TestAClosedClusterChangesNothing: every command but those of a move is refused in every phase that is not open, and
-// neither time nor a stolen key ends a session.
-func TestAClosedClusterChangesNothing(t *testing.T) {
+// In every phase except open, all but migration commands are rejected, and neither time nor a stolen key ends a
+// session.
+func TestMigration_ClosedClusterIsFrozen(t *testing.T) {
 	t.Parallel()
 	closed := newLog(t, fsm.Options{})
 	closed.must(putUser(account("ann", "$hash", admin)))
-	closed.must(create(vouched(1, "bob")))
+	closed.must(create(trustedLogin(1, "bob")))
 	closed.must(rotate(rotation(1, 2)))
-	closed.clock += rotateGrace * 40 // default policy's grace is over: key 1 is spent
+	closed.clock += rotateGrace * 40 // past the default grace period, so key 1 is superseded
 	closed.must(closeCluster())
-	full := filling(t, fsm.Options{})
-	full.must(sessionsOf(moved(1)))
+	full := restoringLog(t, fsm.Options{})
+	full.must(sessionsOf(importedSessionOfAnn(1)))
 	for name, l := range map[string]*log{"closed": closed, "restoring": full} {
-		at := l.m.Moving().AtMS
-		l.clock += 30 * 24 * 3_600_000 // whatever ends by time is over
+		at := l.m.MigrationStatus().AtMS
+		l.clock += 30 * 24 * 3_600_000 // past every timeout
 		l.apply()
 		for _, step := range goldenSteps() {
 			switch step.command.Kind.(type) {
 			case *fsmpb.Command_SetFormatLevel, *fsmpb.Command_NoOp, *fsmpb.Command_PutSealKey, *fsmpb.Command_HoldSealKeys,
 				*fsmpb.Command_QuerySealKeys, *fsmpb.Command_ReplySealKeys, *fsmpb.Command_ReportMemory, *fsmpb.Command_Chunk,
-				*fsmpb.Command_ReportBackup: // an operator's, which a move needs
+				*fsmpb.Command_ReportBackup: // allowed for operators, because a migration needs it
 				continue
 			}
-			wantRefusal(l, step.command, session.CodeUnavailable, "")
+			wantRejection(l, step.command, session.CodeUnavailable, "")
 		}
-		wantRefusal(l, touch(1), session.CodeUnavailable, "") // spent, or what it opens is over
-		now := l.m.Moving()
+		wantRejection(l, touch(1), session.CodeUnavailable, "") // superseded, or its session has expired
+		now := l.m.MigrationStatus()
 		if now.AtMS != at || now.Sessions != 1 || now.Phase.String() != name {
 			t.Errorf("%s: %+v, want a session since %d", name, now, at)
 		}
@@ -107,112 +107,110 @@ func TestAClosedClusterChangesNothing(t *testing.T) {
 	}
 }
 
-// TestNoLogInMeetsTheDeadAfterOpening: within the entry that opens a cluster, before anything has been ended, limits
-// count the living alone.
-func TestNoLogInMeetsTheDeadAfterOpening(t *testing.T) {
+// Within the entry that reopens a cluster, before any removal, limits count only active sessions.
+func TestMigration_LimitsIgnoreDeadAfterReopen(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	policy := timers("default", 60_000, 0, 0)
 	policy.MaxSessionsPerUser = ptr(uint32(1))
 	l.must(putPolicy(policy))
-	l.must(create(vouched(1, "bob")))
+	l.must(create(trustedLogin(1, "bob")))
 	l.must(closeCluster())
 	l.clock += 60_000
-	applied := l.apply(openCluster(), create(vouched(2, "bob")))
+	applied := l.apply(openCluster(), create(trustedLogin(2, "bob")))
 	if r := applied.Batches[0].Results[1]; r.Rejection != nil || len(applied.Ended) != 1 ||
 		applied.Ended[0].Cause != fsm.CauseIdle {
 		t.Errorf("got %v, ended %+v", r, applied.Ended)
 	}
 }
 
-// TestAClosingIsOpenedWhileItIsTheLast: whoever has closed the cluster may open it until another move has closed it
-// too, also after a restart, and never ends a later closing.
-func TestAClosingIsOpenedWhileItIsTheLast(t *testing.T) {
+// The migration that closed a cluster may reopen it, also after a restart, unless another has closed it since.
+func TestMigration_ReopensOnlyLatestClose(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	wantClosing := func(want uint64) {
 		t.Helper()
-		if got := l.must(closeCluster()).GetCloseId(); got != want || l.m.Moving().Closing != want {
-			t.Errorf("closing %d, and then %d, want %d", got, l.m.Moving().Closing, want)
+		if got := l.must(closeCluster()).GetCloseId(); got != want || l.m.MigrationStatus().CloseNumber != want {
+			t.Errorf("closing %d, and then %d, want %d", got, l.m.MigrationStatus().CloseNumber, want)
 		}
 	}
 	wantClosing(1)
 	l.must(openClosing(1))
-	l.must(openClosing(1)) // it is open: the answer to the first one may have been lost
+	l.must(openClosing(1)) // already open: the first response may have been lost
 	wantClosing(2)
-	at := l.m.Moving().AtMS
+	at := l.m.MigrationStatus().AtMS
 	l.clock += 1000
 	wantClosing(3)
-	if l.m.Moving().AtMS != at {
-		t.Error("what is closed has been closed since it was asked for again")
+	if l.m.MigrationStatus().AtMS != at {
+		t.Error("a repeated close changed the time of closing")
 	}
 	for closing := range uint64(2) {
-		wantRefusal(l, openClosing(closing+1), codeConflict, "closing")
+		wantRejection(l, openClosing(closing+1), codeConflict, "closing")
 	}
-	wantRefusal(l, openClosing(4), codeConflict, "closing")
+	wantRejection(l, openClosing(4), codeConflict, "closing")
 	if err := l.m.Restore(bytes.NewReader(snapshotOf(t, l.m))); err != nil {
 		t.Fatal(err)
 	}
-	wantRefusal(l, openClosing(2), codeConflict, "closing")
+	wantRejection(l, openClosing(2), codeConflict, "closing")
 	l.must(openClosing(3))
 	wantClosing(4)
 	l.must(openCluster())
 }
 
-// TestAMoveIsDecidedOnce: until the closed cluster is left it can serve again, and then the move cannot end. After that
-// only its target may serve, whatever is repeated.
-func TestAMoveIsDecidedOnce(t *testing.T) {
+// Before LeaveCluster the source can reopen, which aborts the migration. After it only the target may serve, whatever
+// is retried.
+func TestMigration_CommitsOnce(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	l.must(create(vouched(1, "bob")))
-	wantRefusal(l, leaveCluster(0, "new"), codeConflict, "closing")
+	l.must(create(trustedLogin(1, "bob")))
+	wantRejection(l, leaveCluster(0, "new"), codeConflict, "closing")
 	closing := l.must(closeCluster()).GetCloseId()
 	l.must(openClosing(closing))
-	wantRefusal(l, leaveCluster(closing, "new"), codeConflict, "closing") // given up
+	wantRejection(l, leaveCluster(closing, "new"), codeConflict, "closing") // aborted
 	l.must(closeCluster())
 	closing = l.must(closeCluster()).GetCloseId()
-	wantRefusal(l, leaveCluster(closing-1, "new"), codeConflict, "closing") // another move has begun since
-	wantRefusal(l, leaveCluster(closing, ""), codeInvalid, "target")
-	wantRefusal(l, leaveCluster(closing, strings.Repeat("x", fsm.MaxOriginBytes+1)), codeInvalid, "target")
+	wantRejection(l, leaveCluster(closing-1, "new"), codeConflict, "closing") // another migration has begun since
+	wantRejection(l, leaveCluster(closing, ""), codeInvalid, "target")
+	wantRejection(l, leaveCluster(closing, strings.Repeat("x", fsm.MaxOriginBytes+1)), codeInvalid, "target")
 	l.must(leaveCluster(closing, "new"))
 
 	if err := l.m.Restore(bytes.NewReader(snapshotOf(t, l.m))); err != nil {
 		t.Fatal(err)
 	}
-	if now := l.m.Moving(); now.Phase != fsm.PhaseMoved || now.Target != "new" || now.Sessions != 1 {
+	if now := l.m.MigrationStatus(); now.Phase != fsm.PhaseMigrated || now.Target != "new" || now.Sessions != 1 {
 		t.Errorf("got %+v", now)
 	}
-	l.must(leaveCluster(closing, "new")) // the answer to the first one may have been lost
+	l.must(leaveCluster(closing, "new")) // the first response may have been lost
 	if repeated := l.must(closeCluster()).GetCloseId(); repeated != closing {
 		t.Errorf("closed again as %d, want %d: the move is repeated", repeated, closing)
 	}
-	wantRefusal(l, leaveCluster(closing, "other"), codeConflict, "migrated")
-	wantRefusal(l, openClosing(closing), codeConflict, "migrated")
-	wantRefusal(l, touch(1), session.CodeUnavailable, "")
+	wantRejection(l, leaveCluster(closing, "other"), codeConflict, "migrated")
+	wantRejection(l, openClosing(closing), codeConflict, "migrated")
+	wantRejection(l, touch(1), session.CodeUnavailable, "")
 	back := smallImport("new")
-	wantRefusal(l, beginImport(back), codeConflict, "migrated")
+	wantRejection(l, beginImport(back), codeConflict, "migrated")
 
 	l.must(forceOpen())
 	l.must(touch(1))
-	if now := l.m.Moving(); now.Phase != fsm.PhaseOpen || now.Target != "" {
+	if now := l.m.MigrationStatus(); now.Phase != fsm.PhaseOpen || now.Target != "" {
 		t.Errorf("opened: %+v", now)
 	}
 }
 
-// TestAMovedClusterTakesItsSessionsBack, and forgets those that it had.
-func TestAMovedClusterTakesItsSessionsBack(t *testing.T) {
+// A migrated cluster can import its sessions back, and discards its old ones.
+func TestMigration_BackToSource(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	l.must(create(vouched(1, "bob")))
+	l.must(create(trustedLogin(1, "bob")))
 	l.must(leaveCluster(l.must(closeCluster()).GetCloseId(), "new"))
 	back := smallImport("new")
 	back.Restart = true
 	l.must(beginImport(back))
-	if now := l.m.Moving(); now.Phase != fsm.PhaseFilling || now.Target != "" || now.Sessions != 0 {
+	if now := l.m.MigrationStatus(); now.Phase != fsm.PhaseRestoring || now.Target != "" || now.Sessions != 0 {
 		t.Errorf("got %+v", now)
 	}
 	l.must(finishImport("new", 0, 0))
-	l.must(create(vouched(1, "bob")))
+	l.must(create(trustedLogin(1, "bob")))
 }
 
 func TestExport_ReturnsCopies(t *testing.T) {
@@ -240,8 +238,8 @@ func TestExport_ReturnsCopies(t *testing.T) {
 	}
 }
 
-// TestWhatEventsTellOfAMove is a script: commands, and what they report.
-func TestWhatEventsTellOfAMove(t *testing.T) {
+// A script of commands and their expected events.
+func TestEvents_MigrationScript(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{Events: true})
 	l.must(putPolicy(timers("old", 60_000, 0, 0)))
@@ -252,7 +250,7 @@ func TestWhatEventsTellOfAMove(t *testing.T) {
 	begin.Policies = append(begin.Policies, &fsmpb.StoredPolicy{Policy: web, Version: 40})
 	begin.Limits = &fsmpb.StoredLimits{MaxSessions: 70, Version: 50}
 	restart := proto.Clone(begin).(*fsmpb.BeginImport)
-	restart.Restart, restart.History = true, firstFilling
+	restart.Restart, restart.History = true, firstRestore
 	ann := importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{
 		{
 			Name:       "ann",
@@ -260,7 +258,7 @@ func TestWhatEventsTellOfAMove(t *testing.T) {
 			Account:    &fsmpb.StoredAccount{PasswordHash: "$hash", Roles: []fsmpb.Role{plain}, Version: 9},
 		}, {Name: "bare"}}})
 	annRetry := proto.Clone(ann).(*fsmpb.Command)
-	annRetry.GetImportUsers().ImportId = firstFilling + 1
+	annRetry.GetImportUsers().ImportId = firstRestore + 1
 	for i, step := range []struct {
 		command *fsmpb.Command
 		want    string
@@ -271,15 +269,17 @@ func TestWhatEventsTellOfAMove(t *testing.T) {
 		{beginImport(begin), ""},
 		{ann, "user_imported user=ann password=true system=true"},
 		{ann, ""},
-		{sessionsOf(moved(1)), "session_imported session=1 user=ann number=1 policy=default system=true"},
+		{sessionsOf(importedSessionOfAnn(1)), "session_imported session=1 user=ann number=1 policy=default system=true"},
 		{beginImport(restart), "import_begun count=1 system=true users=1 origin=home"},
 		{annRetry, "user_imported user=ann password=true system=true"},
-		{importSessions(&fsmpb.ImportSessions{Origin: "home", ImportId: firstFilling + 1,
-			Sessions: []*fsmpb.StoredSession{moved(1), moved(2)}}), "session_imported session=1 user=ann number=1 " +
+		{importSessions(&fsmpb.ImportSessions{Origin: "home", ImportId: firstRestore + 1,
+			Sessions: []*fsmpb.StoredSession{
+				importedSessionOfAnn(1), importedSessionOfAnn(2),
+			}}), "session_imported session=1 user=ann number=1 " +
 			"policy=default system=true\n" +
 			"session_imported session=2 user=ann number=2 policy=default system=true"},
-		{finishFilling(firstFilling+1, "home", 0, 0), ""},
-		{finishFilling(firstFilling+1, "home", 1, 2), "import_finished count=2 system=true users=1 origin=home"},
+		{finishRestore(firstRestore+1, "home", 0, 0), ""},
+		{finishRestore(firstRestore+1, "home", 1, 2), "import_finished count=2 system=true users=1 origin=home"},
 		{closeCluster(), "cluster_closed count=2 system=true users=1 origin=home"},
 		{closeCluster(), ""},
 		{touch(1), ""},

@@ -21,8 +21,8 @@ import (
 
 const million = 1_000_000
 
-// filled makes a machine with a million sessions, so many for each user, from 65,536 addresses, created within ten
-// minutes.
+// filled returns a machine with a million sessions, sessionsPerUser for each user, from 65,536 addresses, created
+// within ten minutes.
 func filled(b *testing.B, sessionsPerUser int) *fsm.Machine {
 	b.Helper()
 	m := fsm.New(fsm.Options{HashSeed: 1})
@@ -30,7 +30,7 @@ func filled(b *testing.B, sessionsPerUser int) *fsm.Machine {
 	for first := 0; first < million; first += benchBatch {
 		for i := range commands {
 			n := first + i
-			c := vouched(n, fmt.Sprintf("user-%07d", n/sessionsPerUser))
+			c := trustedLogin(n, fmt.Sprintf("user-%07d", n/sessionsPerUser))
 			c.Address = []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 10, 1, byte(n >> 8), byte(n)}
 			commands[i] = create(c)
 		}
@@ -47,7 +47,7 @@ func applyBench(b *testing.B, m *fsm.Machine, clock int64, commands ...*fsmpb.Co
 	return applied
 }
 
-// residentBytes is what the process occupies, 0 where the system does not tell.
+// residentBytes returns the process's resident memory, or 0 if the system does not report it.
 func residentBytes() int64 {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
@@ -86,14 +86,14 @@ func BenchmarkMemory1M(b *testing.B) {
 	}
 }
 
-// BenchmarkApplyStallDuringSnapshot1M applies touches and creates while a snapshot is written: raft's own, or a backup,
-// which are taken alike. It reports what that costs the applying goroutine, and therefore all writes:
+// BenchmarkApplyStallDuringSnapshot1M applies touches and creates while a snapshot is written, as for Raft or a backup.
+// It reports the cost to the applying goroutine, and therefore to all writes:
 //
 //   - freeze: taking the snapshot, between two entries
-//   - max-entry: the longest entry beside it, and max-entry-alone without it
+//   - max-entry: the longest entry during it, and max-entry-alone without it
 //
-// Figures with -cpu- count the processor time of that goroutine alone, so that they do not depend on what else the
-// machine does. first-entry-KiB is how much the first entry behind the snapshot allocates, most of it copies.
+// Metrics with -cpu- count only that goroutine's processor time, so they do not depend on other load. first-entry-KiB
+// is what the first entry after the snapshot allocates, mostly copies.
 func BenchmarkApplyStallDuringSnapshot1M(b *testing.B) {
 	m := filled(b, 1)
 	random := rand.New(rand.NewPCG(1, 1))
@@ -102,7 +102,7 @@ func BenchmarkApplyStallDuringSnapshot1M(b *testing.B) {
 		commands := make([]*fsmpb.Command, 256)
 		for i := range commands {
 			if i%4 == 0 {
-				commands[i] = create(vouched(next, fmt.Sprintf("user-%07d", next)))
+				commands[i] = create(trustedLogin(next, fmt.Sprintf("user-%07d", next)))
 				next++
 			} else {
 				commands[i] = touch(random.IntN(million))
@@ -153,7 +153,7 @@ func BenchmarkApplyStallDuringSnapshot1M(b *testing.B) {
 	}
 }
 
-// stall is how long something has kept the applying goroutine.
+// stall is how long something blocked the applying goroutine.
 type stall struct{ wall, processor time.Duration }
 
 func stallOf(f func()) stall {
@@ -211,9 +211,8 @@ func BenchmarkRestore1M(b *testing.B) {
 	}
 }
 
-// BenchmarkExpireAll1M lets a million sessions fall due at once, and reports the longest entry and how long reads of
-// the other sessions took before and meanwhile. Ticks follow one another at once, as fast as this machine applies them:
-// the worst case.
+// BenchmarkExpireAll1M expires a million sessions at once, and reports the longest entry and the latency of reads
+// before and during the removal. Ticks are applied back to back, which is the worst case.
 func BenchmarkExpireAll1M(b *testing.B) {
 	for range b.N {
 		b.StopTimer()
@@ -223,7 +222,7 @@ func BenchmarkExpireAll1M(b *testing.B) {
 		for first := 0; first < staying; first += 500 {
 			commands := make([]*fsmpb.Command, 500)
 			for i := range commands {
-				c := vouched(million+first+i, "stays")
+				c := trustedLogin(million+first+i, "stays")
 				c.Policy = "stay"
 				commands[i] = create(c)
 			}

@@ -27,24 +27,26 @@ type modelValue struct {
 	text     string
 }
 
-// modelEnd is the end of an application's session that nothing may undo.
-type modelEnd struct {
+// modelTombstone records the final end of an application session.
+type modelTombstone struct {
 	user      string
 	until     int64
 	seq       uint64
-	noticed   bool
+	observed  bool
 	succeeded bool // by a session of another user
 }
 
-func (s *modelSession) isVisitor() bool { return s.value != nil && s.user.name == s.value.of.name+"/" }
+func (s *modelSession) isAnonymous() bool {
+	return s.value != nil && s.user.name == s.value.of.name+"/"
+}
 
-// forgetValue notes that a session of an application ends, for good unless it was idle.
-func (m *model) forgetValue(s *modelSession, cause fsm.Cause) {
-	if s.value == nil || s.isVisitor() {
+// recordEnd records the end of an application session, which is final unless it was idle.
+func (m *model) recordEnd(s *modelSession, cause fsm.Cause) {
+	if s.value == nil || s.isAnonymous() {
 		return
 	}
 	if cause != fsm.CauseIdle && cause != fsm.CauseInactive {
-		m.endName(s)
+		m.addTombstone(s)
 	}
 	if s.revoked || cause == fsm.CauseUser || cause == fsm.CauseRevoked || cause == fsm.CauseProvider {
 		m.ban(s)
@@ -61,7 +63,7 @@ func (m *model) ban(s *modelSession) {
 }
 
 func (m *model) awaitsBan(s *modelSession) bool {
-	return s != nil && s.value != nil && !s.isVisitor() && !m.alive(s) && (s.revoked || m.deathOf(s) == fsm.CauseUser)
+	return s != nil && s.value != nil && !s.isAnonymous() && !m.alive(s) && (s.revoked || m.deathOf(s) == fsm.CauseUser)
 }
 
 func (m *model) banRevoked() {
@@ -76,8 +78,8 @@ func (m *model) isBanned(k foundKey, user string) bool {
 
 const revokedSession = "NOPERM this session was revoked"
 
-func (m *model) endName(s *modelSession) {
-	m.endedNames[s.key] = &modelEnd{user: s.user.name, seq: s.seq, until: m.clock + 600_000}
+func (m *model) addTombstone(s *modelSession) {
+	m.tombstones[s.key] = &modelTombstone{user: s.user.name, seq: s.seq, until: m.clock + 600_000}
 }
 
 func (m *model) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
@@ -90,8 +92,8 @@ func (m *model) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 		set(r, session.CodeNotFound, "policy")
 		return
 	}
-	by, code := m.judge(c.Caller, nil)
-	if code == "" && by != nil && !slices.Contains(by.rolesInForce(), admin) {
+	by, code := m.authorize(c.Caller, nil)
+	if code == "" && by != nil && !slices.Contains(by.effectiveRoles(), admin) {
 		code = session.CodeForbidden
 	}
 	if code != "" {
@@ -138,14 +140,14 @@ func (m *model) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 	m.record(c.Name, s)
 }
 
-// isTaken reports whether a name is an account's, or somebody's who has a living session.
+// isTaken reports whether a user has an account or an active session.
 func (m *model) isTaken(u *modelUser) bool {
 	return u.stored || m.find(func(s *modelSession) bool { return s.user == u && m.alive(s) }) != nil
 }
 
 func (m *model) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) {
-	by, code := m.judge(c.Caller, nil)
-	if code == "" && by != nil && !slices.Contains(by.rolesInForce(), admin) {
+	by, code := m.authorize(c.Caller, nil)
+	if code == "" && by != nil && !slices.Contains(by.effectiveRoles(), admin) {
 		code = session.CodeForbidden
 	}
 	if code != "" {
@@ -163,14 +165,14 @@ func (m *model) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) {
 		*u = modelUser{name: u.name, roles: []fsmpb.Role{plain}, lastNumber: u.lastNumber}
 		m.markRevoked(u, false, nil)
 		m.markRevoked(u, true, nil)
-		m.forget(u)
+		m.dropIfUnused(u)
 		r.Payload = &fsmpb.Result_Version{Version: version}
 	}
 }
 
-// judgeApplication returns the application whose key asks.
-func (m *model) judgeApplication(a *fsmpb.Caller, r *fsmpb.Result) *modelUser {
-	by, code := m.judge(a, nil)
+// authorizeApplication returns the application whose key is the caller.
+func (m *model) authorizeApplication(a *fsmpb.Caller, r *fsmpb.Result) *modelUser {
+	by, code := m.authorize(a, nil)
 	if code == "" && (by == nil || by.user == nil || by.user.app == nil || !slices.Contains(by.rolesKept(), service)) {
 		code = session.CodeForbidden
 	}
@@ -181,8 +183,8 @@ func (m *model) judgeApplication(a *fsmpb.Caller, r *fsmpb.Result) *modelUser {
 	return by.user
 }
 
-func (m *model) endOf(name session.KeyHash) *modelEnd {
-	if e := m.endedNames[name]; e != nil && e.until > m.clock {
+func (m *model) endOf(name session.KeyHash) *modelTombstone {
+	if e := m.tombstones[name]; e != nil && e.until > m.clock {
 		return e
 	}
 	return nil
@@ -191,7 +193,7 @@ func (m *model) endOf(name session.KeyHash) *modelEnd {
 // transact models session keys with strings, one command to a transaction. The commands as such are compared with
 // Redis.
 func (m *model) transact(c *fsmpb.Transact, r *fsmpb.Result) {
-	of := m.judgeApplication(c.Caller, r)
+	of := m.authorizeApplication(c.Caller, r)
 	if of == nil {
 		return
 	}
@@ -238,9 +240,9 @@ func (m *model) removeDead(k foundKey) {
 	}
 }
 
-func (m *model) tombstoneOf(k foundKey) *modelEnd {
-	if s := k.dead; s != nil && !s.isVisitor() && (m.deathOf(s) == fsm.CauseUser || m.deathOf(s) == fsm.CauseAbsolute) {
-		return &modelEnd{user: s.user.name, seq: s.seq}
+func (m *model) tombstoneOf(k foundKey) *modelTombstone {
+	if s := k.dead; s != nil && !s.isAnonymous() && (m.deathOf(s) == fsm.CauseUser || m.deathOf(s) == fsm.CauseAbsolute) {
+		return &modelTombstone{user: s.user.name, seq: s.seq}
 	}
 	return m.endOf(k.hash)
 }
@@ -256,7 +258,7 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 	case op.Name == "get":
 		m.removeDead(k)
 		if end := m.endOf(k.hash); end != nil {
-			end.noticed = true
+			end.observed = true
 		}
 		if s != nil {
 			m.renew(s, keepTTL)
@@ -319,10 +321,10 @@ func (m *model) renameValue(s *modelSession, to foundKey) (rejection string) {
 	if m.isBanned(to, s.user.name) {
 		return revokedSession
 	}
-	if m.replace(to, s.isVisitor()); to.live != nil {
+	if m.replace(to, s.isAnonymous()); to.live != nil {
 		to.prefix = to.live.value.prefix
 	}
-	m.forgetValue(s, fsm.CauseReplaced)
+	m.recordEnd(s, fsm.CauseReplaced)
 	m.renew(s, keepTTL)
 	s.key, s.value.prefix = to.hash, to.prefix
 	return ""
@@ -331,16 +333,16 @@ func (m *model) renameValue(s *modelSession, to foundKey) (rejection string) {
 func (m *model) isStale(k foundKey, hint *fsmpb.OwnerHint) bool {
 	end := m.tombstoneOf(k)
 	return end != nil && end.user == hint.Owner && (hint.LoadedSeq != 0 && hint.LoadedSeq == end.seq ||
-		hint.LoginChangesId || k.live == nil && (!end.noticed || hint.FreshIds) ||
-		k.live != nil && k.live.user.name != hint.Owner && (!end.noticed || end.succeeded))
+		hint.LoginChangesId || k.live == nil && (!end.observed || hint.FreshIds) ||
+		k.live != nil && k.live.user.name != hint.Owner && (!end.observed || end.succeeded))
 }
 
 func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (reply keyspace.Reply, rejection string) {
 	op, old := tx.Operations[0], k.live
 	owner, ttl, nx := op.Hints[0].Owner, m.ttlArgument(old, op), string(op.Args[len(op.Args)-1]) == "nx"
-	person := cmp.Or(owner, of.name+"/")
+	appUser := cmp.Or(owner, of.name+"/")
 	value := &modelValue{of: of, database: op.Db, prefix: k.prefix, text: string(op.Args[1])}
-	switch u := m.users[person]; {
+	switch u := m.users[appUser]; {
 	case nx && old != nil:
 		return reply, ""
 	case !nx && (m.isBanned(k, owner) || m.isStale(k, op.Hints[0])):
@@ -348,11 +350,11 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 		return keyspace.OK(), ""
 	case owner == of.name+"/":
 		return reply, malformedOperation
-	case old != nil && old.user.name == person:
+	case old != nil && old.user.name == appUser:
 		old.value = value
 		m.renew(old, ttl)
 		return keyspace.OK(), ""
-	case !strings.Contains(person, "/") && of.app.put.Settings.Realm != "cluster":
+	case !strings.Contains(appUser, "/") && of.app.put.Settings.Realm != "cluster":
 		return reply, malformedOperation
 	case u != nil && u.disabled:
 		return reply, "NOPERM the user of this session is disabled"
@@ -364,7 +366,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 		end.succeeded = end.user != owner
 	}
 	s := &modelSession{
-		user: m.users[person], policy: m.policies[of.app.put.Settings.Policy], roles: []fsmpb.Role{plain}, value: value,
+		user: m.users[appUser], policy: m.policies[of.app.put.Settings.Policy], roles: []fsmpb.Role{plain}, value: value,
 		methods: []fsmpb.Method{fsmpb.Method_METHOD_SERVICE}, lastUse: m.clock, activity: m.clock,
 		key: k.hash, id: firstID(tx),
 	}
@@ -372,7 +374,7 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 		s.own, s.ownWindow, s.lastUse, s.activity = old.own, old.ownWindow, old.lastUse, old.lastUse
 	}
 	m.enforceQuotasFor(s, owner == "")
-	m.record(person, s)
+	m.record(appUser, s)
 	return keyspace.OK(), ""
 }
 
@@ -383,11 +385,11 @@ func (s *modelSession) setTTL(ttl int64) {
 	}
 }
 
-// knowsPeople reports whether an application has users with names like this one.
-func (m *model) knowsPeople(person string) bool {
-	people, id, _ := strings.Cut(person, "/")
+// inKnownRealm reports whether the name is in the realm of some application.
+func (m *model) inKnownRealm(appUser string) bool {
+	realm, id, _ := strings.Cut(appUser, "/")
 	for _, u := range m.users {
-		if u.app != nil && id != "" && cmp.Or(u.app.put.Settings.Realm, u.name) == people {
+		if u.app != nil && id != "" && cmp.Or(u.app.put.Settings.Realm, u.name) == realm {
 			return true
 		}
 	}
@@ -395,23 +397,23 @@ func (m *model) knowsPeople(person string) bool {
 }
 
 // enforceQuotasFor evicts sessions of the same application.
-func (m *model) enforceQuotasFor(s *modelSession, visitor bool) {
+func (m *model) enforceQuotasFor(s *modelSession, anonymous bool) {
 	m.pinned = s.user
 	meets := *s
-	if visitor {
+	if anonymous {
 		meets.user = nil
 	}
 	for _, l := range m.limitsOf(&meets) {
 		l.onLimit = oldest
-		for n := 0; m.count(l) >= l.most; n++ {
+		for n := 0; m.count(l) >= l.limit; n++ {
 			dead := m.dead(l)
 			if dead == nil || !m.spend(n) {
 				break
 			}
 			m.endNow(dead, m.deathOf(dead))
 		}
-		for n := 0; m.count(l) >= l.most && m.spend(n); n++ {
-			victim, cause := m.applicationVictim(l, s, visitor), l.cause
+		for n := 0; m.count(l) >= l.limit && m.spend(n); n++ {
+			victim, cause := m.applicationVictim(l, s, anonymous), l.cause
 			if victim == nil {
 				break
 			}

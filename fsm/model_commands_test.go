@@ -16,16 +16,16 @@ const (
 	plain   = fsmpb.Role_ROLE_USER
 )
 
-// do applies a command; one that succeeds is a use of the key behind its authority, if that session still lives.
+// do applies a command. A successful one counts as a use of the caller's session, if that is still active.
 func (m *model) do(c *fsmpb.Command, r *fsmpb.Result) {
 	m.by = nil
-	if !m.open() && !mayMove(c) {
+	if !m.open() && !allowedWhileClosed(c) {
 		set(r, session.CodeUnavailable, "")
 		return
 	}
 	m.dispatch(c, r)
 	if codeOf(r) == "" && m.by != nil && slices.Contains(m.sessions, m.by) && m.alive(m.by) {
-		m.useSparingly(m.by)
+		m.useIfStale(m.by)
 	}
 }
 
@@ -40,7 +40,7 @@ func (m *model) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 				at = used
 			}
 			s.use(at, k.TouchSession.Tickle)
-			m.answer(s, r)
+			m.respond(s, r)
 			m.hint(k.TouchSession.KeyHash, s, r)
 		}
 	case *fsmpb.Command_PatchAttributes:
@@ -115,7 +115,7 @@ func (m *model) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 	case *fsmpb.Command_TakeAttempt:
 		m.takeAttempt(k.TakeAttempt, r)
 	case *fsmpb.Command_RefundAttempt:
-		if k.RefundAttempt.Attempt == nil || !m.possible(k.RefundAttempt.Attempt) {
+		if k.RefundAttempt.Attempt == nil || !m.validAttempt(k.RefundAttempt.Attempt) {
 			set(r, session.CodeInvalid, "")
 		} else {
 			m.giveBack(k.RefundAttempt.Attempt)
@@ -127,8 +127,8 @@ func (m *model) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 	}
 }
 
-// judge returns the session behind an authority: nil for the system.
-func (m *model) judge(a *fsmpb.Caller, owner *modelUser) (*modelSession, session.Code) {
+// authorize returns the caller's session, or nil for the system.
+func (m *model) authorize(a *fsmpb.Caller, owner *modelUser) (*modelSession, session.Code) {
 	if a == nil {
 		return nil, session.CodeUnauthenticated
 	}
@@ -137,7 +137,7 @@ func (m *model) judge(a *fsmpb.Caller, owner *modelUser) (*modelSession, session
 		return nil, session.CodeInvalid
 	}
 	if a.Verified != nil {
-		return m.judgeVerified(a, owner)
+		return m.authorizeVerified(a, owner)
 	}
 	if !a.System && len(a.KeyHash) != 32 || a.System && len(a.KeyHash) != 0 {
 		return nil, session.CodeInvalid
@@ -149,7 +149,7 @@ func (m *model) judge(a *fsmpb.Caller, owner *modelUser) (*modelSession, session
 	if s == nil {
 		return nil, session.CodeUnauthenticated
 	}
-	if !mayAct(a, s.rolesInForce(), s.user == owner) {
+	if !mayAct(a, s.effectiveRoles(), s.user == owner) {
 		return nil, session.CodeForbidden
 	}
 	m.by = s
@@ -165,14 +165,14 @@ func mayAct(a *fsmpb.Caller, has []fsmpb.Role, own bool) bool {
 	return a.OrOwner && own || !a.OrOwner && len(a.AnyOf) == 0
 }
 
-// judgeVerified returns a session that is none, with what a user has whose password was verified.
-func (m *model) judgeVerified(a *fsmpb.Caller, owner *modelUser) (*modelSession, session.Code) {
+// authorizeVerified returns a pseudo-session with the rights of a user whose password was verified.
+func (m *model) authorizeVerified(a *fsmpb.Caller, owner *modelUser) (*modelSession, session.Code) {
 	v := a.Verified
 	if v.User == "" || len(v.User) > 128 {
 		return nil, session.CodeInvalid
 	}
 	u := m.users[v.User]
-	if u == nil || u.refusesVerified(v.UserVersion, v.External) {
+	if u == nil || u.rejectsVerified(v.UserVersion, v.External) {
 		return nil, session.CodeUnauthenticated
 	}
 	if !mayAct(a, u.roles, u == owner) {
@@ -181,8 +181,8 @@ func (m *model) judgeVerified(a *fsmpb.Caller, owner *modelUser) (*modelSession,
 	return &modelSession{user: u, roles: u.roles}, ""
 }
 
-// useSparingly writes a use when half of the touch window has passed.
-func (m *model) useSparingly(s *modelSession) {
+// useIfStale records a use when half of the touch window has passed.
+func (m *model) useIfStale(s *modelSession) {
 	if m.clock-s.activity > s.window()/2 {
 		s.use(m.clock, false)
 	}
@@ -190,15 +190,15 @@ func (m *model) useSparingly(s *modelSession) {
 
 func goodAddress(b []byte) bool { return len(b) == 0 || len(b) == 16 }
 
-func powerful(roles []fsmpb.Role) bool {
+func privileged(roles []fsmpb.Role) bool {
 	return slices.Contains(roles, admin) || slices.Contains(roles, service)
 }
 
-// mayActForOthers tells it of the session behind an authority; nil = the system.
-func mayActForOthers(by *modelSession) bool { return by == nil || powerful(by.rolesInForce()) }
+// mayActForOthers reports whether the caller is privileged; nil = the system.
+func mayActForOthers(by *modelSession) bool { return by == nil || privileged(by.effectiveRoles()) }
 
 func set(r *fsmpb.Result, code session.Code, field string) {
-	if field == "authority" { // callers have not heard of that
+	if field == "authority" { // an internal field that clients do not know
 		field = ""
 	}
 	if r.Rejection = nil; code != "" {
@@ -213,7 +213,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		return
 	}
 	if c.Trusted && c.Caller == nil || c.WritesLocal && !c.AttributesLocal || c.Attempt != nil &&
-		!m.possible(c.Attempt) || c.Trusted && c.External != nil ||
+		!m.validAttempt(c.Attempt) || c.Trusted && c.External != nil ||
 		c.External.GetGrantsPolicy() && c.Policy == "" || badRoles(c.External.GetRoles()) ||
 		c.KeyFormat > fsmpb.KeyFormat_KEY_FORMAT_WS {
 		set(r, session.CodeInvalid, "")
@@ -244,7 +244,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		modelRelations: modelRelations{label: c.Label, subject: string(c.SubjectHash), sid: string(c.SidHash)},
 	}
 	if c.Caller != nil {
-		by, code := m.judge(c.Caller, nil)
+		by, code := m.authorize(c.Caller, nil)
 		if code != "" {
 			set(r, code, "")
 			return
@@ -257,7 +257,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	u := m.users[c.User]
 	if c.Trusted {
 		free = true
-		if u != nil && (u.disabled || powerful(u.roles)) {
+		if u != nil && (u.disabled || privileged(u.roles)) {
 			set(r, session.CodeForbidden, "user")
 			return
 		}
@@ -267,14 +267,14 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		if by == nil {
 			by = &modelUser{}
 		}
-		if by.refusesVerified(c.UserVersion, c.External != nil) {
+		if by.rejectsVerified(c.UserVersion, c.External != nil) {
 			set(r, session.CodeConflict, "user")
 			return
 		}
 		if s.roles = by.roles; !by.stored {
 			s.roles = orPlain(c.External.GetRoles())
 		}
-		free, s.methods = powerful(s.roles), []fsmpb.Method{verifiedMethod(c.External != nil)}
+		free, s.methods = privileged(s.roles), []fsmpb.Method{verifiedMethod(c.External != nil)}
 	}
 	allowed := []string{"default", "netx", "faircom", "flowtraq", "tokenizer", "livejournal-short", "livejournal-long"}
 	if u != nil && len(u.policies) > 0 {
@@ -292,7 +292,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	case c.Policy != "" && !free && !c.External.GetGrantsPolicy() && !slices.Contains(allowed, name):
 		set(r, session.CodeForbidden, "policy")
 		return
-	case m.refusesTimers(c, p, free, r):
+	case m.rejectsTimers(c, p, free, r):
 		return
 	case len(c.SubjectHash) > 0 && !free && c.Caller == nil:
 		set(r, session.CodeForbidden, "identity")
@@ -370,11 +370,11 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	m.passwordWasRight(c)
 	remember()
 	m.record(c.User, s)
-	m.answer(s, r)
+	m.respond(s, r)
 }
 
-// refusesTimers judges what a session asks for beside its policy.
-func (m *model) refusesTimers(c *fsmpb.CreateSession, p *modelPolicy, free bool, r *fsmpb.Result) bool {
+// rejectsTimers validates the per-session overrides of the policy.
+func (m *model) rejectsTimers(c *fsmpb.CreateSession, p *modelPolicy, free bool, r *fsmpb.Result) bool {
 	switch {
 	case (p.bind == fsmpb.AddressBinding_ADDRESS_BINDING_STRICT || c.BindAddress) && len(c.Address) == 0:
 		set(r, session.CodeInvalid, "client_ip")
@@ -399,24 +399,24 @@ func (p *modelPolicy) ownWindow(idle int64) int64 {
 	return min(p.window, idle)
 }
 
-// refusesVerified judges what a password was verified against.
-func (u *modelUser) refusesVerified(version uint64, outside bool) bool {
-	refused := !u.stored || u.disabled || u.version != version
-	if outside {
-		refused = u.stored && (refused || u.password != "") || !u.stored && version != 0
+// rejectsVerified checks the account version that a password was verified against.
+func (u *modelUser) rejectsVerified(version uint64, external bool) bool {
+	rejected := !u.stored || u.disabled || u.version != version
+	if external {
+		rejected = u.stored && (rejected || u.password != "") || !u.stored && version != 0
 	}
-	return refused
+	return rejected
 }
 
-func verifiedMethod(outside bool) fsmpb.Method {
-	if outside {
+func verifiedMethod(external bool) fsmpb.Method {
+	if external {
 		return fsmpb.Method_METHOD_DIRECTORY
 	}
 	return fsmpb.Method_METHOD_PASSWORD
 }
 
-// repeat answers a request that was made before; s is the session that it would make now. Otherwise remember notes that
-// it was made.
+// repeat responds to a retried request; s is the session that it would create now. For a new request, remember records
+// it.
 func (m *model) repeat(c *fsmpb.CreateSession, s *modelSession, r *fsmpb.Result) (remember func(), repeated bool) {
 	i := slices.IndexFunc(m.repeats, func(k *modelRepeat) bool { return k.scope == string(c.Idempotency.ScopeHash) })
 	if i < 0 {
@@ -436,7 +436,7 @@ func (m *model) repeat(c *fsmpb.CreateSession, s *modelSession, r *fsmpb.Result)
 	if !m.alive(old) {
 		return func() { k.seq = m.lastSeq + 1 }, false
 	}
-	if old.refuses(c.Address) {
+	if old.rejectsAddress(c.Address) {
 		set(r, session.CodeIdempotencyMismatch, "Idempotency-Key")
 		return nil, true
 	}
@@ -473,7 +473,7 @@ func (m *model) record(name string, s *modelSession) {
 
 func (m *model) use(s *modelSession, tickle bool, r *fsmpb.Result) {
 	s.use(m.clock, tickle)
-	m.answer(s, r)
+	m.respond(s, r)
 }
 
 // use moves the timers. Where there is no inactivity timeout a tickle is as good as an activity.
@@ -487,7 +487,7 @@ func (s *modelSession) use(clock int64, tickle bool) {
 	}
 }
 
-// presented returns the session of a key and the one behind the command: nil for the system.
+// presented returns the key's session and the caller's, which is nil for the system.
 func (m *model) presented(c interface {
 	GetKeyHash() []byte
 	GetAddress() []byte
@@ -499,7 +499,7 @@ func (m *model) presented(c interface {
 	}
 	if a != nil {
 		var code session.Code
-		if by, code = m.judge(a, nil); code != "" {
+		if by, code = m.authorize(a, nil); code != "" {
 			set(r, code, "")
 			return nil, nil
 		}
@@ -554,7 +554,7 @@ func (m *model) revoke(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 			return
 		}
 		if c.Caller != nil {
-			if _, code := m.judge(c.Caller, nil); code != "" {
+			if _, code := m.authorize(c.Caller, nil); code != "" {
 				set(r, code, "authority")
 				return
 			}
@@ -575,7 +575,7 @@ func (m *model) revoke(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 	if s != nil {
 		owner = s.user
 	}
-	_, code := m.judge(c.Caller, owner)
+	_, code := m.authorize(c.Caller, owner)
 	switch {
 	case code == session.CodeForbidden && c.Caller.OrOwner || code == "" && s == nil:
 		set(r, session.CodeNotFound, "")
@@ -588,7 +588,7 @@ func (m *model) revoke(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 }
 
 func (m *model) revokeMany(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
-	by, code := m.judge(c.Caller, nil)
+	by, code := m.authorize(c.Caller, nil)
 	own := code == session.CodeForbidden && c.Caller.OrOwner
 	if own {
 		if by = m.verified(c.Caller); by == nil {
@@ -614,7 +614,7 @@ func (m *model) revokeMany(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
 	count(r, n)
 }
 
-// verified is who has proved it by a password; nil = the authority is a key.
+// verified returns the caller authenticated by password, or nil if it uses a key.
 func (m *model) verified(a *fsmpb.Caller) *modelSession {
 	if a.Verified == nil {
 		return nil
@@ -631,7 +631,7 @@ func (m *model) exempt(u *modelUser, id []byte) *modelSession {
 
 func (m *model) revokeUser(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) {
 	u := m.users[c.User]
-	if _, code := m.judge(c.Caller, u); code != "" {
+	if _, code := m.authorize(c.Caller, u); code != "" {
 		set(r, code, "authority")
 		return
 	}
@@ -643,7 +643,7 @@ func (m *model) revokeUser(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) {
 
 func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 	roles := c.Roles.GetRoles()
-	if !possibleVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" {
+	if !wellFormedVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" {
 		set(r, session.CodeInvalid, "")
 		return
 	}
@@ -662,8 +662,8 @@ func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 		}
 	}
 	u := m.users[c.Name]
-	by, code := m.judge(c.Caller, u)
-	if code == "" && by != nil && !slices.Contains(by.rolesInForce(), admin) {
+	by, code := m.authorize(c.Caller, u)
+	if code == "" && by != nil && !slices.Contains(by.effectiveRoles(), admin) {
 		ownPassword := by.user == u && c.Mode == fsmpb.PutUser_MODE_UPDATE && c.GetPasswordHash() != ""
 		if !ownPassword || c.Roles != nil || c.Policies != nil || c.Disabled != nil || c.Md5Login != nil {
 			code = session.CodeForbidden
@@ -677,14 +677,14 @@ func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 	for _, o := range m.users {
 		anyAdmin = anyAdmin || o.stored && slices.Contains(o.roles, admin)
 	}
-	// An admin can make an account of somebody who has a session without one.
+	// An admin can create an account for a user who has only sessions.
 	loggedIn := u != nil && len(m.of(func(s *modelSession) bool { return s.user == u && m.alive(s) })) > 0
-	byAdmin := by == nil || slices.Contains(by.rolesInForce(), admin)
-	// An application's user can be disabled and enabled, whether it has a session or not, and no more.
+	byAdmin := by == nil || slices.Contains(by.effectiveRoles(), admin)
+	// An application user can only be disabled and enabled, with or without a session.
 	switches := c.Mode == fsmpb.PutUser_MODE_UPDATE && c.Disabled != nil && c.PasswordHash == nil && c.Roles == nil &&
 		c.Policies == nil && c.Md5Login == nil
 	switch {
-	case c.Mode == fsmpb.PutUser_MODE_UPDATE && !stored && !((loggedIn || m.knowsPeople(c.Name)) && byAdmin):
+	case c.Mode == fsmpb.PutUser_MODE_UPDATE && !stored && !((loggedIn || m.inKnownRealm(c.Name)) && byAdmin):
 		set(r, session.CodeNotFound, "user")
 		return
 	case c.Mode != fsmpb.PutUser_MODE_UPDATE && stored, c.Mode == fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN && anyAdmin:
@@ -715,7 +715,7 @@ func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 	r.Payload = &fsmpb.Result_Version{Version: u.version}
 }
 
-// lastAdmin tells whether u is an enabled admin and nobody else is.
+// lastAdmin reports whether u is the only enabled admin.
 func (m *model) lastAdmin(u *modelUser) bool {
 	enabled := func(o *modelUser) bool { return o != nil && o.stored && !o.disabled && slices.Contains(o.roles, admin) }
 	for _, o := range m.users {
@@ -729,7 +729,7 @@ func (m *model) lastAdmin(u *modelUser) bool {
 func (m *model) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) {
 	u := m.users[c.User]
 	switch {
-	case c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !possibleVerifier(c.Md5Verifier):
+	case c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !wellFormedVerifier(c.Md5Verifier):
 		set(r, session.CodeInvalid, "")
 	case u == nil || !u.stored || u.password == "" || u.version != c.ExpectedVersion:
 		set(r, session.CodeConflict, "user")
@@ -783,7 +783,7 @@ func (m *model) changeUser(u *modelUser, c *fsmpb.PutUser, roles []fsmpb.Role) {
 }
 
 func (m *model) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) {
-	if _, code := m.judge(c.Caller, nil); code != "" {
+	if _, code := m.authorize(c.Caller, nil); code != "" {
 		set(r, code, "authority")
 		return
 	}
@@ -804,7 +804,7 @@ func (m *model) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) {
 	version := m.nextVersion()
 	m.markRevoked(u, false, nil)
 	m.markRevoked(u, true, nil)
-	m.forget(u)
+	m.dropIfUnused(u)
 	r.Payload = &fsmpb.Result_Version{Version: version}
 }
 
@@ -838,7 +838,7 @@ func (m *model) alter(c *fsmpb.AlterSession, r *fsmpb.Result) {
 	if c.IdleMs != nil {
 		s.own, s.ownWindow = c.IdleMs, s.policy.ownWindow(*c.IdleMs)
 	}
-	m.answer(s, r)
+	m.respond(s, r)
 	m.hint(c.KeyHash, s, r)
 }
 
@@ -885,5 +885,5 @@ func merged(before map[string]string, changes []*fsmpb.AttributeChange) map[stri
 
 func impossibleIdle(ms *int64) bool { return ms != nil && (*ms < 0 || *ms > 0 && *ms < 1000) }
 
-// isLonger tells whether an idle timeout keeps a session for longer than the policy's.
+// isLonger reports whether an idle timeout is longer than the policy's.
 func (p *modelPolicy) isLonger(own int64) bool { return p.idle != 0 && (own == 0 || own > p.idle) }

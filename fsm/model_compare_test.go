@@ -18,7 +18,7 @@ import (
 
 var modelSeeds = flag.Uint64("model.seeds", 25, "how many random histories are compared with the model")
 
-// seeds is how many random histories a test goes through. With -short a few say whether something is broken at all.
+// seeds returns how many random histories a test runs. With -short, a few serve as a smoke test.
 func seeds() uint64 {
 	if testing.Short() {
 		return min(*modelSeeds, 5)
@@ -26,16 +26,16 @@ func seeds() uint64 {
 	return *modelSeeds
 }
 
-// answer is the session part of a result.
-func (m *model) answer(s *modelSession, r *fsmpb.Result) {
+// respond sets the session payload of a result.
+func (m *model) respond(s *modelSession, r *fsmpb.Result) {
 	st := &fsmpb.SessionState{
 		Id: bytes.Clone(s.id[:]), Number: s.number, Seq: s.seq, CreatedMs: s.created, LastUseMs: s.lastUse,
-		AbsoluteExpiryMs: zeroIfNever(s.shownAbsoluteEnd()), DeadlineMs: zeroIfNever(s.shownDeadline()), Label: s.label,
+		AbsoluteExpiryMs: zeroIfNever(s.publicAbsoluteExpiry()), DeadlineMs: zeroIfNever(s.publicDeadline()), Label: s.label,
 		IdleMs: s.idle(), WindowMs: s.window(), InactivityMs: s.inactivity(), LastActivityMs: s.activity,
 		NoTickle: s.policy.noTickle, Permanent: s.permanent, BindAddress: s.binding(), User: s.user.name,
 		Policy: s.policy.name,
-		Roles:  sortedRoles(s.rolesInForce()),
-		Rotate: s.shouldRotate(), AuthMs: s.shownAuth(), Methods: sortedMethods(s.methods), AttributesVersion: s.version,
+		Roles:  sortedRoles(s.effectiveRoles()),
+		Rotate: s.shouldRotate(), AuthMs: s.publicAuthTime(), Methods: sortedMethods(s.methods), AttributesVersion: s.version,
 		UserAgent:       s.agent,
 		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, AttributesLocal: s.policy.local,
 	}
@@ -75,11 +75,11 @@ func sortedRoles(roles []fsmpb.Role) (out []fsmpb.Role) {
 	return out
 }
 
-// asResult turns what a read says into the form of an answer.
+// asResult converts a read to the form of a result.
 func asResult(r fsm.Record) *fsmpb.SessionState {
 	st := &fsmpb.SessionState{
 		Id: bytes.Clone(r.ID[:]), Number: r.Number, Seq: r.Seq, CreatedMs: r.CreatedMS, LastUseMs: r.LastUseMS,
-		AbsoluteExpiryMs: r.AbsoluteEndMS, DeadlineMs: r.DeadlineMS, IdleMs: r.IdleMS, WindowMs: r.WindowMS, User: r.User,
+		AbsoluteExpiryMs: r.AbsoluteExpiryMS, DeadlineMs: r.DeadlineMS, IdleMs: r.IdleMS, WindowMs: r.WindowMS, User: r.User,
 		Policy: r.Policy, Rotate: r.Rotate, AuthMs: r.AuthMS, AttributesVersion: r.AttributesVersion, UserAgent: r.UserAgent,
 		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, AttributesLocal: r.AttributesLocal,
 		InactivityMs: r.InactivityMS, LastActivityMs: r.LastActivityMS, NoTickle: r.NoTickle, Permanent: r.Permanent,
@@ -108,17 +108,17 @@ func asResult(r fsm.Record) *fsmpb.SessionState {
 	return st
 }
 
-func TestMachineBehavesLikeTheModel(t *testing.T) {
+func TestMachine_MatchesModel(t *testing.T) {
 	t.Parallel()
 	compareWithModel(t, func(*history) {})
 }
 
-func TestMachineBehavesLikeTheModelUnderLimits(t *testing.T) {
+func TestMachine_MatchesModelUnderLimits(t *testing.T) {
 	t.Parallel()
 	compareWithModel(t, func(h *history) { h.crowd = true })
 }
 
-func TestMachineBehavesLikeTheModelAfterAMove(t *testing.T) {
+func TestMachine_MatchesModelAfterMigration(t *testing.T) {
 	t.Parallel()
 	compareWithModel(t, func(h *history) { h.filled = true })
 }
@@ -181,8 +181,8 @@ func compareReads(t *testing.T, h *history, got *fsm.Machine, want *model) {
 		s := want.liveByKey(bytesOf(keyOf(n)))
 		r, ok := got.SessionByKey(keyOf(n))
 		compareSession(t, want, s, r, ok, bytesOf(keyOf(n)))
-		spent, ok := got.SessionOfSpentKey(keyOf(n))
-		if s := want.spentBy(bytesOf(keyOf(n))); ok != (s != nil) || ok && spent.ID != s.id {
+		spent, ok := got.SessionBySupersededKey(keyOf(n))
+		if s := want.bySupersededKey(bytesOf(keyOf(n))); ok != (s != nil) || ok && spent.ID != s.id {
 			t.Fatalf("key %d is spent: %v, want %v", n, ok, s != nil)
 		}
 		s = want.byID(bytesOf(idOf(n)))
@@ -202,13 +202,13 @@ func compareReads(t *testing.T, h *history, got *fsm.Machine, want *model) {
 		t.Fatalf("next deadline %d %v, want %d %v", at, ok, wantAt, wantOK)
 	}
 	if l := got.Limits(); l.MaxSessions != want.limits.total || string(l.OnLimit) != onLimitNames[want.limits.onLimit] ||
-		l.Version != want.version2 {
-		t.Fatalf("limits %+v, want %+v of version %d", l, want.limits, want.version2)
+		l.Version != want.limitsVersion {
+		t.Fatalf("limits %+v, want %+v of version %d", l, want.limits, want.limitsVersion)
 	}
-	moving := want.moving
+	moving := want.migration
 	moving.Accounts, moving.Sessions = want.accounts(), len(want.sessions)
-	if got.Moving() != moving || got.History() != want.history {
-		t.Fatalf("moving %+v of history %d, want %+v of %d", got.Moving(), got.History(), moving, want.history)
+	if got.MigrationStatus() != moving || got.History() != want.history {
+		t.Fatalf("moving %+v of history %d, want %+v of %d", got.MigrationStatus(), got.History(), moving, want.history)
 	}
 	retired := 0
 	for _, s := range want.sessions {
@@ -290,14 +290,14 @@ func compareSession(t *testing.T, m *model, s *modelSession, r fsm.Record, ok bo
 		return
 	}
 	var want fsmpb.Result
-	m.answer(s, &want)
+	m.respond(s, &want)
 	if key != nil {
 		m.hint(key, s, &want)
 	}
-	if s.isVisitor() {
+	if s.isAnonymous() {
 		want.GetSession().User = ""
 	}
-	if r.Visitor != s.isVisitor() || (r.Application != "") != (s.value != nil) {
+	if r.Anonymous != s.isAnonymous() || (r.Application != "") != (s.value != nil) {
 		t.Fatalf("read %+v, want %+v", r, s)
 	}
 	if decoded := asResult(fsm.RecordOf(&want)); !proto.Equal(decoded, want.GetSession()) {
@@ -344,45 +344,45 @@ func compareList(t *testing.T, h *history, got *fsm.Machine, m *model) {
 	compareBackwards(t, h, got, f, want)
 }
 
-// compareFromAnywhere begins a list behind a number whose session may be gone or not of the list.
+// compareFromAnywhere starts a list after a sequence number whose session may be gone or not in the list.
 func compareFromAnywhere(t *testing.T, h *history, got *fsm.Machine, f session.Filter, want []uint64) {
 	t.Helper()
 	last := got.LastSeq()
-	after, most := h.Uint64N(last+1), h.Uint64N(last+1)+1
-	want = slices.DeleteFunc(slices.Clone(want), func(seq uint64) bool { return seq <= after || seq > most })
+	after, limit := h.Uint64N(last+1), h.Uint64N(last+1)+1
+	want = slices.DeleteFunc(slices.Clone(want), func(seq uint64) bool { return seq <= after || seq > limit })
 	var seqs []uint64
 	for at, done := after, false; !done; {
 		var items []fsm.Record
-		items, at, done = got.ListSessions(f, at, most, 1+h.IntN(4), 2+h.IntN(6))
+		items, at, done = got.ListSessions(f, at, limit, 1+h.IntN(4), 2+h.IntN(6))
 		for _, r := range items {
 			seqs = append(seqs, r.Seq)
 		}
 	}
 	if !slices.Equal(seqs, want) {
-		t.Fatalf("list %+v from %d to %d\n got %v\nwant %v", f, after, most, seqs, want)
+		t.Fatalf("list %+v from %d to %d\n got %v\nwant %v", f, after, limit, seqs, want)
 	}
 }
 
-// compareBackwards begins a list of the newest first, before a number whose session may be gone or not of the list.
+// compareBackwards starts a newest-first list before a sequence number whose session may be gone or not in the list.
 func compareBackwards(t *testing.T, h *history, got *fsm.Machine, f session.Filter, want []uint64) {
 	t.Helper()
 	last := got.LastSeq()
 	for _, before := range []uint64{0, 1 + h.Uint64N(last+1)} {
-		most := h.Uint64N(last+1) + 1
+		limit := h.Uint64N(last+1) + 1
 		want := slices.DeleteFunc(slices.Clone(want), func(seq uint64) bool {
-			return before > 0 && seq >= before || seq > most
+			return before > 0 && seq >= before || seq > limit
 		})
 		slices.Reverse(want)
 		var seqs []uint64
 		for at, done := before, false; !done; {
 			var items []fsm.Record
-			items, at, done = got.NewestSessions(f, at, most, 1+h.IntN(4), 2+h.IntN(6))
+			items, at, done = got.NewestSessions(f, at, limit, 1+h.IntN(4), 2+h.IntN(6))
 			for _, r := range items {
 				seqs = append(seqs, r.Seq)
 			}
 		}
 		if !slices.Equal(seqs, want) {
-			t.Fatalf("list %+v back from %d, of those to %d\n got %v\nwant %v", f, before, most, seqs, want)
+			t.Fatalf("list %+v back from %d, of those to %d\n got %v\nwant %v", f, before, limit, seqs, want)
 		}
 	}
 }
@@ -392,7 +392,7 @@ func compareValues(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	t.Helper()
 	for name, u := range want.users {
 		a, ok := got.Application(name)
-		if ok != (u.app != nil) || ok && a.People != u.app.put.Settings.Realm {
+		if ok != (u.app != nil) || ok && a.Realm != u.app.put.Settings.Realm {
 			t.Fatalf("application %q: %+v %v", name, a, ok)
 		}
 		access := fsm.Access{Key: keyOf(h.keys[name])}
@@ -411,7 +411,7 @@ func compareKeys(t *testing.T, h *history, want *model, of *modelUser, run func(
 			text = k.live.value.text
 		}
 		if end := want.tombstoneOf(k); k.foreign != (got.Err != nil) ||
-			!k.foreign && (got.Replies[0].Str != text || got.NeedsLog != (end != nil && !end.noticed)) {
+			!k.foreign && (got.Replies[0].Str != text || got.NeedsLog != (end != nil && !end.observed)) {
 			t.Fatalf("key %d of %s: %+v, want %q and the tombstone %+v", n, of.name, got, text, end)
 		}
 	}
@@ -445,15 +445,15 @@ func compareUsers(t *testing.T, got *fsm.Machine, m *model) {
 	var accounts []string
 	for _, name := range slices.Sorted(maps.Keys(m.users)) {
 		u := m.users[name]
-		living := len(m.of(func(s *modelSession) bool { return s.user == u && !s.revoked && m.knows(s) }))
+		active := len(m.of(func(s *modelSession) bool { return s.user == u && !s.revoked && m.knows(s) }))
 		r, ok := got.User(name)
 		if !ok || r.Shell == u.stored || r.Disabled != u.disabled || r.PasswordHash != u.password || r.MD5Login != u.md5 ||
 			string(r.Verifier) != u.verifier ||
 			r.Version != u.version ||
-			r.Sessions != living ||
+			r.Sessions != active ||
 			!slices.Equal(r.Policies, u.policies) ||
 			len(r.Roles) != len(sortedRoles(u.roles)) {
-			t.Fatalf("user %q: %+v, want %+v with %d sessions", name, r, u, living)
+			t.Fatalf("user %q: %+v, want %+v with %d sessions", name, r, u, active)
 		}
 		preferences := map[string]string{}
 		for _, p := range got.Preferences(name) {
@@ -482,7 +482,7 @@ func compareUsers(t *testing.T, got *fsm.Machine, m *model) {
 	}
 }
 
-// withoutMessages is a result without what a refusal says to people, which the model does not know.
+// withoutMessages strips the rejection message, which the model does not produce.
 func withoutMessages(r *fsmpb.Result) *fsmpb.Result {
 	for _, out := range r.GetTransact().GetOutcomes() {
 		out.Loaded = nil

@@ -10,37 +10,37 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// modelCounter counts attempts by what it names: a network, or a network and a user. The list of them is in the order
-// of their last attempts.
+// modelCounter counts the attempts of a network, or of a network and a user. Counters are listed in order of their last
+// attempt.
 type modelCounter struct {
-	name string
-	run  uint64
-	dry  int64
+	name    string
+	run     uint64
+	emptyAt int64
 }
 
 const maxModelWindow = 24 * 3600 * 1000
 
 // modelCounters are the names of an attempt's counters.
-type modelCounters struct{ user, address, siteUser, site string }
+type modelCounters struct{ user, address, subnetUser, subnet string }
 
 // countersOf names the counters of an attempt.
 func countersOf(address []byte, user uint32) (c modelCounters, ok bool) {
-	network, site := string(address), "site "
+	network, subnet := string(address), "site "
 	switch {
 	case len(address) != 16:
 		network = "unknown"
 	case string(address[:12]) != "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\xff\xff":
 		network = string(address[:8])
-		site += string(address[:6])
+		subnet += string(address[:6])
 	default:
-		site += string(address[:15])
+		subnet += string(address[:15])
 	}
 	by := "/" + string(rune(user))
-	return modelCounters{network + by, network, site + by, site}, goodAddress(address) && user < 1<<16
+	return modelCounters{network + by, network, subnet + by, subnet}, goodAddress(address) && user < 1<<16
 }
 
-// ofSite is what an attempt adds to the counters of its site, of which it adds so much to the others.
-func ofSite(share int64) int64 {
+// modelSubnetShare returns what an attempt with this share adds to its subnet's counters.
+func modelSubnetShare(share int64) int64 {
 	if share == 0 {
 		return 0
 	}
@@ -70,7 +70,7 @@ func (m *model) wait(name string, share, window int64) int64 {
 	if c == nil || share == 0 {
 		return 0
 	}
-	return max(0, max(0, c.dry-m.clock)+share-window)
+	return max(0, max(0, c.emptyAt-m.clock)+share-window)
 }
 
 func (m *model) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
@@ -85,12 +85,12 @@ func (m *model) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
 	if len(c.Address) == 0 {
 		addressShare, known = 0, true
 	}
-	userOfSite, addressOfSite := ofSite(userShare), ofSite(addressShare)
+	userOfSite, addressOfSite := modelSubnetShare(userShare), modelSubnetShare(addressShare)
 	if known {
 		userOfSite, addressOfSite = 0, 0
 	}
-	byUser := max(m.wait(k.user, userShare, userWindow), m.wait(k.siteUser, userOfSite, userWindow))
-	byAddress := max(m.wait(k.address, addressShare, addressWindow), m.wait(k.site, addressOfSite, addressWindow))
+	byUser := max(m.wait(k.user, userShare, userWindow), m.wait(k.subnetUser, userOfSite, userWindow))
+	byAddress := max(m.wait(k.address, addressShare, addressWindow), m.wait(k.subnet, addressOfSite, addressWindow))
 	if byUser > 0 || byAddress > 0 {
 		set(r, session.CodeThrottled, "user")
 		if byAddress > byUser {
@@ -101,41 +101,41 @@ func (m *model) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
 	}
 	r.Payload = &fsmpb.Result_Attempt{Attempt: &fsmpb.Attempt{
 		Address: c.Address, UserHash: c.UserHash,
-		UserRun: m.pour(
+		UserRun: m.countAttempt(
 			k.user,
 			userShare,
-		), UserShareMs: userShare, AddressRun: m.pour(k.address, addressShare), AddressShareMs: addressShare,
-		SubnetUserRun: m.pour(k.siteUser, userOfSite), SubnetRun: m.pour(k.site, addressOfSite),
+		), UserShareMs: userShare, AddressRun: m.countAttempt(k.address, addressShare), AddressShareMs: addressShare,
+		SubnetUserRun: m.countAttempt(k.subnetUser, userOfSite), SubnetRun: m.countAttempt(k.subnet, addressOfSite),
 	}}
 }
 
-// pour counts an attempt and returns the counter's run.
-func (m *model) pour(name string, share int64) uint64 {
+// countAttempt counts an attempt and returns the counter's run.
+func (m *model) countAttempt(name string, share int64) uint64 {
 	if share == 0 {
 		return 0
 	}
 	m.attempts++
 	c := m.counter(name)
-	if c == nil || c.dry <= m.clock {
+	if c == nil || c.emptyAt <= m.clock {
 		c = &modelCounter{name, m.attempts, m.clock}
 	}
-	c.dry += share
+	c.emptyAt += share
 	m.counters = append(slices.DeleteFunc(m.counters, func(o *modelCounter) bool { return o.name == name }), c)
 	return c.run
 }
 
-// possible tells whether an attempt may have been taken.
-func (m *model) possible(a *fsmpb.Attempt) bool {
+// validAttempt reports whether an attempt could have been taken.
+func (m *model) validAttempt(a *fsmpb.Attempt) bool {
 	_, ok := countersOf(a.GetAddress(), a.GetUserHash())
 	for _, one := range []struct {
-		run, site uint64
-		share     int64
+		run, subnet uint64
+		share       int64
 	}{{a.GetUserRun(), a.GetSubnetUserRun(), a.GetUserShareMs()}, {a.GetAddressRun(), a.GetSubnetRun(),
 		a.GetAddressShareMs()}} {
 		ok = ok && one.run <= m.attempts && one.share >= 0 && one.share <= maxModelWindow &&
 			(one.run == 0) == (one.share == 0)
-		if one.site != 0 {
-			ok = ok && one.site <= m.attempts && one.run != 0 && len(a.GetAddress()) != 0
+		if one.subnet != 0 {
+			ok = ok && one.subnet <= m.attempts && one.run != 0 && len(a.GetAddress()) != 0
 		}
 	}
 	return ok
@@ -145,13 +145,13 @@ func (m *model) giveBack(a *fsmpb.Attempt) {
 	k, _ := countersOf(a.GetAddress(), a.GetUserHash())
 	m.drain(k.user, a.GetUserRun(), a.GetUserShareMs())
 	m.drain(k.address, a.GetAddressRun(), a.GetAddressShareMs())
-	m.drain(k.siteUser, a.GetSubnetUserRun(), ofSite(a.GetUserShareMs()))
-	m.drain(k.site, a.GetSubnetRun(), ofSite(a.GetAddressShareMs()))
+	m.drain(k.subnetUser, a.GetSubnetUserRun(), modelSubnetShare(a.GetUserShareMs()))
+	m.drain(k.subnet, a.GetSubnetRun(), modelSubnetShare(a.GetAddressShareMs()))
 }
 
 func (m *model) drain(name string, run uint64, share int64) {
 	if c := m.counter(name); c != nil && c.run == run {
-		c.dry = max(0, c.dry-share)
+		c.emptyAt = max(0, c.emptyAt-share)
 	}
 }
 
@@ -171,7 +171,7 @@ func (m *model) rememberUser(a *fsmpb.Attempt) {
 	}
 }
 
-// passwordWasRight is what a log-in says of its attempt and its network.
+// passwordWasRight refunds a login's attempt and remembers its network.
 func (m *model) passwordWasRight(c *fsmpb.CreateSession) {
 	m.giveBack(c.Attempt)
 	switch {
@@ -184,9 +184,9 @@ func (m *model) passwordWasRight(c *fsmpb.CreateSession) {
 	}
 }
 
-// forgetDry drops counters that count nothing, those with the oldest attempts first, up to one that counts.
-func (m *model) forgetDry() {
-	for len(m.counters) > 0 && m.counters[0].dry <= m.clock {
+// pruneCounters drops empty counters, oldest first, up to the first non-empty one.
+func (m *model) pruneCounters() {
+	for len(m.counters) > 0 && m.counters[0].emptyAt <= m.clock {
 		m.counters = m.counters[1:]
 	}
 }
@@ -204,7 +204,7 @@ type modelUsed struct {
 	end  int64
 }
 
-func (m *model) forgetChallenges() {
+func (m *model) pruneChallenges() {
 	m.secrets = slices.DeleteFunc(m.secrets, func(s modelSecret) bool { return s.end() <= m.clock })
 	for len(m.used) > 0 && m.used[0].end <= m.clock {
 		m.used = m.used[1:]
@@ -255,8 +255,8 @@ func (m *model) useChallenge(c *fsmpb.UseChallenge, r *fsmpb.Result) {
 	}
 }
 
-// possibleVerifier wants an MD5 that is sealed, or nothing.
-func possibleVerifier(v []byte) bool { return len(v) == 0 || len(v) == 49 && v[0] == 0 }
+// wellFormedVerifier accepts a sealed MD5 or an empty value.
+func wellFormedVerifier(v []byte) bool { return len(v) == 0 || len(v) == 49 && v[0] == 0 }
 
 func (m *model) replaceVerifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) {
 	u := m.users[c.User]
@@ -283,7 +283,7 @@ func sealedBy(value string) uint32 {
 	return uint32(value[1])<<24 | uint32(value[2])<<16 | uint32(value[3])<<8 | uint32(value[4])
 }
 
-// carriedDigest is that of what a log-in in the session's place gets from its node.
+// carriedDigest hashes the attributes that the node carries over to a replacing login.
 func (s *modelSession) carriedDigest() []byte {
 	var carried []fsm.Attribute
 	for _, name := range slices.Sorted(maps.Keys(s.attributes)) {

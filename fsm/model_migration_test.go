@@ -12,8 +12,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// mayMove tells whether a command changes a cluster that is not open.
-func mayMove(c *fsmpb.Command) bool {
+// allowedWhileClosed reports whether a command applies to a cluster that is not open.
+func allowedWhileClosed(c *fsmpb.Command) bool {
 	switch c.Kind.(type) {
 	case *fsmpb.Command_BeginImport, *fsmpb.Command_ImportRevisions,
 		*fsmpb.Command_ImportUsers, *fsmpb.Command_ImportSessions,
@@ -26,7 +26,7 @@ func mayMove(c *fsmpb.Command) bool {
 	return false
 }
 
-func (m *model) open() bool { return m.moving.Phase == fsm.PhaseOpen }
+func (m *model) open() bool { return m.migration.Phase == fsm.PhaseOpen }
 
 func (m *model) accounts() (n int) {
 	for _, u := range m.users {
@@ -39,26 +39,26 @@ func (m *model) accounts() (n int) {
 
 func (m *model) closeCluster(r *fsmpb.Result) {
 	switch {
-	case m.moving.Phase == fsm.PhaseFilling:
+	case m.migration.Phase == fsm.PhaseRestoring:
 		set(r, session.CodeConflict, "restoring")
 		return
 	case m.open():
-		m.moving.Phase, m.moving.AtMS = fsm.PhaseClosed, m.clock
+		m.migration.Phase, m.migration.AtMS = fsm.PhaseClosed, m.clock
 	}
-	if m.moving.Phase == fsm.PhaseClosed {
-		m.moving.Closing++
+	if m.migration.Phase == fsm.PhaseClosed {
+		m.migration.CloseNumber++
 	}
-	r.Payload = &fsmpb.Result_CloseId{CloseId: m.moving.Closing}
+	r.Payload = &fsmpb.Result_CloseId{CloseId: m.migration.CloseNumber}
 }
 
 func (m *model) leaveCluster(c *fsmpb.LeaveCluster, r *fsmpb.Result) {
-	current := m.moving.Phase == fsm.PhaseClosed && m.moving.Closing == c.CloseId
+	current := m.migration.Phase == fsm.PhaseClosed && m.migration.CloseNumber == c.CloseId
 	switch {
 	case current:
-		m.moving.Phase, m.moving.Target = fsm.PhaseMoved, c.Target
-	case m.moving.Phase != fsm.PhaseMoved:
+		m.migration.Phase, m.migration.Target = fsm.PhaseMigrated, c.Target
+	case m.migration.Phase != fsm.PhaseMigrated:
 		set(r, session.CodeConflict, "closing")
-	case m.moving.Target != c.Target:
+	case m.migration.Target != c.Target:
 		set(r, session.CodeConflict, "migrated")
 	}
 }
@@ -67,55 +67,55 @@ func (m *model) openCluster(c *fsmpb.OpenCluster, r *fsmpb.Result) {
 	switch {
 	case m.open():
 		return
-	case m.moving.Phase != fsm.PhaseClosed && !c.Force:
-		set(r, session.CodeConflict, m.moving.Phase.String())
+	case m.migration.Phase != fsm.PhaseClosed && !c.Force:
+		set(r, session.CodeConflict, m.migration.Phase.String())
 		return
-	case m.moving.Phase == fsm.PhaseFilling:
-		m.dropFilling()
+	case m.migration.Phase == fsm.PhaseRestoring:
+		m.abortRestore()
 		return
-	case c.CloseId != 0 && c.CloseId != m.moving.Closing:
+	case c.CloseId != 0 && c.CloseId != m.migration.CloseNumber:
 		set(r, session.CodeConflict, "closing")
 		return
 	}
-	m.moving.Phase, m.moving.AtMS, m.moving.Target = fsm.PhaseOpen, 0, ""
+	m.migration.Phase, m.migration.AtMS, m.migration.Target = fsm.PhaseOpen, 0, ""
 }
 
-// dropFilling makes the cluster a new one, but for what counts up.
-func (m *model) dropFilling() {
+// abortRestore resets the cluster, except for monotonic counters.
+func (m *model) abortRestore() {
 	m.sealKeys = slices.DeleteFunc(slices.Clone(m.sealKeys), m.isMoved)
 	m.banRevoked()
 	m.users, m.sessions, m.purges, m.orphans, m.gracesUntil = map[string]*modelUser{}, nil, nil, nil, 0
-	clear(m.endedNames)
+	clear(m.tombstones)
 	fresh := newModel(0)
-	m.policies, m.limits, m.version2 = fresh.policies, fresh.limits, fresh.version2
+	m.policies, m.limits, m.limitsVersion = fresh.policies, fresh.limits, fresh.limitsVersion
 	m.history++
-	m.moving = fsm.Moving{Closing: m.moving.Closing}
+	m.migration = fsm.MigrationStatus{CloseNumber: m.migration.CloseNumber}
 }
 
 func (m *model) finishImport(c *fsmpb.FinishImport, r *fsmpb.Result) {
 	switch {
-	case m.open() && m.moving.Origin == c.Origin:
+	case m.open() && m.migration.Origin == c.Origin:
 		set(r, session.CodeExists, "origin")
-	case !m.filledBy(c.ImportId, c.Origin, r):
+	case !m.checkRestoring(c.ImportId, c.Origin, r):
 	case c.Users != uint64(m.accounts()):
 		set(r, session.CodeConflict, "users")
 	case c.Sessions != uint64(len(m.sessions)):
 		set(r, session.CodeConflict, "sessions")
 	default:
-		m.moving.Phase, m.moving.AtMS, m.moving.Filling = fsm.PhaseOpen, 0, 0
+		m.migration.Phase, m.migration.AtMS, m.migration.RestoreNumber = fsm.PhaseOpen, 0, 0
 		m.history++
 	}
 }
 
-func (m *model) filledBy(filling uint64, origin string, r *fsmpb.Result) bool {
+func (m *model) checkRestoring(restoreNumber uint64, origin string, r *fsmpb.Result) bool {
 	switch {
-	case m.moving.Phase != fsm.PhaseFilling:
-		set(r, session.CodeConflict, m.moving.Phase.String())
+	case m.migration.Phase != fsm.PhaseRestoring:
+		set(r, session.CodeConflict, m.migration.Phase.String())
 		return false
-	case m.moving.Origin != origin:
+	case m.migration.Origin != origin:
 		set(r, session.CodeConflict, "origin")
 		return false
-	case filling != m.history:
+	case restoreNumber != m.history:
 		set(r, session.CodeConflict, "history")
 		return false
 	}
@@ -123,7 +123,7 @@ func (m *model) filledBy(filling uint64, origin string, r *fsmpb.Result) bool {
 }
 
 func (m *model) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
-	if m.refusesImport(c, r) {
+	if m.rejectsImport(c, r) {
 		return
 	}
 	policies := m.movedPolicies(c, r)
@@ -131,7 +131,7 @@ func (m *model) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
 		return
 	}
 	own := slices.DeleteFunc(slices.Clone(m.sealKeys), m.isMoved)
-	limits := modelLimits{total: int(c.Limits.GetMaxSessions()), onLimit: max(c.Limits.GetOnLimit(), refuse)}
+	limits := modelLimits{total: int(c.Limits.GetMaxSessions()), onLimit: max(c.Limits.GetOnLimit(), reject)}
 	switch {
 	case len(c.SealKeys) > 16:
 		set(r, session.CodeTooLarge, "seal_keys")
@@ -143,49 +143,49 @@ func (m *model) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) {
 		set(r, session.CodeInvalid, "limits")
 		return
 	}
-	m.policies, m.limits, m.version2 = policies, limits, c.Limits.GetVersion()
+	m.policies, m.limits, m.limitsVersion = policies, limits, c.Limits.GetVersion()
 	m.banRevoked()
 	m.users, m.sessions, m.purges, m.orphans, m.gracesUntil = map[string]*modelUser{}, nil, nil, nil, 0
-	clear(m.endedNames)
+	clear(m.tombstones)
 	m.history++
-	m.moving = fsm.Moving{
-		Phase:      fsm.PhaseFilling,
-		Filling:    m.history,
-		Closing:    m.moving.Closing,
-		Origin:     c.Origin,
-		AtMS:       m.clock,
-		SealOffset: m.lastSealKey,
+	m.migration = fsm.MigrationStatus{
+		Phase:         fsm.PhaseRestoring,
+		RestoreNumber: m.history,
+		CloseNumber:   m.migration.CloseNumber,
+		Origin:        c.Origin,
+		AtMS:          m.clock,
+		SealOffset:    m.lastSealKey,
 	}
 	own = own[max(0, len(own)+len(c.SealKeys)-16):]
 	for _, k := range c.SealKeys {
 		own = append(own, m.lastSealKey+k.Id)
 	}
 	m.sealKeys, m.lastSealKey = own, m.lastSealKey+c.LastSealKey
-	m.moving.SealLast = m.lastSealKey
+	m.migration.SealLast = m.lastSealKey
 	m.floor, m.version = max(m.floor, c.Floor), max(m.version, c.Version)
 	r.Payload = &fsmpb.Result_ImportId{ImportId: m.history}
 }
 
-// isMoved tells whether a seal key came with the filling that is under way.
+// isMoved reports whether a seal key came with the restore in progress.
 func (m *model) isMoved(id uint32) bool {
-	return m.moving.Phase == fsm.PhaseFilling && id > m.moving.SealOffset && id <= m.moving.SealLast
+	return m.migration.Phase == fsm.PhaseRestoring && id > m.migration.SealOffset && id <= m.migration.SealLast
 }
 
-func (m *model) refusesImport(c *fsmpb.BeginImport, r *fsmpb.Result) bool {
+func (m *model) rejectsImport(c *fsmpb.BeginImport, r *fsmpb.Result) bool {
 	switch {
-	case m.moving.Phase == fsm.PhaseClosed:
+	case m.migration.Phase == fsm.PhaseClosed:
 		set(r, session.CodeConflict, "closed")
 	case c.History != m.history:
 		set(r, session.CodeConflict, "history")
-	case m.moving.Phase == fsm.PhaseFilling && m.moving.Origin == c.Origin:
+	case m.migration.Phase == fsm.PhaseRestoring && m.migration.Origin == c.Origin:
 		return false
-	case m.moving.Origin == c.Origin:
+	case m.migration.Origin == c.Origin:
 		set(r, session.CodeExists, "origin")
 	case c.Restart:
 		return false
-	case m.moving.Phase == fsm.PhaseFilling:
+	case m.migration.Phase == fsm.PhaseRestoring:
 		set(r, session.CodeConflict, "origin")
-	case m.moving.Phase == fsm.PhaseMoved:
+	case m.migration.Phase == fsm.PhaseMigrated:
 		set(r, session.CodeConflict, "migrated")
 	case m.accounts() > 0:
 		set(r, session.CodeConflict, "users")
@@ -199,7 +199,7 @@ func (m *model) refusesImport(c *fsmpb.BeginImport, r *fsmpb.Result) bool {
 	return true
 }
 
-// movedPolicies makes the policies of an import as if each was put; nil when one is refused.
+// movedPolicies builds the policies of an import as if each were put. It returns nil if one is rejected.
 func (m *model) movedPolicies(c *fsmpb.BeginImport, r *fsmpb.Result) map[string]*modelPolicy {
 	scratch := newModel(0)
 	scratch.policies = map[string]*modelPolicy{}
@@ -224,7 +224,7 @@ func (m *model) movedPolicies(c *fsmpb.BeginImport, r *fsmpb.Result) map[string]
 }
 
 func (m *model) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) {
-	if !m.filledBy(c.ImportId, c.Origin, r) {
+	if !m.checkRestoring(c.ImportId, c.Origin, r) {
 		return
 	}
 	raises := map[string][]modelRaise{}
@@ -261,10 +261,10 @@ func (m *model) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) {
 	count(r, uint64(recorded))
 }
 
-// raisesOf is until when a policy's sessions must have been created to live shorter than it says. For each instant that
-// is the least of all lifetimes that reach as far.
+// raisesOf returns the creation times up to which sessions have a shorter lifetime than the policy's. Each gets the
+// minimum of all lifetimes that cover it.
 func raisesOf(history []*fsmpb.StoredLifetime, lifetime int64) (raises []modelRaise) {
-	least := func(created int64) int64 {
+	lowest := func(created int64) int64 {
 		l := lifetime
 		for _, e := range history {
 			if e.LifetimeMs > 0 && e.UntilMs >= created {
@@ -274,8 +274,8 @@ func raisesOf(history []*fsmpb.StoredLifetime, lifetime int64) (raises []modelRa
 		return l
 	}
 	for _, e := range history {
-		if least(e.UntilMs) < least(e.UntilMs+1) {
-			raises = append(raises, modelRaise{e.UntilMs, least(e.UntilMs)})
+		if lowest(e.UntilMs) < lowest(e.UntilMs+1) {
+			raises = append(raises, modelRaise{e.UntilMs, lowest(e.UntilMs)})
 		}
 	}
 	slices.SortFunc(raises, func(a, b modelRaise) int { return cmp.Compare(a.through, b.through) })
@@ -283,7 +283,7 @@ func raisesOf(history []*fsmpb.StoredLifetime, lifetime int64) (raises []modelRa
 }
 
 func (m *model) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) {
-	if !m.filledBy(c.ImportId, c.Origin, r) {
+	if !m.checkRestoring(c.ImportId, c.Origin, r) {
 		return
 	}
 	var fresh []*modelUser
@@ -294,7 +294,7 @@ func (m *model) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) {
 		case a != nil && (a.Version == 0 || a.Version > m.version):
 			set(r, session.CodeInvalid, "version")
 			return
-		case a != nil && !m.mayStore(a.Md5Verifier), a != nil && !possibleVerifier(a.Md5Verifier):
+		case a != nil && !m.mayStore(a.Md5Verifier), a != nil && !wellFormedVerifier(a.Md5Verifier):
 			set(r, session.CodeInvalid, "md5_login")
 			return
 		case slices.ContainsFunc(a.GetPolicies(), unknown):
@@ -338,12 +338,12 @@ func newMovedUser(moved *fsmpb.StoredUser) *modelUser {
 }
 
 func (m *model) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) {
-	if !m.filledBy(c.ImportId, c.Origin, r) {
+	if !m.checkRestoring(c.ImportId, c.Origin, r) {
 		return
 	}
 	var fresh []*modelSession
 	for _, moved := range c.Sessions {
-		if m.refusesSession(moved, r) {
+		if m.rejectsSession(moved, r) {
 			return
 		}
 		if known := m.byID(moved.Id); known != nil {
@@ -353,7 +353,7 @@ func (m *model) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) {
 			}
 			continue
 		}
-		if m.refusesPlace(moved, fresh, r) {
+		if m.rejectsConflict(moved, fresh, r) {
 			return
 		}
 		fresh = append(fresh, m.newMovedSession(moved))
@@ -368,7 +368,7 @@ func (m *model) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) {
 	count(r, uint64(len(fresh)))
 }
 
-func (m *model) refusesSession(moved *fsmpb.StoredSession, r *fsmpb.Result) bool {
+func (m *model) rejectsSession(moved *fsmpb.StoredSession, r *fsmpb.Result) bool {
 	u := m.users[moved.User]
 	code := session.CodeInvalid
 	var field string
@@ -392,14 +392,14 @@ func (m *model) refusesSession(moved *fsmpb.StoredSession, r *fsmpb.Result) bool
 	return true
 }
 
-// refusesPlace judges a session beside those that are there and those that come with it.
-func (m *model) refusesPlace(moved *fsmpb.StoredSession, with []*modelSession, r *fsmpb.Result) bool {
+// rejectsConflict validates a session against the stored ones and those in the same command.
+func (m *model) rejectsConflict(moved *fsmpb.StoredSession, with []*modelSession, r *fsmpb.Result) bool {
 	keys := [][]byte{moved.KeyHash}
 	for _, k := range moved.Retired {
 		keys = append(keys, k.Hash)
 	}
 	slices.Reverse(keys[1:])
-	slices.Reverse(keys) // the present one last
+	slices.Reverse(keys) // the current one last
 	all := append(slices.Clone(m.sessions), with...)
 	higher := func(s *modelSession) bool { return s.user == m.users[moved.User] && s.number >= moved.Number }
 	twice := func(s *modelSession) bool { return string(s.id[:]) == string(moved.Id) }
@@ -466,12 +466,12 @@ func (m *model) adopt(u *modelUser) {
 	m.orphans = slices.DeleteFunc(m.orphans, func(o *modelUser) bool { return o == u })
 }
 
-// movedTo is the model of a cluster into which all that lived at an instant has been moved. What is not moved: what
-// lasts minutes, sequence numbers, what was dead.
-func (m *model) movedTo(at int64) *model {
+// migrated returns the model of a cluster that imported everything active at the given time. Short-lived records,
+// sequence numbers and dead sessions are not migrated.
+func (m *model) migrated(at int64) *model {
 	to := newModel(m.ends)
-	to.clock, to.gracesUntil, to.floor, to.version, to.limits, to.version2 = m.clock, m.gracesUntil, m.floor, m.version,
-		m.limits, m.version2
+	to.clock, to.gracesUntil, to.floor, to.version, to.limits, to.limitsVersion = m.clock, m.gracesUntil, m.floor, m.version,
+		m.limits, m.limitsVersion
 	to.sealKeys, to.lastSealKey = slices.Clone(m.sealKeys), m.lastSealKey
 	to.policies = map[string]*modelPolicy{}
 	for name, p := range m.policies {

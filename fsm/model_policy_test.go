@@ -8,7 +8,7 @@ import (
 )
 
 func (m *model) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) {
-	if _, code := m.judge(c.Caller, nil); code != "" {
+	if _, code := m.authorize(c.Caller, nil); code != "" {
 		set(r, code, "authority")
 		return
 	}
@@ -45,7 +45,7 @@ func (m *model) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) {
 			next.bearer = old.bearer
 		}
 	} else {
-		next.limits.onLimit = refuse
+		next.limits.onLimit = reject
 	}
 	if c.RotateGraceMs != nil {
 		next.grace = *c.RotateGraceMs
@@ -113,7 +113,7 @@ func (p *modelPolicy) takeRules(c *fsmpb.PutPolicy) {
 	}
 }
 
-// changePolicy writes the change's consequences into every session of the policy.
+// changePolicy applies the change to every session of the policy.
 func (m *model) changePolicy(p *modelPolicy, next modelPolicy) {
 	under := m.of(func(s *modelSession) bool { return s.policy == p && !s.permanent && s.parent == nil })
 	if !slices.ContainsFunc(under, func(s *modelSession) bool { return s.lapsed }) {
@@ -141,7 +141,7 @@ func (m *model) changePolicy(p *modelPolicy, next modelPolicy) {
 	p.mayLonger, p.local = next.mayLonger, next.local
 }
 
-// lapseQuiet keeps dead what was due through inactivity when that timeout got longer.
+// lapseQuiet keeps sessions dead that had expired through inactivity when that timeout was lengthened.
 func (p *modelPolicy) lapseQuiet(under []*modelSession, span, clock int64) {
 	lapsed := func(s *modelSession) bool { return s.lapsedQuiet }
 	if !slices.ContainsFunc(under, lapsed) {
@@ -160,7 +160,7 @@ func (p *modelPolicy) lapseQuiet(under []*modelSession, span, clock int64) {
 	}
 }
 
-// raise notes from when on new sessions have the longer lifetime: it shows in their instant of creation.
+// raise records when new sessions start to get the longer lifetime, which affects their creation time.
 func (p *modelPolicy) raise(under []*modelSession, lifetime int64) {
 	p.raises = slices.DeleteFunc(p.raises, func(r modelRaise) bool {
 		return r.lifetime >= lifetime ||
@@ -173,7 +173,7 @@ func (p *modelPolicy) raise(under []*modelSession, lifetime int64) {
 }
 
 func (m *model) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) {
-	if _, code := m.judge(c.Caller, nil); code != "" {
+	if _, code := m.authorize(c.Caller, nil); code != "" {
 		set(r, code, "authority")
 		return
 	}

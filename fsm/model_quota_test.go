@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	refuse = fsmpb.OnLimit_ON_LIMIT_REJECT
+	reject = fsmpb.OnLimit_ON_LIMIT_REJECT
 	oldest = fsmpb.OnLimit_ON_LIMIT_EVICT_OLDEST
 	idle   = fsmpb.OnLimit_ON_LIMIT_EVICT_IDLE
 )
 
-var onLimitNames = map[fsmpb.OnLimit]string{refuse: "reject", oldest: "evict_oldest", idle: "evict_idle"}
+var onLimitNames = map[fsmpb.OnLimit]string{reject: "reject", oldest: "evict_oldest", idle: "evict_idle"}
 
 type modelLimits struct {
 	user, address, total   int
@@ -25,7 +25,7 @@ type modelLimits struct {
 	single, countPermanent bool
 }
 
-// change lays a command's limits over l and names the first field that is impossible.
+// change applies a command's limits to l and returns the first invalid field.
 func (l *modelLimits) change(c *fsmpb.PutPolicy) string {
 	take := func(to *int, from *uint32) {
 		if from != nil {
@@ -62,11 +62,11 @@ func (l *modelLimits) impossible() string {
 }
 
 func (m *model) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) {
-	if _, code := m.judge(c.Caller, nil); code != "" {
+	if _, code := m.authorize(c.Caller, nil); code != "" {
 		set(r, code, "authority")
 		return
 	}
-	if c.ExpectedVersion != nil && *c.ExpectedVersion != m.version2 {
+	if c.ExpectedVersion != nil && *c.ExpectedVersion != m.limitsVersion {
 		set(r, session.CodeVersionMismatch, "limits")
 		return
 	}
@@ -75,29 +75,28 @@ func (m *model) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) {
 		set(r, session.CodeInvalid, field)
 		return
 	}
-	m.limits, m.version2 = next, m.nextVersion()
-	r.Payload = &fsmpb.Result_Version{Version: m.version2}
+	m.limits, m.limitsVersion = next, m.nextVersion()
+	r.Payload = &fsmpb.Result_Version{Version: m.limitsVersion}
 }
 
-// modelLimit is one limit as a log-in meets it.
+// modelLimit is one limit that applies to a login.
 type modelLimit struct {
 	field   string
-	most    int
+	limit   int
 	onLimit fsmpb.OnLimit
 	cause   fsm.Cause
 	owner   bool
-	of      func(*modelSession) bool // the recorded sessions that it is about
+	of      func(*modelSession) bool // the stored sessions in its scope
 }
 
-// enforceQuotas lets s under the limits, in place of the session that its log-in replaces and of the one that its user
-// has chosen, or answers why not.
+// enforceQuotas admits s under the limits, in place of the replaced and the chosen session, or sets the rejection.
 func (m *model) enforceQuotas(s, old, chosen *modelSession, r *fsmpb.Result) bool {
 	m.pinned = s.user
 	limits, leaves := m.limitsOf(s), func(o *modelSession) bool { return o == old || o == chosen }
 	if slices.Contains(s.roles, fsmpb.Role_ROLE_ADMIN) && !s.permanent {
 		limits = slices.DeleteFunc(limits, func(l modelLimit) bool { return m.rejects(l, leaves) })
 	}
-	code, field := m.judgeLimits(s, limits, leaves)
+	code, field := m.checkLimits(s, limits, leaves)
 	if code == "" {
 		if old != nil {
 			m.endNow(old, fsm.CauseReplaced)
@@ -106,7 +105,7 @@ func (m *model) enforceQuotas(s, old, chosen *modelSession, r *fsmpb.Result) boo
 			m.endNow(chosen, fsm.CauseReplaced)
 		}
 		for _, l := range limits {
-			for n := 0; m.count(l) >= l.most && m.spend(n); n++ {
+			for n := 0; m.count(l) >= l.limit && m.spend(n); n++ {
 				victim, cause := m.victim(l), l.cause
 				if anonymous := m.anonymous(l); len(anonymous) > 0 {
 					victim = anonymous[0]
@@ -122,7 +121,7 @@ func (m *model) enforceQuotas(s, old, chosen *modelSession, r *fsmpb.Result) boo
 	if code != "" {
 		set(r, code, field)
 		if s.user != nil {
-			m.forget(s.user)
+			m.dropIfUnused(s.user)
 		}
 	}
 	return code == ""
@@ -130,18 +129,18 @@ func (m *model) enforceQuotas(s, old, chosen *modelSession, r *fsmpb.Result) boo
 
 func (m *model) limitsOf(s *modelSession) (limits []modelLimit) {
 	p := s.policy
-	add := func(field string, most int, o fsmpb.OnLimit, cause fsm.Cause, owner bool, of func(*modelSession) bool) {
+	add := func(field string, limit int, o fsmpb.OnLimit, cause fsm.Cause, owner bool, scope func(*modelSession) bool) {
 		countPermanent := p.limits.countPermanent && field != "single_session" && field != "cluster"
-		if most > 0 && (countPermanent || !s.permanent) {
+		if limit > 0 && (countPermanent || !s.permanent) {
 			limits = append(
 				limits,
 				modelLimit{
 					field,
-					most,
+					limit,
 					o,
 					cause,
 					owner,
-					func(o *modelSession) bool { return o.parent == nil && (countPermanent || !o.permanent) && of(o) },
+					func(o *modelSession) bool { return o.parent == nil && (countPermanent || !o.permanent) && scope(o) },
 				},
 			)
 		}
@@ -181,19 +180,19 @@ func (m *model) spend(done int) bool {
 	return true
 }
 
-// count is what a limit counts: dead sessions of an address that were revoked go before they could matter.
+// count returns what a limit counts. An address's revoked sessions are removed before they could matter.
 func (m *model) count(l modelLimit) int {
 	return len(m.of(func(s *modelSession) bool { return l.of(s) && (l.owner || !s.revoked) }))
 }
 
-func (m *model) judgeLimits(
+func (m *model) checkLimits(
 	s *modelSession, limits []modelLimit, leaves func(*modelSession) bool,
 ) (session.Code, string) {
 	countOf := func(l modelLimit) int {
 		return m.count(l) - len(m.of(func(o *modelSession) bool { return leaves(o) && l.of(o) }))
 	}
 	for _, l := range limits {
-		for n := 0; countOf(l) >= l.most; n++ {
+		for n := 0; countOf(l) >= l.limit; n++ {
 			dead := m.dead(l)
 			if dead == nil {
 				break
@@ -206,7 +205,7 @@ func (m *model) judgeLimits(
 	}
 	freed, freedAnonymous := 0, 0
 	for _, l := range limits {
-		over := countOf(l) - l.most + 1
+		over := countOf(l) - l.limit + 1
 		if l.field != "max_sessions_per_address" {
 			over -= freed
 		} else if freed > 0 && freed == countOf(limits[0]) {
@@ -243,7 +242,7 @@ func (m *model) applicationVictim(l modelLimit, s *modelSession, visitor bool) *
 			return o
 		}
 	}
-	if visitor || m.count(l)-len(anonymous) < l.most {
+	if visitor || m.count(l)-len(anonymous) < l.limit {
 		return nil
 	}
 	for _, o := range m.of(l.of) {
@@ -258,14 +257,14 @@ func (m *model) rejects(l modelLimit, leaves func(*modelSession) bool) bool {
 	permanent := m.of(func(o *modelSession) bool {
 		return !leaves(o) && l.of(o) && o.permanent && (l.owner || !o.revoked)
 	})
-	return l.onLimit == refuse || len(permanent) >= l.most
+	return l.onLimit == reject || len(permanent) >= l.limit
 }
 
-// dead finds what has to go first. An owner's sessions are looked at in the order of their last use.
+// dead returns the dead session to remove first. An owner's sessions are examined in order of last use.
 func (m *model) dead(l modelLimit) *modelSession {
 	if l.owner {
 		dead := m.of(func(s *modelSession) bool { return l.of(s) && !m.alive(s) })
-		return least(dead, func(a, b *modelSession) int {
+		return minSession(dead, func(a, b *modelSession) int {
 			return cmp.Or(
 				cmp.Compare(permanence(a), permanence(b)),
 				cmp.Compare(a.lastUse, b.lastUse),
@@ -275,18 +274,18 @@ func (m *model) dead(l modelLimit) *modelSession {
 	}
 	due := m.of(func(s *modelSession) bool { return l.of(s) && s.deadline() <= m.clock })
 	if len(due) > 0 {
-		return least(due, func(a, b *modelSession) int {
+		return minSession(due, func(a, b *modelSession) int {
 			return cmp.Or(cmp.Compare(a.deadline(), b.deadline()), bytes.Compare(a.id[:], b.id[:]))
 		})
 	}
-	if head := m.victim(l); l.onLimit != refuse && head != nil && !m.alive(head) {
+	if head := m.victim(l); l.onLimit != reject && head != nil && !m.alive(head) {
 		return head
 	}
 	return nil
 }
 
 func (m *model) victim(l modelLimit) *modelSession {
-	return least(m.of(func(s *modelSession) bool { return l.of(s) && !s.permanent }), func(a, b *modelSession) int {
+	return minSession(m.of(func(s *modelSession) bool { return l.of(s) && !s.permanent }), func(a, b *modelSession) int {
 		tie := cmp.Compare(a.seq, b.seq)
 		if !l.owner {
 			tie = bytes.Compare(a.id[:], b.id[:])
@@ -309,7 +308,7 @@ func permanence(s *modelSession) int {
 	return 0
 }
 
-func least(of []*modelSession, compare func(a, b *modelSession) int) *modelSession {
+func minSession(of []*modelSession, compare func(a, b *modelSession) int) *modelSession {
 	if len(of) == 0 {
 		return nil
 	}

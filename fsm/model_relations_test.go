@@ -9,42 +9,42 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// modelRelations are what a session has to do with others.
+// modelRelations are a session's parent, label and identity.
 type modelRelations struct {
-	parent       *modelSession // of a program's
+	parent       *modelSession // of a delegated session
 	label        string
 	subject, sid string
 }
 
-// shownAbsoluteEnd is what the session's user is told.
-func (s *modelSession) shownAbsoluteEnd() int64 {
+// publicAbsoluteExpiry is the expiry reported to clients.
+func (s *modelSession) publicAbsoluteExpiry() int64 {
 	if s.parent != nil {
 		return min(s.absoluteEnd, s.parent.deadline())
 	}
 	return s.absoluteEnd
 }
 
-func (s *modelSession) shownDeadline() int64 { return min(s.deadline(), s.shownAbsoluteEnd()) }
+func (s *modelSession) publicDeadline() int64 { return min(s.deadline(), s.publicAbsoluteExpiry()) }
 
-func (s *modelSession) shownAuth() int64 {
+func (s *modelSession) publicAuthTime() int64 {
 	if s.parent != nil {
 		return s.parent.auth
 	}
 	return s.auth
 }
 
-// endPrograms ends what a session takes along.
-func (m *model) endPrograms(s *modelSession) {
-	for _, program := range m.of(func(o *modelSession) bool { return o.parent == s }) {
-		m.endNow(program, fsm.CauseParent)
+// removeDelegated removes a session's delegated sessions.
+func (m *model) removeDelegated(s *modelSession) {
+	for _, child := range m.of(func(o *modelSession) bool { return o.parent == s }) {
+		m.endNow(child, fsm.CauseParent)
 	}
 }
 
-// commonRoles are those of two lists that both have the rights of.
+// commonRoles returns the roles that both lists allow.
 func commonRoles(a, b []fsmpb.Role) (out []fsmpb.Role) {
-	most := min(highest(a), highest(b))
+	limit := min(highest(a), highest(b))
 	for _, r := range []fsmpb.Role{plain, service, admin} {
-		if rank(r) <= most && (slices.Contains(a, r) || slices.Contains(b, r)) {
+		if rank(r) <= limit && (slices.Contains(a, r) || slices.Contains(b, r)) {
 			out = append(out, r)
 		}
 	}
@@ -63,7 +63,7 @@ func (m *model) delegate(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 	case parent.parent != nil, parent.user.app != nil:
 		set(r, session.CodeForbidden, "")
 		return
-	case len(m.of(func(s *modelSession) bool { return s.parent == parent })) == session.MaxPrograms:
+	case len(m.of(func(s *modelSession) bool { return s.parent == parent })) == session.MaxDelegatedSessions:
 		set(r, session.CodeSessionLimit, "label")
 		return
 	case c.IdleMs != nil && parent.permanent:
@@ -79,7 +79,7 @@ func (m *model) delegate(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 	s := &modelSession{
 		modelRelations: modelRelations{parent: parent, label: c.Label},
 		policy:         parent.policy, user: parent.user, lastUse: m.clock, activity: m.clock, version: m.index,
-		roles: parent.rolesInForce(), methods: []fsmpb.Method{fsmpb.Method_METHOD_DELEGATION},
+		roles: parent.effectiveRoles(), methods: []fsmpb.Method{fsmpb.Method_METHOD_DELEGATION},
 		permanent: parent.permanent, bound: parent.bound, node: parent.node, address: string(c.Address), agent: c.UserAgent,
 		attributes: map[string]string{},
 	}
@@ -92,11 +92,11 @@ func (m *model) delegate(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 	m.record(s.user.name, s)
 	s.absoluteEnd = never
 	parent.use(m.clock, false)
-	m.answer(s, r)
+	m.respond(s, r)
 }
 
 func (m *model) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
-	by, code := m.judge(c.Caller, nil)
+	by, code := m.authorize(c.Caller, nil)
 	if code == "" && !mayActForOthers(by) {
 		code = session.CodeForbidden
 	}
@@ -136,7 +136,7 @@ func (m *model) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 	count(r, n)
 }
 
-// identityOf is the hash of somebody whom an identity provider knows.
+// identityOf returns the identity hash of the n-th provider user.
 func identityOf(n int) []byte { return bytes.Repeat([]byte{byte(n + 1)}, 16) }
 
 func delegate(c *fsmpb.DelegateSession) *fsmpb.Command {
@@ -147,17 +147,17 @@ func endIdentity(c *fsmpb.RevokeIdentity) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{RevokeIdentity: c}}
 }
 
-// program makes the command by which session n makes another one, for a program.
-func program(n, made int) *fsmpb.DelegateSession {
+// delegation returns the command by which session n creates a delegated session.
+func delegation(n, made int) *fsmpb.DelegateSession {
 	return &fsmpb.DelegateSession{
 		KeyHash: bytesOf(keyOf(n)), NewKeyHash: bytesOf(keyOf(made)), Id: bytesOf(idOf(made)), Label: "backup script",
 	}
 }
 
-// relation is a command about programs' sessions, or identities.
+// relation returns a command about delegation or identities.
 func (h *history) relation() *fsmpb.Command {
 	if h.chance(25) {
-		c := &fsmpb.RevokeIdentity{Caller: h.authority(), SubjectHash: identityOf(h.IntN(6))}
+		c := &fsmpb.RevokeIdentity{Caller: h.caller(), SubjectHash: identityOf(h.IntN(6))}
 		if h.chance(50) {
 			c.SidHash = identityOf(20 + h.IntN(12))
 		}
@@ -175,8 +175,8 @@ func (h *history) relation() *fsmpb.Command {
 	} else {
 		h.made++
 	}
-	c := program(h.known(), made)
-	c.Address, c.Caller, c.Validated = h.address(), h.optionalAuthority(), h.chance(50)
+	c := delegation(h.known(), made)
+	c.Address, c.Caller, c.Validated = h.address(), h.optionalCaller(), h.chance(50)
 	if h.chance(40) {
 		c.IdleMs = ptr(pick(h, []int64{-1, 0, 10, 1000, 5000, 60_000}))
 	}
@@ -186,7 +186,7 @@ func (h *history) relation() *fsmpb.Command {
 	return delegate(c)
 }
 
-// relate gives some log-ins a label, and an identity.
+// relate gives some logins a label and an identity.
 func (h *history) relate(c *fsmpb.CreateSession) {
 	if h.chance(15) {
 		c.Label = "phone"
@@ -201,15 +201,15 @@ func (h *history) relate(c *fsmpb.CreateSession) {
 func rank(r fsmpb.Role) int { return slices.Index([]fsmpb.Role{plain, service, admin}, r) }
 
 func highest(roles []fsmpb.Role) int {
-	most := 0
+	limit := 0
 	for _, r := range roles {
-		most = max(most, rank(r))
+		limit = max(limit, rank(r))
 	}
-	return most
+	return limit
 }
 
-// rolesInForce are the roles that the session was given or its user has, as far as both have their rights.
-func (s *modelSession) rolesInForce() []fsmpb.Role {
+// effectiveRoles are the roles that both the session and its user allow.
+func (s *modelSession) effectiveRoles() []fsmpb.Role {
 	if s.user.app != nil {
 		return []fsmpb.Role{plain}
 	}
@@ -243,7 +243,7 @@ func (m *model) taken(key []byte) bool {
 	return retired != nil || m.byKey(key) != nil
 }
 
-// hint tells whoever presented a rotated key that there is another one.
+// hint sets Rotate if the presented key was rotated.
 func (m *model) hint(key []byte, s *modelSession, r *fsmpb.Result) {
 	if string(s.key[:]) != string(key) {
 		r.GetSession().Rotate = true
@@ -302,13 +302,13 @@ func (m *model) rotate(c *fsmpb.RotateSession, r *fsmpb.Result) {
 	case a != nil && s.parent != nil:
 		set(r, session.CodeForbidden, "")
 		return
-	case a != nil && !a.Trusted && s.user.refusesVerified(a.UserVersion, a.External):
+	case a != nil && !a.Trusted && s.user.rejectsVerified(a.UserVersion, a.External):
 		set(r, session.CodeConflict, "user")
 		return
 	case a.GetTrusted() && !mayActForOthers(by):
 		set(r, session.CodeForbidden, "authority")
 		return
-	case a.GetTrusted() && powerful(s.user.roles):
+	case a.GetTrusted() && privileged(s.user.roles):
 		set(r, session.CodeForbidden, "user")
 		return
 	case m.taken(c.SuccessorHash):
@@ -338,7 +338,7 @@ func (m *model) rotate(c *fsmpb.RotateSession, r *fsmpb.Result) {
 	m.use(s, false, r)
 }
 
-// succeed answers who presents a rotated key in its grace with all keys since.
+// succeed responds to a key in its grace period with all its successors.
 func (m *model) succeed(c *fsmpb.RotateSession, s *modelSession, r *fsmpb.Result) {
 	if c.Reauthentication != nil {
 		set(r, session.CodeConflict, "")

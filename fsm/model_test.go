@@ -12,39 +12,39 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// model is the state machine as one would write it without a care for speed: slices that are walked, ends that are
-// written into each session when something changes them. The machine must not be told from it.
+// model is a naive reference implementation of the state machine: it scans slices, and rewrites each session's expiry
+// on every change. The machine must be indistinguishable from it.
 type model struct {
-	by        *modelSession // behind the authority of the present command
-	ends      int           // sessions ended per entry
-	entryEnds int           // what the next entries say of that; 0 = nothing
-	clock     int64
-	index     uint64
-	lastSeq   uint64
-	floor     uint64
-	version   uint64
-	users     map[string]*modelUser
-	sessions  []*modelSession // recorded, in the order of creation
-	policies  map[string]*modelPolicy
-	repeats   []*modelRepeat
-	purges    []*modelUser
-	counters  []*modelCounter  // of attempts
-	attempts  uint64           // counted so far
-	networks  map[string]int64 // known ones, and when they are forgotten
-	limits    modelLimits      // of the cluster; only total and onLimit
-	version2  uint64           // of these
-	origin    string           // the node that asks
-	leases    map[string]fsm.Lease
-	moving    fsm.Moving // but its figures
-	history   uint64
-	orphans   []*modelUser // users whom an import brought, and who have no session yet
+	by            *modelSession // the caller's session in the current command
+	ends          int           // sessions ended per entry
+	entryEnds     int           // removal budget of the next entries; 0 = the default
+	clock         int64
+	index         uint64
+	lastSeq       uint64
+	floor         uint64
+	version       uint64
+	users         map[string]*modelUser
+	sessions      []*modelSession // recorded, in the order of creation
+	policies      map[string]*modelPolicy
+	repeats       []*modelRepeat
+	purges        []*modelUser
+	counters      []*modelCounter  // of attempts
+	attempts      uint64           // counted so far
+	networks      map[string]int64 // known networks and their expiry
+	limits        modelLimits      // of the cluster; only total and onLimit
+	limitsVersion uint64
+	origin        string // the node that proposes the commands
+	leases        map[string]fsm.Lease
+	migration     fsm.MigrationStatus // without the counts
+	history       uint64
+	orphans       []*modelUser // imported users without a session yet
 
-	gracesUntil int64 // whose successors have been forgotten
+	gracesUntil int64 // successors are erased for grace periods up to this time
 
-	spare  int // endings that the present entry's log-ins share
+	spare  int // removals shared by the current entry's logins
 	pinned *modelUser
 
-	byCommands []fsm.Ended // what the commands of the present entry ended beside their purpose
+	byCommands []fsm.Ended // removed as side effects of the current entry's commands
 
 	sealKeys    []uint32
 	lastSealKey uint32
@@ -52,10 +52,10 @@ type model struct {
 	secrets     []modelSecret
 	used        []modelUsed
 
-	logouts map[string]int64 // tokens that have logged somebody out, and until when they count
+	logouts map[string]int64 // used logout tokens and their expiry
 
 	bans       map[modelBan]int64 // until when
-	endedNames map[session.KeyHash]*modelEnd
+	tombstones map[session.KeyHash]*modelTombstone
 }
 
 type modelUser struct {
@@ -70,8 +70,8 @@ type modelUser struct {
 	version     uint64
 	lastNumber  uint64
 	preferences map[string]string
-	moved       *fsmpb.StoredUser // what it came as
-	app         *modelApp         // that it is the account of; nil = none's
+	moved       *fsmpb.StoredUser // as imported
+	app         *modelApp         // nil unless it is an application's account
 }
 
 type modelSession struct {
@@ -86,11 +86,11 @@ type modelSession struct {
 	activity    int64 // the last use that was no tickle
 	absoluteEnd int64
 	permanent   bool
-	bound       bool   // to its address, whatever its policy says
-	own         *int64 // idle timeout of its own, with its window
+	bound       bool   // to its address, regardless of its policy
+	own         *int64 // per-session idle timeout, with ownWindow
 	ownWindow   int64
 	revoked     bool // by a change of its user
-	lapsed      bool // was due when its policy's idle timeout got longer
+	lapsed      bool // had expired when its policy's idle timeout was lengthened
 	lapsedQuiet bool // the same of the inactivity timeout
 	attributes  map[string]string
 	version     uint64
@@ -100,9 +100,9 @@ type modelSession struct {
 	retired     []*modelKey
 	address     string
 	agent       string
-	node        string               // that alone serves it; "" = all do
-	moved       *fsmpb.StoredSession // what it came as
-	value       *modelValue          // of an application's; nil = a key opens it
+	node        string               // the only node that serves it; "" = all
+	moved       *fsmpb.StoredSession // as imported
+	value       *modelValue          // nil for a native session
 }
 
 // modelKey is a key that was rotated.
@@ -147,12 +147,12 @@ func newModel(ends int) *model {
 		policies: map[string]*modelPolicy{
 			"default": {name: "default", idle: 30 * 60 * 1000, absolute: day, window: -1, grace: 30_000,
 				bind: fsmpb.AddressBinding_ADDRESS_BINDING_OFF, keys: fsmpb.KeyFormat_KEY_FORMAT_NATIVE,
-				limits: modelLimits{onLimit: refuse}},
+				limits: modelLimits{onLimit: reject}},
 		},
-		limits: modelLimits{onLimit: refuse}, history: 1, networks: map[string]int64{}, origin: historyNodes[0],
+		limits: modelLimits{onLimit: reject}, history: 1, networks: map[string]int64{}, origin: historyNodes[0],
 		logouts: map[string]int64{},
 		leases:  map[string]fsm.Lease{},
-		bans:    map[modelBan]int64{}, endedNames: map[session.KeyHash]*modelEnd{},
+		bans:    map[modelBan]int64{}, tombstones: map[session.KeyHash]*modelTombstone{},
 	}
 }
 
@@ -163,7 +163,7 @@ func (p *modelPolicy) effectiveWindow() int64 {
 	return min(p.shortest()/32, 60_000)
 }
 
-// shortest is the shorter of the timers that use moves, 0 when there is none.
+// shortest returns the shorter sliding timer, or 0 if there is none.
 func (p *modelPolicy) shortest() int64 {
 	switch {
 	case p.idle == 0:
@@ -195,11 +195,11 @@ func (p *modelPolicy) lifetime() int64 {
 	return p.absolute
 }
 
-func plus(instant, duration int64) int64 {
+func plus(timestamp, duration int64) int64 {
 	if duration == never {
 		return never
 	}
-	return instant + duration
+	return timestamp + duration
 }
 
 // window is the session's touch window.
@@ -272,7 +272,7 @@ func (m *model) byID(id []byte) *modelSession {
 	return m.find(func(s *modelSession) bool { return string(s.id[:]) == string(id) })
 }
 
-// oneClient tells whether two addresses are one client's: those of an IPv6 /64 are.
+// oneClient reports whether two addresses belong to one client, such as those of an IPv6 /64.
 func oneClient(a, b string) bool {
 	v4 := string(make([]byte, 10)) + "\xff\xff"
 	if len(a) != 16 || len(b) != 16 || strings.HasPrefix(a, v4) || strings.HasPrefix(b, v4) {
@@ -281,21 +281,21 @@ func oneClient(a, b string) bool {
 	return a[:8] == b[:8]
 }
 
-// opened is the session that a key opens at an address.
+// opened returns the session for which a key is valid at an address.
 func (m *model) opened(key, address []byte) *modelSession {
 	s := m.liveByKey(key)
-	if s != nil && s.refuses(address) {
+	if s != nil && s.rejectsAddress(address) {
 		return nil
 	}
 	return s
 }
 
-func (s *modelSession) refuses(address []byte) bool {
+func (s *modelSession) rejectsAddress(address []byte) bool {
 	return s.binding() == fsmpb.AddressBinding_ADDRESS_BINDING_STRICT && s.address != "" &&
 		!oneClient(s.address, string(address))
 }
 
-// serves reports whether the node that asks may know of a session.
+// serves reports whether a session is active and visible to the proposing node.
 func (m *model) serves(s *modelSession) bool {
 	return m.alive(s) && m.knows(s)
 }
@@ -321,7 +321,7 @@ func (m *model) byRetired(key []byte) (*modelSession, *modelKey) {
 	return nil, nil
 }
 
-// liveByKey finds the living session that a key opens.
+// liveByKey finds the active session for which a key is valid.
 func (m *model) liveByKey(key []byte) *modelSession {
 	if s := m.byKey(key); m.serves(s) && s.value == nil {
 		return s
@@ -332,24 +332,24 @@ func (m *model) liveByKey(key []byte) *modelSession {
 	return nil
 }
 
-// spentBy finds the living session that a key, whose grace is over, once opened.
-func (m *model) spentBy(key []byte) *modelSession {
+// bySupersededKey finds the active session of a key whose grace period is over.
+func (m *model) bySupersededKey(key []byte) *modelSession {
 	if s, k := m.byRetired(key); k != nil && m.serves(s) && m.clock >= k.until {
 		return s
 	}
 	return nil
 }
 
-// present is opened for a command: a spent key ends its session.
-func (m *model) present(key, address []byte, judged bool) *modelSession {
-	if m.presentAnywhere(key, judged) == nil {
+// present is opened for a command: a superseded key revokes its session.
+func (m *model) present(key, address []byte, validated bool) *modelSession {
+	if m.presentAnywhere(key, validated) == nil {
 		return nil
 	}
 	return m.opened(key, address)
 }
 
-func (m *model) presentAnywhere(key []byte, judged bool) *modelSession {
-	if s := m.spentBy(key); s != nil && !judged {
+func (m *model) presentAnywhere(key []byte, validated bool) *modelSession {
+	if s := m.bySupersededKey(key); s != nil && !validated {
 		m.endNow(s, fsm.CauseReused)
 	}
 	return m.liveByKey(key)
@@ -373,14 +373,14 @@ func (m *model) of(match func(*modelSession) bool) (out []*modelSession) {
 func (m *model) remove(s *modelSession) { m.removeFor(s, fsm.CauseRevoked) }
 
 func (m *model) removeFor(s *modelSession, cause fsm.Cause) {
-	m.endPrograms(s)
-	m.forgetValue(s, cause)
+	m.removeDelegated(s)
+	m.recordEnd(s, cause)
 	m.sessions = slices.DeleteFunc(m.sessions, func(o *modelSession) bool { return o == s })
-	m.forget(s.user)
+	m.dropIfUnused(s.user)
 }
 
-// forget drops a user that is known only through sessions that it does not have any more.
-func (m *model) forget(u *modelUser) {
+// dropIfUnused drops a user without an account or sessions.
+func (m *model) dropIfUnused(u *modelUser) {
 	if !u.stored && u != m.pinned && !slices.Contains(m.purges, u) &&
 		m.find(func(s *modelSession) bool { return s.user == u }) == nil {
 		m.floor = max(m.floor, u.lastNumber)
@@ -397,8 +397,8 @@ func (m *model) apply(
 ) (results []*fsmpb.Result, ended []fsm.Ended) {
 	m.index, m.clock, m.spare, m.byCommands = index, max(m.clock, clock), 4*m.ends, nil
 	m.repeats = slices.DeleteFunc(m.repeats, func(r *modelRepeat) bool { return m.clock >= r.made+600_000 })
-	m.forgetDry()
-	m.forgetChallenges()
+	m.pruneCounters()
+	m.pruneChallenges()
 	if m.open() {
 		m.gracesUntil = m.clock
 	}
@@ -425,7 +425,7 @@ func (m *model) apply(
 	return results, append(ended, m.byCommands...)
 }
 
-// endOne takes one step of ending; nothing may be ended in it.
+// endOne performs one removal step, which may remove no session.
 func (m *model) endOne() (*fsm.Ended, bool) {
 	due := m.of(func(s *modelSession) bool { return s.deadline() <= m.clock })
 	if len(due) > 0 {
@@ -435,7 +435,7 @@ func (m *model) endOne() (*fsm.Ended, bool) {
 		return m.end(s, m.deathOf(s)), true
 	}
 	if len(m.purges) == 0 && len(m.orphans) > 0 {
-		m.forget(m.orphans[0])
+		m.dropIfUnused(m.orphans[0])
 		return nil, true
 	}
 	if len(m.purges) == 0 {
@@ -449,7 +449,7 @@ func (m *model) endOne() (*fsm.Ended, bool) {
 		}
 	}
 	m.purges = m.purges[1:]
-	m.forget(u)
+	m.dropIfUnused(u)
 	return nil, true
 }
 
@@ -477,25 +477,25 @@ func (s *modelSession) endedBy(cause fsm.Cause) fsm.Ended {
 	return fsm.Ended{ID: s.id, Number: s.number, User: s.user.name, Cause: cause, DeadlineMS: zeroIfNever(s.deadline())}
 }
 
-func zeroIfNever(instant int64) int64 {
-	if instant == never {
+func zeroIfNever(timestamp int64) int64 {
+	if timestamp == never {
 		return 0
 	}
-	return instant
+	return timestamp
 }
 
-// markRevoked kills a user's permanent sessions or its others, except one.
-func (m *model) markRevoked(u *modelUser, permanent bool, except *modelSession) (killed uint64) {
+// markRevoked revokes a user's permanent or other sessions, except one.
+func (m *model) markRevoked(u *modelUser, permanent bool, except *modelSession) (revokedCount uint64) {
 	for _, s := range m.sessions {
 		if s.user == u && s.permanent == permanent && s != except && !s.revoked {
 			s.revoked = true
-			killed++
+			revokedCount++
 		}
 	}
-	if killed > 0 && !slices.Contains(m.purges, u) {
+	if revokedCount > 0 && !slices.Contains(m.purges, u) {
 		m.purges = append(m.purges, u)
 	}
-	return killed
+	return revokedCount
 }
 
 func (m *model) nextVersion() uint64 {
@@ -503,7 +503,7 @@ func (m *model) nextVersion() uint64 {
 	return m.version
 }
 
-// nextDeadline is what NextDeadlineMS must say.
+// nextDeadline is the expected result of NextDeadlineMS.
 func (m *model) nextDeadline() (int64, bool) {
 	if m.open() && len(m.purges)+len(m.orphans) > 0 {
 		return m.clock, true
@@ -515,7 +515,7 @@ func (m *model) nextDeadline() (int64, bool) {
 		}
 		first = min(first, s.deadline())
 		for _, k := range s.retired {
-			if k.until > m.gracesUntil { // few in a test: all that are over are forgotten at once
+			if k.until > m.gracesUntil { // a test has few, so all expired ones are erased at once
 				first = min(first, k.until)
 			}
 		}

@@ -11,38 +11,38 @@ import (
 )
 
 const (
-	// forever is the deadline that never comes.
+	// forever is the deadline of a timer that never expires.
 	forever = int64(1<<63 - 1)
 	// maxLifetimeSteps bounds how many earlier absolute lifetimes of one policy are in force at once.
 	maxLifetimeSteps = 64
 )
 
-// policy is a policy with what its earlier revisions still mean for living sessions, and its sessions in the order of
-// their ends.
+// policy is a session.Policy with the effects of its earlier revisions on active sessions, and the expiry heaps of its
+// sessions.
 type policy struct {
 	session.Policy
-	users         int // accounts that name it
-	live          int // sessions recorded, neither permanent nor revoked
-	livePermanent int // the same, and permanent
+	users         int // accounts that list it
+	live          int // stored sessions, neither permanent nor revoked
+	livePermanent int // stored permanent sessions, not revoked
 
 	uses       timer // idle timeout + touch window
-	activities timer // inactivity timeout + time to be asked + touch window
+	activities timer // inactivity timeout + prompt period + touch window
 	lifetime   int64 // absolute; forever = none
 
-	// steps are the shorter lifetimes of sessions created earlier, oldest first, lifetimes ascending: an end
-	// may come nearer, never further.
+	// steps are the shorter lifetimes of sessions created earlier, oldest first, with ascending lifetimes. A policy change
+	// can bring a session's absolute expiry forward, but never postpone it.
 	steps            []lifetimeStep
-	latestCreationMS int64 // the latest creation under this policy
+	latestCreationMS int64 // creation time of the newest session
 
-	idle      deadlineHeap // by last use: sessions that have no idle timeout of their own
-	own       deadlineHeap // by their end through it: those that have one
-	recent    deadlineHeap // by last use: those that are not in idle, for limits
-	absolute  deadlineHeap // by creation: all that are not permanent
-	inactive  deadlineHeap // by last activity: those whose place among the former does not tell it
-	permanent int
+	idle       deadlineHeap // by last use: sessions without a per-session idle timeout
+	overridden deadlineHeap // by idle expiry: sessions with one
+	recent     deadlineHeap // by last use: sessions that are not in idle, for eviction
+	absolute   deadlineHeap // by creation: all non-permanent sessions
+	inactive   deadlineHeap // by last activity: sessions for which idle does not give it
+	permanent  int
 }
 
-// lifetimeStep says that sessions created at or before throughMS live no longer than lifetime.
+// lifetimeStep limits the lifetime of sessions created at or before throughMS.
 type lifetimeStep struct {
 	throughMS int64
 	lifetime  int64
@@ -53,8 +53,8 @@ func newPolicy(p session.Policy, s *sessions) *policy {
 		uses: timer{lapsed: noLapse}, activities: timer{lapsed: noLapse},
 		idle: deadlineHeap{
 			sessions: s,
-		}, absolute: deadlineHeap{sessions: s, which: 1}, inactive: deadlineHeap{sessions: s, which: 2},
-		own: deadlineHeap{sessions: s}, recent: deadlineHeap{sessions: s, which: 3},
+		}, absolute: deadlineHeap{sessions: s, posIndex: 1}, inactive: deadlineHeap{sessions: s, posIndex: 2},
+		overridden: deadlineHeap{sessions: s}, recent: deadlineHeap{sessions: s, posIndex: 3},
 	}
 	n.setTimers(p)
 	return n
@@ -65,7 +65,7 @@ func (p *policy) setTimers(n session.Policy) {
 	p.uses.span, p.activities.span, p.lifetime = spans(n)
 }
 
-// spans are for how long a session may live after its recorded use, activity and creation; forever = that timer is off.
+// spans returns how long a session may live after its last use, last activity and creation; forever = the timer is off.
 func spans(p session.Policy) (use, activity, lifetime int64) {
 	use, activity, lifetime = forever, forever, forever
 	if p.IdleTimeout > 0 {
@@ -80,8 +80,8 @@ func spans(p session.Policy) (use, activity, lifetime int64) {
 	return use, activity, lifetime
 }
 
-// absoluteEnd is when a session created then ends in any case. It never falls as created rises.
-func (p *policy) absoluteEnd(created int64) int64 {
+// absoluteExpiry returns the absolute deadline for a creation time. It is monotonic in created.
+func (p *policy) absoluteExpiry(created int64) int64 {
 	lifetime := p.lifetime
 	for _, step := range p.steps {
 		if created <= step.throughMS {
@@ -95,8 +95,8 @@ func (p *policy) absoluteEnd(created int64) int64 {
 	return created + lifetime
 }
 
-// change puts new timers in force for all sessions, living ones too, without a walk. False: too many earlier
-// lifetimes are in force; nothing has changed.
+// change applies new timers to all sessions, including active ones, without visiting them. It returns false and changes
+// nothing if too many earlier lifetimes are still in effect.
 func (p *policy) change(n session.Policy, clock int64) bool {
 	use, activity, lifetime := spans(n)
 	if !p.changeLifetime(lifetime) {
@@ -112,7 +112,7 @@ func (p *policy) change(n session.Policy, clock int64) bool {
 	return true
 }
 
-// changeLifetime keeps the shorter lifetimes that sessions have had since they were created.
+// changeLifetime updates steps, so that each session keeps the shortest lifetime in effect since its creation.
 func (p *policy) changeLifetime(lifetime int64) bool {
 	steps := p.steps
 	_, oldest, any := p.absolute.min()
@@ -134,8 +134,7 @@ func (p *policy) changeLifetime(lifetime int64) bool {
 	return true
 }
 
-// creationTime gives a new session's instant of creation: the clock, or the next millisecond that is not an earlier
-// lifetime's.
+// creationTime returns a new session's creation time: the clock, or the first millisecond after the last lifetime step.
 func (p *policy) creationTime(clock int64) int64 {
 	if n := len(p.steps); n > 0 {
 		clock = max(clock, p.steps[n-1].throughMS+1)
@@ -144,19 +143,19 @@ func (p *policy) creationTime(clock int64) int64 {
 	return clock
 }
 
-// ownWindowMS is the touch window of a session with a timeout of its own.
-func (p *policy) ownWindowMS(ttl int64) int64 {
-	return p.OwnTouchWindow(time.Duration(ttl) * time.Millisecond).Milliseconds()
+// sessionWindowMS returns the touch window for a per-session timeout.
+func (p *policy) sessionWindowMS(ttl int64) int64 {
+	return p.SessionTouchWindow(time.Duration(ttl) * time.Millisecond).Milliseconds()
 }
 
 func (p *policy) windowMS() int64 { return p.EffectiveTouchWindow().Milliseconds() }
 
-// policies holds at most session.MaxPolicies policies. A policy keeps its index while it lives; sessions and users name
-// it by that.
+// policies holds at most session.MaxPolicies policies. Sessions and users refer to a policy by its index, which is
+// stable.
 type policies struct {
 	byIndex [session.MaxPolicies]*policy
 	n       int
-	top     int // all indexes in use are below
+	top     int // upper bound of the indexes in use
 }
 
 // all returns the policies by index, nil where there is none.
@@ -171,7 +170,7 @@ func (ps *policies) find(name string) (uint8, *policy) {
 	return 0, nil
 }
 
-// add takes the lowest free index; there must be one.
+// add stores p at the lowest free index, which must exist.
 func (ps *policies) add(p *policy) {
 	i := slices.Index(ps.byIndex[:], nil)
 	ps.byIndex[i] = p
@@ -191,25 +190,25 @@ func (ps *policies) sorted() []*policy {
 	return all
 }
 
-// due is a session and its end.
+// due is a session and its deadline.
 type due struct {
 	slot     uint32
 	deadline int64
 }
 
-// first returns the session that ends first, in the total order (deadline, session id) over all policies.
+// first returns the session that expires first, in the total order (deadline, session id) over all policies.
 //
-// Why the order is exact. A session s ends through idleness at I(s), through inactivity at J(s), through age at A(s);
-// its deadline is the least of them. Each heap's items have ends that are a strictly rising function of the key where
-// they are finite: timer.end adds a constant on either side of lapsed and the smaller one below it, the lifetimes of
-// steps ascend, and in own the key is the end. So a heap's order (key, id) is the order (end, id), and its first item
-// is its least pair. J is found in the heap of last uses for sessions whose last use was an activity. For the others
-// that heap says something later than J(s), which is harmless, because the heap of last activities says J(s) itself. So
-// the least of the heads' pairs is the least of all pairs (I, id), (J, id) and (A, id), and thus the least (deadline,
-// id). Nothing here depends on how the heaps came to be.
+// The order is exact. The deadline of a session s is the minimum of its idle expiry I(s), inactivity expiry J(s) and
+// absolute expiry A(s). In each heap, a finite expiry is a strictly increasing function of the key: timer.expiry adds
+// one constant above lapsed and a smaller one below it, the lifetimes of steps ascend, and in overridden the key is the
+// expiry. So a heap's order (key, id) equals the order (expiry, id), and its head is its minimum pair. If the last use
+// was an activity, the idle heap yields J. Otherwise it yields a time later than J(s), which is harmless, because the
+// inactive heap yields J(s) itself. The minimum over the heads is therefore the minimum of all pairs (I, id), (J, id)
+// and (A, id), which is the minimum (deadline, id). The result does not depend on the order in which the heaps were
+// built.
 func (ps *policies) first() (d due, ok bool) { return firstOf(ps.all()) }
 
-// firstOf is first over some of the policies.
+// firstOf is first for a subset of the policies.
 func firstOf(some []*policy) (d due, ok bool) {
 	d.deadline = forever
 	var id []byte
@@ -226,40 +225,38 @@ func firstOf(some []*policy) (d due, ok bool) {
 		if p == nil {
 			continue
 		}
-		if slot, end, any := p.own.min(); any {
+		if slot, end, any := p.overridden.min(); any {
 			consider(p, slot, end)
 		}
 		if slot, created, any := p.absolute.min(); any {
-			consider(p, slot, p.absoluteEnd(created))
+			consider(p, slot, p.absoluteExpiry(created))
 		}
 		if slot, use, any := p.idle.min(); any {
-			consider(p, slot, min(p.uses.end(use), p.activities.end(use)))
+			consider(p, slot, min(p.uses.expiry(use), p.activities.expiry(use)))
 		}
 		if slot, activity, any := p.inactive.min(); any {
-			consider(p, slot, p.activities.end(activity))
+			consider(p, slot, p.activities.expiry(activity))
 		}
 	}
 	return d, ok
 }
 
-// timer is one of a policy's timers that recorded uses move. It tells when a session ends by the instant that was
-// recorded, and keeps what a change of the policy has left due.
+// timer is a sliding timer of a policy. It computes a session's expiry from its last recorded use, and keeps expired
+// sessions from being revived by a policy change.
 type timer struct {
 	span int64 // forever = none
 
-	// Sessions recorded at or before lapsed were due when a change gave the timer a longer span. They stay dead, with
-	// lapsedSpan (the shortest that any of them had) as their span. They are ended soon; none are there when lapsed is
-	// before all records.
+	// Sessions last recorded at or before lapsed had expired when a change lengthened the span. They stay dead by keeping
+	// lapsedSpan, the shortest span that any of them had, until their removal shortly after.
 	lapsed     int64
 	lapsedSpan int64
 }
 
-// noLapse is before every record.
+// noLapse precedes every recorded time.
 const noLapse = int64(-1)
 
-// end is when a session recorded then ends through this timer. It never falls as recorded rises, and rises strictly
-// where it is finite.
-func (t *timer) end(recorded int64) int64 {
+// expiry returns the deadline for a recorded time. It is monotonic in recorded, and strictly increasing where finite.
+func (t *timer) expiry(recorded int64) int64 {
 	switch {
 	case recorded <= t.lapsed:
 		return recorded + min(t.lapsedSpan, t.span)
@@ -269,8 +266,8 @@ func (t *timer) end(recorded int64) int64 {
 	return recorded + t.span
 }
 
-// change gives the timer another span and keeps dead what was due under the old one. oldest is the least record of any
-// session that follows the timer; any is false when there is none.
+// change sets a new span, keeping dead the sessions that expired under the old one. oldest is the earliest recorded
+// time of any session that uses the timer; any is false if there is none.
 func (t *timer) change(span, clock, oldest int64, any bool) {
 	if !any || oldest > t.lapsed {
 		t.lapsed, t.lapsedSpan = noLapse, 0
@@ -290,18 +287,18 @@ const (
 	heapArity = 4 // fewer cache lines on the way down than a binary heap
 )
 
-// heapItem orders by key, then by session id, whose first bytes stand beside it so that ties rarely look at the record.
+// heapItem is ordered by key, then by session id. prefix caches the id's first bytes, so ties rarely read the record.
 type heapItem struct {
 	key    int64
 	slot   uint32
 	prefix uint32
 }
 
-// deadlineHeap is an exact priority queue of sessions. The position of each is kept beside its record, so that any can
-// be moved or taken out and no stale items gather. Pages make growth cheap: it never copies.
+// deadlineHeap is an indexed priority queue of sessions. Each session's position is stored in its links, so it can be
+// updated or removed and no stale items accumulate. Storage is paged, so growth never copies.
 type deadlineHeap struct {
 	sessions *sessions
-	which    int // which of sessionLinks.heapPos is this heap's
+	posIndex int // this heap's index in sessionLinks.heapPos
 	pages    []*[heapPage]heapItem
 	n        uint32
 }
@@ -337,16 +334,16 @@ func (h *deadlineHeap) push(slot uint32, key int64) {
 	h.up(h.n-1, heapItem{key: key, slot: slot, prefix: binary.BigEndian.Uint32(id[:])})
 }
 
-// later gives a session a key that is not smaller than its present one.
-func (h *deadlineHeap) later(slot uint32, key int64) {
-	i := h.sessions.links.At(slot).heapPos[h.which]
+// increaseKey updates a session's key, which must not decrease.
+func (h *deadlineHeap) increaseKey(slot uint32, key int64) {
+	i := h.sessions.links.At(slot).heapPos[h.posIndex]
 	item := *h.at(i)
 	item.key = key
 	h.down(i, item)
 }
 
 func (h *deadlineHeap) remove(slot uint32) {
-	i := h.sessions.links.At(slot).heapPos[h.which]
+	i := h.sessions.links.At(slot).heapPos[h.posIndex]
 	h.n--
 	last := *h.at(h.n)
 	if i != h.n {
@@ -356,7 +353,7 @@ func (h *deadlineHeap) remove(slot uint32) {
 			h.down(i, last)
 		}
 	}
-	// One spare page, so that a heap that swings around a page's edge does not allocate each time.
+	// Keep one spare page, so that a heap that oscillates around a page boundary does not allocate each time.
 	if used := int(h.n/heapPage) + 2; used < len(h.pages) {
 		h.pages[used] = nil
 		h.pages = h.pages[:used]
@@ -398,5 +395,5 @@ func (h *deadlineHeap) down(i uint32, item heapItem) {
 
 func (h *deadlineHeap) put(i uint32, item heapItem) {
 	*h.at(i) = item
-	h.sessions.links.At(item.slot).heapPos[h.which] = i
+	h.sessions.links.At(item.slot).heapPos[h.posIndex] = i
 }

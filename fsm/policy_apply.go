@@ -8,11 +8,11 @@ import (
 )
 
 func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) *session.Error {
-	if _, err := s.judge(c.Caller, 0); err != nil {
+	if _, err := s.authorize(c.Caller, 0); err != nil {
 		return err
 	}
 	_, old := s.policies.find(c.Name)
-	// A policy of version 0 is this package's, not yet anybody's.
+	// Version 0 is the built-in default policy, which has not been stored yet.
 	exists := old != nil && old.Version != 0
 	switch {
 	case c.Mode == fsmpb.PutPolicy_MODE_CREATE && exists:
@@ -33,7 +33,7 @@ func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) *session.Error {
 	return s.storePolicy(old, p, r)
 }
 
-// storePolicy puts a valid policy in force.
+// storePolicy creates or updates a policy that has been validated.
 func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) *session.Error {
 	var before *session.Policy
 	switch {
@@ -45,7 +45,7 @@ func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) *ses
 		if !old.change(p, s.clock) {
 			return errLifetimes()
 		}
-		s.quota.backlog = true // what the change has made due
+		s.quota.backlog = true // the change may have expired sessions
 		s.nextVersion()
 	case s.policies.n == session.MaxPolicies:
 		return errLimit("policies")
@@ -58,7 +58,7 @@ func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) *ses
 	return nil
 }
 
-// invalidField names the field that a rule of the domain is broken by.
+// invalidField returns the field that failed validation.
 func invalidField(err error) string {
 	if err == nil {
 		return ""
@@ -71,7 +71,7 @@ func invalidField(err error) string {
 }
 
 func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) *session.Error {
-	if _, err := s.judge(c.Caller, 0); err != nil {
+	if _, err := s.authorize(c.Caller, 0); err != nil {
 		return err
 	}
 	index, p := s.policies.find(c.Name)
@@ -81,7 +81,7 @@ func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) *session.Er
 	case c.ExpectedVersion != nil && *c.ExpectedVersion != p.Version:
 		return session.ErrVersion("policy")
 	case c.Name == session.DefaultPolicyName || p.users > 0 || p.absolute.n > 0 || p.permanent > 0,
-		s.namedByApplication(c.Name):
+		s.policyUsedByApplication(c.Name):
 		return errPolicyInUse()
 	default:
 		s.policies.remove(index)
@@ -93,7 +93,7 @@ func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) *session.Er
 }
 
 func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
-	if _, err := s.judge(c.Caller, 0); err != nil {
+	if _, err := s.authorize(c.Caller, 0); err != nil {
 		return err
 	}
 	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.limits.Version {
@@ -115,77 +115,77 @@ func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
 	return nil
 }
 
-// looksPerPreview bounds how many sessions one look of a preview passes, so that applies do not wait for it.
-const looksPerPreview = 4096
+// previewScanLimit bounds how many sessions a preview examines per lock, so that it does not stall Apply.
+const previewScanLimit = 4096
 
-// PolicyEffect is what other settings of a policy would do to the sessions that live under it.
+// PolicyEffect is the effect that new policy settings would have on the policy's active sessions.
 type PolicyEffect struct {
-	Sessions  int // all that live
-	EndNow    int // of them, those that would end at once
-	EndSooner int // of them, those that would end earlier than they do now, but not at once
+	Sessions  int // all active sessions
+	EndNow    int // those that would expire immediately
+	EndSooner int // those that would expire earlier, but not immediately
 }
 
-// PreviewPolicy tells what would happen if the policy of p's name had the settings of p at an instant, or at the
-// replicated clock if that is later. It changes nothing. Between its looks entries are applied, so that the figures are
-// of no single moment. carryOn is asked before each look; once it says no, the figures are incomplete. The error is the
-// one that PutPolicy would be refused with.
-func (m *Machine) PreviewPolicy(p session.Policy, nowMS int64, carryOn func() bool) (e PolicyEffect, err error) {
+// PreviewPolicy predicts the effect of updating the policy named p.Name to p at nowMS, or at the replicated clock if
+// that is later. It changes nothing. It scans in batches between which entries are applied, so the counts are not a
+// consistent snapshot. It calls proceed before each batch and returns partial counts if that is false. It returns the
+// error with which PutPolicy would be rejected.
+func (m *Machine) PreviewPolicy(p session.Policy, nowMS int64, proceed func() bool) (e PolicyEffect, err error) {
 	after, last := uint64(0), m.LastSeq()
-	for done := false; !done && carryOn(); {
-		refused := reading(m, func(s *state) *session.Error {
+	for done := false; !done && proceed(); {
+		rejected := withReadLock(m, func(s *state) *session.Error {
 			index, now := s.policies.find(p.Name)
 			if now == nil {
 				return session.ErrNoSuchPolicy()
 			}
-			next := *now // a change writes nothing that the two share
+			next := *now // change does not write to shared memory
 			if !next.change(p, max(s.clock, nowMS)) {
 				return errLifetimes()
 			}
-			v := policyPreview{s: s, index: index, now: now, next: &next, clock: max(s.clock, nowMS), effect: &e}
-			after, done = v.look(after, last)
+			v := policyPreview{s: s, index: index, current: now, next: &next, clock: max(s.clock, nowMS), effect: &e}
+			after, done = v.scan(after, last)
 			return nil
 		})
-		if refused != nil {
-			return PolicyEffect{}, refused
+		if rejected != nil {
+			return PolicyEffect{}, rejected
 		}
 	}
 	return e, nil
 }
 
-// policyPreview is one look at the sessions of a policy.
+// policyPreview scans one batch of a policy's sessions.
 type policyPreview struct {
-	s         *state
-	index     uint8
-	now, next *policy
-	clock     int64
-	effect    *PolicyEffect
+	s             *state
+	index         uint8
+	current, next *policy
+	clock         int64
+	effect        *PolicyEffect
 }
 
-// look judges the next sessions after a sequence number, up to the last one.
-func (v *policyPreview) look(after, last uint64) (next uint64, done bool) {
+// scan examines the next batch of sessions with after < seq ≤ last.
+func (v *policyPreview) scan(after, last uint64) (next uint64, done bool) {
 	order := &v.s.sessions.order
 	c := order.Seek(after + 1)
-	for range looksPerPreview {
+	for range previewScanLimit {
 		seq, slot, ok := order.Get(c)
 		if !ok || seq > last {
 			return after, true
 		}
 		if v.s.sessions.recs.At(slot).policy == v.index {
-			v.judge(slot)
+			v.count(slot)
 		}
 		after, c = seq, order.Next(c)
 	}
 	return after, false
 }
 
-func (v *policyPreview) judge(slot uint32) {
+func (v *policyPreview) count(slot uint32) {
 	r := v.s.sessions.recs.At(slot)
-	end := v.end(v.now, r)
+	end := v.expiry(v.current, r)
 	if end <= v.clock || !v.s.alive(slot) {
 		return
 	}
 	v.effect.Sessions++
-	switch next := v.end(v.next, r); {
+	switch next := v.expiry(v.next, r); {
 	case next <= v.clock:
 		v.effect.EndNow++
 	case next < end:
@@ -193,12 +193,12 @@ func (v *policyPreview) judge(slot uint32) {
 	}
 }
 
-// end is when a session ends by time, under settings that its policy has or could have. Nothing outlives its parent,
-// whose policy is the same.
-func (v *policyPreview) end(p *policy, r *sessionRec) int64 {
-	end := v.s.endsUnder(p, r).first()
-	if r.ofProgram() {
-		end = min(end, v.s.endsUnder(p, v.s.sessions.recs.At(v.s.parentOf(r))).first())
+// expiry returns when a session would expire under p. A delegated session never outlives its parent, which has the same
+// policy.
+func (v *policyPreview) expiry(p *policy, r *sessionRec) int64 {
+	end := v.s.expiriesUnder(p, r).first()
+	if r.delegated() {
+		end = min(end, v.s.expiriesUnder(p, v.s.sessions.recs.At(v.s.parentOf(r))).first())
 	}
 	return end
 }

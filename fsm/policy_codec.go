@@ -68,7 +68,7 @@ func encodeCount(n *int) *uint32 {
 	return new(uint32(*n))
 }
 
-// parsePolicy lays the command's fields over base; field names what is wrong.
+// parsePolicy applies the command's fields to base. field names the invalid field, if any.
 func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, field string) {
 	merge := c.Mode == fsmpb.PutPolicy_MODE_MERGE
 	switch {
@@ -81,11 +81,11 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 	p = base
 	p.Name = c.Name
 	for _, timer := range []struct {
-		name  string
-		ms    *int64
-		least int64
-		to    *time.Duration
-		auto  time.Duration
+		name   string
+		ms     *int64
+		lowest int64
+		to     *time.Duration
+		auto   time.Duration
 	}{
 		{"idle_timeout_s", c.IdleMs, 0, &p.IdleTimeout, 0},
 		{"absolute_lifetime_s", c.AbsoluteMs, 0, &p.AbsoluteLifetime, 0},
@@ -96,7 +96,7 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 		if timer.ms == nil {
 			continue
 		}
-		if *timer.ms < timer.least || *timer.ms > session.MaxTimeout.Milliseconds() {
+		if *timer.ms < timer.lowest || *timer.ms > session.MaxTimeout.Milliseconds() {
 			return p, timer.name
 		}
 		*timer.to = time.Duration(*timer.ms) * time.Millisecond
@@ -115,7 +115,7 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 	keyFormats.merge(&p.KeyFormat, c.KeyFormat) // Validate rejects unknown values of these two
 	onLimits.merge(&p.OnLimit, c.OnLimit)
 	if c.AttributesLocal != nil || p.Attributes == "" {
-		p.Attributes = attributesPlace(c.GetAttributesLocal())
+		p.Attributes = attributesLocation(c.GetAttributesLocal())
 	}
 	mergeFlag(&p.NoTickle, c.NoTickle)
 	mergeFlag(&p.PermanentAllowed, c.PermanentAllowed)
@@ -202,12 +202,12 @@ func (s *state) decodeRevisions(m *fsmpb.StoredRevisions, b bounds) (*policy, []
 	return p, steps, nil
 }
 
-// stepsOf gives the steps by which every session has the least of the lifetimes that hold for it.
+// stepsOf returns the steps that give each session the shortest lifetime that applies to it.
 func stepsOf(history []lifetimeStep, lifetime int64) (steps []lifetimeStep) {
 	slices.SortFunc(history, func(a, b lifetimeStep) int {
 		return cmp.Or(cmp.Compare(b.throughMS, a.throughMS), cmp.Compare(a.lifetime, b.lifetime))
 	})
-	for _, step := range history { // from the latest: what holds for later sessions holds for earlier ones
+	for _, step := range history { // newest first: a limit on later sessions also applies to earlier ones
 		if step.lifetime < lifetime {
 			steps, lifetime = append(steps, step), step.lifetime
 		}

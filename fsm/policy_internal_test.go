@@ -9,13 +9,13 @@ import (
 	"testing"
 )
 
-// These structures are too deep inside for the histories of the other tests, which are small, to reach their edges.
+// The other tests' histories are too small to reach the edge cases of these structures.
 
-func TestHeapFollowsASortedList(t *testing.T) {
+func TestHeap_MatchesSortedList(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(9, 9))
 	var s sessions
-	h := deadlineHeap{sessions: &s, which: 1}
+	h := deadlineHeap{sessions: &s, posIndex: 1}
 	keys := map[uint32]int64{}
 	for range 3000 {
 		slot := s.recs.Grow(0)
@@ -35,7 +35,7 @@ func TestHeapFollowsASortedList(t *testing.T) {
 			h.push(slot, keys[slot])
 		case random.IntN(3) == 0:
 			keys[slot] = key + int64(random.IntN(100))
-			h.later(slot, keys[slot])
+			h.increaseKey(slot, keys[slot])
 		case random.IntN(3) > 0 || step > 30_000:
 			delete(keys, slot)
 			h.remove(slot)

@@ -10,13 +10,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestAShorterPolicyHoldsAtOnce(t *testing.T) {
+func TestPolicy_ShorterTimeoutAppliesAtOnce(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 60_000, 0, 0)))
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	l.clock += 30_000
-	l.must(create(vouched(2, "ann")))
+	l.must(create(trustedLogin(2, "ann")))
 	l.must(putPolicy(timers("default", 20_000, 0, 0)))
 	l.wantLive(1, false)
 	l.wantLive(2, true)
@@ -28,16 +28,16 @@ func TestAShorterPolicyHoldsAtOnce(t *testing.T) {
 	}
 }
 
-// What was due when a policy got longer stays dead, though nobody had removed it; the rest lives longer.
-func TestALongerPolicyRevivesNothing(t *testing.T) {
+// Sessions that had expired when a timeout was lengthened stay dead, even if not yet removed. The rest live longer.
+func TestPolicy_LongerTimeoutRevivesNothing(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{EndsPerEntry: 1})
 	l.must(putPolicy(timers("default", 2000, 0, 0)))
 	for i := range 6 {
-		l.must(create(vouched(i, "ann")))
+		l.must(create(trustedLogin(i, "ann")))
 	}
 	l.clock += 1000
-	l.must(create(vouched(10, "ann")))
+	l.must(create(trustedLogin(10, "ann")))
 	l.clock += 1000
 	l.must(putPolicy(timers("default", 60_000, 0, 0))) // ends one of six
 	for range 2 {
@@ -59,7 +59,7 @@ func TestALongerPolicyRevivesNothing(t *testing.T) {
 	l.wantLive(10, false)
 }
 
-func TestAbsoluteEndsComeNearerNeverFurther(t *testing.T) {
+func TestPolicy_NeverPostponesAbsoluteExpiry(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	end := func(n int) int64 {
@@ -68,7 +68,7 @@ func TestAbsoluteEndsComeNearerNeverFurther(t *testing.T) {
 		if !ok {
 			t.Fatalf("session %d is gone", n)
 		}
-		return r.AbsoluteEndMS - r.CreatedMS
+		return r.AbsoluteExpiryMS - r.CreatedMS
 	}
 	want := func(lifetimes ...int64) {
 		t.Helper()
@@ -81,7 +81,7 @@ func TestAbsoluteEndsComeNearerNeverFurther(t *testing.T) {
 	}
 	put := func(lifetime int64) { l.must(putPolicy(timers("default", 0, lifetime, 0))) }
 	next := 0
-	made := func() { l.must(create(vouched(next, "ann"))); next++ }
+	made := func() { l.must(create(trustedLogin(next, "ann"))); next++ }
 	put(40_000)
 	made()
 	want(40_000)
@@ -101,7 +101,7 @@ func TestAbsoluteEndsComeNearerNeverFurther(t *testing.T) {
 	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
 	made()
 	want(40_000, 45_000, 45_000, 45_000)
-	if r, _ := l.m.SessionByKey(keyOf(4)); r.AbsoluteEndMS != 0 {
+	if r, _ := l.m.SessionByKey(keyOf(4)); r.AbsoluteExpiryMS != 0 {
 		t.Fatalf("got %+v", r)
 	}
 	l.clock = start + 50_000
@@ -111,13 +111,13 @@ func TestAbsoluteEndsComeNearerNeverFurther(t *testing.T) {
 	l.wantLive(4, true)
 }
 
-func TestEarlierLifetimesInForceAreLimited(t *testing.T) {
+func TestPolicy_BoundsLifetimeSteps(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	var r *fsmpb.Result
 	n := 0
 	for ; n < 100; n++ {
-		l.must(create(vouched(n, "ann")))
+		l.must(create(trustedLogin(n, "ann")))
 		if r = l.do(putPolicy(timers("default", 0, 50_000_000+int64(n)*1000, 0))); codeOf(r) != codeOK {
 			break
 		}
@@ -126,19 +126,19 @@ func TestEarlierLifetimesInForceAreLimited(t *testing.T) {
 		t.Fatalf("after %d: %v", n, r)
 	}
 	if p, _ := l.m.Policy("default"); p.AbsoluteLifetime.Milliseconds() != 50_000_000+63*1000 {
-		t.Fatalf("the refused change left %+v", p)
+		t.Fatalf("the rejected change left %+v", p)
 	}
 	l.must(putPolicy(timers("default", 0, 50_000_000, 0))) // shorter for all: nothing to remember
 	l.must(putPolicy(timers("default", 0, 60_000_000, 0)))
 }
 
-func TestPoliciesAreCreatedMergedAndDeleted(t *testing.T) {
+func TestPolicy_CreateMergeDelete(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	if got := l.m.Policies(); len(got) != 0 {
 		t.Fatalf("policies from nowhere: %+v", got)
 	}
-	if r := l.must(create(vouched(1, "ann"))).GetSession(); r.IdleMs != session.DefaultIdleTimeout.Milliseconds() {
+	if r := l.must(create(trustedLogin(1, "ann"))).GetSession(); r.IdleMs != session.DefaultIdleTimeout.Milliseconds() {
 		t.Fatalf("before a policy is stored: %v", r)
 	}
 	web := timers("web", 60_000, 0, -1)
@@ -147,7 +147,7 @@ func TestPoliciesAreCreatedMergedAndDeleted(t *testing.T) {
 	l.wantCode(putPolicy(web), codeExists)
 	first := timers("default", 60_000, 0, -1)
 	first.Mode = fsmpb.PutPolicy_MODE_CREATE
-	l.must(putPolicy(first)) // nobody had stored it
+	l.must(putPolicy(first)) // it was not stored yet
 	l.wantCode(putPolicy(first), codeExists)
 	merge := &fsmpb.PutPolicy{
 		Name:            "web",
@@ -163,7 +163,7 @@ func TestPoliciesAreCreatedMergedAndDeleted(t *testing.T) {
 		p.TouchWindow != session.TouchWindowAuto {
 		t.Fatalf("merged: %+v", p)
 	}
-	c := vouched(2, "ann")
+	c := trustedLogin(2, "ann")
 	c.Policy = "web"
 	l.must(create(c))
 	deleted := deletePolicy(&fsmpb.DeletePolicy{Name: "web", Caller: system()})
@@ -187,14 +187,14 @@ func TestPoliciesAreCreatedMergedAndDeleted(t *testing.T) {
 	}
 }
 
-func TestPoliciesAreLimited(t *testing.T) {
+func TestPolicy_CountIsBounded(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	for i := range session.MaxPolicies - 1 {
 		l.must(putPolicy(timers(fmt.Sprintf("p%d", i), 1000, 0, 0)))
 	}
 	l.wantCode(putPolicy(timers("one-more", 1000, 0, 0)), codeTooLarge)
-	c := vouched(1, "ann")
+	c := trustedLogin(1, "ann")
 	c.Policy = "p254"
 	l.must(create(c))
 	m := restored(t, snapshotOf(t, l.m), fsm.Options{})
@@ -203,8 +203,8 @@ func TestPoliciesAreLimited(t *testing.T) {
 	}
 }
 
-// A user logs in under its own policies, services and admins choose.
-func TestWhoMayChooseAPolicy(t *testing.T) {
+// Users log in under their own policies; services and admins may choose any.
+func TestLogin_ChoosesPolicy(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("web", 60_000, 0, 0)))
@@ -227,7 +227,7 @@ func TestWhoMayChooseAPolicy(t *testing.T) {
 	}{
 		{as(0, "ann", v, ""), "web"}, {as(1, "ann", v, "default"), "default"}, {as(2, "ann", v, "app"), ""},
 		{as(3, "bob", w, ""), "default"}, {as(4, "bob", w, "default"), "default"}, {as(5, "bob", w, "web"), ""},
-		// Who has no policies of its own is kept out of no protocol.
+		// A user without a policy list may use every protocol's policy.
 		{as(10, "bob", w, session.PresetNetX), "netx"}, {as(11, "bob", w, session.PresetFairCom), "faircom"},
 		{as(12, "bob", w, session.PresetLiveJournalShort), "livejournal-short"},
 		{as(13, "bob", w, session.PresetLiveJournalLong), "livejournal-long"},
@@ -242,14 +242,14 @@ func TestWhoMayChooseAPolicy(t *testing.T) {
 			t.Fatalf("%d: policy %q, want %q", n, got, c.want)
 		}
 	}
-	chosen := vouched(9, "bob")
+	chosen := trustedLogin(9, "bob")
 	chosen.Policy = "app"
 	l.must(create(chosen))
 }
 
-// TestAPreviewSaysWhatTheChangeDoes: over random histories and changes, the sessions that a preview promises to end at
-// once are those that the next entries end, and the state stays as it is until the change is made.
-func TestAPreviewSaysWhatTheChangeDoes(t *testing.T) {
+// Over random histories and changes, the sessions predicted to expire at once are those that the next entries remove,
+// and the preview changes nothing.
+func TestPreviewPolicy_MatchesChange(t *testing.T) {
 	t.Parallel()
 	ended, sooner := 0, 0
 	for seed := range uint64(10) {
@@ -299,7 +299,7 @@ func TestAPreviewSaysWhatTheChangeDoes(t *testing.T) {
 	}
 }
 
-// deadlines are those of the living sessions of a policy; 0 = never.
+// deadlines returns the deadlines of a policy's active sessions; 0 = never.
 func deadlines(m *fsm.Machine, policy string) map[session.ID]int64 {
 	out := map[session.ID]int64{}
 	for _, permanent := range []bool{false, true} {

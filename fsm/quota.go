@@ -8,26 +8,26 @@ import (
 )
 
 const (
-	// sparePerEnd gives the endings that the log-ins of one entry share beyond the first of each limit, as a multiple of
-	// what the entry ends by itself. They are needed where a limit was lowered below what lives.
-	sparePerEnd = 4
-	// looksPerEntry bounds how many sessions the log-ins of one entry look at in search of dead ones: a few milliseconds.
-	// It suffices for the largest owner that is within its limit.
-	looksPerEntry = 4 * session.MaxSessionsPerOwner
+	// spareRemovalFactor times the entry's removal budget is how many removals its logins share, beyond the first for each
+	// limit. They are needed when a limit was lowered below the current session count.
+	spareRemovalFactor = 4
+	// deadScanLimit bounds how many sessions the logins of one entry examine to find dead ones: a few milliseconds of
+	// work. It suffices for the largest owner that is within its limit.
+	deadScanLimit = 4 * session.MaxSessionsPerOwner
 )
 
-// quotaWork is what enforcing the quotas may still cost in the present entry, and what it has ended.
+// quotaWork is the current entry's remaining budget for enforcing session limits.
 type quotaWork struct {
-	backlog bool // there may be sessions that are due
-	spare   int  // endings
-	looks   int
+	backlog bool // expired sessions may await removal
+	spare   int  // removals
+	scans   int
 }
 
 func newQuotaWork(backlog bool, endsPerEntry int) quotaWork {
-	return quotaWork{backlog: backlog, spare: sparePerEnd * endsPerEntry, looks: looksPerEntry}
+	return quotaWork{backlog: backlog, spare: spareRemovalFactor * endsPerEntry, scans: deadScanLimit}
 }
 
-// spend allows the first ending for a limit, and further ones as long as the entry has some to spare.
+// spend allows the first removal for a limit, and further ones while the entry has spare budget.
 func (w *quotaWork) spend(done int) bool {
 	if done == 0 {
 		return true
@@ -39,58 +39,59 @@ func (w *quotaWork) spend(done int) bool {
 	return true
 }
 
-// sessionLimit is one limit as a log-in meets it.
+// sessionLimit is one limit that applies to a login.
 type sessionLimit struct {
-	field   string
-	most    int
-	onLimit session.OnLimit
-	cause   Cause // of what it evicts
-	counts  counted
-	leaving int // of them, the sessions that the log-in ends whatever the limits say: see login.leaving
-	freed   int // of those, the permanent ones
+	field            string
+	limit            int
+	onLimit          session.OnLimit
+	cause            Cause // of evicted sessions
+	scope            quotaScope
+	removed          int // sessions in scope that the login removes anyway: see login.removes
+	removedPermanent int // the permanent ones among those
 }
 
-// over is how many sessions are too many for one more to fit, those of them that are going left out; 0 or less = it
-// fits.
-func (l sessionLimit) over() int { return l.counts.count() - l.leaving - l.most + 1 }
+// excess returns how many more sessions must be removed for the new one to fit; it fits if the result is not positive.
+func (l sessionLimit) excess() int { return l.scope.count() - l.removed - l.limit + 1 }
 
-// stuck tells whether permanent sessions alone leave no room. Nothing evicts those.
-func (l sessionLimit) stuck() bool { return l.counts.permanentCount()-l.freed >= l.most }
+// fullOfPermanent reports whether permanent sessions, which are never evicted, fill the limit by themselves.
+func (l sessionLimit) fullOfPermanent() bool {
+	return l.scope.permanentCount()-l.removedPermanent >= l.limit
+}
 
 // rejects reports whether a login fails when the limit is reached.
-func (l sessionLimit) rejects() bool { return !l.onLimit.Evicts() || l.stuck() }
+func (l sessionLimit) rejects() bool { return !l.onLimit.Evicts() || l.fullOfPermanent() }
 
-// counted is a set of sessions that a limit counts: an owner's under one policy, or all of some policies.
-type counted interface {
+// quotaScope is the set of sessions that a limit counts: an owner's under one policy, or all of some policies.
+type quotaScope interface {
 	has(r *sessionRec) bool
-	count() int          // those not ended and not revoked; of an address, the revoked too
+	count() int          // stored and not revoked; for an address, revoked ones too
 	permanentCount() int // the permanent ones among them
-	// dead finds a session of the set that is dead but not removed yet; 0 = none. It is not known when looking would take
-	// too long. For a log-in that may not evict it is enough to find those that count.
+	// dead returns a dead session that awaits removal, or 0. known is false if the search would take too long. If o does
+	// not evict, only sessions that count need to be found.
 	dead(o session.OnLimit) (slot uint32, known bool)
-	victim(o session.OnLimit) uint32 // the next to be evicted; 0 = there is none, all are permanent
+	victim(o session.OnLimit) uint32 // the next to evict; 0 = none, all are permanent
 }
 
-// enforceQuotas lets one more session under the limits that l meets: dead sessions go first, then the one that l
-// replaces, the one that its user has chosen to end, and those that a limit evicts. It answers with the limit that
-// refuses, after having ended nothing but dead sessions. Rules and proofs are in DESIGN.md.
+// enforceQuotas frees capacity for l under all its limits. It removes dead sessions first, then the session that l
+// replaces, the one its user chose to revoke, and those that limits evict. If a limit rejects the login, only dead
+// sessions have been removed. DESIGN.md has the rules and proofs.
 func (s *state) enforceQuotas(c *fsmpb.CreateSession, l *login) *session.Error {
 	limits := s.limitsOf(l)
 	if l.byAdmin() {
 		limits = slices.DeleteFunc(limits, sessionLimit.rejects)
 	}
-	if len(limits) == 0 && l.old == 0 && l.ends == 0 {
+	if len(limits) == 0 && l.old == 0 && l.revokes == 0 {
 		return nil
 	}
-	s.pinned = l.user // its numbers go on, though its last session may go here
-	err := s.judgeLimits(limits, l)
+	s.pinned = l.user // keep the user's numbering even if its last session is removed here
+	err := s.checkLimits(limits, l)
 	if err == nil {
-		s.actsByLogin(c, l.id)
+		s.setLoginActor(c, l.id)
 		if l.old != 0 {
-			s.endByCommand(l.old, CauseReplaced)
+			s.removeAndReport(l.old, CauseReplaced)
 		}
-		if l.ends != 0 {
-			s.endByCommand(l.ends, CauseReplaced)
+		if l.revokes != 0 {
+			s.removeAndReport(l.revokes, CauseReplaced)
 		}
 		for _, limit := range limits {
 			s.evict(limit)
@@ -98,27 +99,27 @@ func (s *state) enforceQuotas(c *fsmpb.CreateSession, l *login) *session.Error {
 	}
 	s.pinned = 0
 	if err != nil && l.user != 0 {
-		s.dropIfForgotten(l.user)
+		s.dropIfUnused(l.user)
 	}
 	return err
 }
 
-// limitsOf lists the limits that a log-in meets, from the smallest set of sessions to the largest.
+// limitsOf returns the limits that apply to a login, from the narrowest scope to the widest.
 func (s *state) limitsOf(l *login) (limits []sessionLimit) {
 	p := s.policies.byIndex[l.policy]
 	permanent := l.flags&sessionPermanent != 0
 	if permanent && !p.PermanentCounted {
 		return nil
 	}
-	add := func(field string, most int, o session.OnLimit, c Cause, of counted) {
-		if most > 0 {
-			leaving, freed := s.leaving(l, of)
-			limits = append(limits, sessionLimit{field, most, o, c, of, leaving, freed})
+	add := func(field string, limit int, o session.OnLimit, c Cause, scope quotaScope) {
+		if limit > 0 {
+			leaving, freed := s.countRemoved(l, scope)
+			limits = append(limits, sessionLimit{field, limit, o, c, scope, leaving, freed})
 		}
 	}
 	user := ownerSessions{s: s, kind: ofUser, user: l.user, policy: l.policy}
 	single := l.user != 0 && p.SingleSession && !permanent
-	if single { // which permanent sessions are outside of, counted or not
+	if single { // never applies to permanent sessions, even if they are counted
 		add("single_session", 1, session.OnLimitOldest, CauseReplaced, user)
 	}
 	if user.countPermanent = p.PermanentCounted; l.user != 0 && (!single || user.countPermanent) {
@@ -137,12 +138,12 @@ func (s *state) limitsOf(l *login) (limits []sessionLimit) {
 	return limits
 }
 
-// leaving tells how many of the sessions that a log-in ends whatever the limits say a set counts, and how many of those
-// are permanent.
-func (s *state) leaving(l *login, of counted) (leaving, permanent int) {
-	for _, slot := range [...]uint32{l.old, l.ends} {
-		if slot == 0 || s.sessions.recs.At(slot).ofProgram() || !of.has(s.sessions.recs.At(slot)) {
-			continue // limits do not count programs' sessions, so the end of one makes no room
+// countRemoved returns how many sessions in scope the login removes regardless of limits, and how many of those are
+// permanent.
+func (s *state) countRemoved(l *login, scope quotaScope) (leaving, permanent int) {
+	for _, slot := range [...]uint32{l.old, l.revokes} {
+		if slot == 0 || s.sessions.recs.At(slot).delegated() || !scope.has(s.sessions.recs.At(slot)) {
+			continue // limits do not count delegated sessions, so removing one frees nothing
 		}
 		leaving++
 		permanent += listNumber(s.sessions.recs.At(slot).permanent())
@@ -150,19 +151,19 @@ func (s *state) leaving(l *login, of counted) (leaving, permanent int) {
 	return leaving, permanent
 }
 
-// judgeLimits removes what is dead where a limit is reached, and tells whether all of them will let the log-in pass.
-func (s *state) judgeLimits(limits []sessionLimit, l *login) *session.Error {
+// checkLimits removes dead sessions where a limit is reached, and returns an error unless all limits admit the login.
+func (s *state) checkLimits(limits []sessionLimit, l *login) *session.Error {
 	for _, limit := range limits {
-		if !s.clear(limit) {
+		if !s.clearDead(limit) {
 			return errRemoving(limit.field)
 		}
 	}
-	freed := 0 // what is certain to be evicted, and is counted by the limits that follow
+	freed := 0 // certain evictions that also count for the following limits
 	freedAnonymous := 0
 	for _, limit := range limits {
-		over := limit.over() - freed
-		if o, ok := limit.counts.(ownerSessions); ok && o.kind == ofAddress {
-			over = limit.over() - s.freedAt(limits[0], freed, l)
+		over := limit.excess() - freed
+		if o, ok := limit.scope.(ownerSessions); ok && o.kind == ofAddress {
+			over = limit.excess() - s.freedAt(limits[0], freed, l)
 		}
 		if over <= 0 {
 			continue
@@ -176,17 +177,17 @@ func (s *state) judgeLimits(limits []sessionLimit, l *login) *session.Error {
 	return nil
 }
 
-// freedAt tells how many of the sessions that a user's limit evicts came from the log-in's address. That matters where
-// an address refuses and its user's limit evicts, which is where a user may have one session: so all of them go, unless
-// they are more than an entry can end.
+// freedAt returns how many sessions that the user's limit evicts are from the login's address. This matters only if the
+// address limit rejects while the user's evicts, which means single_session. Then all the user's sessions are evicted,
+// unless they exceed the entry's budget.
 func (s *state) freedAt(limit sessionLimit, freed int, l *login) (n int) {
-	user, ok := limit.counts.(ownerSessions)
-	if !ok || freed == 0 || freed != user.count()-limit.leaving {
+	user, ok := limit.scope.(ownerSessions)
+	if !ok || freed == 0 || freed != user.count()-limit.removed {
 		return 0
 	}
 	tree, root := user.tree(false)
 	tree.each(root, indexKeyOf(user.policy, false), func(slot uint32) bool {
-		if !l.leaving(slot) && sameClient(s.sessions.recs.At(slot).address, l.address) {
+		if !l.removes(slot) && sameClient(s.sessions.recs.At(slot).address, l.address) {
 			n++
 		}
 		return true
@@ -194,46 +195,46 @@ func (s *state) freedAt(limit sessionLimit, freed int, l *login) (n int) {
 	return n
 }
 
-// clear removes dead sessions until the limit has room or none is left. False: that takes more than this entry can
-// spare.
-func (s *state) clear(limit sessionLimit) bool {
-	for n := 0; limit.over() > 0; n++ {
-		slot, known := limit.counts.dead(limit.onLimit)
+// clearDead removes dead sessions until the limit has capacity or none are left. It returns false if the entry's budget
+// runs out.
+func (s *state) clearDead(limit sessionLimit) bool {
+	for n := 0; limit.excess() > 0; n++ {
+		slot, known := limit.scope.dead(limit.onLimit)
 		if slot == 0 || !known {
 			return known
 		}
 		if !s.quota.spend(n) {
 			return false
 		}
-		s.endDead(slot)
+		s.removeDead(slot)
 	}
 	return true
 }
 
-// evict ends living sessions until one more fits. Where the limit was lowered below what lives that may take several
-// log-ins; none of them adds to the excess.
+// evict removes active sessions until one more fits. After a limit was lowered this may take several logins, none of
+// which increases the excess.
 func (s *state) evict(limit sessionLimit) {
-	for n := 0; limit.counts.count() >= limit.most && s.quota.spend(n); n++ {
-		slot := limit.counts.victim(limit.onLimit)
+	for n := 0; limit.scope.count() >= limit.limit && s.quota.spend(n); n++ {
+		slot := limit.scope.victim(limit.onLimit)
 		if slot == 0 {
 			return
 		}
 		if !s.alive(slot) {
-			s.endDead(slot)
+			s.removeDead(slot)
 			continue
 		}
-		s.endByCommand(slot, limit.cause)
+		s.removeAndReport(slot, limit.cause)
 	}
 }
 
-// endDead removes a session that is due or revoked, before its turn.
-func (s *state) endDead(slot uint32) {
-	s.byTime(func() { s.endByCommand(slot, s.causeOfDeath(s.sessions.recs.At(slot))) })
+// removeDead removes an expired or revoked session ahead of the background removal.
+func (s *state) removeDead(slot uint32) {
+	s.withoutActor(func() { s.removeAndReport(slot, s.causeOfDeath(s.sessions.recs.At(slot))) })
 }
 
-// causeOfDeath returns why a recorded session is no longer alive.
+// causeOfDeath returns why a stored session is no longer active.
 func (s *state) causeOfDeath(r *sessionRec) Cause {
-	if ends := s.endsOf(r); ends.first() <= s.clock {
+	if ends := s.expiriesOf(r); ends.first() <= s.clock {
 		return ends.cause()
 	}
 	return CauseUser

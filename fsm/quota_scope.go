@@ -13,7 +13,7 @@ type ownerSessions struct {
 	user           uint32
 	address        [16]byte
 	policy         uint8
-	countPermanent bool // the permanent ones count
+	countPermanent bool // include permanent sessions
 }
 
 func (o ownerSessions) tree(permanent bool) (ownerTree, uint32) {
@@ -23,18 +23,18 @@ func (o ownerSessions) tree(permanent bool) (ownerTree, uint32) {
 	return o.s.sessions.tree(ofAddress), o.s.addressRoot(o.address)
 }
 
-func (o ownerSessions) under(permanent bool) ownerRange {
+func (o ownerSessions) policyRange(permanent bool) ownerRange {
 	tree, root := o.tree(permanent)
-	return tree.under(root, indexKeyOf(o.policy, permanent))
+	return tree.rangeOf(root, indexKeyOf(o.policy, permanent))
 }
 
-func (o ownerSessions) count() int { return int(o.under(false).count) + o.permanentCount() }
+func (o ownerSessions) count() int { return int(o.policyRange(false).count) + o.permanentCount() }
 
 func (o ownerSessions) permanentCount() int {
 	if !o.countPermanent {
 		return 0
 	}
-	return int(o.under(true).count)
+	return int(o.policyRange(true).count)
 }
 
 func (o ownerSessions) has(r *sessionRec) bool {
@@ -44,12 +44,12 @@ func (o ownerSessions) has(r *sessionRec) bool {
 
 func (o ownerSessions) victim(on session.OnLimit) uint32 {
 	if on == session.OnLimitIdle {
-		return o.under(false).idle
+		return o.policyRange(false).idle
 	}
-	return o.under(false).first
+	return o.policyRange(false).first
 }
 
-// dead looks at the sessions one by one, unless it is known that all of them live. Permanent ones are never due.
+// dead scans the sessions unless all are known to be active. Permanent sessions never expire.
 func (o ownerSessions) dead(session.OnLimit) (slot uint32, known bool) {
 	if o.s.quota.backlog || o.kind == ofAddress && o.s.sessions.revoked > 0 {
 		if slot, known = o.search(false); slot != 0 || !known {
@@ -66,7 +66,7 @@ func (o ownerSessions) search(permanent bool) (slot uint32, known bool) {
 	work := &o.s.quota
 	tree, root := o.tree(permanent)
 	known = tree.each(root, indexKeyOf(o.policy, permanent), func(at uint32) bool {
-		if work.looks--; work.looks < 0 {
+		if work.scans--; work.scans < 0 {
 			return false
 		}
 		if !o.s.alive(at) {
@@ -81,10 +81,10 @@ func (o ownerSessions) search(permanent bool) (slot uint32, known bool) {
 type policySessions struct {
 	s              *state
 	policy         uint8
-	countPermanent bool // the permanent ones count
+	countPermanent bool // include permanent sessions
 }
 
-func (p policySessions) some() []*policy { return p.s.policies.byIndex[p.policy : p.policy+1] }
+func (p policySessions) policies() []*policy { return p.s.policies.byIndex[p.policy : p.policy+1] }
 
 func (p policySessions) has(r *sessionRec) bool {
 	return r.policy == p.policy && (p.countPermanent || !r.permanent())
@@ -99,11 +99,15 @@ func (p policySessions) permanentCount() int {
 	return p.s.policies.byIndex[p.policy].livePermanent
 }
 
-func (p policySessions) victim(o session.OnLimit) uint32 { return p.s.headOf(p.some(), o) }
+func (p policySessions) victim(o session.OnLimit) uint32 {
+	return p.s.evictionCandidate(p.policies(), o)
+}
 
-func (p policySessions) dead(o session.OnLimit) (uint32, bool) { return p.s.deadOf(p.some(), o), true }
+func (p policySessions) dead(o session.OnLimit) (uint32, bool) {
+	return p.s.findDead(p.policies(), o), true
+}
 
-// allSessions are all of the cluster that are not permanent.
+// allSessions are all non-permanent sessions of the cluster.
 type allSessions struct{ s *state }
 
 func (a allSessions) has(r *sessionRec) bool { return !r.permanent() }
@@ -112,31 +116,33 @@ func (a allSessions) count() int { return a.s.sessions.live }
 
 func (a allSessions) permanentCount() int { return 0 }
 
-func (a allSessions) victim(o session.OnLimit) uint32 { return a.s.headOf(a.s.policies.all(), o) }
-
-func (a allSessions) dead(o session.OnLimit) (uint32, bool) {
-	return a.s.deadOf(a.s.policies.all(), o), true
+func (a allSessions) victim(o session.OnLimit) uint32 {
+	return a.s.evictionCandidate(a.s.policies.all(), o)
 }
 
-// deadOf finds the session of some policies that is due first, or else, where one is to be evicted, the dead one that
-// stands in the way.
-func (s *state) deadOf(some []*policy, o session.OnLimit) uint32 {
+func (a allSessions) dead(o session.OnLimit) (uint32, bool) {
+	return a.s.findDead(a.s.policies.all(), o), true
+}
+
+// findDead returns the first expired session of the given policies or, if o evicts, a dead session that is next in
+// eviction order.
+func (s *state) findDead(some []*policy, o session.OnLimit) uint32 {
 	if s.quota.backlog {
 		if d, ok := firstOf(some); ok && d.deadline <= s.clock {
 			return d.slot
 		}
 	}
 	if s.sessions.revoked > 0 && o.Evicts() {
-		if head := s.headOf(some, o); head != 0 && !s.alive(head) {
+		if head := s.evictionCandidate(some, o); head != 0 && !s.alive(head) {
 			return head
 		}
 	}
 	return 0
 }
 
-// headOf returns the session of some policies that was created first or unused for longest; of those in the same
-// millisecond the one of the lowest id. 0 = there is none.
-func (s *state) headOf(some []*policy, o session.OnLimit) (head uint32) {
+// evictionCandidate returns the oldest or least recently used session of the given policies, or 0. Ties go to the
+// lowest id.
+func (s *state) evictionCandidate(some []*policy, o session.OnLimit) (head uint32) {
 	var first int64
 	consider := func(heap *deadlineHeap) {
 		slot, key, ok := heap.min()
@@ -161,18 +167,18 @@ func (s *state) idOf(slot uint32) []byte { return s.sessions.recs.At(slot).id[:]
 
 // enforceQuotasFor evicts sessions of an application until one more fits under the limits on session counts. No limit
 // rejects the session, because libraries hide that error: if the application has nothing to evict, it exceeds the
-// limit. user is 0 for a user without sessions; person is false for an anonymous session.
-func (s *state) enforceQuotasFor(of *application, user uint32, policy uint8, person bool) {
+// limit. user is 0 for a user without sessions; hasUser is false for an anonymous session.
+func (s *state) enforceQuotasFor(app *application, user uint32, policy uint8, hasUser bool) {
 	l := login{policy: policy}
-	if person {
+	if hasUser {
 		l.user = user
 	}
 	s.pinned = user
 	for _, limit := range s.limitsOf(&l) {
 		limit.onLimit = session.OnLimitOldest
-		s.clear(limit) // of what is dead, as much as the entry can spare
-		if shared, ok := limit.counts.(anonymousFirst); ok {
-			limit.counts = applicationVictims{anonymousFirst: shared, of: of, person: person, limit: limit.most}
+		s.clearDead(limit) // as far as the entry's budget allows
+		if shared, ok := limit.scope.(anonymousFirst); ok {
+			limit.scope = applicationVictims{anonymousFirst: shared, app: app, hasUser: hasUser, limit: limit.limit}
 		}
 		s.evict(limit)
 	}
@@ -182,7 +188,7 @@ func (s *state) enforceQuotasFor(of *application, user uint32, policy uint8, per
 // anonymousFirst is the sessions of a policy or of the cluster. A login evicts the anonymous sessions of applications
 // before it is rejected or evicts a user.
 type anonymousFirst struct {
-	counted
+	quotaScope
 	s *state
 }
 
@@ -190,7 +196,7 @@ func (v anonymousFirst) victim(o session.OnLimit) uint32 {
 	if _, oldest := v.anonymous(); oldest != 0 || !o.Evicts() {
 		return oldest
 	}
-	return v.counted.victim(o)
+	return v.quotaScope.victim(o)
 }
 
 // anonymous counts the anonymous sessions in the set and returns the oldest.
@@ -203,12 +209,12 @@ func (v anonymousFirst) anonymous() (count int, oldest uint32) {
 }
 
 func (v anonymousFirst) anonymousOf(a *application) (count int, oldest uint32) {
-	owner := v.s.findUser(a.visitors)
+	owner := v.s.findUser(a.anonymousOwner)
 	for index, p := range v.s.policies.all() {
 		if p == nil || owner == 0 {
 			continue
 		}
-		found := ownerSessions{s: v.s, kind: ofUser, user: owner, policy: uint8(index)}.under(false)
+		found := ownerSessions{s: v.s, kind: ofUser, user: owner, policy: uint8(index)}.policyRange(false)
 		if found.first != 0 && v.has(v.s.sessions.recs.At(found.first)) {
 			count, oldest = count+int(found.count), v.s.older(oldest, found.first)
 		}
@@ -218,7 +224,7 @@ func (v anonymousFirst) anonymousOf(a *application) (count int, oldest uint32) {
 
 // anonymousCount returns how many sessions a login may evict even if the limit's rule is to reject.
 func (l sessionLimit) anonymousCount() (count int) {
-	if shared, ok := l.counts.(anonymousFirst); ok {
+	if shared, ok := l.scope.(anonymousFirst); ok {
 		count, _ = shared.anonymous()
 	}
 	return count
@@ -228,20 +234,20 @@ func (l sessionLimit) anonymousCount() (count int) {
 // it the session of a user.
 type applicationVictims struct {
 	anonymousFirst
-	of     *application
-	person bool // the new session belongs to a user
-	limit  int
+	app     *application
+	hasUser bool // the new session belongs to a user
+	limit   int
 }
 
 func (v applicationVictims) victim(session.OnLimit) (oldest uint32) {
-	if _, oldest = v.anonymousOf(v.of); oldest != 0 || !v.person {
+	if _, oldest = v.anonymousOf(v.app); oldest != 0 || !v.hasUser {
 		return oldest
 	}
 	if others, _ := v.anonymous(); v.count()-others < v.limit {
 		return 0
 	}
 	s := v.s
-	for _, i := range v.of.spaces {
+	for _, i := range v.app.spaces {
 		// The bound is for each space, because their order differs between nodes.
 		skipped := 0
 		s.sessions.spaces[i].sessions.Ascend(func(seq uint64) bool {
@@ -259,7 +265,7 @@ func (v applicationVictims) victim(session.OnLimit) (oldest uint32) {
 // maxSkippedSessions bounds the search for a victim among sessions that an application created under a previous policy.
 const maxSkippedSessions = 1024
 
-// older returns the session that was created first; 0 stands for none.
+// older returns the session that was created first; 0 means none.
 func (s *state) older(a, b uint32) uint32 {
 	if a == 0 || b != 0 && s.sessions.recs.At(b).seq < s.sessions.recs.At(a).seq {
 		return b

@@ -11,7 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// crowded draws what happens where many log in under limits that change.
+// crowded generates many logins under changing limits.
 func (h *history) crowded() *fsmpb.Command {
 	switch n := h.IntN(100); {
 	case n < 70:
@@ -47,14 +47,14 @@ func (h *history) crowded() *fsmpb.Command {
 	)
 }
 
-// allowing lets permanent sessions be made.
+// allowing enables permanent sessions.
 func allowing(c *fsmpb.PutPolicy) *fsmpb.PutPolicy {
 	c.PermanentAllowed = ptr(true)
 	return c
 }
 
 func (h *history) crowdLogin() *fsmpb.CreateSession {
-	c := vouched(h.made, pick(h, historyUsers[:3]))
+	c := trustedLogin(h.made, pick(h, historyUsers[:3]))
 	h.made++
 	c.Policy = pick(h, []string{"default", "default", "short"})
 	if h.chance(70) {
@@ -70,7 +70,7 @@ func (h *history) crowdLogin() *fsmpb.CreateSession {
 	return c
 }
 
-// census counts living sessions, permanent ones or the others, by reading the machine, one list a limit.
+// census counts the active sessions that match f by listing them.
 func census(m *fsm.Machine, f session.Filter) (n int) {
 	after, done := uint64(0), false
 	for !done {
@@ -81,25 +81,25 @@ func census(m *fsm.Machine, f session.Filter) (n int) {
 	return n
 }
 
-// sessionCap is a limit, and what it counts: permanent sessions, and in all.
+// sessionCap is a limit with its permanent and total session counts.
 type sessionCap struct {
-	permanent, all, most int
-	onLimit              session.OnLimit
+	permanent, all, limit int
+	onLimit               session.OnLimit
 }
 
-// capsOf is what a log-in meets, told without the machine's own counting.
+// capsOf returns the limits that apply to a login, counted independently of the machine's counters.
 func capsOf(m *fsm.Machine, c *fsmpb.CreateSession) map[string]sessionCap {
 	p, ok := m.Policy(c.Policy)
 	if !ok {
 		return nil
 	}
 	caps := map[string]sessionCap{}
-	add := func(field string, most int, f session.Filter) {
+	add := func(field string, limit int, f session.Filter) {
 		counted := p.PermanentCounted && field != "single_session" && field != "cluster"
-		if most == 0 || c.Permanent && !counted {
+		if limit == 0 || c.Permanent && !counted {
 			return
 		}
-		of := sessionCap{most: most, onLimit: p.OnLimit}
+		of := sessionCap{limit: limit, onLimit: p.OnLimit}
 		switch field {
 		case "single_session":
 			of.onLimit = session.OnLimitOldest
@@ -127,11 +127,11 @@ func capsOf(m *fsm.Machine, c *fsmpb.CreateSession) map[string]sessionCap {
 	return caps
 }
 
-// What a log-in does to the living is judged by lists alone: none takes a set of sessions over its limit, none is
-// refused below it, and nobody living is evicted where a limit has room.
-func TestLogInsKeepLimitsExactly(t *testing.T) {
+// Checked through lists only: no login exceeds a limit, none is rejected below it, and no active session is evicted
+// while a limit has capacity.
+func TestLimits_AreExact(t *testing.T) {
 	t.Parallel()
-	busy, refused, evicted, stuck := 0, 0, 0, 0
+	busy, rejected, evicted, stuck := 0, 0, 0, 0
 	for seed := range uint64(40) {
 		h := newHistory(seed)
 		h.crowd = true
@@ -141,7 +141,7 @@ func TestLogInsKeepLimitsExactly(t *testing.T) {
 		for step := range 400 {
 			l.clock += h.advance()
 			command := h.crowded()
-			l.apply() // brings the clock: the living are those of the next entry
+			l.apply() // advances the clock, so lists show what the next entry sees
 			before := census(l.m, session.Filter{})
 			c := command.GetCreateSession()
 			caps := map[string]sessionCap{}
@@ -173,15 +173,15 @@ func TestLogInsKeepLimitsExactly(t *testing.T) {
 				evicted += ended
 			case session.CodeSessionLimit:
 				cap := caps[fieldOf(r)]
-				if cap.most == 0 || cap.all < cap.most || ended > 0 {
-					t.Fatalf("%s: refused by %q: %+v; evicted %d", name, fieldOf(r), cap, ended)
+				if cap.limit == 0 || cap.all < cap.limit || ended > 0 {
+					t.Fatalf("%s: rejected by %q: %+v; evicted %d", name, fieldOf(r), cap, ended)
 				}
 				if cap.onLimit.Evicts() {
-					if stuck++; cap.permanent < cap.most {
-						t.Fatalf("%s: refused by %q, which evicts: %+v", name, fieldOf(r), cap)
+					if stuck++; cap.permanent < cap.limit {
+						t.Fatalf("%s: rejected by %q, which evicts: %+v", name, fieldOf(r), cap)
 					}
 				}
-				refused++
+				rejected++
 			case session.CodeOverloaded:
 				if ended > 0 || l.m.Stats().Sessions == before {
 					t.Fatalf("%s: busy with %d of %d records alive, %d evicted", name, before, l.m.Stats().Sessions, ended)
@@ -190,11 +190,11 @@ func TestLogInsKeepLimitsExactly(t *testing.T) {
 			}
 		}
 	}
-	if busy == 0 || refused == 0 || evicted == 0 || stuck == 0 {
+	if busy == 0 || rejected == 0 || evicted == 0 || stuck == 0 {
 		t.Errorf(
-			"the history met busy %d, refused %d, evicted %d, permanent sessions in the way %d times: it proves nothing",
+			"the history met busy %d, rejected %d, evicted %d, permanent sessions in the way %d times: it proves nothing",
 			busy,
-			refused,
+			rejected,
 			evicted,
 			stuck,
 		)
@@ -205,26 +205,26 @@ func checkLoggedIn(t *testing.T, name string, after, before map[string]sessionCa
 	t.Helper()
 	full := false
 	for field, cap := range after {
-		most := max(cap.most, before[field].all)
-		if cap.all > most {
+		limit := max(cap.limit, before[field].all)
+		if cap.all > limit {
 			t.Fatalf("%s: %q has %+v, %+v before", name, field, cap, before[field])
 		}
-		full = full || before[field].all >= cap.most
+		full = full || before[field].all >= cap.limit
 	}
 	if ended > 0 && !full {
 		t.Fatalf("%s: evicted %d though every limit had room: %v", name, ended, before)
 	}
 }
 
-// at lets a log-in come from the n-th address.
+// at makes a login come from the n-th address.
 func at(n int, c *fsmpb.CreateSession) *fsmpb.CreateSession {
 	a := netip.AddrFrom4([4]byte{10, 0, 0, byte(n)}).As16()
 	c.Address = a[:]
 	return c
 }
 
-// A client has all addresses of an IPv6 /64, and can take another one for each log-in.
-func TestAnIPv6NetworkIsOneClient(t *testing.T) {
+// A client controls a whole IPv6 /64 and can use a different address for each login.
+func TestLimits_IPv6NetworkIsOneClient(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(&fsmpb.PutPolicy{
@@ -232,7 +232,7 @@ func TestAnIPv6NetworkIsOneClient(t *testing.T) {
 		BindAddress: fsmpb.AddressBinding_ADDRESS_BINDING_STRICT, Caller: system(),
 	}))
 	from := func(n int, address string) *fsmpb.CreateSession {
-		c := vouched(n, fmt.Sprintf("user-%d", n))
+		c := trustedLogin(n, fmt.Sprintf("user-%d", n))
 		a := netip.MustParseAddr(address).As16()
 		c.Address = a[:]
 		return c
@@ -243,7 +243,7 @@ func TestAnIPv6NetworkIsOneClient(t *testing.T) {
 		l.must(create(from(n+2, prefix+"2")))
 		if r := l.do(create(from(n+3, prefix+"3"))).GetRejection(); r.GetCode() != string(session.CodeSessionLimit) ||
 			r.GetField() != "max_sessions_per_address" {
-			t.Errorf("a third log-in from %s/64: %v, want the limit of 2", prefix, r)
+			t.Errorf("a third login from %s/64: %v, want the limit of 2", prefix, r)
 		}
 		otherAddress := touch(n + 1)
 		otherAddress.GetTouchSession().Address = from(0, prefix+"ffff").Address
@@ -256,13 +256,12 @@ func TestAnIPv6NetworkIsOneClient(t *testing.T) {
 	}
 }
 
-// What a log-in that leaves its user one session ends makes room at its address, too: however many those are, each
-// counted once.
-func TestASingleSessionMakesRoomAtItsAddress(t *testing.T) {
+// Sessions removed by single_session also free capacity at their address, each counted once.
+func TestLimits_SingleSessionFreesAddress(t *testing.T) {
 	t.Parallel()
 	const here, there = 1, 2
 	over := func(n, key int) *fsmpb.CreateSession {
-		c := at(here, vouched(n, "ann"))
+		c := at(here, trustedLogin(n, "ann"))
 		c.Replaces = bytesOf(keyOf(key))
 		return c
 	}
@@ -273,23 +272,29 @@ func TestASingleSessionMakesRoomAtItsAddress(t *testing.T) {
 		lives  int
 	}{
 		"all of them there": {
-			[]*fsmpb.CreateSession{at(here, vouched(1, "ann")), at(here, vouched(2, "ann")), at(here, vouched(3, "ann"))},
-			at(here, vouched(9, "ann")), codeOK, 1},
+			[]*fsmpb.CreateSession{
+				at(here, trustedLogin(1, "ann")), at(here, trustedLogin(2, "ann")), at(here, trustedLogin(3, "ann")),
+			},
+			at(here, trustedLogin(9, "ann")), codeOK, 1},
 		"some of them there": {
-			[]*fsmpb.CreateSession{at(here, vouched(1, "ann")), at(there, vouched(2, "ann")), at(here, vouched(3, "bob")),
-				at(here, vouched(4, "cid"))},
-			at(here, vouched(9, "ann")), codeOK, 3},
+			[]*fsmpb.CreateSession{at(here, trustedLogin(1, "ann")), at(there, trustedLogin(2, "ann")),
+				at(here, trustedLogin(3, "bob")),
+				at(here, trustedLogin(4, "cid"))},
+			at(here, trustedLogin(9, "ann")), codeOK, 3},
 		"none of them there": {
-			[]*fsmpb.CreateSession{at(there, vouched(1, "ann")), at(there, vouched(2, "ann")), at(here, vouched(3, "bob")),
-				at(here, vouched(4, "cid")), at(here, vouched(5, "dan"))},
-			at(here, vouched(9, "ann")), session.CodeSessionLimit, 5},
+			[]*fsmpb.CreateSession{at(there, trustedLogin(1, "ann")), at(there, trustedLogin(2, "ann")),
+				at(here, trustedLogin(3, "bob")),
+				at(here, trustedLogin(4, "cid")), at(here, trustedLogin(5, "dan"))},
+			at(here, trustedLogin(9, "ann")), session.CodeSessionLimit, 5},
 		"the one that it replaces counts once": {
-			[]*fsmpb.CreateSession{at(here, vouched(1, "ann")), at(there, vouched(2, "ann")), at(here, vouched(3, "bob")),
-				at(here, vouched(4, "cid")), at(here, vouched(5, "dan"))},
+			[]*fsmpb.CreateSession{at(here, trustedLogin(1, "ann")), at(there, trustedLogin(2, "ann")),
+				at(here, trustedLogin(3, "bob")),
+				at(here, trustedLogin(4, "cid")), at(here, trustedLogin(5, "dan"))},
 			over(9, 1), session.CodeSessionLimit, 5},
 		"the one that it replaces, and another": {
-			[]*fsmpb.CreateSession{at(here, vouched(1, "ann")), at(here, vouched(2, "ann")), at(here, vouched(3, "bob")),
-				at(here, vouched(4, "cid"))},
+			[]*fsmpb.CreateSession{at(here, trustedLogin(1, "ann")), at(here, trustedLogin(2, "ann")),
+				at(here, trustedLogin(3, "bob")),
+				at(here, trustedLogin(4, "cid"))},
 			over(9, 1), codeOK, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -303,7 +308,7 @@ func TestASingleSessionMakesRoomAtItsAddress(t *testing.T) {
 				Name: "default", Mode: fsmpb.PutPolicy_MODE_MERGE, SingleSession: ptr(true), MaxSessionsPerAddress: ptr(uint32(3)),
 				Caller: system()}))
 			if r := l.do(create(c.login)); codeOf(r) != c.want {
-				t.Errorf("the log-in came to %v %q, want %v", codeOf(r), fieldOf(r), c.want)
+				t.Errorf("the login returned %v %q, want %v", codeOf(r), fieldOf(r), c.want)
 			}
 			if n := census(l.m, session.Filter{}); n != c.lives {
 				t.Errorf("%d sessions live, want %d", n, c.lives)
@@ -312,16 +317,16 @@ func TestASingleSessionMakesRoomAtItsAddress(t *testing.T) {
 	}
 }
 
-// TestPermanentSessionsCountWhereThePolicySaysSo, and are never evicted: where they alone fill a limit, nobody else
-// comes in, and they themselves are refused at it.
-func TestPermanentSessionsCountWhereThePolicySaysSo(t *testing.T) {
+// Counted permanent sessions are never evicted. If they fill a limit, all logins are rejected, including permanent
+// ones.
+func TestLimits_CountPermanent(t *testing.T) {
 	t.Parallel()
 	login := func(n int, user string, permanent bool) *fsmpb.Command {
-		c := vouched(n, user)
+		c := trustedLogin(n, user)
 		c.Policy, c.Permanent, c.Address = "keys", permanent, goldenAddress(1)
 		return create(c)
 	}
-	for _, onLimit := range []fsmpb.OnLimit{refuse, oldest, idle} {
+	for _, onLimit := range []fsmpb.OnLimit{reject, oldest, idle} {
 		for field, limit := range map[string]func(c *fsmpb.PutPolicy){
 			"max_sessions_per_user":    func(c *fsmpb.PutPolicy) { c.MaxSessionsPerUser = ptr(uint32(2)) },
 			"max_sessions_per_address": func(c *fsmpb.PutPolicy) { c.MaxSessionsPerAddress = ptr(uint32(2)) },
@@ -332,7 +337,7 @@ func TestPermanentSessionsCountWhereThePolicySaysSo(t *testing.T) {
 			limit(policy)
 			policy.OnLimit, policy.PermanentCounted = onLimit, ptr(true)
 			l.must(putPolicy(policy))
-			refused := func(step string, c *fsmpb.Command) {
+			rejected := func(step string, c *fsmpb.Command) {
 				t.Helper()
 				if r := l.do(c); codeOf(r) != session.CodeSessionLimit || fieldOf(r) != field {
 					t.Fatalf("%s, %s, %s: %v", onLimitNames[onLimit], field, step, r)
@@ -341,43 +346,43 @@ func TestPermanentSessionsCountWhereThePolicySaysSo(t *testing.T) {
 			}
 			l.must(login(1, "ann", true))
 			l.must(login(2, "ann", false))
-			if onLimit == refuse {
-				refused("one of two is permanent", login(3, "ann", false))
-				refused("the same, a permanent one", login(3, "ann", true))
+			if onLimit == reject {
+				rejected("one of two is permanent", login(3, "ann", false))
+				rejected("the same, a permanent one", login(3, "ann", true))
 				l.must(revokeKey(2))
 			} else {
-				l.must(login(3, "ann", false)) // evicts the other one that may go
+				l.must(login(3, "ann", false)) // evicts the non-permanent one
 				l.wantLive(2, false)
 			}
 			l.must(login(4, "ann", true))
 			l.wantLive(3, false)
-			refused("two permanent ones", login(5, "ann", false))
-			refused("two permanent ones, a third", login(5, "ann", true))
+			rejected("two permanent ones", login(5, "ann", false))
+			rejected("two permanent ones, a third", login(5, "ann", true))
 			l.wantLive(1, true)
 			l.wantLive(4, true)
 			l.must(merge("keys", func(c *fsmpb.PutPolicy) { c.PermanentCounted = ptr(false) }))
 			l.must(login(6, "ann", true))
 			l.must(login(7, "ann", false))
 			l.must(merge("keys", func(c *fsmpb.PutPolicy) { c.PermanentCounted = ptr(true) }))
-			refused("more than the limit", login(8, "ann", false))
-			// Those that a change of their user has killed count no more, though they are not removed yet.
+			rejected("more than the limit", login(8, "ann", false))
+			// Revoked sessions no longer count, even before they are removed.
 			l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Permanent: true, Caller: system()}))
 			l.must(login(9, "ann", false))
 		}
 	}
 }
 
-// TestALoginEndsWhatItsUserHasChosen: one entry ends the chosen session and makes the new one, or does neither.
-func TestALoginEndsWhatItsUserHasChosen(t *testing.T) {
+// One entry revokes the chosen session and creates the new one, or does neither.
+func TestLogin_RevokesChosenSession(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		ends  int // of the sessions 1 and 2 of ann's, 3 of bob's, 4 that has ended, 5 that nobody knows
+		ends  int // 1 and 2 are ann's, 3 is bob's, 4 has ended, 5 is unknown
 		want  session.Code
 		lives []int
 	}{
 		"one of the user's":   {1, codeOK, []int{2, 3, 9}},
 		"another one":         {2, codeOK, []int{1, 3, 9}},
-		"somebody else's":     {3, session.CodeSessionLimit, []int{1, 2, 3}},
+		"another user's":      {3, session.CodeSessionLimit, []int{1, 2, 3}},
 		"one that has ended":  {4, session.CodeSessionLimit, []int{1, 2, 3}},
 		"one that never was":  {5, session.CodeSessionLimit, []int{1, 2, 3}},
 		"the one it replaces": {-1, codeOK, []int{2, 3, 9}},
@@ -387,19 +392,19 @@ func TestALoginEndsWhatItsUserHasChosen(t *testing.T) {
 			l := newLog(t, fsm.Options{})
 			l.must(putPolicy(timers("default", 3600_000, 0, 0)))
 			for n, user := range []string{"ann", "ann", "bob", "ann"} {
-				l.must(create(vouched(n+1, user)))
+				l.must(create(trustedLogin(n+1, user)))
 			}
 			l.must(&fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{
 				RevokeSession: &fsmpb.RevokeSession{KeyHash: bytesOf(keyOf(4))}}})
 			l.must(putPolicy(&fsmpb.PutPolicy{Name: "default", Mode: fsmpb.PutPolicy_MODE_MERGE,
 				MaxSessionsPerUser: ptr(uint32(2)), Caller: system()}))
-			login := vouched(9, "ann")
+			login := trustedLogin(9, "ann")
 			if c.ends < 0 {
 				login.Replaces, c.ends = bytesOf(keyOf(-c.ends)), -c.ends
 			}
 			login.RevokeId = bytesOf(idOf(c.ends))
 			if r := l.do(create(login)); codeOf(r) != c.want {
-				t.Errorf("the log-in came to %v %q, want %v", codeOf(r), fieldOf(r), c.want)
+				t.Errorf("the login returned %v %q, want %v", codeOf(r), fieldOf(r), c.want)
 			}
 			for n := 1; n <= 9; n++ {
 				if _, lives := l.m.SessionByKey(keyOf(n)); lives != slices.Contains(c.lives, n) {
@@ -410,8 +415,8 @@ func TestALoginEndsWhatItsUserHasChosen(t *testing.T) {
 	}
 }
 
-// TestTheFullestLimitIsKnown: of limits that refuse. One that evicts is meant to be full.
-func TestTheFullestLimitIsKnown(t *testing.T) {
+// Only rejecting limits are considered, because an evicting limit is expected to be full.
+func TestLimitUsed(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	want := func(share float64) {
@@ -420,12 +425,12 @@ func TestTheFullestLimitIsKnown(t *testing.T) {
 			t.Errorf("the fullest limit is used by %v, want %v", got, share)
 		}
 	}
-	policy := func(most uint32, o fsmpb.OnLimit) {
+	policy := func(limit uint32, o fsmpb.OnLimit) {
 		l.must(putPolicy(&fsmpb.PutPolicy{
-			Name: "default", Mode: fsmpb.PutPolicy_MODE_MERGE, MaxSessions: &most, OnLimit: o, Caller: system(),
+			Name: "default", Mode: fsmpb.PutPolicy_MODE_MERGE, MaxSessions: &limit, OnLimit: o, Caller: system(),
 		}))
 	}
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	want(0)
 	l.must(putLimits(&fsmpb.PutLimits{
 		MaxSessions: ptr(uint32(4)), OnLimit: fsmpb.OnLimit_ON_LIMIT_REJECT, Caller: system(),

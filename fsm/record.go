@@ -7,46 +7,46 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Record is a copy of a living session as it stands at the replicated clock. Its strings and byte slices are the
-// caller's, except Roles and Methods, which are shared and must not be changed.
+// Record is a copy of an active session at the replicated clock. The caller owns its slices, except Roles and Methods,
+// which are shared and must not be modified.
 type Record struct {
-	ID            session.ID
-	Seq           uint64 // order of creation in the cluster, never used twice: the cursor of lists
-	Number        uint64 // order of creation for this user
-	User          string
-	Roles         []session.Role // in force for the session, sorted
-	Rotate        bool           // it should be rotated: the user has other roles, or the presented key a successor
-	AuthMS        int64          // when the user last proved who it is
-	Methods       []session.Method
-	Policy        string
-	CreatedMS     int64
-	LastUseMS     int64 // last recorded use
-	AbsoluteEndMS int64 // 0 = never
-	DeadlineMS    int64 // last recorded use + idle + window, not beyond its other ends; 0 = never
-	IdleMS        int64 // the session's own or its policy's; 0 = none
-	WindowMS      int64 // the effective touch window
+	ID               session.ID
+	Seq              uint64 // cluster-wide creation order, never reused; the cursor of lists
+	Number           uint64 // order of creation for this user
+	User             string
+	Roles            []session.Role // effective roles, sorted
+	Rotate           bool           // should be rotated: the user's roles changed, or the key has a successor
+	AuthMS           int64          // when the user last authenticated
+	Methods          []session.Method
+	Policy           string
+	CreatedMS        int64
+	LastUseMS        int64 // last recorded use
+	AbsoluteExpiryMS int64 // 0 = never
+	DeadlineMS       int64 // last use + idle + window, capped by the other timers; 0 = never
+	IdleMS           int64 // per-session or the policy's; 0 = none
+	WindowMS         int64 // the effective touch window
 
-	LastActivityMS int64 // last recorded use that was no tickle, or was one while nothing but use ended the session
+	LastActivityMS int64 // last recorded use, excluding tickles under an inactivity timeout
 	InactivityMS   int64 // of the policy; 0 = none
-	NoTickle       bool  // tickles move no timer
-	Permanent      bool  // no timer ends it
+	NoTickle       bool  // tickles extend no timer
+	Permanent      bool  // never expires
 	BindAddress    session.AddressBinding
 	ApplicationKey bool // the user is an application's account
 	DeviceBound    bool
-	KeyEndMS       int64 // from when on its present key opens nothing; 0 = it has no end of its own
+	KeyExpiryMS    int64 // when the current key expires; 0 = with the session
 
 	AttributesWrite   session.AttributesWriter
-	AttributesLocal   bool        // those that are not reserved are not here but at nodes
-	Attributes        []Attribute // in the order of their names
+	AttributesLocal   bool        // non-reserved attributes are node-local and not included
+	Attributes        []Attribute // sorted by name
 	AttributesVersion uint64
 	Address           netip.Addr // invalid = unknown; IPv4 is unmapped
 	UserAgent         string
 
-	Label  string     // what its user calls the session
-	Parent session.ID // that it ends with, because it is a program's; zero = none
+	Label  string     // the user's name for the session
+	Parent session.ID // of a delegated session; zero = none
 
-	Application string // whose session it is, in a form of its own; "" = none: a key opens the session
-	Visitor     bool   // of an application: its value names nobody, and User is empty
+	Application string // that stores the session; "" = a native session
+	Anonymous   bool   // an application session without a user; User is empty
 }
 
 // Attribute is one named value of a session: canonical JSON.
@@ -55,24 +55,24 @@ type Attribute struct {
 	Value []byte
 }
 
-// record copies a session out.
+// record returns a copy of a session.
 func (s *state) record(slot uint32) Record { return s.recordOf(slot, "") }
 
 // recordOf is record for a caller that may already have the user's name, which saves an allocation.
 func (s *state) recordOf(slot uint32, user string) Record {
 	r := s.sessions.recs.At(slot)
-	p, e, related := s.policies.byIndex[r.policy], s.shownEnds(r), s.relationsOf(r)
+	p, e, related := s.policies.byIndex[r.policy], s.publicExpiries(r), s.relationsOf(r)
 	if user == "" {
 		user = string(s.userName(r.user))
 	}
 	out := Record{
 		ID: r.id, Seq: r.seq, Number: r.number, User: user, Policy: p.Name,
 		Roles: roleSets.domain[s.rolesOf(r)], Methods: methodSets.domain[r.methods], AuthMS: s.authMS(r),
-		Rotate:    r.roles != s.rolesDue(r) && !r.ofDevice(), // a device rotates its session by itself
+		Rotate:    r.roles != s.rolesAfterRotation(r) && !r.needsDevice(), // a device rotates its session by itself
 		CreatedMS: r.createdMS, LastUseMS: r.lastUseMS, LastActivityMS: r.lastActivity(s.extrasOf(r)),
-		AbsoluteEndMS: orZero(e.absolute), DeadlineMS: orZero(e.first()),
+		AbsoluteExpiryMS: orZero(e.absolute), DeadlineMS: orZero(e.first()),
 		IdleMS: s.idleMS(r), WindowMS: s.windowMS(r), InactivityMS: s.inactivityMS(r), NoTickle: p.NoTickle,
-		Permanent: r.permanent(), BindAddress: s.binding(r), DeviceBound: s.deviceBound(slot), KeyEndMS: s.keyEnd(slot),
+		Permanent: r.permanent(), BindAddress: s.binding(r), DeviceBound: s.deviceBound(slot), KeyExpiryMS: s.keyExpiry(slot),
 		AttributesWrite: p.AttributesWrite, AttributesLocal: p.Attributes == session.AttributesLocal,
 		Attributes: attributesOf(s.arena.Get(r.attributes)), AttributesVersion: r.attributesVersion,
 		Address: addressOf(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
@@ -80,7 +80,7 @@ func (s *state) recordOf(slot uint32, user string) Record {
 	}
 	if a := s.applicationOf(r); a != nil {
 		out.Application = a.Name
-		if out.Visitor = out.User == a.visitors; out.Visitor {
+		if out.Anonymous = out.User == a.anonymousOwner; out.Anonymous {
 			out.User = ""
 		}
 	}
@@ -97,7 +97,7 @@ type sessionPayload struct {
 
 // sessionResult returns a session as a command's result. user is as in recordOf.
 func (s *state) sessionResult(slot uint32, user string, out *fsmpb.Result) {
-	if s.shown = slot; !s.awaited {
+	if s.resultSlot = slot; !s.awaited {
 		return
 	}
 	r := s.recordOf(slot, user)
@@ -105,10 +105,10 @@ func (s *state) sessionResult(slot uint32, user string, out *fsmpb.Result) {
 		Seq: r.Seq, Number: r.Number, User: r.User, Policy: r.Policy,
 		Roles: roleSets.encode(r.Roles), Methods: methodSets.encode(r.Methods), AuthMs: r.AuthMS, Rotate: r.Rotate,
 		CreatedMs: r.CreatedMS, LastUseMs: r.LastUseMS, LastActivityMs: r.LastActivityMS,
-		AbsoluteExpiryMs: r.AbsoluteEndMS, DeadlineMs: r.DeadlineMS,
+		AbsoluteExpiryMs: r.AbsoluteExpiryMS, DeadlineMs: r.DeadlineMS,
 		IdleMs: r.IdleMS, WindowMs: r.WindowMS, InactivityMs: r.InactivityMS, NoTickle: r.NoTickle,
 		Permanent: r.Permanent, BindAddress: addressBindings.encode(&r.BindAddress),
-		DeviceBound: r.DeviceBound, KeyExpiryMs: r.KeyEndMS,
+		DeviceBound: r.DeviceBound, KeyExpiryMs: r.KeyExpiryMS,
 		AttributesWrite: attributesWriters.encode(&r.AttributesWrite), AttributesLocal: r.AttributesLocal,
 		Attributes: encodeAttributes(r.Attributes), AttributesVersion: r.AttributesVersion,
 		UserAgent: r.UserAgent, Label: r.Label, Parent: bytesOrNone(r.Parent),
@@ -128,10 +128,10 @@ func RecordOf(result *fsmpb.Result) Record {
 		Seq: m.Seq, Number: m.Number, User: m.User, Policy: m.Policy,
 		Roles: roleSets.decode(m.Roles), Methods: methodSets.decode(m.Methods), AuthMS: m.AuthMs, Rotate: m.Rotate,
 		CreatedMS: m.CreatedMs, LastUseMS: m.LastUseMs, LastActivityMS: m.LastActivityMs,
-		AbsoluteEndMS: m.AbsoluteExpiryMs, DeadlineMS: m.DeadlineMs,
+		AbsoluteExpiryMS: m.AbsoluteExpiryMs, DeadlineMS: m.DeadlineMs,
 		IdleMS: m.IdleMs, WindowMS: m.WindowMs, InactivityMS: m.InactivityMs, NoTickle: m.NoTickle,
 		Permanent: m.Permanent, BindAddress: addressBindings.decode(m.BindAddress),
-		DeviceBound: m.DeviceBound, KeyEndMS: m.KeyExpiryMs,
+		DeviceBound: m.DeviceBound, KeyExpiryMS: m.KeyExpiryMs,
 		AttributesWrite: attributesWriters.decode(m.AttributesWrite), AttributesLocal: m.AttributesLocal,
 		AttributesVersion: m.AttributesVersion, Address: addressOf(m.Address), UserAgent: m.UserAgent, Label: m.Label,
 	}

@@ -12,12 +12,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// relations are what few sessions have, as one blob of the arena that their extras name. They never change.
+// relations are a session's optional parent, identity and label. They are one immutable blob, referenced by extras.
 type relations struct {
-	parent session.ID // that a program's session acts for, and ends with; zero = none
-	// whom an identity provider knows the user as, and in which of its sessions; zero = no such
+	parent session.ID // of a delegated session; zero = none
+	// subject and sid identify the user and the session at an identity provider; zero = none.
 	subject, sid session.IdentityHash
-	label        string // what its user calls the session; "" = nothing
+	label        string // the user's name for the session; "" = none
 }
 
 const relationsHead = session.IDBytes + 2*len(session.IdentityHash{})
@@ -68,25 +68,25 @@ func (s *state) relationsOf(r *sessionRec) relations {
 	return decodeRelations(s.arena.Get(s.extrasOf(r).related))
 }
 
-// ofProgram reports whether a session was made for a program, by another session of its user: its parent.
-func (r *sessionRec) ofProgram() bool { return r.methods == methodDelegation }
+// delegated reports whether the session was created by another session of its user, its parent.
+func (r *sessionRec) delegated() bool { return r.methods == methodDelegation }
 
-// parentOf finds the parent of a program's session. It is recorded as long as that is.
+// parentOf returns the parent of a delegated session. The parent is always removed after its delegated sessions.
 func (s *state) parentOf(r *sessionRec) uint32 {
 	return s.findID(session.ID(s.arena.Get(s.extrasOf(r).related)[:session.IDBytes]))
 }
 
-// parentLives judges what a session's own timers do not tell: nothing outlives its parent.
-func (s *state) parentLives(r *sessionRec) bool { return !r.ofProgram() || s.alive(s.parentOf(r)) }
+// parentAlive returns false for a delegated session whose parent is dead, whatever its own timers say.
+func (s *state) parentAlive(r *sessionRec) bool { return !r.delegated() || s.alive(s.parentOf(r)) }
 
-// identified is a session that an identity provider can end. Each stands once for its subject and once for its SID.
-type identified struct {
+// identityEntry indexes a session by provider identity. A session has one entry for its subject and one for its SID.
+type identityEntry struct {
 	hash session.IdentityHash
 	seq  uint64
 }
 
-func newIdentities() *btree.BTreeG[identified] {
-	return btree.NewG(accountsDegree, func(a, b identified) bool {
+func newIdentities() *btree.BTreeG[identityEntry] {
+	return btree.NewG(accountsDegree, func(a, b identityEntry) bool {
 		if a.hash == b.hash {
 			return a.seq < b.seq
 		}
@@ -98,61 +98,62 @@ func newIdentities() *btree.BTreeG[identified] {
 	})
 }
 
-// relate lets a recorded session be found by what it has to do with others.
-func (s *state) relate(slot uint32) {
+// indexRelations indexes a stored session by its parent and provider identity.
+func (s *state) indexRelations(slot uint32) {
 	rec := s.sessions.recs.At(slot)
 	x := s.relationsOf(rec)
-	if rec.ofProgram() {
+	if rec.delegated() {
 		parent := s.parentOf(rec)
-		if s.sessions.programs == nil {
-			s.sessions.programs = map[uint32][]uint32{}
+		if s.sessions.delegated == nil {
+			s.sessions.delegated = map[uint32][]uint32{}
 		}
-		s.sessions.programs[parent] = append(s.sessions.programs[parent], slot)
+		s.sessions.delegated[parent] = append(s.sessions.delegated[parent], slot)
 	}
 	for _, hash := range [...]session.IdentityHash{x.subject, x.sid} {
 		if hash != (session.IdentityHash{}) {
-			s.sessions.identities.ReplaceOrInsert(identified{hash, rec.seq})
+			s.sessions.identities.ReplaceOrInsert(identityEntry{hash, rec.seq})
 		}
 	}
 }
 
-// endPrograms ends the sessions that a session has made for programs.
-func (s *state) endPrograms(slot uint32) {
-	if programs := s.sessions.programs[slot]; programs != nil {
-		delete(s.sessions.programs, slot)
-		for _, program := range programs {
-			s.endByCommand(program, CauseParent)
+// removeDelegated removes the delegated sessions of a parent.
+func (s *state) removeDelegated(slot uint32) {
+	if children := s.sessions.delegated[slot]; children != nil {
+		delete(s.sessions.delegated, slot)
+		for _, child := range children {
+			s.removeAndReport(child, CauseParent)
 		}
 	}
 }
 
-// unrelate is the way back, before a session is removed. Its programs' sessions end first.
-func (s *state) unrelate(slot uint32) {
-	s.endPrograms(slot)
+// unindexRelations undoes indexRelations before a session is removed. It removes the session's delegated sessions
+// first.
+func (s *state) unindexRelations(slot uint32) {
+	s.removeDelegated(slot)
 	rec := s.sessions.recs.At(slot)
 	if rec.flags&sessionRelated == 0 {
 		return
 	}
-	if rec.ofProgram() {
+	if rec.delegated() {
 		parent := s.parentOf(rec)
-		if all := s.sessions.programs[parent]; all != nil { // else it is the parent that ends
-			all = slices.DeleteFunc(all, func(program uint32) bool { return program == slot })
-			if s.sessions.programs[parent] = all; len(all) == 0 {
-				delete(s.sessions.programs, parent)
+		if all := s.sessions.delegated[parent]; all != nil { // nil while the parent itself is being removed
+			all = slices.DeleteFunc(all, func(child uint32) bool { return child == slot })
+			if s.sessions.delegated[parent] = all; len(all) == 0 {
+				delete(s.sessions.delegated, parent)
 			}
 		}
 	}
 	x := s.relationsOf(rec)
 	for _, hash := range [...]session.IdentityHash{x.subject, x.sid} {
 		if hash != (session.IdentityHash{}) {
-			s.sessions.identities.Delete(identified{hash, rec.seq})
+			s.sessions.identities.Delete(identityEntry{hash, rec.seq})
 		}
 	}
 }
 
-// withIdentity finds the oldest session that an identity provider knows by a hash; 0 = there is none.
-func (s *state) withIdentity(hash session.IdentityHash) (slot uint32) {
-	s.sessions.identities.AscendGreaterOrEqual(identified{hash: hash}, func(i identified) bool {
+// findByIdentity returns the oldest session with an identity hash, or 0.
+func (s *state) findByIdentity(hash session.IdentityHash) (slot uint32) {
+	s.sessions.identities.AscendGreaterOrEqual(identityEntry{hash: hash}, func(i identityEntry) bool {
 		if i.hash == hash {
 			slot = s.sessions.order.Find(i.seq)
 		}
@@ -161,12 +162,12 @@ func (s *state) withIdentity(hash session.IdentityHash) (slot uint32) {
 	return slot
 }
 
-// identityHash converts; false when the length is wrong. No bytes are the zero hash.
+// identityHash converts bytes to a hash; empty input is the zero hash. It returns false if the length is wrong.
 func identityHash(b []byte) (h session.IdentityHash, ok bool) {
 	return h, len(b) == 0 || len(b) == copy(h[:], b) && len(b) == len(h)
 }
 
-// bytesOrNone is the way back.
+// bytesOrNone is the inverse of identityHash.
 func bytesOrNone(h [16]byte) []byte {
 	if h == ([16]byte{}) {
 		return nil
@@ -174,7 +175,7 @@ func bytesOrNone(h [16]byte) []byte {
 	return slices.Clone(h[:])
 }
 
-// delegateSession makes a session for a program.
+// delegateSession creates a delegated session.
 func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *session.Error {
 	key, isKey := keyHash(c.NewKeyHash)
 	id, isID := sessionID(c.Id)
@@ -187,37 +188,37 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	if len(c.UserAgent) > session.MaxUserAgentBytes {
 		return errLimit("user_agent")
 	}
-	shown, err := s.presented(c, c.Caller)
+	presented, err := s.resolvePresented(c, c.Caller)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(s.mayDelegate(c, shown.slot), s.checkGrowth(sessionRecordBytes+len(c.UserAgent))); err != nil {
+	if err := cmp.Or(s.mayDelegate(c, presented.slot), s.checkGrowth(sessionRecordBytes+len(c.UserAgent))); err != nil {
 		return err
 	}
 	if s.keyTaken(key) || s.findID(id) != 0 {
 		return errChanged("key_hash")
 	}
 	if c.Caller == nil {
-		s.actsBySession(shown.slot, c.Address)
+		s.setSessionActor(presented.slot, c.Address)
 	}
-	slot := s.beginProgram(c, shown.slot, key, id)
-	s.use(shown.slot, false)
+	slot := s.createDelegated(c, presented.slot, key, id)
+	s.use(presented.slot, false)
 	s.sessionResult(slot, "", r)
 	return nil
 }
 
-// mayDelegate judges whether a session may have one more program.
+// mayDelegate checks whether parent may have another delegated session.
 func (s *state) mayDelegate(c *fsmpb.DelegateSession, parent uint32) *session.Error {
 	rec := s.sessions.recs.At(parent)
 	switch {
-	case rec.ofProgram():
-		return session.ErrProgramDelegates()
+	case rec.delegated():
+		return session.ErrNestedDelegation()
 	case s.users.applications[rec.user] != nil:
-		return errRole() // its key opens its space, and nothing else
-	case rec.ofDevice():
-		return session.ErrDeviceProof() // a stolen cookie would lead to a key that no device proves
-	case len(s.sessions.programs[parent]) >= session.MaxPrograms:
-		return session.ErrTooManyPrograms()
+		return errRole() // an application key grants only keyspace access
+	case rec.needsDevice():
+		return session.ErrDeviceProof() // a stolen cookie would yield a key that needs no device
+	case len(s.sessions.delegated[parent]) >= session.MaxDelegatedSessions:
+		return session.ErrTooManyDelegated()
 	case s.sessions.n >= maxSessions:
 		return errLimit("sessions")
 	case c.IdleMs == nil:
@@ -225,57 +226,57 @@ func (s *state) mayDelegate(c *fsmpb.DelegateSession, parent uint32) *session.Er
 	case rec.permanent():
 		return errPermanentIdle()
 	}
-	if _, possible := ownIdle(*c.IdleMs); !possible {
+	if _, isValid := idleOverride(*c.IdleMs); !isValid {
 		return errInvalid("idle_timeout_s")
 	}
 	return nil
 }
 
-// beginProgram records a program's session. Everything has been judged.
-func (s *state) beginProgram(c *fsmpb.DelegateSession, parent uint32, key session.KeyHash, id session.ID) uint32 {
-	of := *s.sessions.recs.At(parent)
-	rec := s.newSession(of.user, of.policy)
+// createDelegated stores a delegated session. The command has been validated.
+func (s *state) createDelegated(c *fsmpb.DelegateSession, parent uint32, key session.KeyHash, id session.ID) uint32 {
+	parentRec := *s.sessions.recs.At(parent)
+	rec := s.newSession(parentRec.user, parentRec.policy)
 	rec.key, rec.id, rec.agent = key, id, s.arena.Put([]byte(c.UserAgent))
-	rec.roles, rec.methods = s.rolesOf(&of), methodDelegation
-	rec.flags = sessionRelated | of.flags&(sessionPermanent|sessionBound|sessionOwned)
+	rec.roles, rec.methods = s.rolesOf(&parentRec), methodDelegation
+	rec.flags = sessionRelated | parentRec.flags&(sessionPermanent|sessionAddressBound|sessionNodeLocal)
 	copy(rec.address[:], c.Address)
-	x := extras{node: s.extrasOf(&of).node}
-	if !of.permanent() {
-		rec.flags |= sessionOwnIdle // 0 = none
-		if own, _ := ownIdle(c.GetIdleMs()); own != 0 {
-			x.idleMS, x.windowMS = own.Milliseconds(), s.policies.byIndex[of.policy].ownWindowMS(c.GetIdleMs())
+	x := extras{node: s.extrasOf(&parentRec).node}
+	if !parentRec.permanent() {
+		rec.flags |= sessionIdleOverride // 0 = none
+		if idle, _ := idleOverride(c.GetIdleMs()); idle != 0 {
+			x.idleMS, x.windowMS = idle.Milliseconds(), s.policies.byIndex[parentRec.policy].sessionWindowMS(c.GetIdleMs())
 		}
 	}
-	related := relations{parent: of.id, label: c.Label}
+	related := relations{parent: parentRec.id, label: c.Label}
 	x.related = s.arena.Put(related.encode())
 	s.setExtras(&rec, x)
 	slot := s.placeSession(rec)
-	s.activity.now().logins++
+	s.activity.current().logins++
 	if s.events != nil {
 		s.reportSession(EventLogin, slot, func(e *Event) { e.Method, e.UserAgent = "delegation", c.UserAgent })
 	}
 	return slot
 }
 
-// MaxIdentityEnds is how many sessions one RevokeIdentity ends, and then those that end with the last of them.
-const MaxIdentityEnds = 512
+// MaxIdentityRevocations is how many sessions one RevokeIdentity ends, and then those that end with the last of them.
+const MaxIdentityRevocations = 512
 
-// endIdentity ends sessions of somebody whom an identity provider has logged out. The token that says so is used up by
-// the command that ends the last of them: where the node is lost before, the provider may send it again.
-func (s *state) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *session.Error {
+// logoutIdentity revokes the sessions of a user who logged out at an identity provider. Only the command that revokes
+// the last session consumes the logout token, so the provider can resend it if the node fails earlier.
+func (s *state) logoutIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *session.Error {
 	subject, isSubject := identityHash(c.SubjectHash)
 	sid, isSID := identityHash(c.SidHash)
 	token, isToken := identityHash(c.TokenHash)
-	if !isSubject || !isSID || !isToken || len(c.RealmUsers) > session.MaxIdentityPeople ||
+	if !isSubject || !isSID || !isToken || len(c.RealmUsers) > session.MaxIdentityRealms ||
 		(token == session.IdentityHash{}) != (c.TokenExpiryMs == 0) || subject == sid && len(c.RealmUsers) == 0 {
 		return errMalformed()
 	}
-	by, err := s.judge(c.Caller, 0)
+	by, err := s.authorize(c.Caller, 0)
 	if err == nil && !by.mayActForOthers() {
 		err = errRole()
 	}
 	if err == nil && c.TokenExpiryMs != 0 {
-		err = s.mayLogOut(token, c.TokenExpiryMs)
+		err = s.checkLogoutToken(token, c.TokenExpiryMs)
 	}
 	if err != nil {
 		return err
@@ -284,9 +285,9 @@ func (s *state) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *session.E
 	if sid != (session.IdentityHash{}) {
 		hash = sid
 	}
-	count, more := s.endIdentified(hash)
+	count, more := s.revokeByIdentity(hash)
 	for _, name := range c.RealmUsers {
-		count += s.endPerson(name)
+		count += s.revokeAppUser(name)
 	}
 	if c.TokenExpiryMs != 0 && !more {
 		s.logouts.Put(ttlmap.Entry[struct{}]{Key: paddedKey(token), ExpiryMS: c.TokenExpiryMs}, session.MaxLogoutTokens)
@@ -296,19 +297,19 @@ func (s *state) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *session.E
 	return nil
 }
 
-// endPerson ends the sessions that applications keep of somebody.
-func (s *state) endPerson(name string) (killed uint64) {
-	if person := s.findUser(name); person != 0 {
-		killed = s.markRevoked(person, false, 0)
+// revokeAppUser revokes the sessions of an application user and returns their number.
+func (s *state) revokeAppUser(name string) (revokedCount uint64) {
+	if appUser := s.findUser(name); appUser != 0 {
+		revokedCount = s.markRevoked(appUser, false, 0)
 	}
-	if s.events != nil && killed > 0 {
-		s.events.add(Event{Kind: EventUserSessionsRevoked, User: name, Count: killed, Cause: CauseProvider})
+	if s.events != nil && revokedCount > 0 {
+		s.events.add(Event{Kind: EventUserSessionsRevoked, User: name, Count: revokedCount, Cause: CauseProvider})
 	}
-	return killed
+	return revokedCount
 }
 
-// mayLogOut judges a token, which counts once and not for ever.
-func (s *state) mayLogOut(token session.IdentityHash, endMS int64) *session.Error {
+// checkLogoutToken rejects a token that is expired, valid for too long, or already used.
+func (s *state) checkLogoutToken(token session.IdentityHash, endMS int64) *session.Error {
 	switch {
 	case endMS <= s.clock || endMS > s.clock+session.MaxLogoutTokenLifetime.Milliseconds():
 		return errInvalid("token")
@@ -320,26 +321,26 @@ func (s *state) mayLogOut(token session.IdentityHash, endMS int64) *session.Erro
 	return nil
 }
 
-// endIdentified ends the living sessions that a provider knows by a hash; more says that some are left.
-func (s *state) endIdentified(hash session.IdentityHash) (count uint64, more bool) {
+// revokeByIdentity revokes the active sessions with an identity hash. more reports that some remain.
+func (s *state) revokeByIdentity(hash session.IdentityHash) (count uint64, more bool) {
 	if hash == (session.IdentityHash{}) {
 		return 0, false
 	}
 	first := s.sessions.n
-	for first-s.sessions.n < MaxIdentityEnds {
-		slot := s.withIdentity(hash)
+	for first-s.sessions.n < MaxIdentityRevocations {
+		slot := s.findByIdentity(hash)
 		if slot == 0 {
 			return count, false
 		}
 		if !s.alive(slot) {
-			s.endDead(slot)
+			s.removeDead(slot)
 			continue
 		}
 		before := s.sessions.n
 		s.removeSession(slot, CauseProvider)
 		count += uint64(before - s.sessions.n)
 	}
-	return count, s.withIdentity(hash) != 0
+	return count, s.findByIdentity(hash) != 0
 }
 
 func paddedKey(hash [16]byte) (key ttlmap.Key) {

@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// wantAlive compares which of the keys 1 to 9 open a session.
+// wantAlive checks which of the keys 1 to 9 are valid.
 func wantAlive(t *testing.T, l *log, when, want string) {
 	t.Helper()
 	got := ""
@@ -23,10 +23,10 @@ func wantAlive(t *testing.T, l *log, when, want string) {
 	}
 }
 
-// Whatever ends a session ends its programs' sessions in the same entry, and those of nobody else.
-func TestProgramsEndWithTheirParent(t *testing.T) {
+// However a session ends, exactly its delegated sessions end in the same entry.
+func TestDelegated_EndsWithParent(t *testing.T) {
 	t.Parallel()
-	newLogin := vouched(9, "ann")
+	newLogin := trustedLogin(9, "ann")
 	newLogin.Replaces = bytesOf(keyOf(1))
 	limit := timers("default", 60_000, 0, 0)
 	limit.MaxSessionsPerUser, limit.OnLimit = ptr(uint32(1)), oldest
@@ -38,22 +38,22 @@ func TestProgramsEndWithTheirParent(t *testing.T) {
 		commands []*fsmpb.Command
 		left     string
 	}{
-		"log-out":         {[]*fsmpb.Command{revokeKey(1)}, "45"},
+		"logout":          {[]*fsmpb.Command{revokeKey(1)}, "45"},
 		"by id":           {[]*fsmpb.Command{revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Caller: system()})}, "45"},
 		"by user":         {[]*fsmpb.Command{revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()})}, "45"},
 		"by filter":       {[]*fsmpb.Command{revokeMany(byFilter)}, "45"},
 		"deleted user":    {[]*fsmpb.Command{deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()})}, "45"},
-		"another log-in":  {[]*fsmpb.Command{create(newLogin)}, "459"},
-		"single session":  {[]*fsmpb.Command{putPolicy(single), create(vouched(9, "ann"))}, "459"},
-		"evicted":         {[]*fsmpb.Command{putPolicy(limit), create(vouched(9, "ann"))}, "459"},
+		"another login":   {[]*fsmpb.Command{create(newLogin)}, "459"},
+		"single session":  {[]*fsmpb.Command{putPolicy(single), create(trustedLogin(9, "ann"))}, "459"},
+		"evicted":         {[]*fsmpb.Command{putPolicy(limit), create(trustedLogin(9, "ann"))}, "459"},
 		"program's own":   {[]*fsmpb.Command{revokeKey(2)}, "1345"},
 		"everywhere else": {[]*fsmpb.Command{revokeUser(elsewhere)}, "145"},
 	} {
 		l := newLog(t, fsm.Options{})
 		l.must(putPolicy(timers("default", 60_000, 0, 0)))
 		l.must(putUser(account("ann", "")))
-		l.apply(create(vouched(1, "ann")), delegate(program(1, 2)), delegate(program(1, 3)))
-		l.apply(create(vouched(4, "bob")), delegate(program(4, 5)))
+		l.apply(create(trustedLogin(1, "ann")), delegate(delegation(1, 2)), delegate(delegation(1, 3)))
+		l.apply(create(trustedLogin(4, "bob")), delegate(delegation(4, 5)))
 		wantAlive(t, l, name+", before", "12345")
 		for i, r := range l.apply(c.commands...).Batches[0].Results {
 			if codeOf(r) != "" {
@@ -65,21 +65,21 @@ func TestProgramsEndWithTheirParent(t *testing.T) {
 	}
 }
 
-// A parent that is past its deadline opens nothing for its programs, though its end waits in a backlog.
-func TestProgramsAreNotOlderThanTheirParent(t *testing.T) {
+// The delegated sessions of an expired parent are invalid, even while its removal is backlogged.
+func TestDelegated_DoesNotOutliveParent(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{EndsPerEntry: 1})
 	l.must(putPolicy(timers("default", 10_000, 0, 0)))
-	l.apply(create(vouched(1, "ann")), create(vouched(2, "bob")), create(vouched(4, "cid")))
+	l.apply(create(trustedLogin(1, "ann")), create(trustedLogin(2, "bob")), create(trustedLogin(4, "cid")))
 	l.clock += 5000
 	for n := range 5 { // one of them ends in the entry that is to end 2
-		l.must(create(vouched(20+n, "dan")))
+		l.must(create(trustedLogin(20+n, "dan")))
 	}
-	made := l.must(delegate(program(2, 3))).GetSession() // a use of 2
+	made := l.must(delegate(delegation(2, 3))).GetSession() // a use of 2
 	if made.DeadlineMs != l.clock+10_000 || made.IdleMs != 0 || made.User != "bob" || made.Label != "backup script" {
 		t.Errorf("got %v; want a session that ends with its parent", made)
 	}
-	idle := program(2, 5)
+	idle := delegation(2, 5)
 	idle.IdleMs = ptr(int64(2000))
 	l.must(delegate(idle))
 	l.clock += 2100
@@ -97,38 +97,38 @@ func TestProgramsAreNotOlderThanTheirParent(t *testing.T) {
 	l.wantCode(touch(3), session.CodeUnauthenticated)
 }
 
-// Limits end nobody because a program runs, and refuse no program.
-func TestLimitsDoNotCountPrograms(t *testing.T) {
+// Delegated sessions cause no evictions and are not rejected by limits.
+func TestDelegated_NotCountedByLimits(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	policy := timers("default", 10_000, 0, 0)
 	policy.MaxSessionsPerUser, policy.MaxSessions, policy.OnLimit = ptr(uint32(2)), ptr(uint32(3)), oldest
 	policy.MaxSessionsPerAddress = ptr(uint32(2))
 	l.must(putPolicy(policy))
-	first := vouched(1, "ann")
+	first := trustedLogin(1, "ann")
 	first.Address = goldenAddress(1)
 	l.must(create(first))
-	for n := range session.MaxPrograms {
-		c := program(1, 100+n)
+	for n := range session.MaxDelegatedSessions {
+		c := delegation(1, 100+n)
 		c.Address = goldenAddress(1)
 		l.must(delegate(c))
 	}
-	l.wantCode(delegate(program(1, 99)), session.CodeSessionLimit)
-	second := vouched(2, "ann")
+	l.wantCode(delegate(delegation(1, 99)), session.CodeSessionLimit)
+	second := trustedLogin(2, "ann")
 	second.Address = goldenAddress(1)
 	l.must(create(second))
-	l.must(create(vouched(3, "bob")))
+	l.must(create(trustedLogin(3, "bob")))
 	wantAlive(t, l, "within the limits", "123")
 	l.clock++
-	l.must(create(vouched(4, "cid")))
+	l.must(create(trustedLogin(4, "cid")))
 	wantAlive(t, l, "beyond a limit", "234")
 	if n := l.m.Stats().Sessions; n != 3 {
 		t.Errorf("%d sessions are recorded, want 3: programs have stayed", n)
 	}
 }
 
-// A program has what its parent has, and never more.
-func TestProgramsHaveNoMoreThanTheirParent(t *testing.T) {
+// A delegated session inherits its parent's rights and restrictions.
+func TestDelegated_InheritsParentRights(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	policy := timers("default", 10_000, 0, 0)
@@ -140,9 +140,9 @@ func TestProgramsHaveNoMoreThanTheirParent(t *testing.T) {
 		BindAddress: true, Permanent: true,
 	}
 	l.must(create(byPassword))
-	l.wantCode(delegate(program(1, 2)), session.CodeUnauthenticated) // from elsewhere
+	l.wantCode(delegate(delegation(1, 2)), session.CodeUnauthenticated) // from elsewhere
 	at := func(n byte, made int) *fsmpb.DelegateSession {
-		c := program(1, made)
+		c := delegation(1, made)
 		c.Address = goldenAddress(n)
 		return c
 	}
@@ -156,8 +156,8 @@ func TestProgramsHaveNoMoreThanTheirParent(t *testing.T) {
 		t.Errorf("got %v", made)
 	}
 	l.wantCode(touch(2), session.CodeUnauthenticated)
-	l.wantCode(delegate(program(2, 3)), session.CodeUnauthenticated)
-	again := program(2, 3)
+	l.wantCode(delegate(delegation(2, 3)), session.CodeUnauthenticated)
+	again := delegation(2, 3)
 	again.Address = goldenAddress(1)
 	l.wantCode(delegate(again), session.CodeForbidden)
 	proof := rotation(2, 3)
@@ -172,19 +172,19 @@ func TestProgramsHaveNoMoreThanTheirParent(t *testing.T) {
 	}
 }
 
-// A log-out ends as many sessions as an entry may, and its token is used up when the last one has ended.
-func TestIdentityWithManySessions(t *testing.T) {
+// A logout revokes a bounded number of sessions per entry, and its token is consumed with the last one.
+func TestIdentityLogout_ManySessions(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	for n := range fsm.MaxIdentityEnds + 3 {
-		c := vouched(n, "ann")
+	for n := range fsm.MaxIdentityRevocations + 3 {
+		c := trustedLogin(n, "ann")
 		c.SubjectHash = identityOf(1)
 		l.must(create(c))
 	}
 	c := &fsmpb.RevokeIdentity{
 		SubjectHash: identityOf(1), TokenHash: identityOf(2), TokenExpiryMs: l.clock + 1000, Caller: system(),
 	}
-	if r := l.must(endIdentity(c)); r.GetCount() != fsm.MaxIdentityEnds || !r.More {
+	if r := l.must(endIdentity(c)); r.GetCount() != fsm.MaxIdentityRevocations || !r.More {
 		t.Errorf("got %v", r)
 	}
 	if r := l.must(endIdentity(c)); r.GetCount() != 3 || r.More {
@@ -194,11 +194,11 @@ func TestIdentityWithManySessions(t *testing.T) {
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
 	l.wantCode(endIdentity(c), session.CodeExists)
 	l.clock += 1000
-	l.wantCode(endIdentity(c), session.CodeInvalid) // it is over, and forgotten
+	l.wantCode(endIdentity(c), session.CodeInvalid) // it has expired and been pruned
 }
 
-// Only a service or an admin says whom an identity provider knows somebody as.
-func TestUsersHaveNoIdentityOnTheirOwnWord(t *testing.T) {
+// Only a service or an admin may set a session's provider identity.
+func TestLogin_UsersCannotSetIdentity(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	version := l.must(putUser(account("ann", "$hash"))).GetVersion()
@@ -208,24 +208,24 @@ func TestUsersHaveNoIdentityOnTheirOwnWord(t *testing.T) {
 	l.wantCode(create(c), session.CodeForbidden)
 	c.Caller = system()
 	l.must(create(c))
-	l.wantCode(endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: authority(1)}), session.CodeForbidden)
+	l.wantCode(endIdentity(&fsmpb.RevokeIdentity{SubjectHash: identityOf(1), Caller: callerKey(1)}), session.CodeForbidden)
 }
 
-// A log-in can take the place of one session and end another one, which ends with the first already.
-func TestALogInEndsAProgramWithItsParent(t *testing.T) {
+// A login can replace one session and revoke another that already ends with the first.
+func TestLogin_RevokesDelegatedOfReplaced(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 60_000, 0, 0)))
-	l.apply(create(vouched(1, "ann")), delegate(program(1, 2)), create(vouched(4, "bob")))
-	c := vouched(9, "ann")
+	l.apply(create(trustedLogin(1, "ann")), delegate(delegation(1, 2)), create(trustedLogin(4, "bob")))
+	c := trustedLogin(9, "ann")
 	c.Replaces, c.RevokeId = bytesOf(keyOf(1)), bytesOf(idOf(2))
 	l.must(create(c))
-	wantAlive(t, l, "after the log-in", "49")
+	wantAlive(t, l, "after the login", "49")
 	wantAlive(t, &log{m: restored(t, snapshotOf(t, l.m), fsm.Options{})}, "after a restore", "49")
 }
 
-// No limit counts a program's session, so its end makes no room for another log-in.
-func TestTheEndOfAProgramMakesNoRoom(t *testing.T) {
+// No limit counts a delegated session, so revoking one frees no capacity for a login.
+func TestDelegated_RevocationFreesNoCapacity(t *testing.T) {
 	t.Parallel()
 	for _, limit := range []func(p *fsmpb.PutPolicy){
 		func(p *fsmpb.PutPolicy) { p.MaxSessionsPerUser = ptr(uint32(1)) },
@@ -235,8 +235,8 @@ func TestTheEndOfAProgramMakesNoRoom(t *testing.T) {
 		policy := timers("default", 60_000, 0, 0)
 		limit(policy)
 		l.must(putPolicy(policy))
-		l.apply(create(vouched(1, "ann")), delegate(program(1, 2)))
-		ends, replaces := vouched(3, "ann"), vouched(3, "ann")
+		l.apply(create(trustedLogin(1, "ann")), delegate(delegation(1, 2)))
+		ends, replaces := trustedLogin(3, "ann"), trustedLogin(3, "ann")
 		ends.RevokeId, replaces.Replaces = bytesOf(idOf(2)), bytesOf(keyOf(2))
 		l.wantCode(create(ends), session.CodeSessionLimit)
 		l.wantCode(create(replaces), session.CodeSessionLimit)

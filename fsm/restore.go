@@ -16,8 +16,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Restore replaces the state by that of a snapshot, which it reads up to its end and no further. It builds the new
-// state first, with bounded memory beside it: on an error the old state stays.
+// Restore replaces the state with a snapshot, which it reads exactly to its end. It builds the new state first, with
+// bounded extra memory, so the old state is kept on error.
 func (m *Machine) Restore(r io.Reader) error {
 	b := &builder{state: emptyState(m.seed)}
 	if err := b.read(r); err != nil {
@@ -26,7 +26,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	b.events, b.removed, b.listeners = m.events, m.state.removed, m.listeners
 	m.locked(func() {
 		m.state = b.state
-		m.phase.Store(uint32(b.moving.phase))
+		m.phase.Store(uint32(b.migration.phase))
 		m.restores++
 		m.listeners.reportGap()
 	})
@@ -157,7 +157,7 @@ func (b *builder) restoreSession(m *fsmpb.SnapshotSession) bool {
 	r := b.sessions.recs.At(b.insertSession(&n, m.Seq))
 	u := b.users.recs.At(r.user)
 	if b.revoked(u, r) {
-		return b.waits(u)
+		return b.purgePending(u)
 	}
 	return !u.disabled()
 }
@@ -182,7 +182,7 @@ func (b *builder) restoreExpiring(kind block.Kind, m *fsmpb.ExpiringRecord) bool
 	}
 	within := func(ttl time.Duration) bool { return m.ExpiryMs <= b.clock+ttl.Milliseconds() }
 	counter, keyOnly := decodeAttemptKey(key), ttlmap.Entry[struct{}]{Key: key, ExpiryMS: m.ExpiryMs}
-	validCounter := counter.possible() && counter.encode() == key
+	validCounter := counter.valid() && counter.encode() == key
 	switch kind {
 	case block.Idempotency:
 		body, ok := keyHash(m.Digest)
@@ -194,7 +194,7 @@ func (b *builder) restoreExpiring(kind block.Kind, m *fsmpb.ExpiringRecord) bool
 		return validCounter && m.Number > 0 && m.Number <= b.attemptSerial && within(session.MaxAttemptWindow) &&
 			restoreEntry(b.attempts, e, session.MaxAttemptCounters)
 	case block.KnownNetworks:
-		return validCounter && counter.user&attemptBySite == 0 && within(session.KnownNetworkLifetime) &&
+		return validCounter && counter.user&attemptBySubnet == 0 && within(session.KnownNetworkLifetime) &&
 			restoreEntry(b.knownNetworks, keyOnly, session.MaxKnownNetworks)
 	case block.UsedChallenges:
 		return within(time.Hour+session.ChallengeLifetime) &&
@@ -227,10 +227,10 @@ func (b *builder) finish() error {
 		b.queuePurge(slot)
 	}
 	for slot := uint32(1); slot < b.users.recs.Len; slot++ {
-		if u := b.users.recs.At(slot); u.stored() || b.waits(u) || b.users.links.At(slot).any() {
+		if u := b.users.recs.At(slot); u.stored() || b.purgePending(u) || b.users.links.At(slot).any() {
 			continue
 		}
-		if b.moving.origin == "" {
+		if b.migration.origin == "" {
 			return errors.New("snapshot is corrupt: a user has neither an account nor a session")
 		}
 		b.addOrphan(slot)

@@ -9,8 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// A sealed value stands among the attributes like any other. It begins with a byte that no JSON begins with, so that
-// nothing else needs to know of it: limits count its bytes as they are.
+// A sealed value is stored as an ordinary attribute. It starts with a byte that cannot start JSON, so other code needs
+// no special case, and limits count its stored size.
 const (
 	sealMark    = 0
 	sealIDBytes = 4
@@ -20,10 +20,10 @@ const (
 	SealCheckBytes = 16
 )
 
-// SealHeader begins a value that is sealed with key id; nonce and ciphertext follow.
+// SealHeader returns the header of a value sealed with key id. The nonce and ciphertext follow it.
 func SealHeader(id uint32) []byte { return binary.BigEndian.AppendUint32([]byte{sealMark}, id) }
 
-// CutSealed tells whether a value is sealed, and if so gives the key's id, and nonce and ciphertext.
+// CutSealed splits a sealed value into its key id and its nonce and ciphertext. ok is false if it is not sealed.
 func CutSealed(value []byte) (id uint32, sealed []byte, ok bool) {
 	if len(value) <= session.SealOverheadBytes || value[0] != sealMark {
 		return 0, nil, false
@@ -31,7 +31,7 @@ func CutSealed(value []byte) (id uint32, sealed []byte, ok bool) {
 	return binary.BigEndian.Uint32(value[1:]), value[1+sealIDBytes:], true
 }
 
-// SealKey is what the cluster knows of a key: enough to derive it from the right password, and to know it again.
+// SealKey holds the public parameters of a seal key: enough to derive it from the passphrase and verify the result.
 type SealKey struct {
 	ID          uint32
 	Salt        [SealSaltBytes]byte
@@ -48,10 +48,10 @@ type SealHolder struct {
 	IDs  []uint32
 }
 
-// seals is what is known of sealing. There is little of it, so it is copied whole when it changes or is read.
+// seals is the state of the seal keys. It is small, so it is copied on every change and read.
 type seals struct {
-	keys    []SealKey // in the order of their ids
-	last    uint32    // the highest id ever given
+	keys    []SealKey // sorted by id
+	last    uint32    // the highest id ever assigned
 	holders []SealHolder
 }
 
@@ -59,7 +59,7 @@ func (s *seals) find(id uint32) int {
 	return slices.IndexFunc(s.keys, func(k SealKey) bool { return k.ID == id })
 }
 
-// countSealed adds the sealed values of a blob to their keys' uses, or with -1 takes them out.
+// countSealed adds n (1 or -1) to the use count of the key of each sealed value in a blob.
 func (s *state) countSealed(blob []byte, n int) {
 	for _, value := range eachAttribute(blob) {
 		s.countSealedValue(value, n)
@@ -72,9 +72,9 @@ func (s *state) countSealedValue(value []byte, n int) {
 	}
 }
 
-// mayStore tells whether a value may become an attribute: it is not sealed, or well formed and with a known key.
+// mayStore reports whether a value is unsealed, or well formed and sealed with a known key.
 func (s *state) mayStore(value []byte) bool {
-	if inTheOpen(value) {
+	if isUnsealed(value) {
 		return true
 	}
 	id, _, ok := CutSealed(value)
@@ -91,7 +91,7 @@ func (s *state) putSealKey(c *fsmpb.PutSealKey, r *fsmpb.Result) *session.Error 
 	}
 	keys := slices.Clone(s.seals.keys)
 	if len(keys) >= session.MaxSealKeys {
-		unused := slices.IndexFunc(keys, func(k SealKey) bool { return k.Uses == 0 && !s.maySealMore(k) })
+		unused := slices.IndexFunc(keys, func(k SealKey) bool { return k.Uses == 0 && !s.neededByRestore(k) })
 		if unused < 0 {
 			return errLimit("seal_keys")
 		}
@@ -105,12 +105,12 @@ func (s *state) putSealKey(c *fsmpb.PutSealKey, r *fsmpb.Result) *session.Error 
 	return nil
 }
 
-// maySealMore tells whether a filling may still bring values that a key has sealed.
-func (s *state) maySealMore(k SealKey) bool {
-	return s.moving.phase == PhaseFilling && k.ID > s.moving.sealOffset && k.ID <= s.moving.sealLast
+// neededByRestore reports whether the restore in progress may still import values sealed with k.
+func (s *state) neededByRestore(k SealKey) bool {
+	return s.migration.phase == PhaseRestoring && k.ID > s.migration.sealOffset && k.ID <= s.migration.sealLast
 }
 
-// sealKeyOf converts a key, whose id is not given yet; false when there is none such.
+// sealKeyOf converts a key without assigning an id. It returns false if the parameters are invalid.
 func sealKeyOf(c *fsmpb.PutSealKey) (k SealKey, ok bool) {
 	if len(c.Salt) != SealSaltBytes || len(c.Check) != SealCheckBytes || c.MemoryKib == 0 || c.Iterations == 0 ||
 		c.Parallelism == 0 ||
@@ -160,11 +160,11 @@ func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.
 	}
 	changes, err := s.revalidate(s.arena.Get(s.sessions.recs.At(slot).attributes), c.Changes)
 	if err != nil {
-		return about("attributes", err)
+		return withField("attributes", err)
 	}
 	blob, err := mergeAttributes(s.arena.Get(s.sessions.recs.At(slot).attributes), changes, session.MaxAttributesBytes)
 	if err != nil {
-		return about("attributes", err)
+		return withField("attributes", err)
 	}
 	if len(changes) > 0 {
 		s.storeAttributes(slot, blob)
@@ -173,7 +173,7 @@ func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.
 	return nil
 }
 
-// revalidate judges changes of sealed values and keeps those whose old value still stands in the blob.
+// revalidate validates changes to sealed values, and keeps those whose old value is still in the blob.
 func (s *state) revalidate(blob []byte, changes []*fsmpb.SealedChange) ([]*fsmpb.AttributeChange, *session.Error) {
 	all := make([]*fsmpb.AttributeChange, len(changes))
 	old := make(map[string]string, len(changes))
@@ -199,49 +199,49 @@ func (s *state) revalidate(blob []byte, changes []*fsmpb.SealedChange) ([]*fsmpb
 	}), nil
 }
 
-// SealKeys returns the known seal keys in the order of their ids, and the last id that was given.
+// SealKeys returns the known seal keys sorted by id, and the last id assigned.
 func (m *Machine) SealKeys() (keys []SealKey, last uint32) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return slices.Clone(m.state.seals.keys), m.state.seals.last
 }
 
-// SealHolders returns which nodes have said what keys they hold. The answer is shared and must not be changed.
+// SealHolders returns the keys that each node has reported. The result is shared and must not be modified.
 func (m *Machine) SealHolders() []SealHolder {
-	return reading(m, func(s *state) []SealHolder { return s.seals.holders })
+	return withReadLock(m, func(s *state) []SealHolder { return s.seals.holders })
 }
 
-// SealQuestion asks every node whether its passwords open what is sealed with some keys. The cluster need not know the
-// keys. Questions and answers pass through the log and leave nothing in the state.
-type SealQuestion struct {
+// SealQuery asks every node whether its passphrases can derive some keys, which need not be known to the cluster.
+// Queries and replies pass through the log without changing the state.
+type SealQuery struct {
 	ID   uint64
-	AtMS int64 // the replicated clock then: a node that reads the log again meets old questions
+	AtMS int64 // replicated time, so a node that replays the log can ignore old queries
 	Keys []SealKey
 }
 
-// SealAnswer is what one node answers.
-type SealAnswer struct {
-	Question uint64
-	Node     string
-	Opens    bool // what all of the keys have sealed
+// SealReply is one node's reply to a SealQuery.
+type SealReply struct {
+	QueryID uint64
+	Node    string
+	Opens   bool // the node can derive all the keys
 }
 
-// Command asks the question.
-func (q SealQuestion) Command() *fsmpb.Command {
+// Command returns the command that sends the query.
+func (q SealQuery) Command() *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_QuerySealKeys{
 		QuerySealKeys: &fsmpb.QuerySealKeys{QueryId: q.ID, Keys: encodeSealKeys(q.Keys)},
 	}}
 }
 
-// Command gives the answer.
-func (a SealAnswer) Command() *fsmpb.Command {
+// Command returns the command that sends the reply.
+func (a SealReply) Command() *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_ReplySealKeys{
-		ReplySealKeys: &fsmpb.ReplySealKeys{QueryId: a.Question, Node: a.Node, CanDecrypt: a.Opens},
+		ReplySealKeys: &fsmpb.ReplySealKeys{QueryId: a.QueryID, Node: a.Node, CanDecrypt: a.Opens},
 	}}
 }
 
-func (s *state) askSealKeys(c *fsmpb.QuerySealKeys) *session.Error {
-	q := SealQuestion{ID: c.QueryId, AtMS: s.clock}
+func (s *state) querySealKeys(c *fsmpb.QuerySealKeys) *session.Error {
+	q := SealQuery{ID: c.QueryId, AtMS: s.clock}
 	if len(c.Keys) > session.MaxSealKeys {
 		return errMalformed()
 	}
@@ -252,12 +252,12 @@ func (s *state) askSealKeys(c *fsmpb.QuerySealKeys) *session.Error {
 		}
 		q.Keys = append(q.Keys, k)
 	}
-	s.sealQuestions = append(s.sealQuestions, q)
+	s.sealQueries = append(s.sealQueries, q)
 	return nil
 }
 
-func (s *state) answerSealKeys(c *fsmpb.ReplySealKeys) {
-	s.sealAnswers = append(s.sealAnswers, SealAnswer{Question: c.QueryId, Node: c.Node, Opens: c.CanDecrypt})
+func (s *state) replySealKeys(c *fsmpb.ReplySealKeys) {
+	s.sealReplies = append(s.sealReplies, SealReply{QueryID: c.QueryId, Node: c.Node, Opens: c.CanDecrypt})
 }
 
 func encodeSealKeys(keys []SealKey) (out []*fsmpb.StoredSealKey) {

@@ -30,14 +30,14 @@ func (l *log) wantUses(id uint32, want int) {
 }
 
 func withSealed(n int, values ...[]byte) *fsmpb.CreateSession {
-	c := vouched(n, "ann")
+	c := trustedLogin(n, "ann")
 	for i, v := range values {
 		c.Attributes = append(c.Attributes, &fsmpb.Attribute{Name: fmt.Sprint("a", i), Value: v})
 	}
 	return c
 }
 
-func TestUsesOfSealKeysAreCounted(t *testing.T) {
+func TestSealKeys_CountUses(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.wantCode(create(withSealed(1, sealedValue(1, 'x'))), codeConflict) // no such key
@@ -63,8 +63,8 @@ func TestUsesOfSealKeysAreCounted(t *testing.T) {
 	l.wantUses(1, 0)
 }
 
-// Sealing anew races with whatever the session's owner does, and must lose.
-func TestReplacingSealedValuesChangesNothingElse(t *testing.T) {
+// Resealing races with the owner's writes, and must lose.
+func TestReplaceSealed_ChangesNothingElse(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(sealCommand(putSealKey(0)))
@@ -96,7 +96,7 @@ func TestReplacingSealedValuesChangesNothingElse(t *testing.T) {
 	l.wantCode(replaceSealed(&fsmpb.ReplaceSealed{Id: bytesOf(idOf(1))}), codeNotFound)
 }
 
-func TestSealKeysAreBounded(t *testing.T) {
+func TestSealKeys_CountIsBounded(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	for id := range uint32(session.MaxSealKeys) {
@@ -117,7 +117,7 @@ func TestSealKeysAreBounded(t *testing.T) {
 	}
 }
 
-func TestSealCommandsThatAreMalformed(t *testing.T) {
+func TestSealKeys_RejectMalformed(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(sealCommand(putSealKey(0)))
@@ -150,21 +150,21 @@ func TestSealCommandsThatAreMalformed(t *testing.T) {
 	}
 }
 
-// TestQuestionsOfSealKeysReachAllNodes, once, also while the cluster is closed, and leave nothing in the state.
-func TestQuestionsOfSealKeysReachAllNodes(t *testing.T) {
+// Queries and replies are delivered once, even while the cluster is closed, and leave nothing in the state.
+func TestSealQuery_ReachesAllNodes(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(closeCluster())
-	q, a := askSealKeys(), fsm.SealAnswer{Question: 7, Node: "node-a", Opens: true}
+	q, a := sealQuery(), fsm.SealReply{QueryID: 7, Node: "node-a", Opens: true}
 	applied := l.apply(q.Command(), a.Command())
-	if q.AtMS = l.clock; len(applied.SealQuestions) != 1 || !reflect.DeepEqual(applied.SealQuestions[0], q) {
-		t.Errorf("asked: got %+v, want %+v", applied.SealQuestions, q)
+	if q.AtMS = l.clock; len(applied.SealQueries) != 1 || !reflect.DeepEqual(applied.SealQueries[0], q) {
+		t.Errorf("queries: got %+v, want %+v", applied.SealQueries, q)
 	}
-	if !slices.Equal(applied.SealAnswers, []fsm.SealAnswer{a}) {
-		t.Errorf("answered: got %+v, want %+v", applied.SealAnswers, a)
+	if !slices.Equal(applied.SealReplies, []fsm.SealReply{a}) {
+		t.Errorf("replies: got %+v, want %+v", applied.SealReplies, a)
 	}
-	if next := l.apply(); next.SealQuestions != nil || next.SealAnswers != nil {
-		t.Errorf("the next entry: got %+v, want no question and no answer", next)
+	if next := l.apply(); next.SealQueries != nil || next.SealReplies != nil {
+		t.Errorf("the next entry: got %+v, want no query and no reply", next)
 	}
 	if keys, last := l.m.SealKeys(); len(keys) != 0 || last != 0 {
 		t.Errorf("the cluster knows the seal keys %+v, up to %d, want none", keys, last)

@@ -11,7 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxSessions is far below what slots and blobs can name.
+// maxSessions is far below what slots and blob references can address.
 const maxSessions = 1 << 26
 
 // sessionRec is a session as snapshots see it: plain data, 128 bytes.
@@ -33,43 +33,43 @@ type sessionRec struct {
 	keyHistory mem.Ref // earlier keys
 	policy     uint8
 	flags      uint8
-	roles      uint8 // that it was given; rolesOf tells which are in force
-	methods    uint8 // by which its user proved who it is
+	roles      uint8 // as given; see rolesOf for the effective roles
+	methods    uint8 // how its user authenticated
 }
 
-// sessionLinks are what can be computed from the records, and so is no part of a snapshot.
+// sessionLinks are derived from the records, so they are not part of a snapshot.
 type sessionLinks struct {
-	heapPos [4]uint32          // in idle or own, absolute, inactive, recent
-	kin     [ownerKinds]uint32 // its places among its user's sessions and its address's; 0 = it is alone
+	heapPos  [4]uint32          // in idle or overridden, absolute, inactive, recent
+	siblings [ownerKinds]uint32 // indexes of its siblingLinks by owner kind; 0 = no siblings
 }
 
-// sessions holds the recorded sessions, with every way to find one.
+// sessions holds the stored sessions and all their indexes.
 type sessions struct {
 	recs             mem.Pool[sessionRec]
 	links            mem.Array[sessionLinks]
-	kin              mem.Pool[kin]
+	siblings         mem.Pool[siblingLinks]
 	byKey            mem.Table
-	byRetired        mem.Table // retired keys, so that a session may be there many times
+	byRetired        mem.Table // one entry per retired key
 	byID             mem.Table
 	byAddress        mem.Table // the root of each client's tree, by the network
 	order            mem.SeqLog
 	nodes            nodes // that own sessions
 	spaces           []*space
-	spacePlaces      map[spaceKey]uint32
-	programs         map[uint32][]uint32 // the sessions of programs that a session has, in the order of creation
-	identities       *btree.BTreeG[identified]
-	graces           *btree.BTreeG[graceEnd]
+	spaceIndexes     map[spaceKey]uint32
+	delegated        map[uint32][]uint32 // delegated sessions by parent slot, in creation order
+	identities       *btree.BTreeG[identityEntry]
+	graces           *btree.BTreeG[graceExpiry]
 	lastSeq          uint64
 	n                int
 	live             int // neither permanent nor revoked
-	revoked          int // killed by a change of their user, and not permanent
-	permanentRevoked int // the same, and permanent
+	revoked          int // covered by a bulk revocation, not permanent
+	permanentRevoked int // covered by a bulk revocation, permanent
 }
 
 // initSessions discards all sessions, tombstones and used logout tokens. Sequence numbers continue.
 func (s *state) initSessions() {
 	s.sessions = sessions{
-		lastSeq: s.sessions.lastSeq, graces: newGraces(), identities: newIdentities(), spacePlaces: map[spaceKey]uint32{},
+		lastSeq: s.sessions.lastSeq, graces: newGraces(), identities: newIdentities(), spaceIndexes: map[spaceKey]uint32{},
 	}
 	s.tombstones = ttlmap.New[tombstone](ttlmap.ByExpiry, s.hasher, &s.shared)
 	s.logouts = ttlmap.New[struct{}](ttlmap.ByExpiry, s.hasher, &s.shared)
@@ -85,7 +85,7 @@ func (s *state) newSession(user uint32, policy uint8) sessionRec {
 	}
 }
 
-// tree gives access to the trees of a kind of owner.
+// tree returns the accessor for the trees of one kind of owner.
 func (ss *sessions) tree(kind int) ownerTree { return ownerTree{sessions: ss, kind: kind} }
 
 func (s *state) findKey(h session.KeyHash) uint32 {
@@ -102,28 +102,29 @@ func (s *state) findID(id session.ID) uint32 {
 	)
 }
 
-// addressRoot returns the root of the tree of an address's client, 0 when there is no session from there.
+// addressRoot returns the root of the tree of an address's client network, or 0 if it has no session.
 func (s *state) addressRoot(address [16]byte) uint32 {
 	return s.sessions.byAddress.Find(s.hashClient(address), func(slot uint32) bool {
 		return sameClient(s.sessions.recs.At(slot).address, address)
 	})
 }
 
-// findAddress returns the oldest session of an address's client, 0 when there is none.
+// findAddress returns the oldest session of an address's client network, or 0.
 func (s *state) findAddress(address [16]byte) uint32 {
 	return s.sessions.tree(ofAddress).oldest(s.addressRoot(address))
 }
 
 func (s *state) mutSession(slot uint32) *sessionRec { return s.sessions.recs.Mut(slot, s.shared) }
 
-// alive judges a recorded session at the replicated clock. Removal follows later and decides nothing.
+// alive reports whether a stored session is active at the replicated clock. Validity never depends on removal, which
+// follows later.
 func (s *state) alive(slot uint32) bool {
 	r := s.sessions.recs.At(slot)
 	u := s.users.recs.At(r.user)
-	return !u.disabled() && !s.revoked(u, r) && s.clock < s.deadline(r) && s.parentLives(r)
+	return !u.disabled() && !s.revoked(u, r) && s.clock < s.deadline(r) && s.parentAlive(r)
 }
 
-// placeSession stores a record whose sequence number is greater than all before, and indexes it.
+// placeSession stores and indexes a record with a higher sequence number than all others.
 func (s *state) placeSession(rec sessionRec) uint32 {
 	ss := &s.sessions
 	slot := ss.recs.Take(s.shared)
@@ -137,7 +138,7 @@ func (s *state) placeSession(rec sessionRec) uint32 {
 	s.arm(slot)
 	s.indexKeyHistory(slot)
 	s.addToSpace(&rec)
-	s.relate(slot)
+	s.indexRelations(slot)
 	s.queueRegistration(slot)
 	ss.lastSeq = rec.seq
 	ss.n++
@@ -145,13 +146,13 @@ func (s *state) placeSession(rec sessionRec) uint32 {
 	return slot
 }
 
-// removeSession takes a session out of everything, and its user's shell with it when it was the last one. Every end
-// passes here and is reported with its cause.
+// removeSession removes a session from all indexes, and its user if that is a shell without other sessions. Every
+// removal goes through here and is reported with its cause.
 func (s *state) removeSession(slot uint32, cause Cause) {
 	ss := &s.sessions
 	rec := *ss.recs.At(slot)
-	if !s.isVisitor(&rec) {
-		s.activity.now().ends[cause]++
+	if !s.isAnonymous(&rec) {
+		s.activity.current().ends[cause]++
 		if s.events != nil {
 			s.reportSession(EventSessionEnded, slot, func(e *Event) { e.Cause = cause })
 		}
@@ -161,7 +162,7 @@ func (s *state) removeSession(slot uint32, cause Cause) {
 	}
 	s.recordEnd(&rec, cause)
 	s.notifySessionRemoval(&rec, cause)
-	s.unrelate(slot)
+	s.unindexRelations(slot)
 	s.removeFromSpace(&rec)
 	s.dropDevice(slot)
 	s.countSession(&rec, -1)
@@ -175,28 +176,28 @@ func (s *state) removeSession(slot uint32, cause Cause) {
 	s.countSealed(s.arena.Get(rec.attributes), -1)
 	s.arena.Drop(rec.attributes, s.shared)
 	s.arena.Drop(rec.agent, s.shared)
-	if rec.ofApplication() {
+	if rec.inApplication() {
 		s.arena.Drop(s.extrasOf(&rec).value, s.shared)
 	}
 	if rec.flags&sessionRelated != 0 {
 		s.arena.Drop(s.extrasOf(&rec).related, s.shared)
 	}
 	s.arena.Drop(rec.extras, s.shared)
-	ss.dropKin(slot)
+	ss.freeSiblings(slot)
 	*s.mutSession(slot), *ss.links.At(slot) = sessionRec{}, sessionLinks{}
 	if ss.recs.Release(slot) {
 		ss.links.Discard(slot)
 	}
 	ss.n--
-	s.dropIfForgotten(rec.user)
+	s.dropIfUnused(rec.user)
 }
 
-// countSession adds a session to the counters that limits are about, or with -1 takes it out.
+// countSession adds n (1 or -1) to the counters that limits use.
 func (s *state) countSession(rec *sessionRec, n int) {
 	revoked := s.revoked(s.users.recs.At(rec.user), rec)
 	s.countAtNode(rec, n, !revoked)
 	switch {
-	case rec.ofProgram(): // limits do not count it
+	case rec.delegated(): // limits do not count it
 	case revoked:
 		if rec.permanent() {
 			s.sessions.permanentRevoked += n
@@ -211,7 +212,7 @@ func (s *state) countSession(rec *sessionRec, n int) {
 	}
 }
 
-// rekey lets another key open a session; the present one opens nothing any more.
+// rekey replaces a session's key. The old key becomes unknown.
 func (s *state) rekey(slot uint32, key session.KeyHash) {
 	rec := s.mutSession(slot)
 	s.sessions.byKey.Remove(s.hasher.Random(rec.key[:]), slot)
@@ -232,51 +233,51 @@ func (s *state) sessionsInOrder() iter.Seq2[uint32, *sessionRec] {
 	}
 }
 
-// A session of one node (CreateSession.node_only) has an owner: the node that made it. Only there its key opens
-// anything, and only there it is listed and counted. In all else it is a session like any other: limits count it, time
-// ends it, and a log-out of its user ends it, whichever node is asked.
+// A node-local session (CreateSession.node_only) is owned by the node that created it. Only that node accepts its key,
+// lists it and includes it in statistics. Otherwise it is a normal session: limits count it, it expires, and revoking
+// its user's sessions at any node revokes it.
 
 // maxNodeBytes bounds the id of a node.
 const maxNodeBytes = 128
 
-// nodes are those that own sessions. A record names one by its place here, which differs between servers.
+// nodes lists the nodes that own sessions. Records refer to them by index, which differs between servers.
 type nodes struct {
-	all    []*ownerNode
-	places map[string]uint32 // by id
+	all     []*ownerNode
+	indexes map[string]uint32 // by id
 }
 
 type ownerNode struct {
 	id       string
 	recorded int
-	living   map[userListKey]int // those that nothing has revoked
+	active   map[userListKey]int // sessions that are not revoked
 }
 
-// userListKey names one of a user's two lists of sessions.
+// userListKey identifies one of a user's two session lists.
 type userListKey struct {
 	user      uint32
 	permanent bool
 }
 
-// validNode reports whether something can be the id of a node.
+// validNode reports whether id is a valid node id.
 func validNode(id string) bool { return id != "" && len(id) <= maxNodeBytes && utf8.ValidString(id) }
 
-// nodeNumber gives the place of a node, and makes one.
+// nodeNumber returns the index of a node, adding it if needed.
 func (s *state) nodeNumber(id string) uint32 {
 	n := &s.sessions.nodes
-	if place, known := n.places[id]; known {
-		return place
+	if index, known := n.indexes[id]; known {
+		return index
 	}
-	if n.places == nil {
-		n.places = map[string]uint32{}
+	if n.indexes == nil {
+		n.indexes = map[string]uint32{}
 	}
-	place := uint32(len(n.all))
-	n.all, n.places[id] = append(n.all, &ownerNode{id: id, living: map[userListKey]int{}}), place
-	return place
+	index := uint32(len(n.all))
+	n.all, n.indexes[id] = append(n.all, &ownerNode{id: id, active: map[userListKey]int{}}), index
+	return index
 }
 
 // ownerOf returns the id of the node that owns a session; "" = every node serves it.
 func (s *state) ownerOf(r *sessionRec) string {
-	if r.flags&sessionOwned == 0 {
+	if r.flags&sessionNodeLocal == 0 {
 		return ""
 	}
 	return s.sessions.nodes.all[s.extrasOf(r).node].id
@@ -285,11 +286,11 @@ func (s *state) ownerOf(r *sessionRec) string {
 // servedBy reports whether a node serves a session.
 func (s *state) servedBy(node string, slot uint32) bool {
 	r := s.sessions.recs.At(slot)
-	return r.flags&sessionOwned == 0 || s.ownerOf(r) == node
+	return r.flags&sessionNodeLocal == 0 || s.ownerOf(r) == node
 }
 
-// serves finds the living session with an id, for a node that serves it; 0 = there is none.
-func (s *state) serves(node string, id session.ID) uint32 {
+// findServed returns the active session with an id if node serves it, or 0.
+func (s *state) findServed(node string, id session.ID) uint32 {
 	slot := s.findID(id)
 	if slot == 0 || !s.alive(slot) || !s.servedBy(node, slot) {
 		return 0
@@ -297,12 +298,12 @@ func (s *state) serves(node string, id session.ID) uint32 {
 	return slot
 }
 
-// passTo gives a living session to the node whose command is applied, or to all.
-func (s *state) passTo(slot uint32, owned uint8) {
+// setOwnerNode makes an active session local to the command's node, or shared if owned is 0.
+func (s *state) setOwnerNode(slot uint32, owned uint8) {
 	rec := s.mutSession(slot)
 	s.countAtNode(rec, -1, true)
 	x := s.extrasOf(rec)
-	rec.flags, x.node = rec.flags&^sessionOwned|owned, 0
+	rec.flags, x.node = rec.flags&^sessionNodeLocal|owned, 0
 	if owned != 0 {
 		x.node = s.nodeNumber(s.origin)
 	}
@@ -310,37 +311,38 @@ func (s *state) passTo(slot uint32, owned uint8) {
 	s.countAtNode(rec, 1, true)
 }
 
-// countAtNode adds a session to its owner's figures, or with -1 takes it out.
-func (s *state) countAtNode(rec *sessionRec, n int, living bool) {
-	if rec.flags&sessionOwned == 0 {
+// countAtNode adds n (1 or -1) to the counts of the node that owns a session.
+func (s *state) countAtNode(rec *sessionRec, n int, active bool) {
+	if rec.flags&sessionNodeLocal == 0 {
 		return
 	}
 	owner := s.sessions.nodes.all[s.extrasOf(rec).node]
 	owner.recorded += n
-	if !living {
+	if !active {
 		return
 	}
 	key := userListKey{rec.user, rec.permanent()}
-	if owner.living[key] += n; owner.living[key] == 0 {
-		delete(owner.living, key)
+	if owner.active[key] += n; owner.active[key] == 0 {
+		delete(owner.active, key)
 	}
 }
 
-// revokeAtNodes takes a user's permanent sessions, or all others, out of what nodes count, but for one (0 = none).
+// revokeAtNodes removes a user's permanent or non-permanent sessions from the per-node counts, except survivor (0 =
+// none).
 func (s *state) revokeAtNodes(user uint32, permanent bool, survivor uint32) {
 	key := userListKey{user, permanent}
 	for _, n := range s.sessions.nodes.all {
-		delete(n.living, key)
+		delete(n.active, key)
 	}
 	if survivor == 0 {
 		return
 	}
-	if r := s.sessions.recs.At(survivor); r.flags&sessionOwned != 0 {
-		s.sessions.nodes.all[s.extrasOf(r).node].living[key] = 1
+	if r := s.sessions.recs.At(survivor); r.flags&sessionNodeLocal != 0 {
+		s.sessions.nodes.all[s.extrasOf(r).node].active[key] = 1
 	}
 }
 
-// ownedByOthers counts the living sessions of a user, and with user 0 all that are recorded, which other nodes own.
+// ownedByOthers counts a user's active sessions that other nodes own. For user 0 it counts all their stored sessions.
 func (s *state) ownedByOthers(node string, user uint32) (count int) {
 	for _, n := range s.sessions.nodes.all {
 		switch {
@@ -348,7 +350,7 @@ func (s *state) ownedByOthers(node string, user uint32) (count int) {
 		case user == 0:
 			count += n.recorded
 		default:
-			count += n.living[userListKey{user, false}] + n.living[userListKey{user, true}]
+			count += n.active[userListKey{user, false}] + n.active[userListKey{user, true}]
 		}
 	}
 	return count

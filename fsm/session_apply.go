@@ -10,7 +10,7 @@ import (
 )
 
 func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) *session.Error {
-	shown, err := s.presented(c, c.Caller)
+	presented, err := s.resolvePresented(c, c.Caller)
 	if err != nil {
 		return err
 	}
@@ -18,38 +18,38 @@ func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) *session.Er
 	if c.UsedMs > 0 {
 		at = min(at, c.UsedMs)
 	}
-	s.useAt(shown.slot, c.Tickle, at)
-	s.answer(shown, r)
+	s.useAt(presented.slot, c.Tickle, at)
+	s.respond(presented, r)
 	return nil
 }
 
-// presentation is a key that a command presents, and what it opens.
-type presentation struct {
+// presentedKey is a key in a command, resolved to its session.
+type presentedKey struct {
 	key   session.KeyHash
 	state keyState // keyCurrent or keyInGrace
 	slot  uint32
 	by    caller
 }
 
-// presenting is a command that presents the key of a session, from an address.
-type presenting interface {
+// keyCommand is a command that presents a session key from an address.
+type keyCommand interface {
 	GetKeyHash() []byte
 	GetAddress() []byte
 	GetValidated() bool
 }
 
-// presented finds the active session whose key a command presents, itself or through a service.
-func (s *state) presented(c presenting, a *fsmpb.Caller) (p presentation, err *session.Error) {
+// resolvePresented finds the active session whose key a command presents, itself or through a service.
+func (s *state) resolvePresented(c keyCommand, a *fsmpb.Caller) (p presentedKey, err *session.Error) {
 	var ok bool
 	if p.key, ok = keyHash(c.GetKeyHash()); !ok || !validAddress(c.GetAddress()) {
 		return p, errMalformed()
 	}
 	if a != nil {
-		if p.by, err = s.judge(a, 0); err != nil {
+		if p.by, err = s.authorize(a, 0); err != nil {
 			return p, err
 		}
 	}
-	if p.slot, p.state = s.present(p.key, c.GetAddress(), c.GetValidated()); p.slot == 0 {
+	if p.slot, p.state = s.resolveKey(p.key, c.GetAddress(), c.GetValidated()); p.slot == 0 {
 		return p, session.ErrUnauthenticated()
 	}
 	if a == nil {
@@ -59,30 +59,31 @@ func (s *state) presented(c presenting, a *fsmpb.Caller) (p presentation, err *s
 	return p, nil
 }
 
-// answer answers with the session. Who has presented a key in its grace learns that there is another one.
-func (s *state) answer(shown presentation, r *fsmpb.Result) {
-	s.sessionResult(shown.slot, "", r)
-	if told := r.GetSession(); told != nil && shown.state == keyInGrace && !s.sessions.recs.At(shown.slot).ofDevice() {
-		told.Rotate = true
+// respond sets the session as the result. It sets Rotate if the presented key is in its grace period.
+func (s *state) respond(presented presentedKey, r *fsmpb.Result) {
+	s.sessionResult(presented.slot, "", r)
+	if result := r.GetSession(); result != nil && presented.state == keyInGrace &&
+		!s.sessions.recs.At(presented.slot).needsDevice() {
+		result.Rotate = true
 	}
 }
 
 func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *session.Error {
 	changes, err := s.checkChanges(c.Changes)
 	if err != nil {
-		return about("attributes", err)
+		return withField("attributes", err)
 	}
-	shown, err := s.presented(c, c.Caller)
+	presented, err := s.resolvePresented(c, c.Caller)
 	if err != nil {
 		return err
 	}
-	slot := shown.slot
+	slot := presented.slot
 	rec := s.sessions.recs.At(slot)
-	if !mayWriteAttributes(shown.by.mayActForOthers(), s.policies.byIndex[rec.policy].AttributesWrite) {
+	if !mayWriteAttributes(presented.by.mayActForOthers(), s.policies.byIndex[rec.policy].AttributesWrite) {
 		return session.ErrAttributesForbidden()
 	}
 	if s.policies.byIndex[rec.policy].Attributes == session.AttributesLocal {
-		return errOutdated(OutdatedPlace)
+		return errOutdated(OutdatedLocation)
 	}
 	if c.IfVersion != nil && *c.IfVersion != rec.attributesVersion {
 		return session.ErrVersion("attributes")
@@ -90,24 +91,24 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *sess
 	old := s.arena.Get(rec.attributes)
 	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
-		return about("attributes", err)
+		return withField("attributes", err)
 	}
 	if string(blob) != string(old) {
 		s.setAttributes(slot, blob)
 	}
 	s.use(slot, false)
-	s.answer(shown, r)
+	s.respond(presented, r)
 	return nil
 }
 
-// setAttributes gives the attributes a version that they never had: two patches in one entry must not share one.
+// setAttributes stores attributes under a new version, which is unique even for two patches in one entry.
 func (s *state) setAttributes(slot uint32, blob []byte) {
 	s.storeAttributes(slot, blob)
 	rec := s.mutSession(slot)
 	rec.attributesVersion = max(s.index, rec.attributesVersion+1)
 }
 
-// storeAttributes puts another blob in the place of a session's attributes.
+// storeAttributes replaces a session's attribute blob.
 func (s *state) storeAttributes(slot uint32, blob []byte) {
 	rec := s.mutSession(slot)
 	s.countSealed(s.arena.Get(rec.attributes), -1)
@@ -119,60 +120,60 @@ func (s *state) storeAttributes(slot uint32, blob []byte) {
 func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Error {
 	changes, err := s.checkReserved(c.Changes)
 	if err != nil {
-		return about("attributes", err)
+		return withField("attributes", err)
 	}
-	var own time.Duration
+	var idle time.Duration
 	if c.IdleMs != nil {
-		var possible bool
-		if own, possible = ownIdle(*c.IdleMs); !possible {
+		var isValid bool
+		if idle, isValid = idleOverride(*c.IdleMs); !isValid {
 			return errInvalid("idle_timeout_s")
 		}
 	}
-	shown, err := s.presented(c, c.Caller)
+	presented, err := s.resolvePresented(c, c.Caller)
 	if err != nil {
 		return err
 	}
-	rec := s.sessions.recs.At(shown.slot)
+	rec := s.sessions.recs.At(presented.slot)
 	switch {
 	case c.IdleMs == nil:
 	case rec.permanent():
 		return errPermanentIdle()
-	case !shown.by.mayHaveIdle(own, &s.policies.byIndex[rec.policy].Policy):
+	case !presented.by.mayHaveIdle(idle, &s.policies.byIndex[rec.policy].Policy):
 		return session.ErrIdleForbidden()
 	}
 	old := s.arena.Get(rec.attributes)
 	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
-		return about("attributes", err)
+		return withField("attributes", err)
 	}
 	if string(blob) != string(old) {
-		s.storeAttributes(shown.slot, blob)
+		s.storeAttributes(presented.slot, blob)
 	}
-	s.use(shown.slot, false)
+	s.use(presented.slot, false)
 	if c.IdleMs != nil {
-		s.setOwnIdle(shown.slot, own)
+		s.setSessionIdle(presented.slot, idle)
 	}
-	s.answer(shown, r)
+	s.respond(presented, r)
 	return nil
 }
 
-// checkReserved is checkChanges for attributes that only the server's own protocols may name.
+// checkReserved is checkChanges for reserved attributes, which only protocol handlers may write.
 func (s *state) checkReserved(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
 	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool {
 		return !strings.HasPrefix(c.Name, session.ReservedAttributePrefix)
 	}) {
 		return nil, errMalformed()
 	}
-	return s.checkOpen(changes)
+	return s.checkUnsealed(changes)
 }
 
-// setOwnIdle gives a session that has just been used an idle timeout of its own: so nothing that is due comes of it.
-func (s *state) setOwnIdle(slot uint32, own time.Duration) {
+// setSessionIdle sets a per-session idle timeout. The session was just used, so this cannot make it expire.
+func (s *state) setSessionIdle(slot uint32, idle time.Duration) {
 	s.disarm(slot)
 	rec := s.mutSession(slot)
 	x := s.extrasOf(rec)
-	x.idleMS, x.windowMS = own.Milliseconds(), s.policies.byIndex[rec.policy].OwnTouchWindow(own).Milliseconds()
-	rec.flags |= sessionOwnIdle
+	x.idleMS, x.windowMS = idle.Milliseconds(), s.policies.byIndex[rec.policy].SessionTouchWindow(idle).Milliseconds()
+	rec.flags |= sessionIdleOverride
 	s.setExtras(rec, x)
 	s.arm(slot)
 }

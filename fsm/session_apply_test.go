@@ -14,8 +14,8 @@ func idleOf(n int, ms int64) *fsmpb.Command {
 	return alter(&fsmpb.AlterSession{KeyHash: bytesOf(keyOf(n)), IdleMs: &ms})
 }
 
-// A session's own idle timeout counts from the command that sets it, whichever way it moves the end.
-func TestAlteredIdleTimeout(t *testing.T) {
+// A per-session idle timeout counts from the command that sets it, whether it is shorter or longer.
+func TestAlter_IdleTimeout(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 10_000, 0, 0)))
@@ -27,15 +27,15 @@ func TestAlteredIdleTimeout(t *testing.T) {
 			t.Errorf("at %d: alive %v, want %v", at-start, ok, want)
 		}
 	}
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	l.clock += 9000
-	l.must(idleOf(1, 2000)) // nearer
+	l.must(idleOf(1, 2000)) // earlier
 	alive(true, start+10_999)
-	l.must(idleOf(1, 9000)) // further
+	l.must(idleOf(1, 9000)) // later
 	alive(true, start+19_998)
 	alive(false, start+19_999)
 
-	l.must(create(vouched(2, "ann")))
+	l.must(create(trustedLogin(2, "ann")))
 	l.wantCode(idleOf(2, 10_001), session.CodeForbidden)
 	l.wantCode(idleOf(2, 0), session.CodeForbidden)
 	l.wantCode(idleOf(2, 999), session.CodeInvalid)
@@ -54,13 +54,13 @@ func TestAlteredIdleTimeout(t *testing.T) {
 	l.wantCode(idleOf(2, 5000), session.CodeUnauthenticated)
 }
 
-func TestPermanentSessionsHaveNoIdleTimeout(t *testing.T) {
+func TestAlter_RejectsIdleTimeoutOnPermanent(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	allow := timers("default", 10_000, 0, 0)
 	allow.PermanentAllowed = ptr(true)
 	l.must(putPolicy(allow))
-	c := vouched(1, "ann")
+	c := trustedLogin(1, "ann")
 	c.Permanent = true
 	l.must(create(c))
 	l.wantCode(idleOf(1, 5000), session.CodeConflict)
@@ -74,11 +74,11 @@ func TestPermanentSessionsHaveNoIdleTimeout(t *testing.T) {
 	)
 }
 
-// Reserved attributes change without the version that applications compare, and nothing else changes by that command.
-func TestReservedAttributes(t *testing.T) {
+// Changing reserved attributes leaves the attribute version and everything else unchanged.
+func TestAlter_ReservedAttributes(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	c := vouched(1, "ann")
+	c := trustedLogin(1, "ann")
 	c.Attributes = []*fsmpb.Attribute{{Name: "cart", Value: []byte("[1]")}}
 	version := l.must(create(c)).GetSession().AttributesVersion
 	set := func(name, value string) *fsmpb.Command {
@@ -101,10 +101,10 @@ func TestReservedAttributes(t *testing.T) {
 	for i := range 3 {
 		l.must(set(fmt.Sprintf("hydrastore.%d", i), big))
 	}
-	l.wantCode(set("hydrastore.4", big), session.CodeTooLarge) // with the others over what a session has in all
+	l.wantCode(set("hydrastore.4", big), session.CodeTooLarge) // exceeds the total limit together with the others
 }
 
-// Preferences belong to the user, whichever session speaks, and go with it.
+// Preferences belong to the user, are shared by all its sessions, and are deleted with it.
 func TestPreferences(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
@@ -127,25 +127,25 @@ func TestPreferences(t *testing.T) {
 		}
 	}
 	l.must(putUser(account("ann", "$hash", plain)))
-	l.must(create(vouched(1, "ann")))
-	l.must(create(vouched(2, "ann")))
-	l.must(create(vouched(3, "bob")))
+	l.must(create(trustedLogin(1, "ann")))
+	l.must(create(trustedLogin(2, "ann")))
+	l.must(create(trustedLogin(3, "bob")))
 	l.must(prefer(1, "colour", `"red"`))
 	l.must(prefer(2, "colour", `"green"`))
 	l.must(prefer(2, "size", `"9"`))
 	l.must(prefer(3, "colour", `"blue"`))
 	want("ann", `colour="green" size="9" `)
 	want("bob", `colour="blue" `)
-	want("nobody", "")
+	want("unknown", "")
 	l.must(revokeKey(1))
 	l.must(revokeKey(2))
 	l.must(revokeKey(3))
 	want("ann", `colour="green" size="9" `) // an account keeps them without a session
-	want("bob", "")                         // nobody knows bob any more
+	want("bob", "")                         // bob's record is gone
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
 	want("ann", `colour="green" size="9" `)
 
-	l.must(create(vouched(4, "ann")))
+	l.must(create(trustedLogin(4, "ann")))
 	l.wantCode(prefer(4, "x", string(sealedValue(1, 'a'))), session.CodeInvalid)
 	l.wantCode(prefer(4, "", "1"), session.CodeInvalid)
 	l.wantCode(prefer(1, "x", "1"), session.CodeUnauthenticated)
@@ -160,14 +160,14 @@ func TestPreferences(t *testing.T) {
 	want("ann", "") // another user of the same name inherits nothing
 }
 
-// Whatever is preferred, setting it is a tickle: it moves the idle timer and not the one of inactivity.
-func TestPreferencesAreTickles(t *testing.T) {
+// Setting a preference is a tickle: it extends the idle timer but not the inactivity timer.
+func TestPreferences_PatchIsTickle(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	p := timers("default", 10_000, 0, 0)
 	p.InactivityMs = ptr(int64(15_000))
 	l.must(putPolicy(p))
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	r := &fsmpb.SessionState{}
 	for range 3 {
 		l.clock += 9000
@@ -177,7 +177,7 @@ func TestPreferencesAreTickles(t *testing.T) {
 	}
 	if r.LastUseMs != l.clock || r.LastActivityMs != start {
 		t.Errorf(
-			"got last use %d, activity %d after the log-in; want %d, 0",
+			"got last use %d, activity %d after the login; want %d, 0",
 			r.LastUseMs-start,
 			r.LastActivityMs-start,
 			l.clock-start,

@@ -16,27 +16,29 @@ func (e *encoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fsmpb.St
 	*m = fsmpb.StoredSession{
 		KeyHash: r.key[:], Id: r.id[:], User: e.userName(r.user), Policy: e.policies[r.policy], Number: r.number,
 		CreatedMs: r.createdMS, LastUseMs: r.lastUseMS, LastActivityMs: r.lastActivity(x),
-		AuthMs: cmp.Or(history.authMS, r.createdMS), Permanent: r.permanent(), BindAddress: r.flags&sessionBound != 0,
+		AuthMs: cmp.Or(history.authMS, r.createdMS), Permanent: r.permanent(), BindAddress: r.flags&sessionAddressBound != 0,
 		Roles: roleSets.proto[r.roles], Methods: methodSets.proto[r.methods],
 		Address: bytesOrNone(r.address), UserAgent: string(e.blob(r.agent)),
 		Attributes: encodeAttributes(attributesOf(e.blob(r.attributes))), AttributesVersion: r.attributesVersion,
 		Label: related.label, Parent: bytesOrNone(related.parent),
 		SubjectHash: bytesOrNone(related.subject), SidHash: bytesOrNone(related.sid),
 	}
-	if r.ownIdle() {
+	if r.hasIdleOverride() {
 		m.IdleMs, m.WindowMs = new(x.idleMS), x.windowMS
 	}
-	if r.flags&sessionOwned != 0 {
+	if r.flags&sessionNodeLocal != 0 {
 		m.Node = e.owners[x.node].id
 	}
-	if r.ofApplication() {
+	if r.inApplication() {
 		in := e.spaces[x.space]
 		m.Value = &fsmpb.StoredValue{
-			Application: e.userName(in.of.user), Database: uint32(in.database), Prefix: in.prefix, Value: e.blob(x.value),
+			Application: e.userName(in.app.user), Database: uint32(in.database), Prefix: in.prefix, Value: e.blob(x.value),
 		}
 	}
-	if r.ofDevice() {
-		m.Device = &fsmpb.StoredDevice{KeyExpiryMs: x.device.keyEndMS, KeyMs: x.device.keyMS, Reported: x.device.reported}
+	if r.needsDevice() {
+		m.Device = &fsmpb.StoredDevice{
+			KeyExpiryMs: x.device.keyExpiryMS, KeyMs: x.device.keyLifetimeMS, Reported: x.device.reported,
+		}
 		if keys := e.blob(x.device.keys); len(keys) > 0 {
 			m.Device.Secret, m.Device.PublicKey = keys[:session.DeviceSecretBytes], keys[session.DeviceSecretBytes:]
 		}
@@ -68,8 +70,8 @@ func (s *state) decodeSession(m *fsmpb.StoredSession, b bounds) (n decodedSessio
 	if field := cmp.Or(n.decodeIdentity(s, m, b), n.decodeTimers(m, s.clock, b), n.decodeKeys(m, s.clock)); field != "" {
 		return n, errRecord(field)
 	}
-	if n.attributes, err = s.firstAttributes(nil, m.Attributes, session.MaxAttributesBytes); err != nil {
-		return n, about("attributes", err)
+	if n.attributes, err = s.initialAttributes(nil, m.Attributes, session.MaxAttributesBytes); err != nil {
+		return n, withField("attributes", err)
 	}
 	if n.agent = m.UserAgent; len(n.agent) > session.MaxUserAgentBytes {
 		return n, errLimit("user_agent")
@@ -117,7 +119,7 @@ func (n *decodedSession) decodeIdentity(s *state, m *fsmpb.StoredSession, b boun
 
 func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b bounds) (field string) {
 	rec, idle := &n.rec, m.GetIdleMs()
-	_, validIdle := ownIdle(idle)
+	_, validIdle := idleOverride(idle)
 	validIdle = validIdle || m.Value != nil && idle <= session.MaxTimeout.Milliseconds() // TTLs have no minimum
 	switch {
 	case m.CreatedMs < 0 || m.CreatedMs > b.createdMS:
@@ -132,7 +134,8 @@ func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b bou
 		return "idle_ms"
 	}
 	rec.createdMS, rec.lastUseMS, n.extras.idleMS, n.extras.windowMS = m.CreatedMs, m.LastUseMs, idle, m.WindowMs
-	rec.flags |= sessionPermanent*bit(m.Permanent) | sessionBound*bit(m.BindAddress) | sessionOwnIdle*bit(m.IdleMs != nil)
+	rec.flags |= sessionPermanent*bit(m.Permanent) | sessionAddressBound*bit(m.BindAddress) | sessionIdleOverride*bit(
+		m.IdleMs != nil)
 	if m.LastActivityMs < m.LastUseMs {
 		rec.flags |= sessionTickled
 		n.extras.activityMS = m.LastActivityMs
@@ -175,7 +178,7 @@ func (n *decodedSession) decodeLinks(m *fsmpb.StoredSession) (field string) {
 	if n.related.parent, ok = sessionID(m.Parent); !ok && len(m.Parent) > 0 {
 		return "parent"
 	}
-	n.rec.flags |= sessionOwned*bit(n.node != "") | sessionRelated*bit(n.related != relations{})
+	n.rec.flags |= sessionNodeLocal*bit(n.node != "") | sessionRelated*bit(n.related != relations{})
 	return field
 }
 
@@ -191,13 +194,13 @@ func (n *decodedSession) decodeValue(s *state, m *fsmpb.StoredSession) (field st
 	case v.Database >= keyspace.Databases || len(v.Prefix) > session.MaxPrefixBytes:
 		return "prefix"
 	case !validValue(v.Value) || m.AttributesVersion > s.version,
-		n.rec.flags&^sessionOwnIdle != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0:
+		n.rec.flags&^sessionIdleOverride != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0:
 		return "value"
 	case a.tables[v.Database].Get(n.rec.key) != nil:
 		return "key_hash"
 	}
 	n.space, n.value = spaceKey{a.user, uint8(v.Database), v.Prefix}, v.Value
-	n.rec.flags |= sessionOfApplication
+	n.rec.flags |= sessionInApplication
 	return ""
 }
 
@@ -206,17 +209,17 @@ func (n *decodedSession) decodeDevice(d *fsmpb.StoredDevice, clock int64) (field
 		return ""
 	}
 	valid := len(d.Secret) == session.DeviceSecretBytes && len(d.PublicKey) <= session.MaxDeviceKeyBytes &&
-		possibleKeyMS(d.KeyMs) && d.KeyExpiryMs <= clock+maxKeyMS
+		validKeyLifetime(d.KeyMs) && d.KeyExpiryMs <= clock+maxKeyLifetimeMS
 	if len(d.PublicKey) == 0 { // not bound yet
 		valid = len(d.Secret) == 0 && d.KeyMs == 0 && !d.Reported &&
 			d.KeyExpiryMs <= clock+session.DeviceRegistrationTime.Milliseconds()
 	}
-	if !valid || d.KeyExpiryMs <= 0 || n.rec.permanent() || n.rec.ofApplication() {
+	if !valid || d.KeyExpiryMs <= 0 || n.rec.permanent() || n.rec.inApplication() {
 		return "device"
 	}
 	n.deviceKeys = slices.Concat(d.Secret, d.PublicKey)
-	n.extras.device = deviceExtras{keyEndMS: d.KeyExpiryMs, keyMS: d.KeyMs, reported: d.Reported}
-	n.rec.flags |= sessionOfDevice
+	n.extras.device = deviceExtras{keyExpiryMS: d.KeyExpiryMs, keyLifetimeMS: d.KeyMs, reported: d.Reported}
+	n.rec.flags |= sessionNeedsDevice
 	return ""
 }
 
@@ -267,7 +270,7 @@ func (b *sessionBatch) check(s *state, n *decodedSession) *session.Error {
 			return errRecord("key_hash")
 		}
 		if s.keyTaken(key) {
-			return errOther("key_hash")
+			return errRecordDiffers("key_hash")
 		}
 	}
 	return nil
@@ -276,19 +279,19 @@ func (b *sessionBatch) check(s *state, n *decodedSession) *session.Error {
 func (b *sessionBatch) validParent(s *state, n *decodedSession) bool {
 	r, id := &n.rec, n.related.parent
 	if id.IsZero() {
-		return !r.ofProgram()
+		return !r.delegated()
 	}
 	parent, siblings := b.byID[id], b.delegated[id]
 	if slot := s.findID(id); slot != 0 {
-		parent, siblings = s.sessions.recs.At(slot), siblings+len(s.sessions.programs[slot])
+		parent, siblings = s.sessions.recs.At(slot), siblings+len(s.sessions.delegated[slot])
 	}
-	return parent != nil && !parent.ofProgram() && !parent.ofApplication() && siblings < session.MaxPrograms &&
+	return parent != nil && !parent.delegated() && !parent.inApplication() && siblings < session.MaxDelegatedSessions &&
 		parent.user == r.user && parent.policy == r.policy && parent.permanent() == r.permanent() &&
-		r.ofProgram() && r.ownIdle() != r.permanent() && !r.tickled() &&
+		r.delegated() && r.hasIdleOverride() != r.permanent() && !r.tickled() &&
 		n.related.label != "" && n.related.subject == session.IdentityHash{}
 }
 
-// lastNumberOf is the highest number of a user's sessions that are recorded: each next one has a higher one.
+// lastNumberOf returns the highest number of a user's stored sessions.
 func (s *state) lastNumberOf(user uint32) (highest uint64) {
 	for _, head := range s.users.links.At(user).heads {
 		if head != 0 {
@@ -305,7 +308,7 @@ func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
 	rec.seq, rec.agent, rec.attributes = seq, s.arena.Put([]byte(n.agent)), s.arena.Put(n.attributes)
 	rec.keyHistory = s.arena.Put(n.history.encode())
 	x.related, x.value, x.device.keys = s.arena.Put(n.related.encode()), s.arena.Put(n.value), s.arena.Put(n.deviceKeys)
-	if rec.ofApplication() {
+	if rec.inApplication() {
 		x.space = s.spaceOf(s.users.applications[n.space.user], n.space.database, n.space.prefix)
 	}
 	if n.node != "" {

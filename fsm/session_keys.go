@@ -10,18 +10,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// keyState is what a presented key turns out to be.
+// keyState classifies a presented key.
 type keyState uint8
 
 const (
-	keyUnknown keyState = iota // or its session is dead, or another node's
+	keyUnknown keyState = iota // includes keys of dead sessions and of other nodes' sessions
 	keyCurrent
-	keyInGrace // rotated, and works still
-	// rotated, or a bound session's, and works no more: whoever presents it has stolen it, or was stolen from
-	keySpent
+	keyInGrace // rotated, but still valid
+	// keySuperseded is a rotated or device-bound key that has expired. Its use indicates theft.
+	keySuperseded
 )
 
-// findRetired finds the session that a retired key belongs to, 0 when it is none.
+// findRetired returns the session that a retired key belongs to, or 0.
 func (s *state) findRetired(h session.KeyHash) uint32 {
 	if s.sessions.byRetired.Len == 0 {
 		return 0
@@ -32,90 +32,90 @@ func (s *state) findRetired(h session.KeyHash) uint32 {
 	})
 }
 
-// keyTaken tells whether a key is, or was lately, some session's.
+// keyTaken reports whether h is a current or retired key of any session.
 func (s *state) keyTaken(h session.KeyHash) bool { return s.findKey(h) != 0 || s.findRetired(h) != 0 }
 
-// findAny finds the session of a key, whatever the key is good for at the clock, for a node at which it is presented.
-func (s *state) findAny(h session.KeyHash, node string) (uint32, keyState) {
+// classifyKey returns the session and the current state of a key presented at node.
+func (s *state) classifyKey(h session.KeyHash, node string) (uint32, keyState) {
 	slot, state := s.findKey(h), keyCurrent
 	if slot == 0 {
 		if slot = s.findRetired(h); slot == 0 {
 			return 0, keyUnknown
 		}
-		state = keySpent
+		state = keySuperseded
 		if p := s.keyHistoryOf(slot); s.clock < p.retired[p.find(h)].graceMS {
 			state = keyInGrace
 		}
-	} else if end := s.keyEnd(slot); end != 0 && s.clock >= end {
-		state = keySpent
+	} else if end := s.keyExpiry(slot); end != 0 && s.clock >= end {
+		state = keySuperseded
 	}
-	if s.sessions.recs.At(slot).ofApplication() || !s.alive(slot) || !s.servedBy(node, slot) {
+	if s.sessions.recs.At(slot).inApplication() || !s.alive(slot) || !s.servedBy(node, slot) {
 		return 0, keyUnknown
 	}
 	return slot, state
 }
 
-// live finds the session that a key opens now at a node: 0 when there is none.
-func (s *state) live(h session.KeyHash, node string) (uint32, keyState) {
-	slot, state := s.findAny(h, node)
-	if state == keySpent {
+// findValidKey returns the session for which a key is currently valid at node, or 0.
+func (s *state) findValidKey(h session.KeyHash, node string) (uint32, keyState) {
+	slot, state := s.classifyKey(h, node)
+	if state == keySuperseded {
 		return 0, keyUnknown
 	}
 	return slot, state
 }
 
-// present is live for a key that a command presents, from an address, which must not be wrong for the session.
-func (s *state) present(h session.KeyHash, address []byte, judged bool) (uint32, keyState) {
-	slot, state := s.presentAnywhere(h, address, judged)
-	if slot == 0 || !s.bound(slot, address) {
+// resolveKey is findValidKey for a key in a command. It also enforces the session's address binding.
+func (s *state) resolveKey(h session.KeyHash, address []byte, validated bool) (uint32, keyState) {
+	slot, state := s.resolveKeyAnyAddress(h, address, validated)
+	if slot == 0 || !s.allowsAddress(slot, address) {
 		return 0, keyUnknown
 	}
 	return slot, state
 }
 
-// presentAnywhere is present for what may be asked from everywhere. A spent key ends its session, wherever it turns up
-// and whatever becomes of the command, unless it was judged good when it was presented. That of a session that is bound
-// to a device ends nothing: the session's user can prove itself, and whoever has the key cannot.
-func (s *state) presentAnywhere(h session.KeyHash, address []byte, judged bool) (uint32, keyState) {
-	slot, state := s.findAny(h, s.origin)
-	if state != keySpent {
+// resolveKeyAnyAddress is resolveKey without the address check. A superseded key revokes its session, whatever its
+// address and the command's outcome, unless it was valid when the request arrived (validated). For a device-bound
+// session it is only reported, because the user can prove possession of the device and a thief cannot.
+func (s *state) resolveKeyAnyAddress(h session.KeyHash, address []byte, validated bool) (uint32, keyState) {
+	slot, state := s.classifyKey(h, s.origin)
+	if state != keySuperseded {
 		return slot, state
 	}
-	if !judged {
-		s.events.stranger(address)
-		if s.sessions.recs.At(slot).ofDevice() {
-			s.reportSpentKey(slot)
+	if !validated {
+		s.events.setUnauthenticatedActor(address)
+		if s.sessions.recs.At(slot).needsDevice() {
+			s.reportSupersededKey(slot)
 		} else {
-			s.endByCommand(slot, CauseReused)
+			s.removeAndReport(slot, CauseReused)
 		}
 	}
 	return 0, keyUnknown
 }
 
-// endByCommand ends a session beside what a command is for, and reports it.
-func (s *state) endByCommand(slot uint32, cause Cause) {
+// removeAndReport removes a session as a side effect of a command, and adds it to Applied.Ended.
+func (s *state) removeAndReport(slot uint32, cause Cause) {
 	deadline := s.deadline(s.sessions.recs.At(slot))
 	s.endedByCommands = append(s.endedByCommands, s.endedEvent(slot, deadline, cause))
 	s.removeSession(slot, cause)
 }
 
-// keyHistory is what a session remembers of itself: nothing, for most. It is one blob beside the session's record, so
-// that a session without it costs nothing.
+// keyHistory holds a session's earlier keys and last reauthentication. It is a separate blob, so the majority of
+// sessions, which have neither, pay nothing.
 type keyHistory struct {
-	authMS  int64        // when its user last proved who it is; 0 = when it was created
+	authMS  int64        // when the user last authenticated; 0 = at creation
 	retired []retiredKey // its earlier keys, oldest first, at most session.MaxRetiredKeys
 }
 
-// retiredKey is a key that has been rotated. Graces never fall from one to the next: where a key works, so do those
-// after it.
+// retiredKey is a rotated key. Grace deadlines never decrease along the history: if a key is valid, so are all later
+// ones.
 type retiredKey struct {
 	hash    session.KeyHash
-	graceMS int64 // it works before this instant; 0 = not any more
+	graceMS int64 // valid before this time; 0 = no longer valid
 	sealed  [session.SealedKeyBytes]byte
 }
 
 const (
-	gracesPerEntry = 512 // how many sessions' graces one entry ends: that they are over is judged, this only forgets
+	gracesPerEntry = 512 // sessions cleaned up per entry; lookups check expiry themselves
 	gracesDegree   = 32
 )
 
@@ -147,7 +147,7 @@ func decodeKeyHistory(blob []byte) (p keyHistory) {
 	return p
 }
 
-// firstGrace is when the first grace ends; 0 = there is none.
+// firstGrace returns when the earliest grace period ends, or 0 if there is none.
 func (p *keyHistory) firstGrace() int64 {
 	for i := range p.retired {
 		if g := p.retired[i].graceMS; g != 0 {
@@ -157,7 +157,7 @@ func (p *keyHistory) firstGrace() int64 {
 	return 0
 }
 
-// capGraces lets no grace last beyond end, and forgets the successors of those that are over.
+// capGraces limits all grace periods to end, and erases the sealed successors of expired ones.
 func (p *keyHistory) capGraces(end, clock int64) {
 	for i := range p.retired {
 		k := &p.retired[i]
@@ -167,22 +167,22 @@ func (p *keyHistory) capGraces(end, clock int64) {
 	}
 }
 
-// forgetKeysInGrace makes the rotated keys that still work unknown. Whoever presents one has done nothing wrong, so the
-// session must not end as it does for a spent key. Keys that were spent before stay so.
-func (s *state) forgetKeysInGrace(slot uint32) {
+// dropKeysInGrace removes the rotated keys that are still valid. They become unknown rather than superseded, because
+// presenting one is no sign of theft and must not revoke the session. Keys that are already superseded stay so.
+func (s *state) dropKeysInGrace(slot uint32) {
 	p := s.keyHistoryOf(slot)
 	first := slices.IndexFunc(p.retired, func(k retiredKey) bool { return s.clock < k.graceMS })
 	if first < 0 {
 		return
 	}
-	for _, k := range p.retired[first:] { // graces never fall, so all after the first still work
+	for _, k := range p.retired[first:] { // grace deadlines never decrease, so all later keys are valid too
 		s.sessions.byRetired.Remove(s.hasher.Random(k.hash[:]), slot)
 	}
 	p.retired = p.retired[:first]
 	s.setKeyHistory(slot, &p)
 }
 
-// find returns the place of a retired key, -1 when it is none.
+// find returns the index of a retired key, or -1.
 func (p *keyHistory) find(h session.KeyHash) int {
 	for i := range p.retired {
 		if p.retired[i].hash.Equal(h) {
@@ -196,7 +196,7 @@ func (s *state) keyHistoryOf(slot uint32) keyHistory {
 	return decodeKeyHistory(s.arena.Get(s.sessions.recs.At(slot).keyHistory))
 }
 
-// setKeyHistory stores a session's key history. What it retires and forgets is indexed by the caller.
+// setKeyHistory stores a session's key history. The caller updates the byRetired index.
 func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
 	s.unqueueGrace(slot)
 	rec := s.mutSession(slot)
@@ -208,40 +208,40 @@ func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
 	s.queueGrace(slot, p)
 }
 
-// graceEnd is a session that has keys in their grace, and when the first of these graces ends; or one that ends then
-// unless a device is bound to it before.
-type graceEnd struct {
+// graceExpiry is the end of a session's earliest grace period, or its deadline for binding a device.
+type graceExpiry struct {
 	ms   int64
 	seq  uint64
 	slot uint32
 }
 
-func newGraces() *btree.BTreeG[graceEnd] {
-	return btree.NewG(gracesDegree, func(a, b graceEnd) bool { return a.ms < b.ms || a.ms == b.ms && a.seq < b.seq })
+func newGraces() *btree.BTreeG[graceExpiry] {
+	return btree.NewG(gracesDegree, func(a, b graceExpiry) bool { return a.ms < b.ms || a.ms == b.ms && a.seq < b.seq })
 }
 
 func (s *state) queueGrace(slot uint32, p *keyHistory) {
 	if ms := p.firstGrace(); ms != 0 {
-		s.sessions.graces.ReplaceOrInsert(graceEnd{ms: ms, seq: s.sessions.recs.At(slot).seq, slot: slot})
+		s.sessions.graces.ReplaceOrInsert(graceExpiry{ms: ms, seq: s.sessions.recs.At(slot).seq, slot: slot})
 	}
 }
 
 func (s *state) unqueueGrace(slot uint32) {
 	p := s.keyHistoryOf(slot)
 	if ms := p.firstGrace(); ms != 0 {
-		s.sessions.graces.Delete(graceEnd{ms: ms, seq: s.sessions.recs.At(slot).seq})
+		s.sessions.graces.Delete(graceExpiry{ms: ms, seq: s.sessions.recs.At(slot).seq})
 	}
 }
 
-// endGraces forgets the successors of keys whose grace is over, and ends sessions that no device was bound to in time.
-func (s *state) endGraces() {
+// expireGraces erases the successors of keys whose grace period is over, and removes sessions that were not bound to a
+// device in time.
+func (s *state) expireGraces() {
 	for range gracesPerEntry {
 		first, ok := s.sessions.graces.Min()
 		if !ok || first.ms > s.clock {
 			return
 		}
 		if s.awaitsDevice(first.slot) {
-			s.endByCommand(first.slot, CauseUnbound)
+			s.removeAndReport(first.slot, CauseUnbound)
 			continue
 		}
 		p := s.keyHistoryOf(first.slot)
@@ -250,7 +250,7 @@ func (s *state) endGraces() {
 	}
 }
 
-// indexKeyHistory lets the earlier keys of a session be found.
+// indexKeyHistory adds a session's earlier keys to the indexes.
 func (s *state) indexKeyHistory(slot uint32) {
 	if s.sessions.recs.At(slot).keyHistory == 0 {
 		return
@@ -262,7 +262,7 @@ func (s *state) indexKeyHistory(slot uint32) {
 	s.queueGrace(slot, &p)
 }
 
-// dropKeyHistory forgets a session's key history.
+// dropKeyHistory frees a session's key history.
 func (s *state) dropKeyHistory(slot uint32) {
 	if s.sessions.recs.At(slot).keyHistory == 0 {
 		return
@@ -276,19 +276,19 @@ func (s *state) dropKeyHistory(slot uint32) {
 
 // authMS returns when the user of a session last authenticated. A delegated session has its parent's time.
 func (s *state) authMS(r *sessionRec) int64 {
-	if r.ofProgram() {
+	if r.delegated() {
 		r = s.sessions.recs.At(s.parentOf(r))
 	}
 	return cmp.Or(int64(readUint(s.arena.Get(r.keyHistory), 0)), r.createdMS)
 }
 
-// rotation is a RotateSession whose parts have been judged.
+// rotation is a validated RotateSession.
 type rotation struct {
-	successor session.KeyHash
-	sealed    [session.SealedKeyBytes]byte
-	device    bool  // the session's device asks for it
-	outside   uint8 // roles that an authenticator outside gives; 0 = none was asked
-	methods   uint8 // by which the user proved anew who it is; 0 = it did not
+	successor     session.KeyHash
+	sealed        [session.SealedKeyBytes]byte
+	device        bool  // requested by the session's device
+	externalRoles uint8 // from an external authenticator; 0 = none was used
+	methods       uint8 // of the reauthentication; 0 = plain rotation
 }
 
 func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) *session.Error {
@@ -296,30 +296,30 @@ func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) *session.
 	if !rot.parse(c) {
 		return errMalformed()
 	}
-	shown, err := s.presented(c, c.Caller)
+	presented, err := s.resolvePresented(c, c.Caller)
 	if err != nil {
 		return err
 	}
-	slot := shown.slot
-	if err := s.mayRotate(c, &rot, shown); err != nil {
+	slot := presented.slot
+	if err := s.mayRotate(c, &rot, presented); err != nil {
 		return err
 	}
 	if c.Caller == nil {
-		s.actsBySession(slot, c.Address)
+		s.setSessionActor(slot, c.Address)
 	}
-	if shown.state == keyCurrent {
+	if presented.state == keyCurrent {
 		s.rotate(slot, &rot)
 		s.reportRotation(slot, &rot)
 	}
 	s.use(slot, false)
 	s.sessionResult(slot, "", r)
-	if shown.state == keyInGrace {
-		r.Successors = s.successors(slot, shown.key)
+	if presented.state == keyInGrace {
+		r.Successors = s.successors(slot, presented.key)
 	}
 	return nil
 }
 
-// parse judges what does not depend on the state.
+// parse performs the validation that does not depend on the state.
 func (rot *rotation) parse(c *fsmpb.RotateSession) bool {
 	var ok bool
 	rot.successor, ok = keyHash(c.SuccessorHash)
@@ -334,7 +334,7 @@ func (rot *rotation) parse(c *fsmpb.RotateSession) bool {
 	case !a.Trusted:
 		rot.methods = methodVerified(a.External)
 		if a.External {
-			rot.outside, ok = outsideRoles(a.Roles)
+			rot.externalRoles, ok = externalRoles(a.Roles)
 			return ok
 		}
 	case c.Caller == nil || a.UserVersion != 0 || a.External:
@@ -345,69 +345,69 @@ func (rot *rotation) parse(c *fsmpb.RotateSession) bool {
 	return true
 }
 
-// mayRotate judges what else can stand against a rotation of a living session.
-func (s *state) mayRotate(c *fsmpb.RotateSession, rot *rotation, shown presentation) *session.Error {
-	if rot.methods == 0 && s.sessions.recs.At(shown.slot).ofDevice() {
+// mayRotate performs the remaining checks for rotating an active session.
+func (s *state) mayRotate(c *fsmpb.RotateSession, rot *rotation, presented presentedKey) *session.Error {
+	if rot.methods == 0 && s.sessions.recs.At(presented.slot).needsDevice() {
 		return session.ErrDeviceProof()
 	}
-	if shown.state == keyInGrace {
+	if presented.state == keyInGrace {
 		if rot.methods != 0 {
-			return session.ErrKeyRotated() // it would end whoever holds the successor
+			return session.ErrKeyRotated() // it would lock out the holder of the successor
 		}
 		return nil
 	}
-	if err := s.mayReauthenticate(c.Reauthentication, shown); err != nil {
+	if err := s.mayReauthenticate(c.Reauthentication, presented); err != nil {
 		return err
 	}
 	if s.keyTaken(rot.successor) {
 		return errChanged("successor_hash")
 	}
-	p := s.keyHistoryOf(shown.slot)
+	p := s.keyHistoryOf(presented.slot)
 	full := len(p.retired) == session.MaxRetiredKeys && s.clock < p.retired[0].graceMS
-	if full && s.graceAfter(shown.slot, rot) > 0 {
-		return session.ErrRotatedTooOften() // the oldest key would be forgotten before its grace is over
+	if full && s.graceAfter(presented.slot, rot) > 0 {
+		return session.ErrRotatedTooOften() // the oldest key would be dropped within its grace period
 	}
 	return nil
 }
 
-// mayReauthenticate judges who speaks for the user, as a log-in does.
-func (s *state) mayReauthenticate(a *fsmpb.Reauthentication, shown presentation) *session.Error {
+// mayReauthenticate authorizes a reauthentication by the same rules as a login.
+func (s *state) mayReauthenticate(a *fsmpb.Reauthentication, presented presentedKey) *session.Error {
 	if a == nil {
 		return nil
 	}
-	user := s.sessions.recs.At(shown.slot).user
+	user := s.sessions.recs.At(presented.slot).user
 	switch {
-	case s.sessions.recs.At(shown.slot).ofProgram():
-		return session.ErrProgramProves()
+	case s.sessions.recs.At(presented.slot).delegated():
+		return session.ErrDelegatedReauthentication()
 	case !a.Trusted:
 		_, err := s.admitVerified(user, a.UserVersion, a.External)
 		return err
-	case !shown.by.mayActForOthers():
+	case !presented.by.mayActForOthers():
 		return errRole()
 	case s.users.recs.At(user).roles&(roleService|roleAdmin) != 0:
-		return session.ErrVouchForPowerful()
+		return session.ErrTrustedLoginPrivileged()
 	}
 	return nil
 }
 
-// graceAfter is how many milliseconds the present key works on after a rotation. None when the session is worth more
-// afterwards: whoever got hold of the key before must not share in that.
+// graceAfter returns how many milliseconds the current key stays valid after a rotation. It is 0 if the rotation raises
+// the session's privileges, which an earlier thief of the key must not gain.
 func (s *state) graceAfter(slot uint32, rot *rotation) int64 {
 	rec := s.sessions.recs.At(slot)
-	if rot.methods != 0 || s.gains(rec) {
+	if rot.methods != 0 || s.gainsRights(rec) {
 		return 0
 	}
-	if rot.device { // the browser may not have got the next one, and keeps its cookie
-		return max(0, s.keyEnd(slot)-s.clock)
+	if rot.device { // the browser may miss the new key and keep its cookie
+		return max(0, s.keyExpiry(slot)-s.clock)
 	}
 	return s.policies.byIndex[rec.policy].RotateGrace.Milliseconds()
 }
 
-// rotate gives a session its next key. Everything has been judged.
+// rotate replaces a session's key. The rotation has been validated.
 func (s *state) rotate(slot uint32, rot *rotation) {
 	grace := s.graceAfter(slot, rot)
 	p := s.keyHistoryOf(slot)
-	p.capGraces(s.clock+grace, s.clock) // a key leads to its successor, so it must not outlast that one
+	p.capGraces(s.clock+grace, s.clock) // a key reveals its successor, so it must not outlive it
 	old := retiredKey{hash: s.sessions.recs.At(slot).key}
 	if grace > 0 {
 		old.graceMS, old.sealed = s.clock+grace, rot.sealed
@@ -425,13 +425,13 @@ func (s *state) rotate(slot uint32, rot *rotation) {
 	s.sessions.byRetired.Insert(s.hasher.Random(old.hash[:]), slot)
 	rec := s.mutSession(slot)
 	rec.methods |= rot.methods
-	if rec.roles = s.rolesDue(rec); rot.outside != 0 && !s.hasAccount(rec.user) {
-		rec.roles = rot.outside
+	if rec.roles = s.rolesAfterRotation(rec); rot.externalRoles != 0 && !s.hasAccount(rec.user) {
+		rec.roles = rot.externalRoles
 	}
-	s.renewKeyEnd(slot)
+	s.renewKeyExpiry(slot)
 }
 
-// successors lists the keys that followed one in its grace, up to the present one.
+// successors returns the keys that followed a key in its grace period, up to the current one.
 func (s *state) successors(slot uint32, key session.KeyHash) (out []*fsmpb.Successor) {
 	p := s.keyHistoryOf(slot)
 	for i := p.find(key); i < len(p.retired); i++ {

@@ -15,16 +15,16 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// rotating makes a log with a session 1 of a user whose policy has the usual grace.
+// rotating returns a log with session 1 under a policy with the usual grace period.
 func rotating(t *testing.T) *log {
 	t.Helper()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	return l
 }
 
-// wantOpens looks whether a key opens the session 1.
+// wantOpens checks whether a key is valid for session 1.
 func (l *log) wantOpens(key int, want bool) {
 	l.t.Helper()
 	r, ok := l.m.SessionByKey(keyOf(key))
@@ -33,8 +33,8 @@ func (l *log) wantOpens(key int, want bool) {
 	}
 }
 
-// Many who rotate the same key, in one entry and later, all come to the successor that the first one made.
-func TestAKeyHasOneSuccessor(t *testing.T) {
+// All rotations of one key, in the same entry or later, return the first successor.
+func TestRotate_KeyHasOneSuccessor(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	var commands []*fsmpb.Command
@@ -57,15 +57,15 @@ func TestAKeyHasOneSuccessor(t *testing.T) {
 	l.wantOpens(100, true)
 	l.wantOpens(101, false)
 	if r, _ := l.m.SessionByKey(keyOf(1)); !r.Rotate {
-		t.Error("who presents the old key is not told that there is a new one")
+		t.Error("Rotate is not set for the old key")
 	}
 	if r, _ := l.m.SessionByKey(keyOf(100)); r.Rotate {
-		t.Error("who presents the new key is told to rotate")
+		t.Error("Rotate is set for the new key")
 	}
 }
 
-// A key that was rotated twice leads to the present one, by way of the key between.
-func TestAnOldKeyLeadsAllTheWay(t *testing.T) {
+// A key that was rotated twice leads to the current one through the intermediate key.
+func TestRotate_ReturnsSuccessorChain(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	l.must(rotate(rotation(1, 2)))
@@ -77,26 +77,26 @@ func TestAnOldKeyLeadsAllTheWay(t *testing.T) {
 	}
 }
 
-// After its grace a key is refused as an unknown one is, in every command, and each of them ends the session.
-func TestAnyUseOfASpentKeyEndsTheSession(t *testing.T) {
+// After its grace period, every command rejects a key like an unknown one, and revokes its session.
+func TestSupersededKey_RevokesSession(t *testing.T) {
 	t.Parallel()
 	uses := map[string]func(key int) *fsmpb.Command{
-		"touch":   touch,
-		"log-out": revokeKey,
-		"rotate":  func(key int) *fsmpb.Command { return rotate(rotation(key, 50)) },
+		"touch":  touch,
+		"logout": revokeKey,
+		"rotate": func(key int) *fsmpb.Command { return rotate(rotation(key, 50)) },
 		"patch": func(key int) *fsmpb.Command {
 			return patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(key)), Caller: system()})
 		},
 		"authority": func(key int) *fsmpb.Command {
-			return revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: authority(key)})
+			return revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: callerKey(key)})
 		},
-		"log-in over it": func(key int) *fsmpb.Command {
-			c := vouched(60+key, "ann")
+		"replacing login": func(key int) *fsmpb.Command {
+			c := trustedLogin(60+key, "ann")
 			c.Replaces = bytesOf(keyOf(key))
 			return create(c)
 		},
-		"log-in over it that is refused": func(key int) *fsmpb.Command {
-			c := vouched(60+key, "ann")
+		"rejected replacing login": func(key int) *fsmpb.Command {
+			c := trustedLogin(60+key, "ann")
 			c.Replaces, c.Policy = bytesOf(keyOf(key)), "there-is-none"
 			return create(c)
 		},
@@ -113,16 +113,16 @@ func TestAnyUseOfASpentKeyEndsTheSession(t *testing.T) {
 			l.apply()
 			l.wantOpens(1, false)
 			l.wantOpens(2, true)
-			if r, ok := l.m.SessionOfSpentKey(keyOf(1)); !ok || r.ID != idOf(1) {
-				t.Fatal("nobody can tell that the key is spent")
+			if r, ok := l.m.SessionBySupersededKey(keyOf(1)); !ok || r.ID != idOf(1) {
+				t.Fatal("the key is not reported as superseded")
 			}
 			unknown := l.do(use(77))
 			applied := l.apply(use(1))
-			if name == "log-in over it" {
+			if name == "replacing login" {
 				unknown, applied.Batches[0].Results[0] = nil, nil // both made a session
 			}
 			if got := applied.Batches[0].Results[0]; !proto.Equal(got, unknown) {
-				t.Fatalf("the answer is %v, to an unknown key %v", got, unknown)
+				t.Fatalf("got %v, but %v for an unknown key", got, unknown)
 			}
 			want := fsm.Ended{ID: idOf(1), Number: 1, User: "ann", Cause: fsm.CauseReused}
 			if len(applied.Ended) == 1 {
@@ -141,9 +141,9 @@ func TestAnyUseOfASpentKeyEndsTheSession(t *testing.T) {
 	}
 }
 
-// What was presented under a good key, and is only written after that was rotated and spent, is no use of a spent key:
-// neither of the session's own nor of the service's that presented it. It does nothing either.
-func TestWhatWasPresentedInTimeIsNoReuse(t *testing.T) {
+// A command whose key, the session's or the service's, was valid on arrival but superseded when applied has no effect,
+// and does not count as reuse.
+func TestSupersededKey_ValidOnArrivalIsNotReuse(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	l.must(putUser(account("svc", "$hash", service)))
@@ -179,14 +179,14 @@ func TestWhatWasPresentedInTimeIsNoReuse(t *testing.T) {
 	proved.Reauthentication = &fsmpb.Reauthentication{UserVersion: 2}
 	rotated.Validated, proved.Validated = true, true
 	for name, use := range map[string]*fsmpb.Command{
-		"touch": touched(1, nil), "touch by a service": touched(1, authority(6, service)), "touch by a spent key": touched(2,
-			inTime(authority(5, service))),
-		"patch": patched(1, nil), "patch by a service": patched(1, authority(6, service)), "patch by a spent key": patched(2,
-			inTime(authority(5, service))),
+		"touch": touched(1, nil), "touch by a service": touched(1, callerKey(6, service)), "touch by a spent key": touched(2,
+			inTime(callerKey(5, service))),
+		"patch": patched(1, nil), "patch by a service": patched(1, callerKey(6, service)), "patch by a spent key": patched(2,
+			inTime(callerKey(5, service))),
 		"rotate": rotate(rotated), "rotate by a proof": rotate(proved),
 		"alter":       alter(&fsmpb.AlterSession{KeyHash: bytesOf(keyOf(1)), Validated: true}),
 		"preferences": patchPreferences(&fsmpb.PatchPreferences{KeyHash: bytesOf(keyOf(1)), Validated: true}),
-		"authority":   revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: inTime(authority(5, service))}),
+		"authority":   revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: inTime(callerKey(5, service))}),
 	} {
 		if applied := l.apply(use); codeOf(applied.Batches[0].Results[0]) != codeUnauthenticated || len(applied.Ended) > 0 {
 			t.Errorf("%s: %v, ended %+v", name, applied.Batches[0].Results[0], applied.Ended)
@@ -199,16 +199,16 @@ func TestWhatWasPresentedInTimeIsNoReuse(t *testing.T) {
 	if r, _ := l.m.SessionByKey(keyOf(2)); r.LastUseMS != start || len(r.Attributes) > 0 {
 		t.Errorf("the last use moved by %d ms, attributes %v", r.LastUseMS-start, r.Attributes)
 	}
-	l.must(touched(2, authority(6, service)))
+	l.must(touched(2, callerKey(6, service)))
 	l.wantCode(touch(1), codeUnauthenticated)
 	l.wantOpens(2, false)
 }
 
-// Neither a limit that refuses a log-in nor an earlier answer to it hides that it presented a spent key.
-func TestALogInThatMakesNoSessionPresentsItsKeyAllTheSame(t *testing.T) {
+// A superseded key in a login is detected even if a limit rejects the login or it is a retry.
+func TestSupersededKey_DetectedInRejectedLogin(t *testing.T) {
 	t.Parallel()
 	over := func(n int) *fsmpb.CreateSession {
-		c := vouched(n, "bob")
+		c := trustedLogin(n, "bob")
 		c.Replaces = bytesOf(keyOf(1))
 		return c
 	}
@@ -217,7 +217,7 @@ func TestALogInThatMakesNoSessionPresentsItsKeyAllTheSame(t *testing.T) {
 			full := timers("default", 3600_000, 0, 0)
 			full.MaxSessionsPerUser = ptr(uint32(1))
 			l.must(putPolicy(full))
-			l.must(create(vouched(10, "bob")))
+			l.must(create(trustedLogin(10, "bob")))
 			return codeOf(l.do(create(over(11))))
 		},
 		"a repetition": func(l *log) session.Code {
@@ -225,7 +225,7 @@ func TestALogInThatMakesNoSessionPresentsItsKeyAllTheSame(t *testing.T) {
 				c.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(50)), BodyHash: bytesOf(keyOf(51))}
 				return create(c)
 			}
-			l.must(request(vouched(10, "bob")))
+			l.must(request(trustedLogin(10, "bob")))
 			r := l.do(request(over(11)))
 			if !r.Repeated {
 				t.Errorf("not repeated: %v", r)
@@ -242,15 +242,15 @@ func TestALogInThatMakesNoSessionPresentsItsKeyAllTheSame(t *testing.T) {
 			l.wantOpens(2, true)
 			want := map[string]session.Code{"a full limit": session.CodeSessionLimit, "a repetition": codeOK}[name]
 			if code := log(l); code != want {
-				t.Fatalf("the log-in came to %v, want %v", code, want)
+				t.Fatalf("the login returned %v, want %v", code, want)
 			}
 			l.wantOpens(2, false)
 		})
 	}
 }
 
-// A session knows its last sixteen keys. An older one is any unknown key.
-func TestSixteenKeysAreRemembered(t *testing.T) {
+// A session remembers its last sixteen keys. Older ones are unknown.
+func TestRotate_BoundsRetiredKeys(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	for i := 1; i <= session.MaxRetiredKeys+1; i++ {
@@ -265,8 +265,8 @@ func TestSixteenKeysAreRemembered(t *testing.T) {
 	l.wantOpens(session.MaxRetiredKeys+2, false)
 }
 
-// No key is forgotten while it should work: a session that is rotated all the time has to wait.
-func TestNoKeyIsForgottenInItsGrace(t *testing.T) {
+// No key is dropped within its grace period, so a session that rotates too often must wait.
+func TestRotate_KeepsKeysInGrace(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	for i := 1; i <= session.MaxRetiredKeys; i++ {
@@ -274,7 +274,7 @@ func TestNoKeyIsForgottenInItsGrace(t *testing.T) {
 		l.clock++
 	}
 	last := session.MaxRetiredKeys + 1
-	if r := l.do(rotate(rotation(last, 50))); !errors.Is(fsm.Refused(r), session.ErrRotatedTooOften()) {
+	if r := l.do(rotate(rotation(last, 50))); !errors.Is(fsm.ResultError(r), session.ErrRotatedTooOften()) {
 		t.Fatalf("got %v", r)
 	}
 	l.wantOpens(1, true)
@@ -285,8 +285,8 @@ func TestNoKeyIsForgottenInItsGrace(t *testing.T) {
 	l.must(rotate(rotation(last, 50)))
 }
 
-// The end of a grace removes the sealed successor from the state, without anything happening to the session.
-func TestTheSuccessorIsForgottenWithTheGrace(t *testing.T) {
+// The sealed successor is erased when the grace period ends, even if the session is not used.
+func TestRotate_ErasesSuccessorAfterGrace(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	l.must(rotate(rotation(1, 2)))
@@ -306,13 +306,13 @@ func TestTheSuccessorIsForgottenWithTheGrace(t *testing.T) {
 	}
 }
 
-// Thousands of graces that end at once are forgotten in steps; that they are over does not wait for it.
-func TestGracesEndInSteps(t *testing.T) {
+// Thousands of simultaneously expiring grace periods are cleaned up in steps, but their keys are invalid at once.
+func TestRotate_CleansUpGracesInSteps(t *testing.T) {
 	t.Parallel()
 	const sessions = 1200
 	l := rotating(t)
 	for i := range sessions {
-		l.must(create(vouched(1000+i, "ann")))
+		l.must(create(trustedLogin(1000+i, "ann")))
 	}
 	for i := range sessions {
 		l.must(rotate(rotation(1000+i, 5000+i)))
@@ -331,8 +331,8 @@ func TestGracesEndInSteps(t *testing.T) {
 	}
 }
 
-// A shorter grace holds for earlier keys, too: where a key works, so does the one that it leads to.
-func TestNoKeyOutlastsItsSuccessor(t *testing.T) {
+// A shorter grace period also caps earlier keys: if a key is valid, so is its successor.
+func TestRotate_KeyDoesNotOutliveSuccessor(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	l.must(rotate(rotation(1, 2)))
@@ -356,12 +356,12 @@ func TestNoKeyOutlastsItsSuccessor(t *testing.T) {
 	l.wantOpens(4, true)
 }
 
-// A repeated log-in takes the key of whoever had the first answer, and with it all that leads there.
-func TestARepeatedLogInEndsGraces(t *testing.T) {
+// A retried login invalidates the first response's key, and all keys that lead to it.
+func TestLoginRetry_EndsGracePeriods(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	request := func(n int) *fsmpb.Command {
-		c := vouched(n, "bob")
+		c := trustedLogin(n, "bob")
 		c.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(50)), BodyHash: bytesOf(keyOf(51))}
 		return create(c)
 	}
@@ -377,13 +377,13 @@ func TestARepeatedLogInEndsGraces(t *testing.T) {
 	}
 }
 
-// Somebody may still hold the first answer's key when the log-in is repeated. It opens nothing then, but within its
-// grace it was no stolen key: the session stays. A key that was spent before the repetition still ends it.
-func TestKeysBeforeARepeatedLogInEndNoSession(t *testing.T) {
+// A client may still hold the first response's key after a retry. That key is invalid, but within its grace period it
+// is no sign of theft, so the session stays. A key superseded before the retry still revokes it.
+func TestLoginRetry_EarlierKeysDoNotRevoke(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	request := func(n int) *fsmpb.Command {
-		c := vouched(n, "bob")
+		c := trustedLogin(n, "bob")
 		c.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(50)), BodyHash: bytesOf(keyOf(51))}
 		return create(c)
 	}
@@ -405,10 +405,10 @@ func TestKeysBeforeARepeatedLogInEndNoSession(t *testing.T) {
 	}
 }
 
-func TestMalformedRotationsDoNothing(t *testing.T) {
+func TestRotate_RejectsMalformed(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
-	l.must(create(vouched(2, "bob")))
+	l.must(create(trustedLogin(2, "bob")))
 	l.must(rotate(rotation(2, 3)))
 	for name, c := range map[string]struct {
 		change func(c *fsmpb.RotateSession)
@@ -423,12 +423,14 @@ func TestMalformedRotationsDoNothing(t *testing.T) {
 		"another's key":     {func(c *fsmpb.RotateSession) { c.SuccessorHash = bytesOf(keyOf(3)) }, codeConflict},
 		"another's retired": {func(c *fsmpb.RotateSession) { c.SuccessorHash = bytesOf(keyOf(2)) }, codeConflict},
 		"unknown":           {func(c *fsmpb.RotateSession) { c.KeyHash = bytesOf(keyOf(9)) }, codeUnauthenticated},
-		"vouched by nobody": {func(c *fsmpb.RotateSession) { c.Reauthentication = &fsmpb.Reauthentication{Trusted: true} },
+		"trusted without caller": {func(c *fsmpb.RotateSession) {
+			c.Reauthentication = &fsmpb.Reauthentication{Trusted: true}
+		},
 			codeInvalid},
 		"password of no user": {func(c *fsmpb.RotateSession) { c.Reauthentication = &fsmpb.Reauthentication{} },
 			codeConflict},
-		"vouched by the plain": {func(c *fsmpb.RotateSession) {
-			c.Reauthentication, c.Caller = &fsmpb.Reauthentication{Trusted: true}, authority(3)
+		"trusted by a plain user": {func(c *fsmpb.RotateSession) {
+			c.Reauthentication, c.Caller = &fsmpb.Reauthentication{Trusted: true}, callerKey(3)
 		}, codeForbidden},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -444,8 +446,8 @@ func TestMalformedRotationsDoNothing(t *testing.T) {
 	}
 }
 
-// Keys that no log can have given to a session are no snapshot's either.
-func TestImpossibleKeyHistoriesAreRefused(t *testing.T) {
+// Restore rejects key histories that Apply cannot produce.
+func TestRestore_RejectsInvalidKeyHistory(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	for i := 1; i <= 3; i++ {
@@ -463,20 +465,20 @@ func TestImpossibleKeyHistoriesAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if bytes.Equal(damage, data) {
-				t.Fatal("nothing is damaged")
+				t.Fatal("the snapshot was not modified")
 			}
-			wantRefused(t, l.m, damage)
+			wantRestoreRejected(t, l.m, damage)
 		})
 	}
 }
 
-// What a rotation keeps goes with the session.
-func TestNothingIsLeftOfRotatedSessions(t *testing.T) {
+// Rotation data is freed with the session.
+func TestRotate_FreesHistoryWithSession(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	for round := range 3 {
 		for i := range 50 {
-			l.must(create(vouched(i+1000*round, fmt.Sprintf("user-%d", i))))
+			l.must(create(trustedLogin(i+1000*round, fmt.Sprintf("user-%d", i))))
 			l.must(rotate(rotation(i+1000*round, 100+i+1000*round)))
 			l.must(rotate(rotation(100+i+1000*round, 200+i+1000*round)))
 		}

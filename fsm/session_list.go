@@ -8,48 +8,47 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// MaxScan bounds how many sessions one call of ListSessions looks at, so that applies do not wait for it.
+// MaxScan bounds how many sessions one call of ListSessions examines, so that it does not stall Apply.
 const MaxScan = 1024
 
-// ListSessions returns living sessions that match f, in the order of creation: those with afterSeq < Seq ≤ maxSeq (0 =
-// no bound), at most limit of them, looking at no more than scanBudget (at most MaxScan). done tells that there are no
-// more; otherwise the list goes on after nextSeq, and items may be empty.
+// ListSessions returns up to limit active sessions that match f and have afterSeq < Seq ≤ maxSeq (0 = no bound), in
+// creation order. It examines at most scanBudget sessions, capped at MaxScan. Unless done is set, the list continues
+// after nextSeq, even if items is empty.
 func (m *Machine) ListSessions(
 	f session.Filter,
 	afterSeq, maxSeq uint64,
 	limit, scanBudget int,
 ) (items []Record, nextSeq uint64, done bool) {
 	return m.list(f, listing{
-		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, shown: m.servedHere(),
+		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: m.servedHere(),
 	})
 }
 
-// NewestSessions is ListSessions the other way round: the newest first, and then those with Seq < beforeSeq (0 = no
-// bound).
+// NewestSessions is ListSessions in reverse order, for sessions with Seq < beforeSeq (0 = no bound).
 func (m *Machine) NewestSessions(
 	f session.Filter, beforeSeq, maxSeq uint64, limit, scanBudget int,
 ) (items []Record, nextSeq uint64, done bool) {
 	return m.list(f, listing{
-		newest: true, nextSeq: beforeSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, shown: m.servedHere(),
+		newest: true, nextSeq: beforeSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: m.servedHere(),
 	})
 }
 
-// servedHere reports whether this node shows a session.
+// servedHere returns a predicate for the sessions that this node serves.
 func (m *Machine) servedHere() func(slot uint32) bool {
 	self := m.self()
 	return func(slot uint32) bool { return m.state.servedBy(self, slot) }
 }
 
-// ListOfAllNodes is ListSessions for the cluster's own work: it also shows what other nodes own.
+// ListOfAllNodes is ListSessions for internal use. It includes the node-local sessions of other nodes.
 func (m *Machine) ListOfAllNodes(
 	f session.Filter, afterSeq, maxSeq uint64, limit, scanBudget int,
 ) (items []Record, nextSeq uint64, done bool) {
 	return m.list(f, listing{
-		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, shown: func(uint32) bool { return true },
+		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: func(uint32) bool { return true },
 	})
 }
 
-// list carries out a call of which everything but the state is known.
+// list runs a listing on the current state.
 func (m *Machine) list(f session.Filter, l listing) (items []Record, nextSeq uint64, done bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -65,7 +64,7 @@ func (m *Machine) list(f session.Filter, l listing) (items []Record, nextSeq uin
 	}
 	l.budget = max(2, min(l.budget, MaxScan))
 	if l.users != nil {
-		l.budget = looksPerSearch // most of them see that a user is not in the set, and no more
+		l.budget = searchScanLimit // most steps are only a cheap test against the user set
 	}
 	l.limit = max(1, min(l.limit, session.MaxPageSize))
 	if l.done = !l.resolve(f); !l.done && (l.head != 0 || l.users == nil || !l.walkUsers(f.Permanent)) {
@@ -74,28 +73,28 @@ func (m *Machine) list(f session.Filter, l listing) (items []Record, nextSeq uin
 	return l.items, l.nextSeq, l.done
 }
 
-// listing is one call of ListSessions. It walks one of the user's rings or the address's when the filter names one,
+// listing is the state of one ListSessions call. It walks the ring of the filter's user or address if there is one,
 // otherwise all sessions.
 type listing struct {
 	s       *state
-	shown   func(slot uint32) bool
-	newest  bool // backwards: the newest session comes first
+	visible func(slot uint32) bool
+	newest  bool // reverse order
 	maxSeq  uint64
 	budget  int
 	limit   int
 	matches []func(*sessionRec) bool
-	users   *userSet // that a search for f.UserPrefix has found; nil = look at the name of each session's user
+	users   *userSet // users that match f.UserPrefix; nil = compare each session's user name
 
 	head   uint32                 // of the ring; 0 = all sessions
 	kind   int                    // of the ring
 	member func(*sessionRec) bool // of the ring
 
 	items   []Record
-	nextSeq uint64 // of the last session that was passed
+	nextSeq uint64 // of the last session examined
 	done    bool
 }
 
-// ahead reports whether the list has not come to a session yet.
+// ahead reports whether seq lies beyond the cursor.
 func (l *listing) ahead(seq uint64) bool {
 	if l.newest {
 		return seq < l.nextSeq
@@ -162,7 +161,7 @@ func (l *listing) run() {
 		l.walkRing(slot)
 		return
 	}
-	// The cursor's session has ended and the ring is long: look through all sessions for the ring's next one.
+	// The cursor's session is gone and the ring is long: scan all sessions for the ring's next member.
 	l.walkAll(func(slot uint32) bool {
 		if !l.member(l.s.sessions.recs.At(slot)) {
 			return false
@@ -172,8 +171,8 @@ func (l *listing) run() {
 	})
 }
 
-// startInRing finds the ring's first session after the cursor: from the cursor's session, or else from the ring's head
-// with half of the budget. 0 = not found; with done there is none.
+// startInRing finds the ring's first session after the cursor, starting from the cursor's session or else from the
+// head, with half the budget. It returns 0 if it finds none, and sets done if none exists.
 func (l *listing) startInRing() uint32 {
 	ss := &l.s.sessions
 	slot := l.head
@@ -181,21 +180,21 @@ func (l *listing) startInRing() uint32 {
 		slot = ss.prev(l.head, l.kind)
 	}
 	if at := ss.order.Find(l.nextSeq); at != 0 && l.member(ss.recs.At(at)) {
-		slot = l.follow(at)
+		slot = l.nextInRing(at)
 	}
 	for n := l.budget / 2; n > 0 && slot != 0; n-- {
 		if l.ahead(ss.recs.At(slot).seq) {
 			return slot
 		}
 		l.budget--
-		slot = l.follow(slot)
+		slot = l.nextInRing(slot)
 	}
 	l.done = slot == 0
 	return 0
 }
 
-// follow returns the next session in the ring, 0 after the last.
-func (l *listing) follow(slot uint32) uint32 {
+// nextInRing returns the next session in the ring, or 0 after the last.
+func (l *listing) nextInRing(slot uint32) uint32 {
 	if l.newest {
 		if slot == l.head {
 			return 0
@@ -213,12 +212,12 @@ func (l *listing) walkRing(slot uint32) {
 		if !l.visit(slot) {
 			return
 		}
-		slot = l.follow(slot)
+		slot = l.nextInRing(slot)
 	}
 	l.done = true
 }
 
-// walkAll goes through all sessions after the cursor, until instead takes over.
+// walkAll visits all sessions after the cursor, until instead returns true.
 func (l *listing) walkAll(instead func(slot uint32) bool) {
 	order := &l.s.sessions.order
 	c, step := order.Seek(l.nextSeq+1), order.Next
@@ -237,7 +236,7 @@ func (l *listing) walkAll(instead func(slot uint32) bool) {
 	}
 }
 
-// visit looks at one session; false = the call ends here.
+// visit examines one session. It returns false to end the call.
 func (l *listing) visit(slot uint32) bool {
 	r := l.s.sessions.recs.At(slot)
 	if l.done = r.seq > l.maxSeq; l.done || l.budget <= 0 || len(l.items) == l.limit {
@@ -250,7 +249,7 @@ func (l *listing) visit(slot uint32) bool {
 			return true
 		}
 	}
-	if !l.s.alive(slot) || !l.shown(slot) {
+	if !l.s.alive(slot) || !l.visible(slot) {
 		return true
 	}
 	l.items = append(l.items, l.s.record(slot))
@@ -258,20 +257,19 @@ func (l *listing) visit(slot uint32) bool {
 }
 
 const (
-	// usersPerLook bounds how many names one look of a search passes, so that applies do not wait for it.
-	usersPerLook = 8192
-	// looksPerSearch is how many sessions one look passes, once the users are known.
-	looksPerSearch = 8192
-	// fewSessions is how many sessions a search puts in order by itself. Where there are more it goes through all.
-	fewSessions = 4096
+	// userScanLimit bounds how many names a search examines per lock, so that it does not stall Apply.
+	userScanLimit = 8192
+	// searchScanLimit bounds how many sessions a search examines per lock, once its users are known.
+	searchScanLimit = 8192
+	// maxSortedSessions is how many sessions a search collects and sorts. With more, it scans all sessions instead.
+	maxSortedSessions = 4096
 )
 
-// userSet holds the users that a search has found, by their slots. A slot may have another user by now, and whoever
-// uses the set looks at the name again.
+// userSet holds the slots of the users that a search found. Slots can be reused, so callers must check the name again.
 type userSet struct {
 	slots    []uint32 // ascending
 	bits     []uint64
-	restores uint64 // Machine.restores when the search ended: another state has other slots
+	restores uint64 // Machine.restores when the search ended; a restore invalidates the slots
 }
 
 func (u *userSet) add(slot uint32) {
@@ -286,17 +284,17 @@ func (u *userSet) has(slot uint32) bool {
 	return int(slot/64) < len(u.bits) && u.bits[slot/64]>>(slot%64)&1 != 0
 }
 
-// Search is ListSessions, or NewestSessions, for filters with one UserPrefix, which it looks for among all names once.
-// Users who come later have no session that a list which has begun would show.
+// Search returns a ListSessions (or NewestSessions) function for filters with the given UserPrefix. It scans the user
+// names only once. Users added later have no sessions within the maxSeq of a list that has begun.
 func (m *Machine) Search(prefix string, newest bool) func(
 	f session.Filter, fromSeq, maxSeq uint64, limit, scanBudget int,
 ) (items []Record, nextSeq uint64, done bool) {
 	found := &userSet{}
 	text := []byte(prefix)
-	began := reading(m, func(*state) uint64 { return m.restores })
+	began := withReadLock(m, func(*state) uint64 { return m.restores })
 	for next := uint32(1); next != 0; {
-		next = reading(m, func(s *state) uint32 {
-			end := min(next+usersPerLook, s.users.recs.Len)
+		next = withReadLock(m, func(s *state) uint32 {
+			end := min(next+userScanLimit, s.users.recs.Len)
 			for ; next < end; next++ {
 				if bytes.HasPrefix(s.userName(next), text) { // no user has an empty name
 					found.add(next)
@@ -315,23 +313,23 @@ func (m *Machine) Search(prefix string, newest bool) func(
 	return func(f session.Filter, fromSeq, maxSeq uint64, limit, scanBudget int) ([]Record, uint64, bool) {
 		return m.list(f, listing{
 			newest: newest, nextSeq: fromSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, users: found,
-			shown: m.servedHere(),
+			visible: m.servedHere(),
 		})
 	}
 }
 
-// walkUsers goes through the sessions of few users in the order of the list. False: they are not few.
+// walkUsers visits the sessions of the matching users in list order. It returns false if there are too many.
 func (l *listing) walkUsers(permanent bool) bool {
 	links, sessions := &l.s.users.links, &l.s.sessions
 	var found []uint32
 	var seen int
 	for _, user := range l.users.slots {
-		if seen++; user >= links.Len { // the cluster is filled anew
+		if seen++; user >= links.Len { // an import has cleared the state
 			return false
 		}
 		head := *links.At(user).head(permanent)
 		for slot := head; slot != 0; {
-			if seen++; seen > fewSessions {
+			if seen++; seen > maxSortedSessions {
 				return false
 			}
 			if l.ahead(sessions.recs.At(slot).seq) {

@@ -11,25 +11,25 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// login is a CreateSession whose parts have been judged.
+// login is a validated CreateSession.
 type login struct {
-	key      session.KeyHash
-	id       session.ID
-	user     uint32 // slot; 0 = a shell is to be made
-	policy   uint8
-	roles    uint8
-	outside  uint8 // roles that an authenticator outside gives
-	method   uint8
-	flags    uint8
-	idem     *idempotencyKey
-	writer   bool   // it may bring attributes, whatever its policy says
-	blob     []byte // attributes
-	own      extras
-	related  relations
-	replaces *session.KeyHash // the key of the session in whose place it comes
+	key           session.KeyHash
+	id            session.ID
+	user          uint32 // slot; 0 = a shell must be created
+	policy        uint8
+	roles         uint8
+	externalRoles uint8 // from an external authenticator
+	method        uint8
+	flags         uint8
+	idem          *idempotencyKey
+	writer        bool   // may set attributes regardless of the policy
+	blob          []byte // attributes
+	extras        extras
+	related       relations
+	replaces      *session.KeyHash // key of the session that the login replaces
 
-	old     uint32   // that session; 0 = there is none
-	ends    uint32   // another session that its user has chosen to end; 0 = none
+	old     uint32   // slot of that session; 0 = none
+	revokes uint32   // another session that the user chose to revoke; 0 = none
 	address [16]byte // zero = unknown
 }
 
@@ -50,13 +50,13 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 	if !l.parse(c) || c.Attempt != nil && !s.validAttempt(c.Attempt) || c.NodeOnly && !validNode(s.origin) {
 		return errMalformed()
 	}
-	s.findReplaced(c, &l) // now, because a spent key ends its session though nobody be logged in
+	s.findReplaced(c, &l) // early, because a superseded key revokes its session even if the login fails
 	if len(c.UserAgent) > session.MaxUserAgentBytes {
 		return errLimit("user_agent")
 	}
-	blob, err := s.firstAttributes(nil, c.Attributes, attributeQuota(c.MaxAttributesBytes))
+	blob, err := s.initialAttributes(nil, c.Attributes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
-		return about("attributes", err)
+		return withField("attributes", err)
 	}
 	l.blob = blob
 	by, err := s.admit(c, &l)
@@ -70,7 +70,7 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 		err = session.ErrIdentityByUser()
 	}
 	if err == nil {
-		err = s.judgeTerms(c, &l)
+		err = s.checkLoginParams(c, &l)
 	}
 	if err == nil && (s.keyTaken(l.key) || s.findID(l.id) != 0) {
 		err = errChanged("key_hash")
@@ -79,18 +79,18 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 		return err
 	}
 	if l.idem != nil {
-		if err := s.repeat(&l, c.Address, r); err != nil {
+		if err := s.replayLogin(&l, c.Address, r); err != nil {
 			return err
 		}
 		if r.Repeated {
-			s.passwordWasRight(c)
+			s.recordPasswordSuccess(c)
 			return nil
 		}
 	}
 	if s.sessions.n >= maxSessions {
 		return errLimit("sessions")
 	}
-	if s.refusesAttributes(c, &l) {
+	if s.forbidsAttributes(c, &l) {
 		return session.ErrAttributesForbidden()
 	}
 	if s.findReplaced(c, &l); l.old != 0 {
@@ -101,17 +101,17 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 	if err := s.checkGrowth(sessionRecordBytes + len(l.blob) + len(c.UserAgent)); err != nil && !l.byAdmin() {
 		return err
 	}
-	s.findEnded(c, &l)
+	s.findRevoked(c, &l)
 	if err := s.enforceQuotas(c, &l); err != nil {
 		return err
 	}
-	s.passwordWasRight(c)
+	s.recordPasswordSuccess(c)
 	slot := s.logIn(c, &l)
 	s.sessionResult(slot, c.User, r)
 	return nil
 }
 
-// parse judges what does not depend on the state.
+// parse performs the validation that does not depend on the state.
 func (l *login) parse(c *fsmpb.CreateSession) bool {
 	var key, id bool
 	l.key, key = keyHash(c.KeyHash)
@@ -127,7 +127,7 @@ func (l *login) parse(c *fsmpb.CreateSession) bool {
 		return false
 	}
 	var known bool
-	if l.outside, known = outsideRoles(c.External.GetRoles()); !known {
+	if l.externalRoles, known = externalRoles(c.External.GetRoles()); !known {
 		return false
 	}
 	if len(c.Replaces) > 0 {
@@ -146,7 +146,7 @@ func (l *login) parse(c *fsmpb.CreateSession) bool {
 	l.flags |= sessionRelated * bit(l.related != relations{})
 	copy(l.address[:], c.Address)
 	if c.NodeOnly {
-		l.flags |= sessionOwned
+		l.flags |= sessionNodeLocal
 	}
 	if c.Idempotency == nil {
 		return true
@@ -158,12 +158,12 @@ func (l *login) parse(c *fsmpb.CreateSession) bool {
 		len(c.Idempotency.BodyHash) == 32
 }
 
-// admit judges whether the user may be logged in: by the one who vouches, or by the password that was verified.
+// admit checks that the user may log in, by a trusted login or a verified password.
 func (s *state) admit(c *fsmpb.CreateSession, l *login) (caller, *session.Error) {
 	var by caller
 	if c.Caller != nil {
 		var err *session.Error
-		if by, err = s.judge(c.Caller, 0); err == nil && !by.mayActForOthers() {
+		if by, err = s.authorize(c.Caller, 0); err == nil && !by.mayActForOthers() {
 			err = errRole()
 		}
 		if err != nil {
@@ -175,7 +175,7 @@ func (s *state) admit(c *fsmpb.CreateSession, l *login) (caller, *session.Error)
 	if !c.Trusted {
 		by, err := s.admitVerified(l.user, c.UserVersion, c.External != nil)
 		if err == nil && !s.hasAccount(l.user) {
-			by.roles = l.outside
+			by.roles = l.externalRoles
 		}
 		l.roles, l.method, l.writer = by.roles, methodVerified(c.External != nil), l.writer || by.mayActForOthers()
 		return by, err
@@ -188,39 +188,39 @@ func (s *state) admit(c *fsmpb.CreateSession, l *login) (caller, *session.Error)
 	case u.disabled():
 		return by, session.ErrUserDisabled()
 	case u.roles&(roleService|roleAdmin) != 0:
-		return by, session.ErrVouchForPowerful()
+		return by, session.ErrTrustedLoginPrivileged()
 	}
 	return by, nil
 }
 
-// admitVerified judges a user whose password was verified: its account must be the one that was verified against, or as
-// absent as then. The password of an account that has one is nobody else's to verify.
-func (s *state) admitVerified(slot uint32, verified uint64, outside bool) (caller, *session.Error) {
+// admitVerified admits a user whose password was verified. The account must be unchanged, or still absent, since the
+// verification. An account with a local password cannot be verified externally.
+func (s *state) admitVerified(slot uint32, verified uint64, external bool) (caller, *session.Error) {
 	by := caller{user: slot, roles: roleUser}
 	version := uint64(0)
 	if s.hasAccount(slot) {
 		u := s.users.recs.At(slot)
-		if u.disabled() || outside && u.password != 0 {
+		if u.disabled() || external && u.password != 0 {
 			return caller{}, session.ErrUserChanged()
 		}
 		by.roles, version = u.roles, u.version
 	}
-	if version != verified || version == 0 && !outside {
+	if version != verified || version == 0 && !external {
 		return caller{}, session.ErrUserChanged()
 	}
 	return by, nil
 }
 
-// choosePolicy finds the session's policy. A user chooses among its own, services and admins among all.
+// choosePolicy selects the session's policy. Users choose among their own policies, services and admins among all.
 func (s *state) choosePolicy(c *fsmpb.CreateSession, by caller, l *login) *session.Error {
-	var own []byte
+	var userPolicies []byte
 	if l.user != 0 {
-		own = s.arena.Get(s.users.recs.At(l.user).policies)
+		userPolicies = s.arena.Get(s.users.recs.At(l.user).policies)
 	}
 	name := c.Policy
 	if name == "" {
-		if len(own) > 0 {
-			l.policy = own[0]
+		if len(userPolicies) > 0 {
+			l.policy = userPolicies[0]
 			return nil
 		}
 		name = session.DefaultPolicyName
@@ -230,8 +230,8 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, by caller, l *login) *sessi
 		return session.ErrLoginPolicyUnknown()
 	}
 	l.policy = index
-	allowed := by.mayActForOthers() || c.External.GetGrantsPolicy() || len(own) == 0 && session.IsOpenPolicy(name)
-	for _, i := range own {
+	allowed := by.mayActForOthers() || c.External.GetGrantsPolicy() || len(userPolicies) == 0 && session.IsOpenPolicy(name)
+	for _, i := range userPolicies {
 		allowed = allowed || i == index
 	}
 	if !allowed {
@@ -240,13 +240,12 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, by caller, l *login) *sessi
 	return nil
 }
 
-// chooseTimers judges whether the session may be permanent, have an idle timeout of its own, and be bound to its
-// address.
+// chooseTimers validates the requested permanence, idle timeout and address binding.
 func (s *state) chooseTimers(c *fsmpb.CreateSession, by caller, l *login) *session.Error {
 	p := s.policies.byIndex[l.policy]
 	switch {
 	case p.BindAddress == session.BindStrict && len(c.Address) == 0, c.BindAddress && l.address == ([16]byte{}):
-		return session.ErrAddressNeeded()
+		return session.ErrAddressRequired()
 	case c.Permanent && c.IdleMs != nil:
 		return errInvalid("idle_timeout_s")
 	case c.Permanent && !p.PermanentAllowed:
@@ -255,31 +254,31 @@ func (s *state) chooseTimers(c *fsmpb.CreateSession, by caller, l *login) *sessi
 		l.flags |= sessionPermanent
 	}
 	if c.BindAddress {
-		l.flags |= sessionBound
+		l.flags |= sessionAddressBound
 	}
 	if c.IdleMs == nil {
 		return nil
 	}
-	own, ok := ownIdle(*c.IdleMs)
+	idle, ok := idleOverride(*c.IdleMs)
 	if !ok {
 		return errInvalid("idle_timeout_s")
 	}
-	if !by.mayHaveIdle(own, &p.Policy) {
+	if !by.mayHaveIdle(idle, &p.Policy) {
 		return session.ErrIdleForbidden()
 	}
-	l.flags |= sessionOwnIdle
-	l.own = extras{idleMS: *c.IdleMs, windowMS: p.OwnTouchWindow(own).Milliseconds()}
+	l.flags |= sessionIdleOverride
+	l.extras = extras{idleMS: *c.IdleMs, windowMS: p.SessionTouchWindow(idle).Milliseconds()}
 	return nil
 }
 
-// mayHaveIdle tells whether the caller may give a session an idle timeout of its own.
-func (c caller) mayHaveIdle(own time.Duration, p *session.Policy) bool {
-	return p.LongerIdleAllowed || p.IdleTimeout == 0 || own != 0 && own <= p.IdleTimeout || c.mayActForOthers()
+// mayHaveIdle reports whether the caller may set this per-session idle timeout.
+func (c caller) mayHaveIdle(idle time.Duration, p *session.Policy) bool {
+	return p.LongerIdleAllowed || p.IdleTimeout == 0 || idle != 0 && idle <= p.IdleTimeout || c.mayActForOthers()
 }
 
-// repeat answers a repeated request with the session that the first one created, under the new key, and sets
+// replayLogin answers a repeated request with the session that the first one created, under the new key, and sets
 // r.Repeated. It does nothing if the request is new or its session has ended.
-func (s *state) repeat(l *login, address []byte, r *fsmpb.Result) *session.Error {
+func (s *state) replayLogin(l *login, address []byte, r *fsmpb.Result) *session.Error {
 	first := s.idem.Get(l.idem.scope, s.clock)
 	if first == nil {
 		return nil
@@ -292,17 +291,17 @@ func (s *state) repeat(l *login, address []byte, r *fsmpb.Result) *session.Error
 	if slot == 0 || !s.alive(slot) {
 		return nil
 	}
-	if !s.bound(slot, address) {
-		// The new key would open nothing where it is handed out, the first one would open nothing any more, and the session
-		// would have been used from a wrong address.
-		return session.ErrRequestElsewhere()
+	if !s.allowsAddress(slot, address) {
+		// Otherwise the new key would be invalid at the caller's address, the first key would be lost, and the session would
+		// record a use from a wrong address.
+		return session.ErrRequestAddressMismatch()
 	}
 	s.rekey(slot, l.key)
-	s.passTo(slot, l.flags&sessionOwned) // the new key is good where it is handed out
-	s.forgetKeysInGrace(slot)            // they led to the key that has just ended
-	s.renewKeyEnd(slot)
+	s.setOwnerNode(slot, l.flags&sessionNodeLocal) // the new key must be valid at the node that issues it
+	s.dropKeysInGrace(slot)                        // they led to the key that was just replaced
+	s.renewKeyExpiry(slot)
 	if l.method == methodDirectory && !s.hasAccount(l.user) {
-		s.mutSession(slot).roles = l.roles // its groups may have changed since
+		s.mutSession(slot).roles = l.roles // the user's groups may have changed
 	}
 	s.use(slot, false)
 	s.sessionResult(slot, "", r)
@@ -310,7 +309,7 @@ func (s *state) repeat(l *login, address []byte, r *fsmpb.Result) *session.Error
 	return nil
 }
 
-// logIn makes the session. Everything has been judged.
+// logIn creates the session. The login has been validated.
 func (s *state) logIn(c *fsmpb.CreateSession, l *login) uint32 {
 	if l.user == 0 {
 		l.user = s.addUser(c.User)
@@ -319,17 +318,17 @@ func (s *state) logIn(c *fsmpb.CreateSession, l *login) uint32 {
 	rec.key, rec.id, rec.address = l.key, l.id, l.address
 	rec.roles, rec.methods, rec.flags = l.roles, l.method, l.flags
 	rec.attributes, rec.agent = s.arena.Put(l.blob), s.arena.Put([]byte(c.UserAgent))
-	if l.flags&sessionOwned != 0 {
-		l.own.node = s.nodeNumber(s.origin)
+	if l.flags&sessionNodeLocal != 0 {
+		l.extras.node = s.nodeNumber(s.origin)
 	}
-	l.own.related = s.arena.Put(l.related.encode())
+	l.extras.related = s.arena.Put(l.related.encode())
 	if s.policies.byIndex[l.policy].DeviceBound == session.DeviceRequire && !rec.permanent() {
-		rec.flags |= sessionOfDevice
-		l.own.device.keyEndMS = s.clock + session.DeviceRegistrationTime.Milliseconds()
+		rec.flags |= sessionNeedsDevice
+		l.extras.device.keyExpiryMS = s.clock + session.DeviceRegistrationTime.Milliseconds()
 	}
-	s.setExtras(&rec, l.own)
+	s.setExtras(&rec, l.extras)
 	slot := s.placeSession(rec)
-	s.activity.now().logins++
+	s.activity.current().logins++
 	s.countSealed(l.blob, 1)
 	if l.idem != nil {
 		s.rememberLogin(l.idem, rec.seq)
@@ -337,7 +336,7 @@ func (s *state) logIn(c *fsmpb.CreateSession, l *login) uint32 {
 	return slot
 }
 
-// rememberLogin lets repetitions find the session. A record whose session has ended keeps its age.
+// rememberLogin stores the idempotency record for retries. A reused record keeps its age.
 func (s *state) rememberLogin(key *idempotencyKey, seq uint64) {
 	if s.idem.Get(key.scope, s.clock) != nil {
 		s.idem.Update(key.scope).Value.seq = seq
@@ -348,94 +347,96 @@ func (s *state) rememberLogin(key *idempotencyKey, seq uint64) {
 	}, session.MaxIdempotencyRecords)
 }
 
-// findReplaced finds the session in whose place the log-in comes. Permanent sessions are API keys beside the user's
-// other sessions: a permanent log-in replaces none of those, and no log-in replaces a permanent session.
+// findReplaced finds the session that the login replaces. Permanent sessions are API keys that coexist with the user's
+// other sessions, so they neither replace nor are replaced.
 func (s *state) findReplaced(c *fsmpb.CreateSession, l *login) {
 	if l.replaces == nil {
 		return
 	}
-	l.old, _ = s.present(*l.replaces, c.Address, c.ReplacesValidated)
+	l.old, _ = s.resolveKey(*l.replaces, c.Address, c.ReplacesValidated)
 	if c.Permanent || l.old != 0 && s.sessions.recs.At(l.old).permanent() {
 		l.old = 0
 	}
 }
 
-// findEnded finds the session that ends with the log-in by its user's choice.
-func (s *state) findEnded(c *fsmpb.CreateSession, l *login) {
+// findRevoked finds the session that the user chose to revoke with this login.
+func (s *state) findRevoked(c *fsmpb.CreateSession, l *login) {
 	id, ok := sessionID(c.RevokeId)
 	if !ok {
 		return
 	}
-	slot := s.serves(s.origin, id)
+	slot := s.findServed(s.origin, id)
 	if slot == 0 || slot == l.old || s.sessions.recs.At(slot).user != l.user {
 		return
 	}
-	if rec := s.sessions.recs.At(slot); l.old != 0 && rec.ofProgram() && s.parentOf(rec) == l.old {
+	if rec := s.sessions.recs.At(slot); l.old != 0 && rec.delegated() && s.parentOf(rec) == l.old {
 		return // it ends with its parent
 	}
-	l.ends = slot
+	l.revokes = slot
 }
 
-// leaving reports whether the log-in ends a session whatever the limits say.
-func (l *login) leaving(slot uint32) bool { return slot != 0 && (slot == l.old || slot == l.ends) }
+// removes reports whether the login removes the session regardless of limits.
+func (l *login) removes(slot uint32) bool { return slot != 0 && (slot == l.old || slot == l.revokes) }
 
-// carryOver gives the attributes of the new session: those of the same user's or a visitor's session before, and over
-// them the log-in's own. What is sealed opens in its own session only: the node seals it anew for this one and sends it
-// with the log-in.
+// carryOver returns the new session's attributes: those of the replaced session, if it is anonymous or the same user's,
+// overlaid with the login's. Sealed values are bound to their session, so the node reseals them and sends them with the
+// login.
 func (s *state) carryOver(c *fsmpb.CreateSession, l *login, old uint32) ([]byte, *session.Error) {
 	rec := s.sessions.recs.At(old)
-	if !session.TakesAlong(c.User, string(s.userName(rec.user))) {
+	if !session.InheritsAttributes(c.User, string(s.userName(rec.user))) {
 		return l.blob, nil
 	}
 	all, first := s.arena.Get(rec.attributes), c.Attributes
-	keep := func(_ string, value []byte) bool { return inTheOpen(value) }
+	keep := func(_ string, value []byte) bool { return isUnsealed(value) }
 	from, to := s.policies.byIndex[rec.policy], s.policies.byIndex[l.policy]
 	switch carries := CarriesAttributes(from.AttributesWrite, to.AttributesWrite); {
-	case carries && len(c.CarriedDigest) > 0 && [sha256.Size]byte(c.CarriedDigest) != digestOfCarried(all):
-		return nil, errOutdated(OutdatedCarried) // or a patch that has been acknowledged would be lost
+	case carries && len(c.CarriedDigest) > 0 && [sha256.Size]byte(c.CarriedDigest) != carriedDigest(all):
+		return nil, errOutdated(OutdatedCarried) // otherwise an acknowledged patch would be lost
 	case !carries || from.Attributes == session.AttributesLocal || to.Attributes == session.AttributesLocal:
-		keep = func(name string, value []byte) bool { return inTheOpen(value) && isReserved(name) }
+		keep = func(name string, value []byte) bool { return isUnsealed(value) && isReserved(name) }
 	default:
 		first = slices.Concat(c.Carried, c.Attributes)
 	}
-	blob, err := s.firstAttributes(filterAttributes(all, keep), first, attributeQuota(c.MaxAttributesBytes))
-	return blob, about("attributes", err)
+	blob, err := s.initialAttributes(filterAttributes(all, keep), first, attributeQuota(c.MaxAttributesBytes))
+	return blob, withField("attributes", err)
 }
 
-// LoginTerms are what a node needs to know of a policy before it writes a log-in. The command says what the node knew,
-// and apply refuses it where the policy says something else by then, so an answer that is out of date does no harm.
-type LoginTerms struct {
+// LoginParams are the policy settings that a node needs to propose a login. The command repeats them, and Apply rejects
+// it if the policy has changed since, so stale values are harmless.
+type LoginParams struct {
 	Policy          string // its name
 	KeyFormat       session.KeyFormat
 	Attributes      session.AttributesPlace
-	AttributesWrite session.AttributesWriter // for what stays in the node's memory
+	AttributesWrite session.AttributesWriter // for node-local attributes
 }
 
-// LoginTerms tells under which terms the user logs in to the named policy; "" = its first one.
-func (m *Machine) LoginTerms(user, policy string) LoginTerms {
-	return reading(m, func(s *state) LoginTerms {
+// LoginParams returns the parameters for a user's login under the named policy; "" = the user's first policy.
+func (m *Machine) LoginParams(user, policy string) LoginParams {
+	return withReadLock(m, func(s *state) LoginParams {
 		if policy == "" {
 			if slot := s.findUser(user); slot != 0 {
-				if own := s.arena.Get(s.users.recs.At(slot).policies); len(own) > 0 {
-					return termsOf(s.policies.byIndex[own[0]].Policy)
+				if userPolicies := s.arena.Get(s.users.recs.At(slot).policies); len(userPolicies) > 0 {
+					return loginParamsOf(s.policies.byIndex[userPolicies[0]].Policy)
 				}
 			}
 			policy = session.DefaultPolicyName
 		}
 		if _, p := s.policies.find(policy); p != nil {
-			return termsOf(p.Policy)
+			return loginParamsOf(p.Policy)
 		}
-		return termsOf(session.DefaultPolicy())
+		return loginParamsOf(session.DefaultPolicy())
 	})
 }
 
-func termsOf(p session.Policy) LoginTerms {
-	return LoginTerms{Policy: p.Name, KeyFormat: p.KeyFormat, Attributes: p.Attributes, AttributesWrite: p.AttributesWrite}
+func loginParamsOf(p session.Policy) LoginParams {
+	return LoginParams{
+		Policy: p.Name, KeyFormat: p.KeyFormat, Attributes: p.Attributes, AttributesWrite: p.AttributesWrite,
+	}
 }
 
-// judgeTerms refuses a log-in whose node knew other terms than the policy's. Nobody is turned away by that: it comes
-// again.
-func (s *state) judgeTerms(c *fsmpb.CreateSession, l *login) *session.Error {
+// checkLoginParams rejects a login that was prepared with stale LoginParams. The node retries it, so the client sees no
+// error.
+func (s *state) checkLoginParams(c *fsmpb.CreateSession, l *login) *session.Error {
 	p := s.policies.byIndex[l.policy]
 	local := p.Attributes == session.AttributesLocal
 	switch {
@@ -451,7 +452,7 @@ func (s *state) judgeTerms(c *fsmpb.CreateSession, l *login) *session.Error {
 
 func isReserved(name string) bool { return strings.HasPrefix(name, session.ReservedAttributePrefix) }
 
-func attributesPlace(local bool) session.AttributesPlace {
+func attributesLocation(local bool) session.AttributesPlace {
 	if local {
 		return session.AttributesLocal
 	}

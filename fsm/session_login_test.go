@@ -33,11 +33,11 @@ func (l *log) wantLive(n int, want bool) {
 	}
 }
 
-func TestSessionLivesByUseAndEndsThroughTheLog(t *testing.T) {
+func TestSession_UseExtendsAndLogExpires(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 2000, 0, 100)))
-	made := l.must(create(vouched(1, "ann"))).GetSession()
+	made := l.must(create(trustedLogin(1, "ann"))).GetSession()
 	if made.DeadlineMs != start+2100 || made.Number != 1 || made.AbsoluteExpiryMs != 0 || made.CreatedMs != start {
 		t.Fatalf("created: %v", made)
 	}
@@ -59,11 +59,11 @@ func TestSessionLivesByUseAndEndsThroughTheLog(t *testing.T) {
 	l.wantCode(touch(1), codeUnauthenticated)
 }
 
-func TestNoUseMovesTheAbsoluteEnd(t *testing.T) {
+func TestSession_UseKeepsAbsoluteExpiry(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 2000, 5000, 0)))
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	for range 4 {
 		l.clock += 1249
 		l.must(touch(1))
@@ -75,13 +75,13 @@ func TestNoUseMovesTheAbsoluteEnd(t *testing.T) {
 	}
 }
 
-// A dead session is dead from the entry that carries the time, though its removal waits for later entries.
-func TestDeathDoesNotWaitForRemoval(t *testing.T) {
+// A session is invalid from the entry whose clock passes its deadline, even if it is removed later.
+func TestSession_InvalidBeforeRemoval(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{EndsPerEntry: 2})
 	l.must(putPolicy(timers("default", 2000, 0, 0)))
 	for i := range 7 {
-		l.must(create(vouched(i, "ann")))
+		l.must(create(trustedLogin(i, "ann")))
 	}
 	l.clock += 2000
 	if ended := len(l.apply().Ended); ended != 2 {
@@ -104,10 +104,10 @@ func TestDeathDoesNotWaitForRemoval(t *testing.T) {
 }
 
 // G3: nothing that was in flight brings an ended session back.
-func TestNothingRevivesAnEndedSession(t *testing.T) {
+func TestSession_IsNeverRevived(t *testing.T) {
 	t.Parallel()
 	ends := map[string]*fsmpb.Command{
-		"log-out":     revokeKey(1),
+		"logout":      revokeKey(1),
 		"by id":       revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Caller: system()}),
 		"by ids":      revokeMany(&fsmpb.RevokeSessions{Ids: [][]byte{bytesOf(idOf(1))}, Caller: system()}),
 		"all of user": revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: system()}),
@@ -124,10 +124,10 @@ func TestNothingRevivesAnEndedSession(t *testing.T) {
 			t.Parallel()
 			l := newLog(t, fsm.Options{EndsPerEntry: 1})
 			l.must(putUser(account("ann", "old")))
-			first := vouched(1, "ann")
+			first := trustedLogin(1, "ann")
 			first.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(50)), BodyHash: bytesOf(keyOf(51))}
 			l.must(create(first))
-			// In the same entry, too: all that follows the end finds nothing.
+			// Later commands in the same entry do not find the session either.
 			repeated := patch(
 				&fsmpb.PatchAttributes{
 					KeyHash: bytesOf(keyOf(1)),
@@ -141,15 +141,15 @@ func TestNothingRevivesAnEndedSession(t *testing.T) {
 				t.Fatalf("got %v", results)
 			}
 			l.wantLive(1, false)
-			// Enabled or created anew, the user's old keys stay dead.
+			// The old keys stay invalid after the user is enabled or recreated.
 			l.do(
 				putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Disabled: ptr(false), Caller: system()}),
 			)
 			l.do(putUser(account("ann", "other")))
 			l.wantLive(1, false)
 			l.wantCode(touch(1), codeUnauthenticated)
-			// A retried request makes a new session rather than wake the old one.
-			retry := vouched(2, "ann")
+			// A retried request creates a new session instead of reviving the old one.
+			retry := trustedLogin(2, "ann")
 			retry.Idempotency = first.Idempotency
 			r := l.must(create(retry))
 			if r.Repeated || r.GetSession().Number != 2 {
@@ -167,11 +167,11 @@ func TestNothingRevivesAnEndedSession(t *testing.T) {
 	}
 }
 
-func TestARepeatedRequestGetsTheFirstSessionUnderANewKey(t *testing.T) {
+func TestLoginRetry_ReturnsSessionWithNewKey(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	request := func(n int, body int) *fsmpb.Command {
-		c := vouched(n, "ann")
+		c := trustedLogin(n, "ann")
 		c.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(50)), BodyHash: bytesOf(keyOf(body))}
 		return create(c)
 	}
@@ -197,14 +197,14 @@ func TestARepeatedRequestGetsTheFirstSessionUnderANewKey(t *testing.T) {
 	}
 }
 
-// Outdated records are removed in steps. One that waits for it is as good as gone, and takes nothing with it when it
-// goes.
-func TestOutdatedRecordsOfRequestsGoInSteps(t *testing.T) {
+// Expired records are pruned in steps. One that awaits pruning is ignored, and pruning it does not affect its
+// replacement.
+func TestIdempotency_PrunesInSteps(t *testing.T) {
 	t.Parallel()
 	const records = 5000
 	l := newLog(t, fsm.Options{})
 	request := func(n, scope int) *fsmpb.Command {
-		c := vouched(n, "ann")
+		c := trustedLogin(n, "ann")
 		c.Idempotency = &fsmpb.Idempotency{ScopeHash: bytesOf(keyOf(-scope)), BodyHash: bytesOf(keyOf(0))}
 		return create(c)
 	}
@@ -234,11 +234,11 @@ func TestOutdatedRecordsOfRequestsGoInSteps(t *testing.T) {
 	}
 }
 
-func TestNumbersAreNeverGivenTwice(t *testing.T) {
+func TestSession_NumbersAreNotReused(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	for i := range 5 {
-		l.must(create(vouched(i, "ann")))
+		l.must(create(trustedLogin(i, "ann")))
 	}
 	for i := range 5 {
 		l.must(revokeKey(i))
@@ -246,19 +246,19 @@ func TestNumbersAreNeverGivenTwice(t *testing.T) {
 	if _, ok := l.m.User("ann"); ok {
 		t.Fatal("the record of an unknown user outlives its sessions")
 	}
-	if n := l.must(create(vouched(10, "ann"))).GetSession().Number; n != 6 {
+	if n := l.must(create(trustedLogin(10, "ann"))).GetSession().Number; n != 6 {
 		t.Fatalf("number %d, want 6", n)
 	}
-	if n := l.must(create(vouched(11, "bob"))).GetSession().Number; n != 6 {
+	if n := l.must(create(trustedLogin(11, "bob"))).GetSession().Number; n != 6 {
 		t.Fatalf("number %d, want 6: one that any dropped user may have had", n)
 	}
 }
 
-func TestMalformedCommandsChangeNothing(t *testing.T) {
+func TestApply_MalformedCommandChangesNothing(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 1<<15)
 	at := func(change func(*fsmpb.CreateSession)) *fsmpb.Command {
-		c := vouched(7, "bob")
+		c := trustedLogin(7, "bob")
 		change(c)
 		return create(c)
 	}
@@ -288,16 +288,16 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 		"no user":      {at(func(c *fsmpb.CreateSession) { c.User = "" }), codeInvalid},
 		"long user": {at(func(c *fsmpb.CreateSession) { c.User = long[:session.MaxUserNameBytes+1] }),
 			codeInvalid},
-		"IPv4 address":         {at(func(c *fsmpb.CreateSession) { c.Address = []byte{10, 0, 0, 1} }), codeInvalid},
-		"vouched by nobody":    {at(func(c *fsmpb.CreateSession) { c.Caller = nil }), codeInvalid},
-		"vouched with version": {at(func(c *fsmpb.CreateSession) { c.UserVersion = 3 }), codeInvalid},
-		"local but not local":  {at(func(c *fsmpb.CreateSession) { c.WritesLocal = true }), codeInvalid},
-		"empty authority":      {at(func(c *fsmpb.CreateSession) { c.Caller = &fsmpb.Caller{} }), codeInvalid},
+		"IPv4 address":           {at(func(c *fsmpb.CreateSession) { c.Address = []byte{10, 0, 0, 1} }), codeInvalid},
+		"trusted without caller": {at(func(c *fsmpb.CreateSession) { c.Caller = nil }), codeInvalid},
+		"trusted with version":   {at(func(c *fsmpb.CreateSession) { c.UserVersion = 3 }), codeInvalid},
+		"local but not local":    {at(func(c *fsmpb.CreateSession) { c.WritesLocal = true }), codeInvalid},
+		"empty authority":        {at(func(c *fsmpb.CreateSession) { c.Caller = &fsmpb.Caller{} }), codeInvalid},
 		"key and system": {at(func(c *fsmpb.CreateSession) {
 			c.Caller = &fsmpb.Caller{System: true,
 				KeyHash: key}
 		}), codeInvalid},
-		"unknown role": {at(func(c *fsmpb.CreateSession) { c.Caller = authority(1, 9) }), codeInvalid},
+		"unknown role": {at(func(c *fsmpb.CreateSession) { c.Caller = callerKey(1, 9) }), codeInvalid},
 		"long user agent": {at(func(c *fsmpb.CreateSession) { c.UserAgent = long[:session.MaxUserAgentBytes+1] }),
 			codeTooLarge},
 		"long policy name": {at(func(c *fsmpb.CreateSession) { c.Policy = long[:session.MaxPolicyNameBytes+1] }),
@@ -350,13 +350,13 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 		"user on no word": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann"}), codeUnauthenticated},
 		"except short": {revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: id[1:], Caller: system()}),
 			codeInvalid},
-		"nobody's sessions":  {revokeUser(&fsmpb.RevokeUserSessions{Caller: system()}), codeInvalid},
-		"put nobody":         {put(func(u *fsmpb.PutUser) { u.Name = "" }), codeInvalid},
-		"put somehow":        {put(func(u *fsmpb.PutUser) { u.Mode = 0 }), codeInvalid},
-		"put later mode":     {put(func(u *fsmpb.PutUser) { u.Mode = 9 }), codeInvalid},
-		"put again":          {put(func(u *fsmpb.PutUser) { u.Name = "ann" }), codeExists},
-		"second first admin": {put(func(u *fsmpb.PutUser) { u.Mode = fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN }), codeExists},
-		"unknown user":       {put(func(u *fsmpb.PutUser) { u.Mode = fsmpb.PutUser_MODE_UPDATE }), codeNotFound},
+		"revoke without user": {revokeUser(&fsmpb.RevokeUserSessions{Caller: system()}), codeInvalid},
+		"put without name":    {put(func(u *fsmpb.PutUser) { u.Name = "" }), codeInvalid},
+		"put somehow":         {put(func(u *fsmpb.PutUser) { u.Mode = 0 }), codeInvalid},
+		"put later mode":      {put(func(u *fsmpb.PutUser) { u.Mode = 9 }), codeInvalid},
+		"put again":           {put(func(u *fsmpb.PutUser) { u.Name = "ann" }), codeExists},
+		"second first admin":  {put(func(u *fsmpb.PutUser) { u.Mode = fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN }), codeExists},
+		"unknown user":        {put(func(u *fsmpb.PutUser) { u.Mode = fsmpb.PutUser_MODE_UPDATE }), codeNotFound},
 		"unknown user role": {put(func(u *fsmpb.PutUser) { u.Roles = &fsmpb.RoleList{Roles: []fsmpb.Role{0}} }),
 			codeInvalid},
 		"long password hash": {put(func(u *fsmpb.PutUser) { u.PasswordHash = ptr(long[:fsm.MaxPasswordHashBytes+1]) }),
@@ -370,9 +370,9 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 		"many policies": {put(func(u *fsmpb.PutUser) {
 			u.Policies = &fsmpb.NameList{Names: make([]string, session.MaxPoliciesPerUser+1)}
 		}), codeTooLarge},
-		"version of nothing": {put(func(u *fsmpb.PutUser) { u.ExpectedVersion = ptr(uint64(1)) }), codeVersion},
-		"put on no word":     {put(func(u *fsmpb.PutUser) { u.Caller = nil }), codeUnauthenticated},
-		"delete nobody":      {deleteUser(&fsmpb.DeleteUser{Name: "nobody", Caller: system()}), codeNotFound},
+		"version of nothing":  {put(func(u *fsmpb.PutUser) { u.ExpectedVersion = ptr(uint64(1)) }), codeVersion},
+		"put on no word":      {put(func(u *fsmpb.PutUser) { u.Caller = nil }), codeUnauthenticated},
+		"delete unknown user": {deleteUser(&fsmpb.DeleteUser{Name: "unknown", Caller: system()}), codeNotFound},
 		"delete old version": {deleteUser(&fsmpb.DeleteUser{Name: "ann", ExpectedVersion: ptr(uint64(1)),
 			Caller: system()}), codeVersion},
 		"policy without end": {putPolicy(timers("p", 0, 0, 0)), codeInvalid},
@@ -392,7 +392,7 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 			l := newLog(t, fsm.Options{})
 			admin := account("ann", "hash", fsmpb.Role_ROLE_ADMIN)
 			l.must(putUser(admin))
-			l.must(create(vouched(1, "bob")))
+			l.must(create(trustedLogin(1, "bob")))
 			l.apply()
 			before := snapshotOf(t, l.m)
 			l.wantCode(c.command, c.want)
@@ -404,8 +404,8 @@ func TestMalformedCommandsChangeNothing(t *testing.T) {
 	}
 }
 
-// The tokens of identity providers are long. A node's settings say how much of that the cluster keeps.
-func TestAttributesHaveTheQuotaThatTheNodeSays(t *testing.T) {
+// Identity provider tokens are long. Each node's settings determine how large attributes may be.
+func TestAttributes_UseNodeQuota(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	value := func(n int) []byte { return bytes.Repeat([]byte("x"), n) }
@@ -415,25 +415,25 @@ func TestAttributesHaveTheQuotaThatTheNodeSays(t *testing.T) {
 			Changes: []*fsmpb.AttributeChange{{Name: name, Value: value, Delete: value == nil}},
 		})
 	}
-	const most = session.MaxAttributesBytes
-	first := vouched(1, "ann")
+	const limit = session.MaxAttributesBytes
+	first := trustedLogin(1, "ann")
 	first.Attributes = []*fsmpb.Attribute{{Name: "a", Value: value(session.MaxAttributeBytes)}}
 	l.wantCode(create(first), codeTooLarge)
-	first.MaxAttributesBytes = most
+	first.MaxAttributesBytes = limit
 	l.must(create(first))
-	l.wantCode(set(most, "b", value(session.MaxAttributeBytes+1)), codeTooLarge)
-	l.wantCode(set(most, "b", value(session.MaxAttributeBytes-1)), codeTooLarge) // with the names one byte too many
-	l.must(set(most, "b", value(session.MaxAttributeBytes-2)))
+	l.wantCode(set(limit, "b", value(session.MaxAttributeBytes+1)), codeTooLarge)
+	l.wantCode(set(limit, "b", value(session.MaxAttributeBytes-1)), codeTooLarge) // with the names one byte too many
+	l.must(set(limit, "b", value(session.MaxAttributeBytes-2)))
 	l.wantCode(set(1<<30, "c", value(1)), codeTooLarge)
 
-	// Another node is set lower. What is there stays, may change, and does not grow.
+	// Under another node's lower limit, existing attributes stay and may change, but not grow.
 	l.wantCode(set(0, "c", value(1)), codeTooLarge)
 	l.must(set(0, "b", value(session.MaxAttributeBytes-3)))
-	over := vouched(2, "ann")
+	over := trustedLogin(2, "ann")
 	over.Replaces = bytesOf(keyOf(1))
 	if got := l.must(create(over)).GetSession().Attributes; len(got) != 2 ||
 		len(got[0].Value) != session.MaxAttributeBytes {
-		t.Errorf("the next log-in takes %d attributes along", len(got))
+		t.Errorf("the next login inherits %d attributes", len(got))
 	}
 	snapshot := snapshotOf(t, l.m)
 	if !bytes.Equal(snapshotOf(t, restored(t, snapshot, fsm.Options{})), snapshot) {

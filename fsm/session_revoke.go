@@ -20,14 +20,14 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.
 	if !ok || len(c.KeyHash) != 0 {
 		return errMalformed()
 	}
-	slot, owner := s.serves(s.origin, id), uint32(0)
+	slot, owner := s.findServed(s.origin, id), uint32(0)
 	if slot != 0 {
 		owner = s.sessions.recs.At(slot).user
 	}
-	_, err := s.judge(c.Caller, owner)
+	_, err := s.authorize(c.Caller, owner)
 	switch {
 	case isForbidden(err) && c.Caller.OrOwner, err == nil && owner == 0:
-		// For others than its user the session does not exist.
+		// Hide the session's existence from other users.
 		return session.ErrNoSuchSession()
 	case err != nil:
 		return err
@@ -38,24 +38,24 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.
 	return nil
 }
 
-// revokeByKey never tells whether the key was good: what was asked for is true either way.
+// revokeByKey logs out a key. An invalid key is not an error, because the session is gone either way.
 func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Error {
 	key, ok := keyHash(c.KeyHash)
 	if !ok || !validAddress(c.Address) {
 		return errMalformed()
 	}
 	if c.Caller != nil {
-		if _, err := s.judge(c.Caller, 0); err != nil {
+		if _, err := s.authorize(c.Caller, 0); err != nil {
 			return err
 		}
 	}
-	slot, _ := s.presentAnywhere(key, c.Address, false) // it was to end in any case
+	slot, _ := s.resolveKeyAnyAddress(key, c.Address, false) // a superseded key may revoke it too
 	if slot == 0 {
 		setCount(r, 0)
 		return nil
 	}
 	if c.Caller == nil {
-		s.actsBySession(slot, c.Address)
+		s.setSessionActor(slot, c.Address)
 	}
 	s.removeSession(slot, CauseLogout)
 	setCount(r, 1)
@@ -71,10 +71,10 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 			return errInvalid("ids")
 		}
 	}
-	by, err := s.judge(c.Caller, 0)
+	by, err := s.authorize(c.Caller, 0)
 	ownOnly := isForbidden(err) && c.Caller.OrOwner
 	if ownOnly {
-		by, err = s.judgeOwner(c.Caller)
+		by, err = s.authorizeOwner(c.Caller)
 	}
 	if err != nil {
 		return err
@@ -82,21 +82,21 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 	count := uint64(0)
 	for _, b := range c.Ids {
 		id, _ := sessionID(b)
-		slot := s.serves(s.origin, id)
+		slot := s.findServed(s.origin, id)
 		if slot == 0 || ownOnly && s.sessions.recs.At(slot).user != by.user {
 			continue
 		}
 		before := s.sessions.n
 		s.removeSession(slot, CauseRevoked)
-		count += uint64(before - s.sessions.n) // its programs' sessions among them
+		count += uint64(before - s.sessions.n) // includes its delegated sessions
 	}
 	setCount(r, count)
 	return nil
 }
 
-// judgeOwner judges an authority that acts on what belongs to its own user only.
-func (s *state) judgeOwner(a *fsmpb.Caller) (caller, *session.Error) {
-	return s.judge(&fsmpb.Caller{KeyHash: a.KeyHash, Verified: a.Verified, Address: a.Address}, 0)
+// authorizeOwner authorizes a caller that acts only on its own user's sessions.
+func (s *state) authorizeOwner(a *fsmpb.Caller) (caller, *session.Error) {
+	return s.authorize(&fsmpb.Caller{KeyHash: a.KeyHash, Verified: a.Verified, Address: a.Address}, 0)
 }
 
 func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) *session.Error {
@@ -104,7 +104,7 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 		return errMalformed()
 	}
 	user := s.findUser(c.User)
-	if _, err := s.judge(c.Caller, user); err != nil {
+	if _, err := s.authorize(c.Caller, user); err != nil {
 		return err
 	}
 	if user == 0 {
@@ -112,10 +112,10 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 		return nil
 	}
 	exempt := s.exempt(user, c.ExceptId)
-	killed := s.markRevoked(user, c.Permanent, exempt)
-	setCount(r, killed)
+	revokedCount := s.markRevoked(user, c.Permanent, exempt)
+	setCount(r, revokedCount)
 	if s.events != nil {
-		e := Event{Kind: EventUserSessionsRevoked, User: c.User, Count: killed, Permanent: c.Permanent}
+		e := Event{Kind: EventUserSessionsRevoked, User: c.User, Count: revokedCount, Permanent: c.Permanent}
 		if exempt != 0 {
 			e.Session, _ = sessionID(c.ExceptId)
 		}
@@ -129,30 +129,29 @@ func validExcept(b []byte) bool {
 	return ok || len(b) == 0
 }
 
-// exempt returns the sequence number of a living session of the user, 0 when there is no such one.
+// exempt returns the sequence number of the user's active session with id b, or 0.
 func (s *state) exempt(user uint32, b []byte) uint64 {
 	id, ok := sessionID(b)
 	if !ok {
 		return 0
 	}
-	slot := s.serves(s.origin, id)
+	slot := s.findServed(s.origin, id)
 	if slot == 0 || s.sessions.recs.At(slot).user != user {
 		return 0
 	}
 	return s.sessions.recs.At(slot).seq
 }
 
-// revocation is what a change of a user has killed: sessions of a lower sequence number than notBefore, except one (0
-// = none).
+// revocation covers a user's sessions with a sequence number below notBefore, except exempt (0 = none).
 type revocation struct{ notBefore, exempt uint64 }
 
-func (c revocation) holds(seq uint64) bool { return seq < c.notBefore && seq != c.exempt }
+func (c revocation) covers(seq uint64) bool { return seq < c.notBefore && seq != c.exempt }
 
-// revocations are what a user's changes have killed, and its place among the users whose dead sessions are to be
-// removed. Few users have any: they are one blob beside the record.
+// revocations holds a user's bulk revocations and position in the purge queue. Few users have any, so it is a separate
+// blob.
 type revocations struct {
 	sessions, permanent revocation
-	purgeTurn           uint64 // 0 = no session waits for its removal
+	purgeTurn           uint64 // 0 = no session awaits removal
 }
 
 const revocationsBytes = 5 * 8
@@ -189,16 +188,16 @@ func (s *state) setRevocations(u *userRec, c revocations) {
 	}
 }
 
-// waits tells whether dead sessions of a user are to be removed.
-func (s *state) waits(u *userRec) bool { return s.revocationsOf(u).purgeTurn != 0 }
+// purgePending reports whether a user's revoked sessions await removal.
+func (s *state) purgePending(u *userRec) bool { return s.revocationsOf(u).purgeTurn != 0 }
 
-// revoked tells whether a change of its user has killed a session.
+// revoked reports whether a bulk revocation of its user covers a session.
 func (s *state) revoked(u *userRec, r *sessionRec) bool {
-	return u.revoked != 0 && s.revocationsOf(u).of(r.permanent()).holds(r.seq)
+	return u.revoked != 0 && s.revocationsOf(u).of(r.permanent()).covers(r.seq)
 }
 
-// markRevoked kills a user's permanent sessions, or all others, at once, except the one numbered exempt (0 = none), and
-// queues their removal. An exempt number of the other kind exempts nothing. It returns how many it has killed.
+// markRevoked revokes all of a user's permanent or non-permanent sessions at once and queues their removal. It spares
+// the session with sequence number exempt (0 = none), if that is of the same kind. It returns the number revoked.
 func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
 	if at := s.sessions.order.Find(exempt); at == 0 || s.sessions.recs.At(at).permanent() != permanent {
 		exempt = 0
@@ -207,11 +206,11 @@ func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
 	if exempt != 0 {
 		survivors = 1
 	}
-	killed := s.sessions.tree(ofUser).size(*s.users.links.At(slot).root(permanent)) - survivors
-	if killed == 0 {
+	revokedCount := s.sessions.tree(ofUser).size(*s.users.links.At(slot).root(permanent)) - survivors
+	if revokedCount == 0 {
 		return 0
 	}
-	s.leaveInTree(slot, permanent, exempt)
+	s.uncountRevoked(slot, permanent, exempt)
 	rec := s.mutUser(slot)
 	c := s.revocationsOf(rec)
 	if permanent {
@@ -225,12 +224,12 @@ func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
 		s.queuePurge(slot)
 	}
 	s.setRevocations(rec, c)
-	return uint64(killed)
+	return uint64(revokedCount)
 }
 
-// leaveInTree takes a user's permanent sessions, or all others, out of what limits count, but for the one numbered
-// exempt, in as many steps as there are policies.
-func (s *state) leaveInTree(slot uint32, permanent bool, exempt uint64) {
+// uncountRevoked removes a user's permanent or non-permanent sessions, except exempt, from the limit counters. It takes
+// one step per policy.
+func (s *state) uncountRevoked(slot uint32, permanent bool, exempt uint64) {
 	tree, root := s.sessions.tree(ofUser), s.users.links.At(slot).root(permanent)
 	take := func(p *policy, n int) {
 		if permanent {
@@ -244,7 +243,7 @@ func (s *state) leaveInTree(slot uint32, permanent bool, exempt uint64) {
 	}
 	for i, p := range s.policies.all() {
 		if p != nil {
-			take(p, int(tree.under(*root, indexKeyOf(uint8(i), permanent)).count))
+			take(p, int(tree.rangeOf(*root, indexKeyOf(uint8(i), permanent)).count))
 		}
 	}
 	*root = 0
@@ -256,13 +255,13 @@ func (s *state) leaveInTree(slot uint32, permanent bool, exempt uint64) {
 	}
 }
 
-// markAllRevoked kills all of a user's sessions.
+// markAllRevoked revokes all of a user's sessions.
 func (s *state) markAllRevoked(slot uint32) {
 	s.markRevoked(slot, false, 0)
 	s.markRevoked(slot, true, 0)
 }
 
-// queuePurge puts a user at the end of the queue.
+// queuePurge appends a user to the purge queue.
 func (s *state) queuePurge(slot uint32) {
 	u := &s.users
 	if u.purgeHead == 0 {
@@ -275,8 +274,8 @@ func (s *state) queuePurge(slot uint32) {
 	u.purges++
 }
 
-// purge removes the next session of a revoked user, or takes the user out of the queue when it was the last one: one
-// step of the budget either way. It returns false when nobody waits.
+// purge removes the next revoked session of the first queued user, or dequeues the user if none is left. Either costs
+// one unit of the budget. It returns false if the queue is empty.
 func (s *state) purge(ended []Ended) ([]Ended, bool) {
 	slot := s.users.purgeHead
 	if slot == 0 {
@@ -300,7 +299,7 @@ func (s *state) purge(ended []Ended) ([]Ended, bool) {
 	c := s.revocationsOf(u)
 	c.purgeTurn = 0
 	s.setRevocations(u, c)
-	s.dropIfForgotten(slot)
+	s.dropIfUnused(slot)
 	return ended, true
 }
 
@@ -308,11 +307,11 @@ func (s *state) purge(ended []Ended) ([]Ended, bool) {
 func (s *state) victim(user uint32, permanent bool) uint32 {
 	slot := *s.users.links.At(user).head(permanent)
 	revoked := s.revocationsOf(s.users.recs.At(user)).of(permanent)
-	if slot != 0 && !revoked.holds(s.sessions.recs.At(slot).seq) {
-		// At most one survivor stands before revoked sessions: the exempt one.
+	if slot != 0 && !revoked.covers(s.sessions.recs.At(slot).seq) {
+		// At most one session, the exempt one, precedes the revoked sessions.
 		slot = s.sessions.next(slot, ofUser)
 	}
-	if slot == 0 || !revoked.holds(s.sessions.recs.At(slot).seq) {
+	if slot == 0 || !revoked.covers(s.sessions.recs.At(slot).seq) {
 		return 0
 	}
 	return slot

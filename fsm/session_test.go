@@ -11,28 +11,28 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// ownedBy makes the command that logs a user in at one node alone.
+// ownedBy returns a login for a node-local session.
 func ownedBy(n int, user string) *fsmpb.CreateSession {
-	c := vouched(n, user)
+	c := trustedLogin(n, user)
 	c.NodeOnly = true
 	return c
 }
 
-// TestOnlyItsNodeServesASession: commands from other nodes, and reads there, answer as for an unknown key and id.
-func TestOnlyItsNodeServesASession(t *testing.T) {
+// Commands and reads at other nodes treat the session's key and id as unknown.
+func TestNodeLocal_InvisibleToOtherNodes(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{Self: func() string { return "node-b" }})
 	l.must(create(ownedBy(1, "ann")))
-	l.must(create(vouched(2, "ann")))
+	l.must(create(trustedLogin(2, "ann")))
 	byID := revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Caller: system()})
 	l.origin = "node-b"
 	l.wantCode(touch(1), session.CodeUnauthenticated)
 	l.wantCode(rotate(rotation(1, 3)), session.CodeUnauthenticated)
-	put := &fsmpb.PutUser{Name: "x", Mode: fsmpb.PutUser_MODE_CREATE, Caller: authority(1)}
+	put := &fsmpb.PutUser{Name: "x", Mode: fsmpb.PutUser_MODE_CREATE, Caller: callerKey(1)}
 	l.wantCode(putUser(put), session.CodeUnauthenticated)
 	l.wantCode(byID, session.CodeNotFound)
 	if n := l.must(revoke(&fsmpb.RevokeSession{KeyHash: bytesOf(keyOf(1))})).GetCount(); n != 0 {
-		t.Errorf("a log-out at another node ended %d sessions", n)
+		t.Errorf("a logout at another node ended %d sessions", n)
 	}
 	_, key := l.m.SessionByKey(keyOf(1))
 	_, id := l.m.SessionByID(idOf(1))
@@ -47,8 +47,8 @@ func TestOnlyItsNodeServesASession(t *testing.T) {
 	l.must(byID)
 }
 
-// TestASpentKeyAtAnotherNodeEndsNothing: there it is an unknown key like any other.
-func TestASpentKeyAtAnotherNodeEndsNothing(t *testing.T) {
+// At another node a superseded key is simply unknown, and revokes nothing.
+func TestNodeLocal_SupersededKeyUnknownElsewhere(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{Self: func() string { return "node-b" }})
 	l.must(create(ownedBy(1, "ann")))
@@ -57,8 +57,8 @@ func TestASpentKeyAtAnotherNodeEndsNothing(t *testing.T) {
 	l.apply()
 	l.origin = "node-b"
 	l.wantCode(touch(1), session.CodeUnauthenticated)
-	_, known := l.m.SessionOfSpentKey(keyOf(1))
-	if _, rotated := l.m.GraceEnd(keyOf(1)); known || rotated {
+	_, known := l.m.SessionBySupersededKey(keyOf(1))
+	if _, rotated := l.m.KeyExpiry(keyOf(1)); known || rotated {
 		t.Errorf("another node knows the key: as spent %v, as rotated %v", known, rotated)
 	}
 	l.origin = "node-a"
@@ -67,8 +67,8 @@ func TestASpentKeyAtAnotherNodeEndsNothing(t *testing.T) {
 	l.wantCode(touch(2), session.CodeUnauthenticated)
 }
 
-// TestWhatConcernsAUserConcernsAllNodes: log-outs, new passwords and limits reach sessions of every node.
-func TestWhatConcernsAUserConcernsAllNodes(t *testing.T) {
+// Revocations, password changes and limits affect the sessions of every node.
+func TestNodeLocal_UserChangesApplyEverywhere(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	p := timers("default", 60_000, 0, 0)
@@ -87,8 +87,8 @@ func TestWhatConcernsAUserConcernsAllNodes(t *testing.T) {
 	l.wantCode(touch(3), session.CodeUnauthenticated)
 }
 
-// TestARepeatedLogInPassesTheSessionOn to the node that hands out the new key.
-func TestARepeatedLogInPassesTheSessionOn(t *testing.T) {
+// A retried login transfers the session to the node that issues the new key.
+func TestNodeLocal_RetryTransfersSession(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	request := func(n int) *fsmpb.Command {
@@ -108,13 +108,12 @@ func TestARepeatedLogInPassesTheSessionOn(t *testing.T) {
 	l.wantCode(touch(2), session.CodeUnauthenticated)
 }
 
-// TestASearchFindsWhatAListOfAllHas: few sessions and many, page by page, and while the state is replaced by another
-// one in which users have other places.
-func TestASearchFindsWhatAListOfAllHas(t *testing.T) {
+// Covers few and many sessions, paging, and a restore that reassigns user slots.
+func TestSearch_MatchesFullList(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	for n := range 5000 {
-		l.must(create(vouched(n, fmt.Sprintf("%c-%04d", "abc"[n%3%(1+n/2500)], n/4))))
+		l.must(create(trustedLogin(n, fmt.Sprintf("%c-%04d", "abc"[n%3%(1+n/2500)], n/4))))
 	}
 	for n := 0; n < 5000; n += 7 {
 		l.must(revokeKey(n))

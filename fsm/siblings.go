@@ -7,24 +7,23 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// clientNetwork is what one client has of an address, in the log's form: see session.Network. Zero can be a network,
-// too.
+// clientNetwork is session.Network in the log's form. The result can be zero for a known address.
 func clientNetwork(address [16]byte) [16]byte {
 	return session.Network(netip.AddrFrom16(address)).As16()
 }
 
-// sameClient reports whether two addresses are one client's. An unknown address is nobody's.
+// sameClient reports whether two addresses are in the same client network. An unknown address matches none.
 func sameClient(a, b [16]byte) bool {
 	return a != ([16]byte{}) && b != ([16]byte{}) && clientNetwork(a) == clientNetwork(b)
 }
 
-// The two owners of a session are its user and its client, who has all addresses of a network. Each has its sessions in
-// a ring, in the order of creation, for lists, and in a tree, for limits. A user has one for its permanent sessions and
-// one for the others, without the revoked ones, which markRevoked takes out all at once.
+// A session has two owners: its user and its client network. Each owner keeps its sessions in a ring in creation order,
+// for listing, and in a tree, for limits. A user has separate ones for permanent and other sessions. A user's trees
+// exclude revoked sessions, which markRevoked removes all at once.
 
 func (s *state) linkUser(slot uint32, rec *sessionRec) {
 	u := s.users.links.At(rec.user)
-	s.adopt(rec.user)
+	s.removeFromOrphans(rec.user)
 	if !s.revoked(s.users.recs.At(rec.user), rec) {
 		root := u.root(rec.permanent())
 		*root = s.sessions.tree(ofUser).append(*root, slot)
@@ -78,130 +77,132 @@ func (s *state) hashClient(address [16]byte) uint64 {
 	return s.hasher.Bytes(network[:])
 }
 
-// moveRoot notes that a client's tree has another root.
+// moveRoot records the new root of a client's tree.
 func (s *state) moveRoot(address [16]byte, from, to uint32) {
 	if from != to {
 		s.sessions.byAddress.Replace(s.hashClient(address), from, to)
 	}
 }
 
-// usedAt notes the last use of a living session and moves it in the trees of its owners.
-func (s *state) usedAt(slot uint32, instant int64) {
+// setLastUse sets the last use of an active session and repositions it in its owners' trees.
+func (s *state) setLastUse(slot uint32, timestamp int64) {
 	rec := s.mutSession(slot)
 	users, addresses := s.sessions.tree(ofUser), s.sessions.tree(ofAddress)
-	mine, root := s.users.links.At(rec.user).root(rec.permanent()), uint32(0)
+	userRoot, root := s.users.links.At(rec.user).root(rec.permanent()), uint32(0)
 	if rec.address != ([16]byte{}) {
 		root = s.addressRoot(rec.address)
 	}
-	// Most owners have one session, whose place does not change.
+	// Most owners have one session, which needs no repositioning.
 	shared, rest := addresses.size(root) > 1, root
-	among := users.size(*mine) > 1
-	if among {
-		*mine = users.remove(*mine, slot)
+	userHasOthers := users.size(*userRoot) > 1
+	if userHasOthers {
+		*userRoot = users.remove(*userRoot, slot)
 	}
 	if shared {
 		rest = addresses.remove(root, slot)
 	}
-	rec.lastUseMS = instant
-	if among {
-		*mine = users.insert(*mine, slot)
+	rec.lastUseMS = timestamp
+	if userHasOthers {
+		*userRoot = users.insert(*userRoot, slot)
 	}
 	if shared {
 		s.moveRoot(rec.address, root, addresses.insert(rest, slot))
 	}
 }
 
-// kin is the place of a session among the others of one owner, in a ring and in a tree. Sessions that are their
-// owner's only one have none: most are, and it would be a third of what they occupy.
-type kin struct {
+// siblingLinks link a session into the ring and the tree of one owner. An owner's only session has none: that is the
+// common case, and they would be a third of its memory.
+type siblingLinks struct {
 	prev, next uint32 // in the ring, in the order of creation
 	ownerLink
 }
 
-// kinOf returns the place of a session among an owner's. One that is alone gets one.
-func (ss *sessions) kinOf(slot uint32, kind int) *kin {
-	at := &ss.links.At(slot).kin[kind]
+// siblingsOf returns a session's links for one kind of owner, allocating them if needed.
+func (ss *sessions) siblingsOf(slot uint32, kind int) *siblingLinks {
+	at := &ss.links.At(slot).siblings[kind]
 	if *at == 0 {
-		*at = ss.kin.Take(0)
-		*ss.kin.At(*at) = kin{prev: slot, next: slot, ownerLink: ownerLink{size: 1, oldest: slot}}
+		*at = ss.siblings.Take(0)
+		*ss.siblings.At(*at) = siblingLinks{prev: slot, next: slot, ownerLink: ownerLink{size: 1, oldest: slot}}
 	}
-	return ss.kin.At(*at)
+	return ss.siblings.At(*at)
 }
 
-// next returns the session that follows in the ring of an owner's: itself when it is alone.
+// next returns the following session in the owner's ring, or slot itself if it has no siblings.
 func (ss *sessions) next(slot uint32, kind int) uint32 {
-	if at := ss.links.At(slot).kin[kind]; at != 0 {
-		return ss.kin.At(at).next
+	if at := ss.links.At(slot).siblings[kind]; at != 0 {
+		return ss.siblings.At(at).next
 	}
 	return slot
 }
 
 func (ss *sessions) prev(slot uint32, kind int) uint32 {
-	if at := ss.links.At(slot).kin[kind]; at != 0 {
-		return ss.kin.At(at).prev
+	if at := ss.links.At(slot).siblings[kind]; at != 0 {
+		return ss.siblings.At(at).prev
 	}
 	return slot
 }
 
-// joinRing puts a session at the end of a ring that begins with first.
+// joinRing appends a session to the ring that starts at first.
 func (ss *sessions) joinRing(first, slot uint32, kind int) {
-	head, link := ss.kinOf(first, kind), ss.kinOf(slot, kind)
+	head, link := ss.siblingsOf(first, kind), ss.siblingsOf(slot, kind)
 	link.prev, link.next = head.prev, first
-	ss.kinOf(head.prev, kind).next = slot
+	ss.siblingsOf(head.prev, kind).next = slot
 	head.prev = slot
 }
 
-// leaveRing takes a session out of a ring and returns the one that followed, 0 when it was alone.
+// leaveRing removes a session from a ring and returns its successor, or 0 if it had no siblings.
 func (ss *sessions) leaveRing(slot uint32, kind int) (next uint32) {
 	if next = ss.next(slot, kind); next == slot {
 		return 0
 	}
-	link := ss.kinOf(slot, kind)
-	ss.kinOf(link.prev, kind).next = link.next
-	ss.kinOf(link.next, kind).prev = link.prev
+	link := ss.siblingsOf(slot, kind)
+	ss.siblingsOf(link.prev, kind).next = link.next
+	ss.siblingsOf(link.next, kind).prev = link.prev
 	return next
 }
 
-// dropKin gives back the places of a session that is taken out.
-func (ss *sessions) dropKin(slot uint32) {
-	for _, at := range ss.links.At(slot).kin {
+// freeSiblings frees the links of a session that is being removed.
+func (ss *sessions) freeSiblings(slot uint32) {
+	for _, at := range ss.links.At(slot).siblings {
 		if at != 0 {
-			*ss.kin.At(at) = kin{}
-			ss.kin.Release(at)
+			*ss.siblings.At(at) = siblingLinks{}
+			ss.siblings.Release(at)
 		}
 	}
 }
 
-// The trees of an owner: a user's sessions, and an address's.
+// The kinds of owner: a user and a client address.
 const (
 	ofUser = iota
 	ofAddress
 	ownerKinds
 )
 
-// ownerLink is a session's place in the tree of one owner.
+// ownerLink is a session's node in the tree of one owner.
 type ownerLink struct {
 	left, right uint32
 	size        uint32 // of the subtree
-	oldest      uint32 // the subtree's session of the lowest sequence number
+	oldest      uint32 // the session with the lowest sequence number in the subtree
 }
 
-// ownerTree holds sessions of one owner in the order (policy, class, last use, sequence number), so that those
-// under one policy which are permanent, and those which are not, are ranges whose size, longest unused and oldest
-// session are found in O(log n). It is a treap whose priorities are bits of the sessions' random ids: its shape is a
-// function of what it holds. A tree is known by its root's slot, 0 when it is empty.
+// ownerTree holds one owner's sessions ordered by (policy, class, last use, sequence number). The sessions of one
+// policy and class form a range whose size, least recently used session and oldest session are found in O(log n). It is
+// a treap with priorities taken from the random session ids, so its shape depends only on its content. A tree is
+// identified by its root's slot; 0 = empty.
 type ownerTree struct {
 	sessions *sessions
 	kind     int
 }
 
-// link returns a session's place for writing.
-func (t ownerTree) link(slot uint32) *ownerLink { return &t.sessions.kinOf(slot, t.kind).ownerLink }
+// link returns a session's tree node for writing.
+func (t ownerTree) link(slot uint32) *ownerLink {
+	return &t.sessions.siblingsOf(slot, t.kind).ownerLink
+}
 
-// look returns a copy of a session's place. One that is alone has no other than this.
-func (t ownerTree) look(slot uint32) ownerLink {
-	if at := t.sessions.links.At(slot).kin[t.kind]; at != 0 {
-		return t.sessions.kin.At(at).ownerLink
+// peek returns a copy of a session's tree node, without allocating one for a session that has no siblings.
+func (t ownerTree) peek(slot uint32) ownerLink {
+	if at := t.sessions.links.At(slot).siblings[t.kind]; at != 0 {
+		return t.sessions.siblings.At(at).ownerLink
 	}
 	return ownerLink{size: 1, oldest: slot}
 }
@@ -210,7 +211,7 @@ func (t ownerTree) size(root uint32) uint32 {
 	if root == 0 {
 		return 0
 	}
-	return t.look(root).size
+	return t.peek(root).size
 }
 
 func (t ownerTree) less(a, b uint32) bool {
@@ -226,7 +227,7 @@ func (t ownerTree) less(a, b uint32) bool {
 	return x.seq < y.seq
 }
 
-// above tells whether a stands nearer to the root than b.
+// above reports whether a has a higher treap priority than b.
 func (t ownerTree) above(a, b uint32) bool {
 	x, y := t.sessions.recs.At(a), t.sessions.recs.At(b)
 	p, q := binary.LittleEndian.Uint32(x.id[8:]), binary.LittleEndian.Uint32(y.id[8:])
@@ -236,7 +237,7 @@ func (t ownerTree) above(a, b uint32) bool {
 	return x.seq < y.seq
 }
 
-// older returns the session of the lower sequence number; 0 is none.
+// older returns the session with the lower sequence number; 0 means none.
 func (t ownerTree) older(a, b uint32) uint32 {
 	if a == 0 || b != 0 && t.sessions.recs.At(b).seq < t.sessions.recs.At(a).seq {
 		return b
@@ -248,10 +249,10 @@ func (t ownerTree) oldest(root uint32) uint32 {
 	if root == 0 {
 		return 0
 	}
-	return t.look(root).oldest
+	return t.peek(root).oldest
 }
 
-// summarize computes what a node knows of its subtree.
+// summarize recomputes the subtree aggregates of node n.
 func (t ownerTree) summarize(n uint32) uint32 {
 	k := t.link(n)
 	k.size = 1 + t.size(k.left) + t.size(k.right)
@@ -259,10 +260,10 @@ func (t ownerTree) summarize(n uint32) uint32 {
 	return n
 }
 
-// insert adds a session that is not there and returns the new root.
+// insert adds a session that is not in the tree and returns the new root.
 func (t ownerTree) insert(root, slot uint32) uint32 {
-	if root == 0 && t.sessions.links.At(slot).kin[t.kind] == 0 {
-		return slot // alone
+	if root == 0 && t.sessions.links.At(slot).siblings[t.kind] == 0 {
+		return slot // no siblings
 	}
 	if root == 0 || t.above(slot, root) {
 		k := t.link(slot)
@@ -277,8 +278,8 @@ func (t ownerTree) insert(root, slot uint32) uint32 {
 	return t.summarize(root)
 }
 
-// append adds the session that was created last. It is the way of every log-in, so it reads nothing beside its path:
-// each subtree grows by one, and its oldest session stays the oldest.
+// append inserts the newest session. Every login calls it, so it reads only the nodes on its path: each subtree grows
+// by one and keeps its oldest session.
 func (t ownerTree) append(root, slot uint32) uint32 {
 	if root == 0 || t.above(slot, root) {
 		return t.insert(root, slot)
@@ -293,7 +294,7 @@ func (t ownerTree) append(root, slot uint32) uint32 {
 	return root
 }
 
-// split divides a tree into what stands before the session at and what stands after it.
+// split divides a tree into the sessions ordered before and after at.
 func (t ownerTree) split(root, at uint32) (before, after uint32) {
 	if root == 0 {
 		return 0, 0
@@ -307,10 +308,10 @@ func (t ownerTree) split(root, at uint32) (before, after uint32) {
 	return before, t.summarize(root)
 }
 
-// remove takes out a session that is there and returns the new root.
+// remove deletes a session that is in the tree and returns the new root.
 func (t ownerTree) remove(root, slot uint32) uint32 {
 	if root == slot {
-		k := t.look(root)
+		k := t.peek(root)
 		return t.merge(k.left, k.right)
 	}
 	if k := t.link(root); t.less(slot, root) {
@@ -338,26 +339,26 @@ func (t ownerTree) merge(a, b uint32) uint32 {
 	return t.summarize(b)
 }
 
-// ownerRange is what a tree knows of its sessions under one policy.
+// ownerRange summarizes an owner's sessions of one policy and class.
 type ownerRange struct {
 	count uint32
-	idle  uint32 // the one unused for longest; 0 = there are none
-	first uint32 // the one created first
+	idle  uint32 // least recently used; 0 = the range is empty
+	first uint32 // oldest
 }
 
-// indexKey are the sessions under one policy that are permanent, or those that are not. In a tree they are a range, the
-// permanent ones of a policy behind its others, and behind these those of programs, which no limit counts.
+// indexKey identifies a range of a tree: one policy and class. Within a policy, normal sessions come first, then
+// permanent ones, then delegated ones, which no limit counts.
 type indexKey uint
 
-// The classes of sessions that trees keep apart: the first two are listNumber's.
+// The session classes in a tree. Classes 0 and 1 are the values of listNumber.
 const (
-	classOfPrograms = 2
-	classes         = 3
+	classDelegated = 2
+	classes        = 3
 )
 
 func (r *sessionRec) class() int {
-	if r.ofProgram() {
-		return classOfPrograms
+	if r.delegated() {
+		return classDelegated
 	}
 	return listNumber(r.permanent())
 }
@@ -366,19 +367,19 @@ func indexKeyOf(policy uint8, permanent bool) indexKey {
 	return indexKey(classes*uint(policy) + uint(listNumber(permanent)))
 }
 
-func (t ownerTree) place(n uint32) indexKey {
+func (t ownerTree) indexKey(n uint32) indexKey {
 	r := t.sessions.recs.At(n)
 	return indexKey(classes*uint(r.policy) + uint(r.class()))
 }
 
-// under returns the range of some indexKey.
-func (t ownerTree) under(root uint32, of indexKey) (r ownerRange) {
-	at := t.place
+// rangeOf returns the summary of the range with an indexKey.
+func (t ownerTree) rangeOf(root uint32, of indexKey) (r ownerRange) {
+	at := t.indexKey
 	for root != 0 && at(root) != of {
 		if at(root) < of {
-			root = t.look(root).right
+			root = t.peek(root).right
 		} else {
-			root = t.look(root).left
+			root = t.peek(root).left
 		}
 	}
 	if root == 0 {
@@ -389,8 +390,8 @@ func (t ownerTree) under(root uint32, of indexKey) (r ownerRange) {
 		r.count += 1 + t.size(subtree)
 		r.first = t.older(r.first, t.older(n, t.oldest(subtree)))
 	}
-	for n := t.look(root).left; n != 0; {
-		k := t.look(n)
+	for n := t.peek(root).left; n != 0; {
+		k := t.peek(n)
 		if at(n) != of {
 			n = k.right
 			continue
@@ -398,8 +399,8 @@ func (t ownerTree) under(root uint32, of indexKey) (r ownerRange) {
 		take(n, k.right)
 		r.idle, n = n, k.left
 	}
-	for n := t.look(root).right; n != 0; {
-		k := t.look(n)
+	for n := t.peek(root).right; n != 0; {
+		k := t.peek(n)
 		if at(n) != of {
 			n = k.left
 			continue
@@ -410,12 +411,12 @@ func (t ownerTree) under(root uint32, of indexKey) (r ownerRange) {
 	return r
 }
 
-// each visits the sessions of that range in order, until visit returns false; then it returns false too.
+// each visits the sessions of a range in order. It stops and returns false when visit does.
 func (t ownerTree) each(root uint32, of indexKey, visit func(slot uint32) bool) bool {
 	if root == 0 {
 		return true
 	}
-	k, at := t.look(root), t.place(root)
+	k, at := t.peek(root), t.indexKey(root)
 	if at >= of && !t.each(k.left, of, visit) {
 		return false
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// grove is an owner's tree beside a slice that holds the same sessions.
-type grove struct {
+// treeFixture is an ownerTree and a reference slice with the same sessions.
+type treeFixture struct {
 	t      *testing.T
 	random *rand.Rand
 	tree   ownerTree
@@ -23,9 +23,10 @@ type grove struct {
 	seq    uint64
 }
 
-// newGrove has sessions under three policies of few last uses, and, with few priorities, of trees that lean.
-func newGrove(t *testing.T, seed uint64, priorities uint32) *grove {
-	g := &grove{
+// newTreeFixture creates sessions under three policies with few distinct last uses. Few priorities give unbalanced
+// trees.
+func newTreeFixture(t *testing.T, seed uint64, priorities uint32) *treeFixture {
+	g := &treeFixture{
 		t:      t,
 		random: rand.New(rand.NewPCG(seed, 77)),
 		tree:   ownerTree{sessions: &sessions{}, kind: int(seed % ownerKinds)},
@@ -44,10 +45,10 @@ func newGrove(t *testing.T, seed uint64, priorities uint32) *grove {
 	return g
 }
 
-func (g *grove) rec(slot uint32) *sessionRec { return g.tree.sessions.recs.At(slot) }
+func (g *treeFixture) rec(slot uint32) *sessionRec { return g.tree.sessions.recs.At(slot) }
 
 // take moves a random session between the two lists.
-func (g *grove) take(from, to *[]uint32) uint32 {
+func (g *treeFixture) take(from, to *[]uint32) uint32 {
 	i := g.random.IntN(len(*from))
 	slot := (*from)[i]
 	*from = slices.Delete(*from, i, i+1)
@@ -56,7 +57,7 @@ func (g *grove) take(from, to *[]uint32) uint32 {
 }
 
 // step adds a session, takes one out, or uses one.
-func (g *grove) step() {
+func (g *treeFixture) step() {
 	switch n := g.random.IntN(3); {
 	case n == 0 && len(g.out) > 0:
 		slot := g.take(&g.out, &g.in)
@@ -77,10 +78,10 @@ func (g *grove) step() {
 	}
 }
 
-// under is what the tree should say of a policy's permanent or other sessions, and their order.
-func (g *grove) under(of indexKey) (want ownerRange, order []uint32) {
+// under returns the expected range and order of a policy's permanent or other sessions.
+func (g *treeFixture) under(of indexKey) (want ownerRange, order []uint32) {
 	for _, slot := range g.in {
-		if g.tree.place(slot) == of {
+		if g.tree.indexKey(slot) == of {
 			order = append(order, slot)
 		}
 	}
@@ -89,20 +90,20 @@ func (g *grove) under(of indexKey) (want ownerRange, order []uint32) {
 		return cmp.Or(cmp.Compare(x.lastUseMS, y.lastUseMS), cmp.Compare(x.seq, y.seq))
 	})
 	if len(order) > 0 {
-		want = ownerRange{count: uint32(len(order)), idle: order[0], first: g.eldest(order)}
+		want = ownerRange{count: uint32(len(order)), idle: order[0], first: g.oldest(order)}
 	}
 	return want, order
 }
 
-func (g *grove) eldest(of []uint32) uint32 {
+func (g *treeFixture) oldest(of []uint32) uint32 {
 	if len(of) == 0 {
 		return 0
 	}
 	return slices.MinFunc(of, func(a, b uint32) int { return cmp.Compare(g.rec(a).seq, g.rec(b).seq) })
 }
 
-// walk returns the sessions of a subtree in order, and holds every node to its sums and its place.
-func (g *grove) walk(root uint32) []uint32 {
+// walk returns the sessions of a subtree in order, and checks each node's aggregates and position.
+func (g *treeFixture) walk(root uint32) []uint32 {
 	if root == 0 {
 		return nil
 	}
@@ -113,52 +114,52 @@ func (g *grove) walk(root uint32) []uint32 {
 		}
 	}
 	all := append(append(g.walk(k.left), root), g.walk(k.right)...)
-	if int(k.size) != len(all) || k.oldest != g.eldest(all) {
-		g.t.Fatalf("the node of session %d says %d sessions, the oldest %d; it has %v", root, k.size, k.oldest, all)
+	if int(k.size) != len(all) || k.oldest != g.oldest(all) {
+		g.t.Fatalf("the node of session %d records %d sessions, the oldest %d; it has %v", root, k.size, k.oldest, all)
 	}
 	return all
 }
 
-// check compares all that the tree tells with the slice.
-func (g *grove) check(step string) {
+// check compares all query results of the tree with the slice.
+func (g *treeFixture) check(step string) {
 	g.t.Helper()
 	all := g.walk(g.root)
 	if !slices.IsSortedFunc(all, func(a, b uint32) int { return map[bool]int{true: -1, false: 1}[g.tree.less(a, b)] }) {
 		g.t.Fatalf("%s: %v is out of order", step, all)
 	}
-	if int(g.tree.size(g.root)) != len(g.in) || g.tree.oldest(g.root) != g.eldest(g.in) {
+	if int(g.tree.size(g.root)) != len(g.in) || g.tree.oldest(g.root) != g.oldest(g.in) {
 		g.t.Fatalf(
 			"%s: %d sessions, the oldest %d; want %d and %d",
 			step,
 			g.tree.size(g.root),
 			g.tree.oldest(g.root),
 			len(g.in),
-			g.eldest(g.in),
+			g.oldest(g.in),
 		)
 	}
 	for of := range indexKeyOf(4, false) {
 		want, order := g.under(of)
-		if got := g.tree.under(g.root, of); got != want {
+		if got := g.tree.rangeOf(g.root, of); got != want {
 			g.t.Fatalf("%s: of indexKey %d got %+v, want %+v", step, of, got, want)
 		}
 		var seen []uint32
-		most := g.random.IntN(len(order) + 1)
+		limit := g.random.IntN(len(order) + 1)
 		whole := g.tree.each(g.root, of, func(slot uint32) bool {
 			seen = append(seen, slot)
-			return len(seen) <= most
+			return len(seen) <= limit
 		})
-		if whole != (most >= len(order)) || !slices.Equal(seen, order[:min(most+1, len(order))]) {
-			g.t.Fatalf("%s: of indexKey %d visited %v of %v, told %v", step, of, seen, order, whole)
+		if whole != (limit >= len(order)) || !slices.Equal(seen, order[:min(limit+1, len(order))]) {
+			g.t.Fatalf("%s: of indexKey %d visited %v of %v, returned %v", step, of, seen, order, whole)
 		}
 	}
 }
 
-// TestOwnerTreesFollowASlice: sums, order and shape, for trees that are balanced and for such as lean.
-func TestOwnerTreesFollowASlice(t *testing.T) {
+// Checks aggregates, order and shape, for balanced and unbalanced trees.
+func TestOwnerTree_MatchesSlice(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		for _, priorities := range []uint32{1, 4, 1 << 31} {
-			g := newGrove(t, seed, priorities)
+			g := newTreeFixture(t, seed, priorities)
 			for n := range 400 {
 				g.step()
 				g.check(fmt.Sprintf("seed %d, %d priorities, step %d", seed, priorities, n))
@@ -167,8 +168,8 @@ func TestOwnerTreesFollowASlice(t *testing.T) {
 	}
 }
 
-// nowhere is a slot that no session has: whoever follows a link to it panics.
-const nowhere = 1<<31 - 1
+// invalidSlot belongs to no session, so following a link to it panics.
+const invalidSlot = 1<<31 - 1
 
 // crowd makes a user with many sessions, far more than one entry ends.
 func crowd(t *testing.T, sessions int) *Machine {
@@ -212,8 +213,8 @@ func do(t *testing.T, m *Machine, commands ...*fsmpb.Command) *Applied {
 	return applied
 }
 
-// trap breaks the links of a user's sessions where nobody gets who looks at a bounded number of them: in the ring
-// behind the first ones, and in the tree everywhere but along its edges.
+// trap breaks the links of a user's sessions that a bounded operation never reaches: in the ring after the first ones,
+// and in the tree except along its edges.
 func trap(m *Machine, user string, first int) {
 	s := m.state
 	links := s.users.links.At(s.findUser(user))
@@ -226,24 +227,23 @@ func trap(m *Machine, user string, first int) {
 	}
 	for n := uint32(1); n < s.sessions.recs.Len; n++ {
 		if k := s.sessions.tree(ofUser).link(n); !edge[n] {
-			k.left, k.right = nowhere, nowhere
+			k.left, k.right = invalidSlot, invalidSlot
 		}
 	}
 	at := *links.head(false)
 	for range first {
 		at = s.sessions.next(at, ofUser)
 	}
-	s.sessions.kinOf(at, ofUser).next = nowhere
+	s.sessions.siblingsOf(at, ofUser).next = invalidSlot
 }
 
 // touched counts the chunks of session records that were written since a snapshot began.
 func touched(m *Machine) int { return m.state.sessions.recs.Copied(m.state.shared) }
 
-// TestEndingAllSessionsOfAUserIsLittleWork: the entry that kills them looks at few and writes to none, and each entry
-// after it at no more than it ends.
-func TestEndingAllSessionsOfAUserIsLittleWork(t *testing.T) {
+// The revoking entry reads few sessions and writes none. Each later entry reads only those it removes.
+func TestRevokeUser_DoesBoundedWork(t *testing.T) {
 	t.Parallel()
-	const sessions, looks = 20_000, 3 * DefaultEndsPerEntry
+	const sessions, scanned = 20_000, 3 * DefaultEndsPerEntry
 	by := &fsmpb.Caller{System: true}
 	disabled, password := true, "another hash"
 	for name, command := range map[string]*fsmpb.Command{
@@ -258,7 +258,7 @@ func TestEndingAllSessionsOfAUserIsLittleWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := crowd(t, sessions)
-			trap(m, "ann", looks)
+			trap(m, "ann", scanned)
 			defer m.Snapshot().Release()
 			if applied := do(t, m, command); len(applied.Ended) > 0 || touched(m) > 0 {
 				t.Errorf("ended %d, wrote to %d chunks of sessions", len(applied.Ended), touched(m))

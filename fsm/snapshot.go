@@ -13,8 +13,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Snapshot is the state at one point of the log. It is written in an order that the log alone decides, so that its
-// bytes are the same on every node.
+// Snapshot is the state at one log index. Its write order depends only on the log, so its bytes are the same on every
+// node.
 type Snapshot struct {
 	header   *fsmpb.SnapshotHeader
 	chunks   []*fsmpb.StagedChunk
@@ -31,12 +31,12 @@ type Snapshot struct {
 	accounts, recorded int // users with an account, and sessions
 
 	generation uint64
-	sharing    *mem.Snapshots
+	tracker    *mem.Snapshots
 	released   atomic.Bool
 }
 
-// Snapshot freezes the state for writing without stopping later applies: it copies directories of chunks, no sessions.
-// The caller must Release it.
+// Snapshot freezes the state without blocking later applies. It copies chunk directories, not sessions. The caller must
+// Release it.
 func (m *Machine) Snapshot() *Snapshot {
 	s := m.state
 	snap := &Snapshot{
@@ -45,7 +45,7 @@ func (m *Machine) Snapshot() *Snapshot {
 		tombstones: s.tombstones.Freeze(), bans: s.bans.Freeze(), idem: s.idem.Freeze(), attempts: s.attempts.Freeze(),
 		knownNetworks: s.knownNetworks.Freeze(), usedChallenges: s.usedChallenges.Freeze(), logouts: s.logouts.Freeze(),
 		accounts: s.users.accounts.Len(), recorded: s.sessions.n,
-		sharing: &s.sharing, generation: s.sharing.Begin(),
+		tracker: &s.snapshots, generation: s.snapshots.Begin(),
 	}
 	arena := s.arena.Freeze()
 	snap.encoder.blob, snap.encoder.user = arena.Get, snap.users.At
@@ -57,7 +57,7 @@ func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 	h := &fsmpb.SnapshotHeader{
 		Index: s.index, ClockMs: s.clock, FormatLevel: s.level, History: s.history, LastSeq: s.sessions.lastSeq,
 		UserSerial: s.users.serial, PurgeTurn: s.users.purgeTurn, AttemptSerial: s.attemptSerial,
-		Cluster: s.encodeCluster(), Migration: s.moving.encode(),
+		Cluster: s.encodeCluster(), Migration: s.migration.encode(),
 		SmallestNode: s.smallest.Node, SmallestNodeBytes: s.smallest.Bytes,
 	}
 	for _, p := range s.policies.sorted() {
@@ -81,11 +81,11 @@ func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 	return h
 }
 
-// Release lets the state use again what the snapshot has kept from change. It may be called more than once, on any
-// goroutine, but not while WriteTo runs.
+// Release lets the state reuse the memory that the snapshot pinned. It may be called more than once, on any goroutine,
+// but not while WriteTo runs.
 func (s *Snapshot) Release() {
 	s.released.Store(true)
-	s.sharing.End(s.generation)
+	s.tracker.End(s.generation)
 }
 
 // Index is the log index of the last entry that the snapshot holds.
@@ -97,7 +97,7 @@ func (s *Snapshot) ClockMS() int64 { return s.header.ClockMs }
 // Accounts is how many users with an account the snapshot holds.
 func (s *Snapshot) Accounts() int { return s.accounts }
 
-// Sessions is how many sessions the snapshot holds. The time of some may be over.
+// Sessions returns how many sessions the snapshot holds, including expired ones.
 func (s *Snapshot) Sessions() int { return s.recorded }
 
 // WriteTo streams the snapshot. It runs concurrently with Apply and never blocks it. It needs 16 bytes of memory a
@@ -163,17 +163,16 @@ func (s *Snapshot) writeSessions(b *block.Writer) {
 	})
 }
 
-// Living lists sessions of the snapshot as events tell of them, without a Kind. It looks at n places behind the place
-// after, which is 0 at first, and returns the last one. done = there are no more.
+// ActiveSessions returns the snapshot's sessions as events without a Kind. It scans the n slots following after, which
+// is 0 in the first call, and returns the last slot scanned. done reports the end.
 //
-// Each session that it lists has its EventSessionEnded in the log behind the snapshot. Those whose time is over, but
-// that have not been removed yet, are among them.
-func (s *Snapshot) Living(after uint32, n int) (found []Event, last uint32, done bool) {
+// Each listed session gets its EventSessionEnded later in the log. Expired sessions that await removal are included.
+func (s *Snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint32, done bool) {
 	last = after
 	for ; n > 0 && last+1 < s.sessions.Len; n-- {
 		last++
 		if r := s.sessions.At(last); r.seq != 0 {
-			if e, living := s.describe(r); living {
+			if e, active := s.describe(r); active {
 				found = append(found, e)
 			}
 		}
@@ -181,19 +180,19 @@ func (s *Snapshot) Living(after uint32, n int) (found []Event, last uint32, done
 	return found, last, last+1 >= s.sessions.Len
 }
 
-// describe gives what an event says of a session; false if a change of its user has killed it, and for the visitors of
-// applications, of which no event tells.
-func (s *Snapshot) describe(r *sessionRec) (e Event, living bool) {
+// describe returns the event fields of a session. It returns false for a revoked session, and for an anonymous
+// application session, which has no events.
+func (s *Snapshot) describe(r *sessionRec) (e Event, active bool) {
 	u := s.users.At(r.user)
-	if u.disabled() || u.revoked != 0 && parseRevocations(s.encoder.blob(u.revoked)).of(r.permanent()).holds(r.seq) {
+	if u.disabled() || u.revoked != 0 && parseRevocations(s.encoder.blob(u.revoked)).of(r.permanent()).covers(r.seq) {
 		return e, false
 	}
 	e = Event{
 		User: string(s.encoder.blob(u.name)), Session: r.id, Number: r.number, Address: addressOf(r.address[:]),
 		UserAgent: string(s.encoder.blob(r.agent)), Permanent: r.permanent(), Policy: s.encoder.policies[r.policy],
 	}
-	if r.ofApplication() {
-		e.Application = s.encoder.userName(s.encoder.spaces[parseExtras(s.encoder.blob(r.extras)).space].of.user)
+	if r.inApplication() {
+		e.Application = s.encoder.userName(s.encoder.spaces[parseExtras(s.encoder.blob(r.extras)).space].app.user)
 	}
-	return e, e.Application == "" || e.User != e.Application+session.PeopleMark
+	return e, e.Application == "" || e.User != e.Application+session.RealmSeparator
 }

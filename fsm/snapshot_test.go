@@ -19,9 +19,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Snapshots that are taken together and written while later entries apply have the bytes that they would have had
-// with everything standing still. Reads run all the while.
-func TestSnapshotsAreNotMovedByLaterEntries(t *testing.T) {
+// Snapshots written during later applies and concurrent reads have the same bytes as if the state had been idle.
+func TestSnapshot_IsolatedFromLaterEntries(t *testing.T) {
 	t.Parallel()
 	l, h := newLog(t, fsm.Options{EndsPerEntry: 3}), newHistory(11)
 	stop := make(chan struct{})
@@ -86,8 +85,7 @@ func readSomething(m *fsm.Machine, h *history) {
 	)
 }
 
-// sample is a snapshot with every kind of record: those of a random history, and one that is made of each that may be
-// missing.
+// sample returns a snapshot of a random history, plus one record of each kind.
 func sample(t testing.TB) []byte {
 	t.Helper()
 	l, h := newLog(t, fsm.Options{EndsPerEntry: 1, Self: firstNode}), newHistory(1)
@@ -116,7 +114,7 @@ func oneOfEach(l *log) {
 	const first = 900_000 // beyond what histories make
 	_, lastSeal := l.m.SealKeys()
 	named := func(n int, user string) *fsmpb.CreateSession {
-		c := vouched(first+n, user)
+		c := trustedLogin(first+n, user)
 		c.Policy = "sample"
 		return c
 	}
@@ -135,7 +133,7 @@ func oneOfEach(l *log) {
 		rotate(rotation(first+2, first+3)), takeAttempt(&fsmpb.TakeAttempt{UserHash: 1,
 			PerUser: &fsmpb.AttemptLimit{Attempts: 3, WindowMs: 60_000}}),
 		create(named(4, "sampled")), create(named(5, "sampled")), create(named(6, "sampled")),
-		create(known), delegate(program(first+20, first+21)), endIdentity(&fsmpb.RevokeIdentity{
+		create(known), delegate(delegation(first+20, first+21)), endIdentity(&fsmpb.RevokeIdentity{
 			SubjectHash: identityOf(3), TokenHash: bytesOf(idOf(first)), TokenExpiryMs: l.clock + 60_000, Caller: system(),
 		}),
 		reportMemory(1<<30, ""), chunk(&fsmpb.Chunk{Id: 1, Total: 9, Data: []byte("first")}),
@@ -143,7 +141,7 @@ func oneOfEach(l *log) {
 		useChallenge(&fsmpb.UseChallenge{Hash: bytesOf(idOf(1000)), HourMs: hour, ExpiryMs: l.clock + 60_000}),
 		revokeUser(&fsmpb.RevokeUserSessions{User: "sampled", Caller: system()}),
 		putApplication(application("sample-shop", first+10)), transact(&fsmpb.Transact{
-			Caller: authority(first + 10), Transactions: []*fsmpb.Transaction{
+			Caller: callerKey(first + 10), Transactions: []*fsmpb.Transaction{
 				transaction(first+11, setText(first, "ends", "shop/ann")), transaction(0, operation("del", sessionKey(first))),
 				transaction(first+12, setText(first+1, "stays", "shop/ann"), operation("hset", sessionKey(first+2), "a", "b"),
 					operation("psetex", fsm.PlainKey("lock"), "5000", "mine"), operation("zadd", fsm.PlainKey("z"), "1.5", "a")),
@@ -153,8 +151,8 @@ func oneOfEach(l *log) {
 	}
 }
 
-// wantRefused restores what must not be restored, and looks whether the old state stays.
-func wantRefused(t *testing.T, m *fsm.Machine, data []byte) {
+// wantRestoreRejected checks that Restore fails and keeps the old state.
+func wantRestoreRejected(t *testing.T, m *fsm.Machine, data []byte) {
 	t.Helper()
 	before := snapshotOf(t, m)
 	err := m.Restore(bytes.NewReader(data))
@@ -166,17 +164,17 @@ func wantRefused(t *testing.T, m *fsm.Machine, data []byte) {
 	}
 }
 
-func TestDamagedSnapshotsAreRefused(t *testing.T) {
+func TestRestore_RejectsCorruptSnapshot(t *testing.T) {
 	t.Parallel()
 	data := sample(t)
 	l := newLog(t, fsm.Options{})
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 400 {
 		flipped := bytes.Clone(data)
 		flipped[random.IntN(len(data))] ^= 1 << random.IntN(8)
-		wantRefused(t, l.m, flipped)
-		wantRefused(t, l.m, data[:random.IntN(len(data))])
+		wantRestoreRejected(t, l.m, flipped)
+		wantRestoreRejected(t, l.m, data[:random.IntN(len(data))])
 	}
 	for name, damage := range map[string][]byte{
 		"nothing":       nil,
@@ -187,7 +185,7 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 		"no trailer":    data[:len(data)-trailerBytes],
 		"twice":         append(bytes.Clone(data[:len(data)-trailerBytes]), data[12:]...),
 	} {
-		t.Run(name, func(t *testing.T) { wantRefused(t, l.m, damage) })
+		t.Run(name, func(t *testing.T) { wantRestoreRejected(t, l.m, damage) })
 	}
 }
 
@@ -195,23 +193,23 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 const trailerBytes = 5 + 4 + 4
 
 // Two snapshots of the same shape: a block of one in the other passes every checksum but the trailer's.
-func TestABlockOfAnotherSnapshotIsRefused(t *testing.T) {
+func TestRestore_RejectsForeignBlock(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	l.must(create(vouched(1, "ann")))
+	l.must(create(trustedLogin(1, "ann")))
 	one := snapshotOf(t, l.m)
 	l.clock += 5000
 	l.must(touch(1))
 	two := snapshotOf(t, l.m)
 	headerEnd := func(data []byte) uint32 { return 12 + 5 + binary.LittleEndian.Uint32(data[13:]) + 4 }
-	wantRefused(t, l.m, append(bytes.Clone(two[:headerEnd(two)]), one[headerEnd(one):]...))
+	wantRestoreRejected(t, l.m, append(bytes.Clone(two[:headerEnd(two)]), one[headerEnd(one):]...))
 	if err := l.m.Restore(bytes.NewReader(append(bytes.Clone(one[:headerEnd(one)]),
 		one[headerEnd(one):]...))); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestRestoreReadsNoFurtherThanTheTrailer(t *testing.T) {
+func TestRestore_StopsAtTrailer(t *testing.T) {
 	t.Parallel()
 	data := sample(t)
 	r := strings.NewReader(string(data) + "next section")
@@ -237,7 +235,7 @@ func (w *brokenWriter) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-func TestSnapshotTellsAWriteError(t *testing.T) {
+func TestSnapshot_ReportsWriteError(t *testing.T) {
 	t.Parallel()
 	data := sample(t)
 	m := restored(t, data, fsm.Options{})
@@ -254,12 +252,12 @@ func TestSnapshotTellsAWriteError(t *testing.T) {
 	}
 }
 
-// A snapshot that runs while everything goes leaves nothing behind once it is released.
-func TestMemoryComesBackAfterASnapshot(t *testing.T) {
+// Memory freed during a snapshot is reclaimed once the snapshot is released.
+func TestSnapshot_ReleaseFreesMemory(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	for i := range 300 {
-		l.must(create(vouched(i, fmt.Sprintf("user-%d", i))))
+		l.must(create(trustedLogin(i, fmt.Sprintf("user-%d", i))))
 	}
 	s := l.m.Snapshot()
 	for i := range 300 {
@@ -278,16 +276,15 @@ func TestMemoryComesBackAfterASnapshot(t *testing.T) {
 		t.Fatalf("the snapshot holds %d sessions, %v", restoredOld.Stats().Sessions, err)
 	}
 	for i := range 300 {
-		l.must(create(vouched(1000+i, fmt.Sprintf("user-%d", i))))
+		l.must(create(trustedLogin(1000+i, fmt.Sprintf("user-%d", i))))
 	}
 	if st := l.m.Stats(); st.Sessions != 300 {
 		t.Fatalf("left: %+v", st)
 	}
 }
 
-// What a policy's change has left due was due at the clock of that change: a snapshot that says otherwise would end
-// living sessions.
-func TestALapseOfTheFutureIsRefused(t *testing.T) {
+// A lapse covers only sessions that had already expired. One in the future would end active sessions.
+func TestRestore_RejectsFutureLapse(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.apply()
@@ -295,7 +292,7 @@ func TestALapseOfTheFutureIsRefused(t *testing.T) {
 	for _, inactivity := range []bool{false, true} {
 		for _, c := range []struct {
 			lapsed, span int64
-			possible     bool
+			isValid      bool
 		}{
 			{start - 1000, 1000, true}, {start - 999, 1000, false}, {start + 1, 1000, false}, {start - 1000, 0, false}, {-1,
 				1000, false}, {-2, 1000, false},
@@ -306,8 +303,8 @@ func TestALapseOfTheFutureIsRefused(t *testing.T) {
 					p.Idle, p.Inactivity = nil, p.Idle
 				}
 			})
-			if !c.possible {
-				wantRefused(t, l.m, forged)
+			if !c.isValid {
+				wantRestoreRejected(t, l.m, forged)
 			} else if err := fsm.New(fsm.Options{}).Restore(bytes.NewReader(forged)); err != nil {
 				t.Errorf("lapsed %d, span %d: %v", c.lapsed-start, c.span, err)
 			}
@@ -315,17 +312,16 @@ func TestALapseOfTheFutureIsRefused(t *testing.T) {
 	}
 }
 
-// Versions that nothing has been given yet, and numbers that a user's sessions cannot have, are no snapshot's: the next
-// change would repeat them.
-func TestVersionsAndNumbersOfTheFutureAreRefused(t *testing.T) {
+// Versions and session numbers beyond their counters are rejected, because the next change would reuse them.
+func TestRestore_RejectsFutureVersions(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
 	l.must(putUser(account("ann", "$hash")))
 	l.must(putLimits(&fsmpb.PutLimits{MaxSessions: ptr(uint32(77)), Caller: system()}))
 	limits := l.index
-	l.must(create(vouched(1, "bob")))
-	l.must(create(vouched(2, "bob")))
+	l.must(create(trustedLogin(1, "bob")))
+	l.must(create(trustedLogin(2, "bob")))
 	data := snapshotOf(t, l.m)
 	header := func(change func(*fsmpb.SnapshotHeader)) []byte { return forge(t, data, block.Header, change) }
 	sessions := func(change func(*fsmpb.SnapshotSession)) []byte { return forge(t, data, block.Sessions, change) }
@@ -344,9 +340,9 @@ func TestVersionsAndNumbersOfTheFutureAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if bytes.Equal(damage, data) {
-				t.Fatal("nothing is damaged")
+				t.Fatal("the snapshot was not modified")
 			}
-			wantRefused(t, l.m, damage)
+			wantRestoreRejected(t, l.m, damage)
 		})
 	}
 }
@@ -389,12 +385,12 @@ func withoutIndex(t testing.TB, snapshot []byte) []byte {
 
 func TestRestore_AcceptsGrowthBeyondImportBounds(t *testing.T) {
 	t.Parallel()
-	l := filling(t, fsm.Options{})
+	l := restoringLog(t, fsm.Options{})
 	l.must(importRevisions(&fsmpb.ImportRevisions{Origin: "home", Policies: []*fsmpb.StoredRevisions{
 		{Policy: "default", Lifetimes: []*fsmpb.StoredLifetime{{UntilMs: start + 60_000, LifetimeMs: 1000}}},
 	}}))
 	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "bob", LastNumber: 1 << 60}}}))
-	l.apply(finishImport("home", 0, 0), create(vouched(1, "bob")))
+	l.apply(finishImport("home", 0, 0), create(trustedLogin(1, "bob")))
 	r, _ := restored(t, snapshotOf(t, l.m), fsm.Options{}).SessionByKey(keyOf(1))
 	if r.Number != 1<<60+1 || r.CreatedMS != start+60_001 {
 		t.Errorf("got number %d, created at %d", r.Number, r.CreatedMS)

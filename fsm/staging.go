@@ -16,7 +16,7 @@ const (
 	// MaxChunkBytes bounds the data of one chunk.
 	MaxChunkBytes = 192 << 10
 
-	// Three nodes never wait for each other, and one owner always leaves space for a command of another.
+	// Three nodes never wait for each other, and one owner always leaves space for another's command.
 	maxStagedOwnerBytes = 3 * MaxCommandBytes
 	maxStagedBytes      = maxStagedOwnerBytes + MaxCommandBytes
 	// stagingTimeoutMS is how long chunks wait for the next one.

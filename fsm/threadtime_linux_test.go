@@ -8,7 +8,7 @@ import (
 
 const clockOfThisThread = 3 // CLOCK_THREAD_CPUTIME_ID
 
-// threadTime is the processor time that the calling thread has had: it does not depend on what else the machine does.
+// threadTime returns the calling thread's processor time, which does not depend on other load.
 func threadTime() time.Duration {
 	var spent syscall.Timespec
 	_, _, failed := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, clockOfThisThread, uintptr(unsafe.Pointer(&spent)), 0)

@@ -6,5 +6,5 @@ import "time"
 
 var processStart = time.Now()
 
-// threadTime is the time that has passed: other systems do not tell the processor time of a thread.
+// threadTime falls back to wall time, because other systems do not report a thread's processor time.
 func threadTime() time.Duration { return time.Since(processStart) }

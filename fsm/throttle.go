@@ -11,16 +11,16 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// attemptKey says what a counter counts.
+// attemptKey identifies a throttle counter.
 type attemptKey struct {
-	network [16]byte // session.Network of the address, or with attemptBySite session.Site; zero = unknown
-	// attemptByUser and 16 bits of the user's hash, or neither for all attempts from the network; and the other bits below
+	network [16]byte // session.Network, or session.Subnet with attemptBySubnet; zero = unknown
+	// user is attemptByUser plus 16 bits of the user's hash, or 0 for all users. It also holds attemptBySubnet.
 	user uint32
 }
 
 const (
-	attemptByUser = 1 << 16
-	attemptBySite = 1 << 17
+	attemptByUser   = 1 << 16
+	attemptBySubnet = 1 << 17
 )
 
 func (k attemptKey) encode() (key ttlmap.Key) {
@@ -62,9 +62,9 @@ func (s *state) uncountAttempt(k attemptKey, run uint64, shareMS int64) {
 	}
 }
 
-// forgetAttempts removes the counters that match, and returns how many of them were not empty. It scans at most
+// resetAttempts removes the counters that match, and returns how many of them were not empty. It scans at most
 // session.MaxAttemptCounters, which takes a millisecond.
-func (s *state) forgetAttempts(match func(attemptKey) bool) (removed uint64) {
+func (s *state) resetAttempts(match func(attemptKey) bool) (removed uint64) {
 	s.attempts.DeleteFunc(func(counter *ttlmap.Entry[uint64]) bool {
 		matches := match(decodeAttemptKey(counter.Key))
 		removed += uint64(bit(matches && counter.ExpiryMS > s.clock))
@@ -73,17 +73,17 @@ func (s *state) forgetAttempts(match func(attemptKey) bool) (removed uint64) {
 	return removed
 }
 
-// AttemptLimit is how many attempts a counter of the login throttle lets through at once; they come back evenly over
-// the window. The zero limit is none.
+// AttemptLimit is the burst size of a login throttle counter. Attempts are replenished evenly over Window. The zero
+// value means no limit.
 type AttemptLimit struct {
 	Attempts int
 	Window   time.Duration
 }
 
-// attemptLimit is an AttemptLimit as counters see it; the zero limit is none.
+// attemptLimit is an AttemptLimit in leaky-bucket form. The zero value means no limit.
 type attemptLimit struct{ shareMS, windowMS int64 }
 
-// newAttemptLimit judges a limit; nil is none.
+// newAttemptLimit validates and converts a limit; nil means no limit.
 func newAttemptLimit(l *fsmpb.AttemptLimit) (attemptLimit, bool) {
 	if l == nil {
 		return attemptLimit{}, true
@@ -96,55 +96,56 @@ func newAttemptLimit(l *fsmpb.AttemptLimit) (attemptLimit, bool) {
 	return attemptLimit{shareMS: l.WindowMs / int64(l.Attempts), windowMS: l.WindowMs}, true
 }
 
-// siteLimit is the limit of a whole site, whose addresses have counters of their own beside it.
-func (l attemptLimit) siteLimit() attemptLimit {
-	return attemptLimit{shareMS: siteShare(l.shareMS), windowMS: l.windowMS}
+// subnetLimit returns the limit for a whole subnet, which applies in addition to the per-address limit.
+func (l attemptLimit) subnetLimit() attemptLimit {
+	return attemptLimit{shareMS: subnetShare(l.shareMS), windowMS: l.windowMS}
 }
 
-// siteShare is what an attempt adds to a counter of its site; 0 where it is not counted.
-func siteShare(shareMS int64) int64 {
+// subnetShare returns what an attempt adds to its subnet's counter, or 0 if it is not counted.
+func subnetShare(shareMS int64) int64 {
 	if shareMS == 0 {
 		return 0
 	}
-	return max(1, shareMS/session.SiteAttempts)
+	return max(1, shareMS/session.SubnetAttemptsFactor)
 }
 
-// attemptKeys says which counters an attempt is counted by. An unknown address has none of its own, and belongs to no
-// site.
+// attemptKeys are the counters that an attempt is charged to. An unknown address has no address or subnet counter.
 type attemptKeys struct {
-	user, address, siteUser, site attemptKey
-	unknown                       bool // the address is
-	// bySite tells that the site's counters count, too. They do not for a user who has logged in from the network before:
-	// no neighbour can use up that user's attempts, not even one with an account.
-	bySite bool
+	user, address, subnetUser, subnet attemptKey
+	unknown                           bool // the address is unknown
+	// bySubnet reports whether the subnet's counters apply too. They do not for a user who has logged in from this network
+	// before, so a neighbour, even one with an account, cannot exhaust that user's attempts.
+	bySubnet bool
 }
 
 func newAttemptKeys(address []byte, userHash uint32) (k attemptKeys, ok bool) {
 	if !validAddress(address) || userHash >= attemptByUser {
 		return k, false
 	}
-	network, site := attemptNetwork(address), attemptSite(address)
+	network, subnet := attemptNetwork(address), attemptSubnet(address)
 	return attemptKeys{
 		user: attemptKey{network, attemptByUser | userHash}, address: attemptKey{network: network},
-		siteUser: attemptKey{site, attemptBySite | attemptByUser | userHash}, site: attemptKey{site, attemptBySite},
-		unknown: len(address) == 0, bySite: len(address) != 0,
+		subnetUser: attemptKey{
+			subnet, attemptBySubnet | attemptByUser | userHash,
+		}, subnet: attemptKey{subnet, attemptBySubnet},
+		unknown: len(address) == 0, bySubnet: len(address) != 0,
 	}, true
 }
 
-// attemptKeys says which counters count an attempt at this moment.
+// attemptKeys returns the counters that currently apply to an attempt.
 func (s *state) attemptKeys(address []byte, userHash uint32) (k attemptKeys, ok bool) {
 	k, ok = newAttemptKeys(address, userHash)
-	k.bySite = k.bySite && !s.knownNetwork(k.user)
+	k.bySubnet = k.bySubnet && !s.knownNetwork(k.user)
 	return k, ok
 }
 
-// possible tells whether an attempt can have been counted under k.
-func (k attemptKey) possible() bool {
-	if k.user&attemptByUser == 0 && k.user&(attemptByUser-1) != 0 || k.user >= attemptBySite<<1 {
+// valid reports whether k is a key that newAttemptKeys can produce.
+func (k attemptKey) valid() bool {
+	if k.user&attemptByUser == 0 && k.user&(attemptByUser-1) != 0 || k.user >= attemptBySubnet<<1 {
 		return false
 	}
-	if k.user&attemptBySite != 0 {
-		return attemptSite(k.network[:]) == k.network
+	if k.user&attemptBySubnet != 0 {
+		return attemptSubnet(k.network[:]) == k.network
 	}
 	return attemptNetwork(k.network[:]) == k.network
 }
@@ -157,10 +158,10 @@ func attemptNetwork(address []byte) (n [16]byte) {
 	return n
 }
 
-// attemptSite is session.Site in the log's form.
-func attemptSite(address []byte) (n [16]byte) {
+// attemptSubnet is session.Subnet in the log's form.
+func attemptSubnet(address []byte) (n [16]byte) {
 	if len(address) == len(n) {
-		n = session.Site(netip.AddrFrom16([16]byte(address))).As16()
+		n = session.Subnet(netip.AddrFrom16([16]byte(address))).As16()
 	}
 	return n
 }
@@ -190,27 +191,28 @@ func (s *state) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *session.Erro
 	if perAddress.shareMS != 0 {
 		taken.AddressRun = s.countAttempt(keys.address, perAddress)
 	}
-	if perUser.shareMS != 0 && keys.bySite {
-		taken.SubnetUserRun = s.countAttempt(keys.siteUser, perUser.siteLimit())
+	if perUser.shareMS != 0 && keys.bySubnet {
+		taken.SubnetUserRun = s.countAttempt(keys.subnetUser, perUser.subnetLimit())
 	}
-	if perAddress.shareMS != 0 && keys.bySite {
-		taken.SubnetRun = s.countAttempt(keys.site, perAddress.siteLimit())
+	if perAddress.shareMS != 0 && keys.bySubnet {
+		taken.SubnetRun = s.countAttempt(keys.subnet, perAddress.subnetLimit())
 	}
-	s.activity.tried()
+	s.activity.countAttempt()
 	r.Payload = &fsmpb.Result_Attempt{Attempt: taken}
 	return nil
 }
 
-// attemptsWait tells how long it is until all counters have room, and whether the last one counts a user or an address.
+// attemptsWait returns the time until all counters allow an attempt, and whether the slowest is a "user" or an
+// "address" counter.
 func (s *state) attemptsWait(k attemptKeys, perUser, perAddress attemptLimit, clock int64) (ms int64, field string) {
 	ms = s.attemptWait(k.user, perUser, clock)
 	if k.unknown {
 		return ms, "user"
 	}
 	byAddress := s.attemptWait(k.address, perAddress, clock)
-	if k.bySite {
-		ms = max(ms, s.attemptWait(k.siteUser, perUser.siteLimit(), clock))
-		byAddress = max(byAddress, s.attemptWait(k.site, perAddress.siteLimit(), clock))
+	if k.bySubnet {
+		ms = max(ms, s.attemptWait(k.subnetUser, perUser.subnetLimit(), clock))
+		byAddress = max(byAddress, s.attemptWait(k.subnet, perAddress.subnetLimit(), clock))
 	}
 	if byAddress > ms {
 		return byAddress, "address"
@@ -218,11 +220,11 @@ func (s *state) attemptsWait(k attemptKeys, perUser, perAddress attemptLimit, cl
 	return ms, "user"
 }
 
-func (s *state) giveBackAttempt(c *fsmpb.RefundAttempt) *session.Error {
+func (s *state) refundAttempt(c *fsmpb.RefundAttempt) *session.Error {
 	if c.Attempt == nil || !s.validAttempt(c.Attempt) {
 		return errMalformed()
 	}
-	s.uncount(c.Attempt)
+	s.refund(c.Attempt)
 	if c.Correct {
 		s.rememberNetwork(c.Attempt.Address)
 		s.rememberUserOf(c.Attempt)
@@ -230,21 +232,21 @@ func (s *state) giveBackAttempt(c *fsmpb.RefundAttempt) *session.Error {
 	return nil
 }
 
-// forgetAttemptsOf applies a ResetAttempts.
-func (s *state) forgetAttemptsOf(c *fsmpb.ResetAttempts, r *fsmpb.Result) *session.Error {
+// unlock applies a ResetAttempts.
+func (s *state) unlock(c *fsmpb.ResetAttempts, r *fsmpb.Result) *session.Error {
 	byUser := c.User != ""
 	if byUser == (len(c.Address) != 0) || byUser && !validUserName(c.User) || !validAddress(c.Address) ||
 		c.UserHash >= attemptByUser || !byUser && c.UserHash != 0 {
 		return errMalformed()
 	}
-	if _, err := s.judge(c.Caller, 0); err != nil {
+	if _, err := s.authorize(c.Caller, 0); err != nil {
 		return err
 	}
 	match := byUserHash(c.UserHash)
 	if !byUser {
 		match = fromAddress(c.Address)
 	}
-	count := s.forgetAttempts(match)
+	count := s.resetAttempts(match)
 	setCount(r, count)
 	if s.events != nil {
 		s.events.add(Event{Kind: EventUnlocked, User: c.User, Address: addressOf(c.Address), Count: count})
@@ -252,50 +254,50 @@ func (s *state) forgetAttemptsOf(c *fsmpb.ResetAttempts, r *fsmpb.Result) *sessi
 	return nil
 }
 
-// byUserHash matches the counters of a user, at whatever address.
+// byUserHash matches a user's counters at all addresses.
 func byUserHash(hash uint32) func(attemptKey) bool {
-	return func(k attemptKey) bool { return k.user&^attemptBySite == attemptByUser|hash }
+	return func(k attemptKey) bool { return k.user&^attemptBySubnet == attemptByUser|hash }
 }
 
-// fromAddress matches the counters of an address's network and of its site, all users' included.
+// fromAddress matches the counters of an address's network and subnet, for all users.
 func fromAddress(address []byte) func(attemptKey) bool {
-	network, site := attemptNetwork(address), attemptSite(address)
+	network, subnet := attemptNetwork(address), attemptSubnet(address)
 	return func(k attemptKey) bool {
-		if k.user&attemptBySite != 0 {
-			return k.network == site
+		if k.user&attemptBySubnet != 0 {
+			return k.network == subnet
 		}
 		return k.network == network
 	}
 }
 
-// validAttempt tells whether a taken attempt is possible.
+// validAttempt reports whether a could have been returned by takeAttempt.
 func (s *state) validAttempt(a *fsmpb.Attempt) bool {
 	_, ok := newAttemptKeys(a.Address, a.UserHash)
 	known := len(a.Address) != 0
-	share := func(run, siteRun uint64, ms int64) bool {
-		return run <= s.attemptSerial && siteRun <= s.attemptSerial && ms >= 0 &&
+	share := func(run, subnetRun uint64, ms int64) bool {
+		return run <= s.attemptSerial && subnetRun <= s.attemptSerial && ms >= 0 &&
 			ms <= session.MaxAttemptWindow.Milliseconds() &&
 			(run != 0) == (ms != 0) &&
-			(siteRun == 0 || run != 0 && known)
+			(subnetRun == 0 || run != 0 && known)
 	}
 	return ok && share(a.UserRun, a.SubnetUserRun, a.UserShareMs) && share(a.AddressRun, a.SubnetRun, a.AddressShareMs)
 }
 
-// uncount takes a valid attempt out of its counters.
-func (s *state) uncount(a *fsmpb.Attempt) {
+// refund removes a valid attempt from its counters.
+func (s *state) refund(a *fsmpb.Attempt) {
 	if a == nil {
 		return
 	}
-	s.activity.wasRight()
+	s.activity.uncountAttempt()
 	keys, _ := newAttemptKeys(a.Address, a.UserHash)
 	s.uncountAttempt(keys.user, a.UserRun, a.UserShareMs)
 	s.uncountAttempt(keys.address, a.AddressRun, a.AddressShareMs)
-	s.uncountAttempt(keys.siteUser, a.SubnetUserRun, siteShare(a.UserShareMs))
-	s.uncountAttempt(keys.site, a.SubnetRun, siteShare(a.AddressShareMs))
+	s.uncountAttempt(keys.subnetUser, a.SubnetUserRun, subnetShare(a.UserShareMs))
+	s.uncountAttempt(keys.subnet, a.SubnetRun, subnetShare(a.AddressShareMs))
 }
 
-// AttemptWait tells how long an attempt would have to wait at the given replicated time, as far as this node knows: 0 =
-// it may be taken. The address may be invalid, which is unknown. It counts nothing.
+// AttemptWait returns how long an attempt must wait at the given replicated time, according to this node; 0 = it is
+// allowed. An invalid address means unknown. It does not count the attempt.
 func (m *Machine) AttemptWait(
 	address netip.Addr,
 	userHash uint16,
@@ -318,7 +320,7 @@ func (m *Machine) AttemptWait(
 	return time.Duration(ms) * time.Millisecond, field
 }
 
-// Proto is the limit as commands carry it; nil for none.
+// Proto converts the limit for a command. It returns nil for no limit.
 func (l AttemptLimit) Proto() *fsmpb.AttemptLimit {
 	if l.Attempts == 0 {
 		return nil
@@ -326,46 +328,45 @@ func (l AttemptLimit) Proto() *fsmpb.AttemptLimit {
 	return &fsmpb.AttemptLimit{Attempts: uint32(l.Attempts), WindowMs: l.Window.Milliseconds()}
 }
 
-// rememberNetwork notes that somebody has just logged in from an address with a password; an unknown address is
-// nobody's.
+// rememberNetwork records a successful password login from an address, if the address is known.
 func (s *state) rememberNetwork(address []byte) {
 	if len(address) != 0 {
-		s.rememberFrom(attemptKey{network: attemptNetwork(address)})
+		s.rememberKnown(attemptKey{network: attemptNetwork(address)})
 	}
 }
 
-// rememberUserOf notes whose password was right in an attempt, as 16 bits of a hash. The login throttle alone asks for
-// that: see attemptKeys.bySite.
+// rememberUserOf records the user (as a 16-bit hash) and network of a successful attempt. Only the login throttle uses
+// this: see attemptKeys.bySubnet.
 func (s *state) rememberUserOf(a *fsmpb.Attempt) {
 	if keys, ok := newAttemptKeys(a.Address, a.UserHash); ok && !keys.unknown {
-		s.rememberFrom(keys.user)
+		s.rememberKnown(keys.user)
 	}
 }
 
-// rememberFrom keeps k for session.KnownNetworkLifetime. The one that was used least lately makes room for a new one
-// when there are too many.
-func (s *state) rememberFrom(k attemptKey) {
+// rememberKnown stores k for session.KnownNetworkLifetime. If the table is full, it evicts the least recently used
+// entry.
+func (s *state) rememberKnown(k attemptKey) {
 	expiry := s.clock + session.KnownNetworkLifetime.Milliseconds()
 	s.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.encode(), ExpiryMS: expiry}, session.MaxKnownNetworks)
 }
 
-// passwordWasRight gives the attempt of a log-in back and remembers from where it came. Where a service vouches for the
-// user, no password was checked.
-func (s *state) passwordWasRight(c *fsmpb.CreateSession) {
-	s.uncount(c.Attempt)
+// recordPasswordSuccess refunds a login's attempt and remembers its network. A trusted login checks no password, so its
+// network is not remembered.
+func (s *state) recordPasswordSuccess(c *fsmpb.CreateSession) {
+	s.refund(c.Attempt)
 	switch {
 	case c.Trusted:
 	case c.Attempt != nil:
-		s.rememberNetwork(c.Attempt.Address) // that of the service, where it names no client
+		s.rememberNetwork(c.Attempt.Address) // the service's address, if it specifies no client
 		s.rememberUserOf(c.Attempt)
 	default:
-		s.rememberNetwork(c.Address) // nothing is counted here
+		s.rememberNetwork(c.Address) // throttling is off
 	}
 }
 
-// KnownNetwork reports whether somebody has logged in with a password from the network of address (session.Network)
-// within session.KnownNetworkLifetime. It does not say who, so that it cannot tell which users there are. The address
-// may be invalid, which is unknown.
+// KnownNetwork reports whether any user logged in with a password from the network of address (session.Network) within
+// session.KnownNetworkLifetime. It ignores which user, so it cannot be used to enumerate users. It returns false for an
+// invalid address.
 func (m *Machine) KnownNetwork(address netip.Addr) bool {
 	if !address.IsValid() {
 		return false

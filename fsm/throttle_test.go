@@ -34,7 +34,7 @@ func (l *log) wantThrottled(c *fsmpb.Command, field string, wait int64) {
 	}
 }
 
-func TestAttemptsComeBackEvenly(t *testing.T) {
+func TestThrottle_ReplenishesEvenly(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	for range 3 {
@@ -50,32 +50,32 @@ func TestAttemptsComeBackEvenly(t *testing.T) {
 	l.wantThrottled(try("192.0.2.1", 7), "user", 2000)
 }
 
-func TestAnAddressIsCountedOverItsUsers(t *testing.T) {
+func TestThrottle_CountsAddressAcrossUsers(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	for user := range uint32(10) {
 		l.must(try("192.0.2.1", user))
 	}
 	l.wantThrottled(try("192.0.2.1", 11), "", 1000)
-	// A refused attempt counts nothing: the address is free again when it was said.
+	// A rejected attempt is not counted, so the address is allowed again after RetryAfter.
 	l.clock += 1000
 	l.must(try("192.0.2.1", 11))
 }
 
-func TestARightPasswordGivesItsAttemptBack(t *testing.T) {
+func TestThrottle_RefundsCorrectPassword(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putUser(account("ann", "hash")))
 	version := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Caller: system()})).
 		GetVersion()
 	for n := range 50 {
-		c := vouched(n, "ann")
+		c := trustedLogin(n, "ann")
 		c.Trusted, c.Caller, c.UserVersion = false, nil, version
 		c.Attempt = l.must(try("192.0.2.1", 7)).GetAttempt()
 		l.must(create(c))
 	}
-	// A log-in that fails gives nothing back by itself.
-	wrong := vouched(1, "ann") // the key is taken
+	// A failed login refunds nothing by itself.
+	wrong := trustedLogin(1, "ann") // the key is taken
 	wrong.Attempt = l.must(try("192.0.2.1", 7)).GetAttempt()
 	l.wantCode(create(wrong), codeConflict)
 	l.must(try("192.0.2.1", 7))
@@ -85,8 +85,8 @@ func TestARightPasswordGivesItsAttemptBack(t *testing.T) {
 	l.must(try("192.0.2.1", 7))
 }
 
-// What has leaked away cannot be given back: it would be another's.
-func TestAnAttemptIsNotGivenBackTwice(t *testing.T) {
+// A share that has drained cannot be refunded, because that would refund another attempt.
+func TestThrottle_NoDoubleRefund(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	early := l.must(try("192.0.2.1", 7)).GetAttempt()
@@ -98,8 +98,8 @@ func TestAnAttemptIsNotGivenBackTwice(t *testing.T) {
 	l.wantCode(try("192.0.2.1", 7), codeThrottled)
 }
 
-// Who has many networks of one site has three times the attempts of one, however many they are.
-func TestASiteHasThreeTimesTheAttempts(t *testing.T) {
+// All networks of one subnet together get three times the attempts of one network.
+func TestThrottle_SubnetLimit(t *testing.T) {
 	t.Parallel()
 	for name, addresses := range map[string]func(n int) string{
 		"a /48 of IPv6": func(n int) string { return fmt.Sprintf("2001:db8:0:%x::1", n) },
@@ -112,21 +112,21 @@ func TestASiteHasThreeTimesTheAttempts(t *testing.T) {
 			for n := range 9 { // 3 for the user from each address
 				last = l.must(try(addresses(n), 7)).GetAttempt()
 			}
-			refused := func(c *fsmpb.Command, field string, most int64) {
+			rejected := func(c *fsmpb.Command, field string, limit int64) {
 				t.Helper()
 				if r := l.do(c); codeOf(r) != codeThrottled || fieldOf(r) != field || r.GetRejection().GetRetryAfterMs() < 1 ||
-					r.GetRejection().GetRetryAfterMs() > most {
-					t.Fatalf("got %v, want %s throttled for at most %d ms", r, field, most)
+					r.GetRejection().GetRetryAfterMs() > limit {
+					t.Fatalf("got %v, want %s throttled for at most %d ms", r, field, limit)
 				}
 			}
-			refused(try(addresses(9), 7), "user", 2000/3)
+			rejected(try(addresses(9), 7), "user", 2000/3)
 			l.must(giveBack(last))
 			l.must(try(addresses(9), 7))
-			for n := range 21 { // 10 from each address, whoever the users are
+			for n := range 21 { // 10 from each address, across all users
 				l.must(try(addresses(10+n), uint32(100+n)))
 			}
-			refused(try(addresses(40), 8), "", 1000/3)
-			l.must(try("198.51.100.1", 7)) // another site
+			rejected(try(addresses(40), 8), "", 1000/3)
+			l.must(try("198.51.100.1", 7)) // another subnet
 			l.must(try("2001:db8:1::1", 7))
 			if wait, field := l.m.AttemptWait(netip.MustParseAddr(addresses(41)), 9, fsm.AttemptLimit{Attempts: 3,
 				Window: 6 * time.Second},
@@ -138,9 +138,9 @@ func TestASiteHasThreeTimesTheAttempts(t *testing.T) {
 	}
 }
 
-// Neighbours who guess keep nobody out who has logged in from a network of the same site before. Neighbours with
-// accounts, who have logged in from theirs, are no exception.
-func TestNeighboursDoNotLockKnownUsersOut(t *testing.T) {
+// Attackers in the same subnet, even ones with accounts, cannot lock out a user who has logged in from the network
+// before.
+func TestThrottle_SubnetSparesKnownUsers(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	logIn := func(address string, user uint32) {
@@ -150,13 +150,13 @@ func TestNeighboursDoNotLockKnownUsersOut(t *testing.T) {
 		l.must(right)
 	}
 	logIn("192.0.2.200", 7)
-	for n := range 9 { // 3 for the user from each address, and 9 from the site
+	for n := range 9 { // 3 for the user from each address, and 9 from the subnet
 		address := fmt.Sprintf("192.0.2.%d", n)
 		logIn(address, 8)
 		l.must(try(address, 7))
 	}
 	l.wantCode(try("192.0.2.100", 7), codeThrottled)
-	for n := range 21 { // 30 from the site, whoever the users are
+	for n := range 21 { // 30 from the subnet, across all users
 		l.must(try(fmt.Sprintf("192.0.2.%d", 10+n), uint32(100+n)))
 	}
 	l.wantCode(try("192.0.2.101", 9), codeThrottled)
@@ -167,7 +167,7 @@ func TestNeighboursDoNotLockKnownUsersOut(t *testing.T) {
 	l.wantCode(try("192.0.2.200", 7), codeThrottled) // by its own counter
 }
 
-func TestIPv6CountsByNetwork(t *testing.T) {
+func TestThrottle_CountsIPv6ByNetwork(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	for _, a := range []string{"2001:db8::1", "2001:db8::2", "2001:db8:0:0:ffff::3"} {
@@ -182,7 +182,7 @@ func TestIPv6CountsByNetwork(t *testing.T) {
 	l.wantCode(try("192.0.2.1", 7), codeThrottled)
 }
 
-func TestAnUnknownAddressIsCountedByUserAlone(t *testing.T) {
+func TestThrottle_UnknownAddressCountsByUser(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	limit := &fsmpb.AttemptLimit{Attempts: 1, WindowMs: 1000}
@@ -191,14 +191,14 @@ func TestAnUnknownAddressIsCountedByUserAlone(t *testing.T) {
 	l.wantThrottled(takeAttempt(&fsmpb.TakeAttempt{UserHash: 1, PerUser: limit, PerAddress: limit}), "user", 1000)
 }
 
-// At the limit of counters the one whose last attempt is the oldest goes; one that is in use stays.
-func TestCountersAreBounded(t *testing.T) {
+// At the limit, the least recently used counter is evicted.
+func TestThrottle_BoundsCounters(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	limit := &fsmpb.AttemptLimit{Attempts: 1, WindowMs: session.MaxAttemptWindow.Milliseconds()}
 	at := func(n int) *fsmpb.Command {
 		address := []byte{10: 0xff, 11: 0xff, 15: 0}
-		binary.BigEndian.PutUint32(address[12:], uint32(n)<<8) // each of another site, so that an attempt has two counters
+		binary.BigEndian.PutUint32(address[12:], uint32(n)<<8) // each in its own subnet, so an attempt has two counters
 		return takeAttempt(&fsmpb.TakeAttempt{Address: address, PerAddress: limit})
 	}
 	flood := func(from, to int) {
@@ -212,18 +212,18 @@ func TestCountersAreBounded(t *testing.T) {
 	}
 	flood(0, session.MaxAttemptCounters/2)
 	l.wantCode(at(0), codeThrottled)
-	l.must(at(session.MaxAttemptCounters / 2)) // the first one goes
+	l.must(at(session.MaxAttemptCounters / 2)) // evicts the first one
 	if st := l.m.Stats(); st.AttemptCounters != session.MaxAttemptCounters {
 		t.Fatalf("%d counters", st.AttemptCounters)
 	}
 	l.wantCode(at(1), codeThrottled)
 	l.must(at(0))
-	l.must(at(1)) // dropped for the one before
+	l.must(at(1)) // evicted by the previous attempt
 	m := restored(t, snapshotOf(t, l.m), fsm.Options{HashSeed: 9})
 	if st := m.Stats(); st.AttemptCounters != session.MaxAttemptCounters {
 		t.Fatalf("restored %d counters", st.AttemptCounters)
 	}
-	// A day later none of them counts, and they go by themselves.
+	// A day later all are empty and are pruned.
 	l.clock += session.MaxAttemptWindow.Milliseconds()
 	for range 60 {
 		l.apply()
@@ -233,7 +233,7 @@ func TestCountersAreBounded(t *testing.T) {
 	}
 }
 
-func TestAttemptWaitForesees(t *testing.T) {
+func TestAttemptWait_PredictsThrottle(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	address := netip.MustParseAddr("192.0.2.1")
@@ -262,7 +262,7 @@ func TestAttemptWaitForesees(t *testing.T) {
 	}
 }
 
-func TestAttemptsThatArePossible(t *testing.T) {
+func TestThrottle_ValidatesAttempts(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	limit := func(attempts uint32, window int64) *fsmpb.TakeAttempt {
@@ -290,7 +290,7 @@ func TestAttemptsThatArePossible(t *testing.T) {
 	l.must(takeAttempt(limit(10, 10)))
 }
 
-func TestWrongPasswordsCanBeForgotten(t *testing.T) {
+func TestThrottle_Unlock(t *testing.T) {
 	t.Parallel()
 	unlock := func(c *fsmpb.ResetAttempts) *fsmpb.Command {
 		c.Caller = system()
@@ -321,17 +321,19 @@ func TestWrongPasswordsCanBeForgotten(t *testing.T) {
 				8)},
 		},
 		"of a user": {
-			unlock(&fsmpb.ResetAttempts{User: "ann", UserHash: 7}), 4, // two networks, in two sites
+			unlock(&fsmpb.ResetAttempts{User: "ann", UserHash: 7}), 4, // two networks in two subnets
 			[]*fsmpb.Command{try("192.0.2.1", 7), try("192.0.3.1", 7)}, []*fsmpb.Command{try("192.0.2.1", 8), try("192.0.3.1",
 				8)},
 		},
 		"of an address": {
-			// two users and all together, of the network and its site
+			// two users and the total, for both the network and its subnet
 			unlock(&fsmpb.ResetAttempts{Address: at("192.0.2.1")}), 6,
 			[]*fsmpb.Command{try("192.0.2.1", 7), try("192.0.2.1", 8)}, []*fsmpb.Command{try("192.0.3.1", 7), try("192.0.3.1",
 				8)},
 		},
-		"of nobody": {unlock(&fsmpb.ResetAttempts{User: "bob", UserHash: 9}), 0, nil, []*fsmpb.Command{try("192.0.2.1", 7)}},
+		"unknown user": {
+			unlock(&fsmpb.ResetAttempts{User: "bob", UserHash: 9}), 0, nil, []*fsmpb.Command{try("192.0.2.1", 7)},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -353,7 +355,7 @@ func TestWrongPasswordsCanBeForgotten(t *testing.T) {
 		l.wantCode(unlock(wrong), codeInvalid)
 	}
 	none := unlock(&fsmpb.ResetAttempts{User: "ann", UserHash: 7})
-	none.GetResetAttempts().Caller = authority(77, fsmpb.Role_ROLE_ADMIN)
+	none.GetResetAttempts().Caller = callerKey(77, fsmpb.Role_ROLE_ADMIN)
 	l.wantCode(none, codeUnauthenticated)
 }
 
@@ -364,19 +366,19 @@ func (l *log) wantKnown(address string, want bool) {
 	}
 }
 
-// A network is known by a log-in with a password, long after the session that it made, and by nothing else.
-func TestANetworkIsKnownByALogIn(t *testing.T) {
+// Only a password login makes a network known, and it stays so long after the session has ended.
+func TestKnownNetwork_RequiresPasswordLogin(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putUser(account("ann", "hash")))
 	version := l.must(putUser(&fsmpb.PutUser{Name: "ann", Mode: fsmpb.PutUser_MODE_UPDATE, Caller: system()})).
 		GetVersion()
 	byPassword := func(n int, attempt *fsmpb.Attempt) *fsmpb.CreateSession {
-		c := vouched(n, "ann")
+		c := trustedLogin(n, "ann")
 		c.Trusted, c.Caller, c.UserVersion, c.Attempt = false, nil, version, attempt
 		return c
 	}
-	l.must(try("2001:db8::1", 7)) // wrong, so it is not given back
+	l.must(try("2001:db8::1", 7)) // wrong, so it is not refunded
 	l.must(giveBack(l.must(try("2001:db8::1", 7)).GetAttempt()))
 	l.wantKnown("2001:db8::1", false)
 	l.must(create(byPassword(1, l.must(try("2001:db8::1", 7)).GetAttempt())))
@@ -389,7 +391,7 @@ func TestANetworkIsKnownByALogIn(t *testing.T) {
 	l.wantKnown("192.0.2.1", true)
 	l.wantKnown("192.0.2.2", false)
 
-	byService := vouched(2, "bob")
+	byService := trustedLogin(2, "bob")
 	address := netip.MustParseAddr("198.51.100.1").As16()
 	byService.Address = address[:]
 	l.must(create(byService))

@@ -9,17 +9,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The time lines of the systems that presets mirror, on the replicated clock. Instants are told as those systems tell
-// them: since the log-in, in minutes or seconds.
+// Timelines of the systems that the presets mirror, on the replicated clock. As in their documentation, times are
+// minutes or seconds since the login.
 
-// moment is one step of a time line: session 1 is presented, or looked at, and must be alive or not.
+// moment is one step of a timeline: session 1 is presented or inspected, and must be active or not.
 type moment struct {
 	at   time.Duration
-	do   string // "use", "tickle" or "look"; the latter moves nothing
-	from byte   // the client's address; 0 = the log-in's
-	dead bool   // what it must find
+	do   string // "use", "tickle" or "look"; the last extends nothing
+	from byte   // the client's address; 0 = the login's
+	dead bool   // expected state
 
-	expires time.Duration // what the answer must promise; 0 = not judged
+	expires time.Duration // expected expiry in the result; 0 = not checked
 }
 
 const loginAddress = 1
@@ -44,7 +44,7 @@ func (l timeline) run(t *testing.T) {
 	}
 	m := newLog(t, fsm.Options{})
 	m.must(putPolicy(policyCommand(p)))
-	c := vouched(1, "ann")
+	c := trustedLogin(1, "ann")
 	c.Policy, c.Address, c.KeyFormat, c.AttributesLocal = p.Name, goldenAddress(loginAddress),
 		keyFormat(p),
 		p.Attributes == session.AttributesLocal
@@ -112,7 +112,7 @@ const (
 	minute = time.Minute
 )
 
-func TestTimeLines(t *testing.T) {
+func TestPresets_Timelines(t *testing.T) {
 	t.Parallel()
 	for _, l := range []timeline{
 		{"netx: no calls", "netx", nil, nil, []moment{{at: 30 * minute, do: "look"}, {at: 30*minute + second, do: "look",
@@ -148,11 +148,11 @@ func TestTimeLines(t *testing.T) {
 
 		{"faircom: an hour", "faircom", nil, nil, []moment{{at: 3599 * second, do: "use"}, {at: 7198 * second, do: "use"},
 			{at: 10798 * second, do: "use", dead: true}}},
-		{"faircom: two seconds, three waited", "faircom", nil, ownIdle(2000), []moment{{at: 3 * second, do: "use",
+		{"faircom: two seconds, three waited", "faircom", nil, idleOverride(2000), []moment{{at: 3 * second, do: "use",
 			dead: true}}},
-		{"faircom: two seconds, pinged", "faircom", nil, ownIdle(2000), every(second, 60*second, "tickle",
+		{"faircom: two seconds, pinged", "faircom", nil, idleOverride(2000), every(second, 60*second, "tickle",
 			moment{at: 62 * second, do: "look", dead: true})},
-		{"faircom: zero never ends", "faircom", nil, ownIdle(0), []moment{{at: 10 * 365 * 24 * time.Hour, do: "use"}}},
+		{"faircom: zero never ends", "faircom", nil, idleOverride(0), []moment{{at: 10 * 365 * 24 * time.Hour, do: "use"}}},
 		{"faircom: permanent", "faircom", func(p *session.Policy) { p.PermanentAllowed = true },
 			func(c *fsmpb.CreateSession) { c.Permanent = true },
 			[]moment{{at: 365 * 24 * time.Hour, do: "use"}, {at: 20 * 365 * 24 * time.Hour, do: "look"}}},
@@ -173,28 +173,28 @@ func TestTimeLines(t *testing.T) {
 	}
 }
 
-func ownIdle(ms int64) func(*fsmpb.CreateSession) {
+func idleOverride(ms int64) func(*fsmpb.CreateSession) {
 	return func(c *fsmpb.CreateSession) { c.IdleMs = &ms }
 }
 
-// FairCom refuses permanent sessions while they are not enabled.
-func TestFairComsPermanentSessionsAreOffAtFirst(t *testing.T) {
+// FairCom rejects permanent sessions unless they are enabled.
+func TestFairComPreset_NoPermanentByDefault(t *testing.T) {
 	t.Parallel()
 	p, _ := session.Preset(session.PresetFairCom)
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(policyCommand(p)))
-	c := vouched(1, "ann")
+	c := trustedLogin(1, "ann")
 	c.Policy, c.Permanent, c.KeyFormat = p.Name, true, keyFormat(p)
 	l.wantCode(create(c), codeForbidden)
 }
 
-// NetX's inactivity timeout is the one of its properties that needs no restart: it holds for living sessions at once.
-func TestNetXsInactivityTimeoutChangesLive(t *testing.T) {
+// NetX's inactivity timeout needs no restart: it applies to active sessions at once.
+func TestNetXPreset_InactivityChangesLive(t *testing.T) {
 	t.Parallel()
 	p, _ := session.Preset(session.PresetNetX)
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(policyCommand(p)))
-	c := vouched(1, "ann")
+	c := trustedLogin(1, "ann")
 	c.Policy, c.KeyFormat, c.AttributesLocal = p.Name, keyFormat(p), p.Attributes == session.AttributesLocal
 	l.must(create(c))
 	for range 3 {

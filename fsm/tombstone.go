@@ -18,7 +18,7 @@ import (
 //
 // A revocation also leaves a ban on the pair of key and user. Nothing lifts it, and it lasts for the session's TTL.
 type tombstone struct {
-	person     personHash // the user of the session
+	person     userDigest // the user of the session
 	number     uint64     // the sequence number of the session
 	isBan      bool
 	reads      uint8 // of the key by the application since the logout, less those that countSave has paired
@@ -28,12 +28,12 @@ type tombstone struct {
 
 type tombstoneEntry = ttlmap.Entry[tombstone]
 
-// personHash stands for a user, who may have no record any more.
-type personHash [16]byte
+// userDigest identifies a user, who may no longer have a record.
+type userDigest [16]byte
 
-func hashPerson(user []byte) personHash {
+func digestUser(user []byte) userDigest {
 	sum := sha256.Sum256(user)
-	return personHash(sum[:])
+	return userDigest(sum[:])
 }
 
 // returnWindow is how soon after a revocation a new session of the user raises EventLoginAfterRevoke.
@@ -41,24 +41,24 @@ const returnWindow = 5 * time.Minute
 
 // leavesTombstone reports whether the removal of a session is final. After an idle timeout the key may be used again.
 func (s *state) leavesTombstone(r *sessionRec, cause Cause) bool {
-	return r.ofApplication() && (!s.isVisitor(r) || s.isUnreadable(r)) && cause != CauseIdle && cause != CauseInactive
+	return r.inApplication() && (!s.isAnonymous(r) || s.isUnreadable(r)) && cause != CauseIdle && cause != CauseInactive
 }
 
 // leavesBan reports whether a session was revoked, even if it has expired while it awaited removal.
 func (s *state) leavesBan(r *sessionRec, cause Cause) bool {
-	return r.ofApplication() && !s.isVisitor(r) &&
+	return r.inApplication() && !s.isAnonymous(r) &&
 		(cause == CauseUser || cause == CauseRevoked || cause == CauseProvider || s.revoked(s.users.recs.At(r.user), r))
 }
 
 func (s *state) newTombstone(r *sessionRec) tombstoneEntry {
 	return tombstoneEntry{
-		Key: r.key, Value: tombstone{person: hashPerson(s.userName(r.user)), number: r.seq},
+		Key: r.key, Value: tombstone{person: digestUser(s.userName(r.user)), number: r.seq},
 		ExpiryMS: s.clock + session.TombstoneLifetime.Milliseconds(),
 	}
 }
 
-// banName combines a key and a user. The zero key stands for the user's last revocation.
-func banName(key session.KeyHash, user personHash) session.KeyHash {
+// banName combines a key and a user. The zero key denotes the user's last revocation.
+func banName(key session.KeyHash, user userDigest) session.KeyHash {
 	subtle.XORBytes(key[:], key[:], user[:])
 	return key
 }
@@ -69,7 +69,7 @@ func (s *state) newBan(r *sessionRec) tombstoneEntry {
 }
 
 func (s *state) banFor(key session.KeyHash, user uint32, ttlMS int64) tombstoneEntry {
-	name := banName(key, hashPerson(s.userName(user)))
+	name := banName(key, digestUser(s.userName(user)))
 	return tombstoneEntry{Key: name, Value: tombstone{isBan: true}, ExpiryMS: s.clock + ttlMS}
 }
 
@@ -117,7 +117,7 @@ func (s *state) updateTombstone(key session.KeyHash, update func(*tombstone)) {
 }
 
 func (s *state) hasBan(key session.KeyHash, user string) bool {
-	return user != "" && s.bans.Len() > 0 && s.bans.Get(banName(key, hashPerson([]byte(user))), s.clock) != nil
+	return user != "" && s.bans.Len() > 0 && s.bans.Get(banName(key, digestUser([]byte(user))), s.clock) != nil
 }
 
 func (o *overlay) isBanned(c *cell, user string) bool {
@@ -153,7 +153,7 @@ func (o *overlay) suppresses(c *cell, hint *fsmpb.OwnerHint) bool {
 		return true
 	case hint.Unreadable || hint.Partial: // it may be anonymous, unless the library would have taken another id for that
 		return c.session == nil && freshIDs
-	case t.person != hashPerson([]byte(hint.Owner)):
+	case t.person != digestUser([]byte(hint.Owner)):
 		return false
 	case o.tx.Imported || hint.LoginChangesId || hint.LoadedSeq != 0 && hint.LoadedSeq == t.number:
 		return true
@@ -177,14 +177,14 @@ func (t *tombstone) countSave() { t.pairsReads, t.reads = true, max(t.reads, 1)-
 // noteLogin records a new session of a user. If the tombstone is another user's, a stale write would hand that user's
 // session to the new one, so the tombstone is in force again.
 func (t *tombstone) noteLogin(user string) {
-	t.superseded, t.pairsReads = t.person != hashPerson([]byte(user)), false
+	t.superseded, t.pairsReads = t.person != digestUser([]byte(user)), false
 }
 
 // reportReturn raises an event for the first session of a user who was just revoked.
 func (o *overlay) reportReturn(slot uint32, user string) {
 	s := o.s
 	if s.hasBan(session.KeyHash{}, user) {
-		s.bans.Delete(banName(session.KeyHash{}, hashPerson([]byte(user))))
+		s.bans.Delete(banName(session.KeyHash{}, digestUser([]byte(user))))
 		s.countIncident(o.app, session.IncidentLoginAfterRevoke, "", 1)
 		if s.events != nil {
 			s.reportSession(EventLoginAfterRevoke, slot, func(*Event) {})
@@ -198,7 +198,7 @@ func (s *state) pendingBans() (bans []tombstoneEntry) {
 		return nil
 	}
 	for slot, r := range s.sessionsInOrder() {
-		if r.ofApplication() && !s.alive(slot) && s.leavesBan(r, s.causeOfDeath(r)) {
+		if r.inApplication() && !s.alive(slot) && s.leavesBan(r, s.causeOfDeath(r)) {
 			bans = append(bans, s.newBan(r))
 		}
 	}
@@ -211,8 +211,8 @@ func (s *state) removeBanned() {
 		return
 	}
 	for slot, r := range s.sessionsInOrder() {
-		if r.ofApplication() && s.hasBan(r.key, string(s.userName(r.user))) {
-			s.endByCommand(slot, CauseRevoked)
+		if r.inApplication() && s.hasBan(r.key, string(s.userName(r.user))) {
+			s.removeAndReport(slot, CauseRevoked)
 		}
 	}
 }
@@ -226,11 +226,11 @@ func encodeTombstone(e *tombstoneEntry) *fsmpb.Tombstone {
 }
 
 func decodeTombstone(m *fsmpb.Tombstone) (e tombstoneEntry, ok bool) {
-	if len(m.Name) != len(e.Key) || len(m.User) != len(personHash{}) || m.Reads > math.MaxUint8 || m.ExpireAt < 0 {
+	if len(m.Name) != len(e.Key) || len(m.User) != len(userDigest{}) || m.Reads > math.MaxUint8 || m.ExpireAt < 0 {
 		return e, false
 	}
 	return tombstoneEntry{Key: ttlmap.Key(m.Name), ExpiryMS: m.ExpireAt, Value: tombstone{
-		person: personHash(m.User), number: m.Seq, isBan: m.Ban, reads: uint8(m.Reads), pairsReads: m.PairsReads,
+		person: userDigest(m.User), number: m.Seq, isBan: m.Ban, reads: uint8(m.Reads), pairsReads: m.PairsReads,
 		superseded: m.Superseded,
 	}}, true
 }

@@ -18,13 +18,13 @@ const (
 
 const (
 	userStored   = 1 << iota // an account; otherwise a shell
-	userDisabled             // opens nothing
-	userMD5                  // log-ins by the MD5 of its password are taken, once there is a verifier
+	userDisabled             // none of its sessions is valid
+	userMD5                  // MD5 logins are accepted once there is a verifier
 )
 
 // userRec is a user as snapshots see it: plain data.
 type userRec struct {
-	serial      uint64 // order of the records' making; 0 = free
+	serial      uint64 // creation order; 0 = free
 	version     uint64
 	lastNumber  uint64
 	createdMS   int64
@@ -32,9 +32,9 @@ type userRec struct {
 	password    mem.Ref
 	verifier    mem.Ref // the sealed MD5 of the password
 	policies    mem.Ref // their indexes
-	preferences mem.Ref // the user's own, in the form of attributes
+	preferences mem.Ref // in the format of attributes
 	revoked     mem.Ref // revocations
-	application mem.Ref // that it is the service account of
+	application mem.Ref // settings, if this is an application's service account
 	roles       uint8
 	flags       uint8
 }
@@ -43,21 +43,21 @@ func (u *userRec) stored() bool   { return u.flags&userStored != 0 }
 func (u *userRec) disabled() bool { return u.flags&userDisabled != 0 }
 func (u *userRec) md5() bool      { return u.flags&userMD5 != 0 }
 
-// userLinks are what can be computed from sessions and user records, and so is no part of a snapshot.
+// userLinks are derived from the session and user records, so they are not part of a snapshot.
 type userLinks struct {
-	// the user's oldest session, in a ring in the order of creation; then the same of its permanent ones
+	// heads are the oldest sessions of the user's rings, indexed by listNumber.
 	heads     [2]uint32
-	roots     [2]uint32 // of the trees of those that are not revoked: the same two
+	roots     [2]uint32 // of the trees of unrevoked sessions, indexed by listNumber
 	nextPurge uint32
 }
 
 func (l *userLinks) head(permanent bool) *uint32 { return &l.heads[listNumber(permanent)] }
 func (l *userLinks) root(permanent bool) *uint32 { return &l.roots[listNumber(permanent)] }
 
-// any reports whether the user has a recorded session.
+// any reports whether the user has a stored session.
 func (l *userLinks) any() bool { return l.heads != [2]uint32{} }
 
-// listNumber is the number of the list that holds a user's session: its permanent ones have a list of their own.
+// listNumber returns the index of a user's session list: 1 for permanent sessions, otherwise 0.
 func listNumber(permanent bool) int {
 	if permanent {
 		return 1
@@ -70,9 +70,9 @@ type users struct {
 	recs     mem.Pool[userRec]
 	links    mem.Array[userLinks]
 	byName   mem.Table
-	accounts *btree.BTreeG[accountKey] // in the order of names
+	accounts *btree.BTreeG[accountKey] // sorted by name
 	admins   int
-	enabled  int // of them
+	enabled  int // admins that are not disabled
 	shells   int
 	serial   uint64
 
@@ -81,7 +81,7 @@ type users struct {
 	applications map[uint32]*application    // by the slots of their accounts
 	expiries     *btree.BTreeG[tableExpiry] // of their plain keys
 
-	// floor is where the session numbers of new records begin: no less than any number of a user that is gone.
+	// floor is where session numbers start for new records. It is at least the highest number of any removed user.
 	floor uint64
 
 	purgeHead, purgeTail uint32
@@ -92,7 +92,7 @@ type users struct {
 // accountKey is an account's slot, or a name to search for.
 type accountKey struct {
 	slot  uint32
-	probe []byte // of slot 0
+	probe []byte // if slot is 0
 }
 
 const accountsDegree = 32
@@ -123,19 +123,19 @@ func (s *state) findUser(name string) uint32 {
 	)
 }
 
-// hasAccount tells accounts from shells, and from no user at all (slot 0).
+// hasAccount reports whether slot is an account, as opposed to a shell or 0.
 func (s *state) hasAccount(slot uint32) bool { return slot != 0 && s.users.recs.At(slot).stored() }
 
 func (s *state) mutUser(slot uint32) *userRec { return s.users.recs.Mut(slot, s.shared) }
 
-// addUser makes a shell record with role user.
+// addUser creates a shell record with role user.
 func (s *state) addUser(name string) uint32 {
 	u := &s.users
 	u.serial++
 	return s.placeUser(userRec{serial: u.serial, lastNumber: u.floor, createdMS: s.clock, roles: roleUser}, []byte(name))
 }
 
-// placeUser stores a record and indexes it.
+// placeUser stores and indexes a record.
 func (s *state) placeUser(rec userRec, name []byte) uint32 {
 	u := &s.users
 	slot := u.recs.Take(s.shared)
@@ -147,7 +147,7 @@ func (s *state) placeUser(rec userRec, name []byte) uint32 {
 	return slot
 }
 
-// countUser adds a record to the counters and the list of accounts, or with -1 takes it out.
+// countUser adds a record to (n = 1) or removes it from (n = -1) the counters and the account list.
 func (s *state) countUser(slot uint32, n int) {
 	rec := s.users.recs.At(slot)
 	if !rec.stored() {
@@ -170,19 +170,19 @@ func (s *state) countUser(slot uint32, n int) {
 	}
 }
 
-// isLastAdmin tells whether nobody else could change users and policies.
+// isLastAdmin reports whether the user is the only enabled admin.
 func (s *state) isLastAdmin(slot uint32) bool {
 	u := s.users.recs.At(slot)
 	return u.stored() && !u.disabled() && u.roles&roleAdmin != 0 && s.users.enabled == 1
 }
 
-// dropIfForgotten removes a shell that has no session left. Its numbers are never given out again.
-func (s *state) dropIfForgotten(slot uint32) {
+// dropIfUnused removes a shell without sessions. Its session numbers are never reused.
+func (s *state) dropIfUnused(slot uint32) {
 	rec, u := s.users.recs.At(slot), &s.users
-	if rec.stored() || s.waits(rec) || slot == s.pinned || u.links.At(slot).any() {
+	if rec.stored() || s.purgePending(rec) || slot == s.pinned || u.links.At(slot).any() {
 		return
 	}
-	s.adopt(slot)
+	s.removeFromOrphans(slot)
 	s.countUser(slot, -1)
 	u.floor = max(u.floor, rec.lastNumber)
 	u.byName.Remove(s.hasher.Bytes(s.userName(slot)), slot)
@@ -195,7 +195,7 @@ func (s *state) dropIfForgotten(slot uint32) {
 	}
 }
 
-// userRecord copies a user out.
+// userRecord returns a copy of a user.
 func (s *state) userRecord(slot uint32) UserRecord {
 	u, roots, tree := s.users.recs.At(slot), s.users.links.At(slot).roots, s.sessions.tree(ofUser)
 	out := UserRecord{
@@ -216,19 +216,19 @@ func (s *state) userRecord(slot uint32) UserRecord {
 
 // UserRecord is a copy of a user's record.
 type UserRecord struct {
-	// Sessions counts those not ended, and not another node's. While ends lag behind the clock, due ones are among them.
+	// Sessions excludes revoked sessions and other nodes' local ones. It may include expired ones that await removal.
 	session.User
 	PasswordHash string // "" = none
 	Verifier     []byte // the sealed MD5 of the password; empty = none
-	// Shell marks a user known only through sessions that others vouched for, or one deleted whose sessions are
-	// still being ended. It is no account: it has no password, and goes with its last session.
+	// Shell marks a user without an account: one known only from trusted logins, or a deleted user whose sessions await
+	// removal. A shell has no password and is removed with its last session.
 	Shell bool
 }
 
-// Users without account and without session are orphans. An import brings some, for it records all users before their
-// sessions. They stay until the cluster is open, and then go one by one.
+// An orphan is a user with neither an account nor a session. Imports create them, because users are imported before
+// their sessions. Once the cluster is open, they are removed gradually.
 
-// orphanUser orders orphans by the making of their records.
+// orphanUser orders orphans by creation.
 type orphanUser struct {
 	serial uint64
 	slot   uint32
@@ -242,8 +242,8 @@ func (s *state) addOrphan(slot uint32) {
 	s.users.orphans.ReplaceOrInsert(orphanUser{serial: s.users.recs.At(slot).serial, slot: slot})
 }
 
-// adopt notes that a user is no orphan any more.
-func (s *state) adopt(slot uint32) {
+// removeFromOrphans records that a user is no longer an orphan.
+func (s *state) removeFromOrphans(slot uint32) {
 	if s.users.orphans.Len() > 0 {
 		s.users.orphans.Delete(orphanUser{serial: s.users.recs.At(slot).serial})
 	}
@@ -253,7 +253,7 @@ func (s *state) adopt(slot uint32) {
 func (s *state) dropOrphan() bool {
 	first, ok := s.users.orphans.Min()
 	if ok {
-		s.dropIfForgotten(first.slot)
+		s.dropIfUnused(first.slot)
 	}
 	return ok
 }

@@ -13,17 +13,17 @@ const MaxPasswordHashBytes = 512
 
 func setVersion(r *fsmpb.Result, v uint64) { r.Payload = &fsmpb.Result_Version{Version: v} }
 
-// userChange is a PutUser whose parts have been judged; nil fields stay.
+// userChange is a validated PutUser; nil fields are unchanged.
 type userChange struct {
 	password *string
 	roles    *uint8
 	policies *[]byte
 	disabled *bool
 	md5      *bool
-	verifier []byte // with another password or name
-	name     string // "" stays
+	verifier []byte // only with a new password or name
+	name     string // "" = unchanged
 
-	endPermanent bool // by another password
+	revokePermanent bool // when the password changes
 }
 
 func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
@@ -32,7 +32,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 		return err
 	}
 	slot := s.findUser(c.Name)
-	by, err := s.judge(c.Caller, slot)
+	by, err := s.authorize(c.Caller, slot)
 	if err == nil && !by.mayChange(slot, c) {
 		err = errRole()
 	}
@@ -42,22 +42,22 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	stored := slot != 0 && s.users.recs.At(slot).stored()
 	switch {
 	case c.Mode == fsmpb.PutUser_MODE_UPDATE && !stored &&
-		!(by.isAdmin() && (s.hasLivingSession(slot) || s.knowsPeople(c.Name))):
+		!(by.isAdmin() && (s.hasActiveSession(slot) || s.inKnownRealm(c.Name))):
 		return session.ErrNoSuchUser()
 	case c.Mode == fsmpb.PutUser_MODE_CREATE && stored,
 		c.Mode == fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN && (stored || s.users.admins > 0):
 		return errExists("user")
 	case c.ExpectedVersion != nil && (!stored || *c.ExpectedVersion != s.users.recs.At(slot).version):
 		return session.ErrVersion("user")
-	case session.IsPerson(c.Name) && !onlySwitches(c) || session.IsPerson(change.name):
-		return errPersonName()
+	case session.IsAppUser(c.Name) && !onlyTogglesDisabled(c) || session.IsAppUser(change.name):
+		return errAppUserName()
 	case change.name != "" && s.users.applications[slot] != nil:
-		return session.ErrOfApplication()
+		return session.ErrApplicationAccount()
 	case change.name != "" && s.findUser(change.name) != 0:
 		return s.errName(change.name)
 	case !s.mayKeepVerifier(slot, &change):
 		return errSealKeyGone(verifierField)
-	case stored && s.isLastAdmin(slot) && change.endsAdmin():
+	case stored && s.isLastAdmin(slot) && change.removesAdmin():
 		return session.ErrLastAdmin()
 	}
 	if slot == 0 {
@@ -66,7 +66,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	before := s.account(slot)
 	s.changeUser(slot, change, c.ExceptId)
 	if c.ResetAttempts != nil {
-		s.forgetAttempts(byUserHash(*c.ResetAttempts))
+		s.resetAttempts(byUserHash(*c.ResetAttempts))
 	}
 	version := s.users.recs.At(slot).version
 	setVersion(r, version)
@@ -77,14 +77,14 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 // errName says why a user cannot have a name that is taken: by an account, by somebody who has a session, or by the
 // sessions of a deleted user, which are being removed.
 func (s *state) errName(name string) *session.Error {
-	if slot := s.findUser(name); s.users.recs.At(slot).stored() || s.hasLivingSession(slot) {
+	if slot := s.findUser(name); s.users.recs.At(slot).stored() || s.hasActiveSession(slot) {
 		return session.ErrNameTaken()
 	}
-	return session.ErrNameLeaving()
+	return session.ErrNamePendingRemoval()
 }
 
-// hasLivingSession reports whether a user has a session that lives; slot 0 is nobody.
-func (s *state) hasLivingSession(slot uint32) bool {
+// hasActiveSession reports whether a user has an active session. It returns false for slot 0.
+func (s *state) hasActiveSession(slot uint32) bool {
 	if slot == 0 {
 		return false
 	}
@@ -101,14 +101,14 @@ func (s *state) hasLivingSession(slot uint32) bool {
 	return false
 }
 
-func (u *userChange) endsAdmin() bool {
+func (u *userChange) removesAdmin() bool {
 	return u.disabled != nil && *u.disabled || u.roles != nil && *u.roles&roleAdmin == 0
 }
 
 func (c caller) isAdmin() bool { return c.system || c.roles&roleAdmin != 0 }
 
-// mayChange tells whether the caller may make the change to the user of this slot: admins any, users their own
-// password.
+// mayChange reports whether the caller may apply put to the user in slot. Admins may change anything, users only their
+// own password.
 func (c caller) mayChange(slot uint32, put *fsmpb.PutUser) bool {
 	if c.isAdmin() {
 		return true
@@ -117,10 +117,10 @@ func (c caller) mayChange(slot uint32, put *fsmpb.PutUser) bool {
 		put.Roles == nil && put.Policies == nil && put.Disabled == nil && put.Md5Login == nil
 }
 
-// upgradePassword replaces a hash by another one of the same password.
+// upgradePassword replaces a password hash with a new hash of the same password.
 func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *session.Error {
 	switch {
-	case !validUserName(c.User) || c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !possibleVerifier(c.Md5Verifier):
+	case !validUserName(c.User) || c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !wellFormedVerifier(c.Md5Verifier):
 		return errMalformed()
 	case len(c.PasswordHash) > MaxPasswordHashBytes:
 		return errLimit("password_hash")
@@ -145,12 +145,12 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *sess
 	return nil
 }
 
-// parseUser judges the parts of a PutUser. The list of policies depends on the state, nothing else.
+// parseUser validates a PutUser. Only the policy list depends on the state.
 func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
 	roles, known := roleSets.bits(c.Roles.GetRoles())
 	switch {
 	case !validUserName(c.Name) || !validExcept(c.ExceptId) || !known || c.GetResetAttempts() >= attemptByUser,
-		!possibleVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" && c.NewName == "",
+		!wellFormedVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" && c.NewName == "",
 		c.NewName != "" && (!validUserName(c.NewName) || c.NewName == c.Name || c.Mode != fsmpb.PutUser_MODE_UPDATE):
 		return u, errMalformed()
 	case c.Mode < fsmpb.PutUser_MODE_CREATE || c.Mode > fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN:
@@ -160,7 +160,7 @@ func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
 	case len(c.Policies.GetNames()) > session.MaxPoliciesPerUser:
 		return u, errLimit("policies")
 	}
-	u.password, u.disabled, u.endPermanent = c.PasswordHash, c.Disabled, c.RevokePermanent
+	u.password, u.disabled, u.revokePermanent = c.PasswordHash, c.Disabled, c.RevokePermanent
 	u.md5, u.verifier, u.name = c.Md5Login, c.Md5Verifier, c.NewName
 	if roles == 0 && c.Roles != nil {
 		roles = roleUser
@@ -194,28 +194,28 @@ func (s *state) policyIndexes(names []string) ([]byte, *session.Error) {
 	return indexes, nil
 }
 
-// changeUser makes a record an account, or changes one. It ends the user's sessions when they were won with what is no
-// longer true; a permanent one is no proof of a password, and survives another one unless that is asked for.
+// changeUser updates an account, or turns a shell into one. Disabling the user or changing the password revokes its
+// sessions. Permanent sessions survive a password change unless the command says otherwise.
 func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	s.countUser(slot, -1)
 	u := s.mutUser(slot)
 	if !u.stored() {
 		u.createdMS = s.clock
-		s.adopt(slot)
+		s.removeFromOrphans(slot)
 	}
-	killAll, killOthers := false, false
+	revokeAll, revokeOthers := false, false
 	if c.roles != nil {
-		u.roles = *c.roles // its sessions lose at once what it loses, and gain by rotation only: see rolesOf
+		u.roles = *c.roles // sessions lose roles at once, and gain them only by rotation: see rolesOf
 	}
 	if c.password != nil && *c.password != string(s.arena.Get(u.password)) {
-		killOthers = true
+		revokeOthers = true
 		s.arena.Drop(u.password, s.shared)
 		u.password = s.arena.Put([]byte(*c.password))
 		s.setVerifier(u, nil)
 	}
 	if c.name != "" {
 		s.rename(slot, u, c.name)
-		s.setVerifier(u, nil) // it is sealed for the name
+		s.setVerifier(u, nil) // it is bound to the old name
 	}
 	s.changeMD5(u, c)
 	if c.policies != nil {
@@ -224,9 +224,9 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	}
 	u.flags |= userStored
 	if c.disabled != nil && *c.disabled {
-		killAll = true
+		revokeAll = true
 	}
-	exempt := s.exemptUnless(killAll, slot, exceptID)
+	exempt := s.exemptUnless(revokeAll, slot, exceptID)
 	if c.disabled != nil {
 		u.flags &^= userDisabled
 		if *c.disabled {
@@ -235,15 +235,15 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	}
 	u.version = s.nextVersion()
 	s.countUser(slot, 1)
-	if killAll || killOthers {
+	if revokeAll || revokeOthers {
 		s.markRevoked(slot, false, exempt)
 	}
-	if killAll || killOthers && c.endPermanent {
+	if revokeAll || revokeOthers && c.revokePermanent {
 		s.markRevoked(slot, true, exempt)
 	}
 }
 
-// rename gives a user a name that nobody has, while the user is not counted.
+// rename gives a user an unused name. The caller must have removed the user with countUser.
 func (s *state) rename(slot uint32, u *userRec, name string) {
 	s.users.byName.Remove(s.hasher.Bytes(s.arena.Get(u.name)), slot)
 	s.arena.Drop(u.name, s.shared)
@@ -262,7 +262,7 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 	if !validUserName(c.Name) {
 		return errMalformed()
 	}
-	if _, err := s.judge(c.Caller, 0); err != nil {
+	if _, err := s.authorize(c.Caller, 0); err != nil {
 		return err
 	}
 	slot := s.findUser(c.Name)
@@ -276,18 +276,18 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 		return session.ErrLastAdmin()
 	}
 	if s.users.applications[slot] != nil {
-		return session.ErrOfApplication()
+		return session.ErrApplicationAccount()
 	}
 	before := s.account(slot)
 	version := s.nextVersion()
-	s.unstore(slot)
+	s.deleteAccount(slot)
 	setVersion(r, version)
 	s.reportUser(before, nil, version)
 	return nil
 }
 
-// unstore turns an account into a shell whose sessions are dead, and which goes with the last of them.
-func (s *state) unstore(slot uint32) {
+// deleteAccount turns an account into a shell and revokes its sessions. The shell is removed with the last of them.
+func (s *state) deleteAccount(slot uint32) {
 	s.countUser(slot, -1)
 	u := s.mutUser(slot)
 	s.arena.Drop(u.password, s.shared)
@@ -298,51 +298,51 @@ func (s *state) unstore(slot uint32) {
 	u.password, u.policies, u.preferences, u.application, u.roles, u.flags, u.version = 0, 0, 0, 0, roleUser, 0, 0
 	s.countUser(slot, 1)
 	s.markAllRevoked(slot)
-	s.dropIfForgotten(slot)
+	s.dropIfUnused(slot)
 }
 
-// A user's preferences are a blob of the form that attributes have, within the same limits. They are no part of the
-// user's version: a log-in under way does not fail because its user has chosen another colour.
+// A user's preferences have the format and limits of attributes. Changing them does not change the user's version, so a
+// concurrent login does not fail.
 
 func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *session.Error {
-	changes, err := s.checkOpen(c.Changes)
+	changes, err := s.checkUnsealed(c.Changes)
 	if err != nil {
-		return about("preferences", err)
+		return withField("preferences", err)
 	}
-	shown, err := s.presented(c, nil)
+	presented, err := s.resolvePresented(c, nil)
 	if err != nil {
 		return err
 	}
-	user := s.sessions.recs.At(shown.slot).user
+	user := s.sessions.recs.At(presented.slot).user
 	old := s.arena.Get(s.users.recs.At(user).preferences)
 	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
-		return about("preferences", err)
+		return withField("preferences", err)
 	}
 	if !bytes.Equal(blob, old) {
 		u := s.mutUser(user)
 		s.arena.Drop(u.preferences, s.shared)
 		u.preferences = s.arena.Put(blob)
 	}
-	s.use(shown.slot, true)
-	s.answer(shown, r)
+	s.use(presented.slot, true)
+	s.respond(presented, r)
 	return nil
 }
 
-// checkOpen is checkChanges where no sealed value may stand.
-func (s *state) checkOpen(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
-	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !inTheOpen(c.Value) }) {
+// checkUnsealed is checkChanges that also rejects sealed values.
+func (s *state) checkUnsealed(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
+	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !isUnsealed(c.Value) }) {
 		return nil, errMalformed()
 	}
 	return s.checkChanges(changes)
 }
 
-// inTheOpen tells values that are not sealed.
-func inTheOpen(value []byte) bool { return len(value) == 0 || value[0] != sealMark }
+// isUnsealed reports whether a value is stored in plaintext.
+func isUnsealed(value []byte) bool { return len(value) == 0 || value[0] != sealMark }
 
-// Preferences are those of a user, in the order of their names.
+// Preferences returns a user's preferences, sorted by name.
 func (m *Machine) Preferences(user string) []Attribute {
-	return reading(m, func(s *state) []Attribute {
+	return withReadLock(m, func(s *state) []Attribute {
 		slot := s.findUser(user)
 		if slot == 0 {
 			return nil

@@ -44,7 +44,7 @@ type decodedUser struct {
 	rec                      userRec // without the serial and references
 	name, password, verifier string
 	policies, preferences    []byte
-	application              *application // nil = none
+	application              *application // may be nil
 }
 
 func (s *state) decodeUser(m *fsmpb.StoredUser, b bounds) (u decodedUser, err *session.Error) {
@@ -53,12 +53,12 @@ func (s *state) decodeUser(m *fsmpb.StoredUser, b bounds) (u decodedUser, err *s
 		return u, errRecord("user")
 	case m.LastNumber > b.counter:
 		return u, errRecord("last_number")
-	case slices.ContainsFunc(m.Preferences, func(a *fsmpb.Attribute) bool { return !inTheOpen(a.Value) }):
+	case slices.ContainsFunc(m.Preferences, func(a *fsmpb.Attribute) bool { return !isUnsealed(a.Value) }):
 		return u, errRecord("preferences")
 	}
 	u = decodedUser{name: m.Name, rec: userRec{lastNumber: m.LastNumber, createdMS: s.clock, roles: roleUser}}
-	if u.preferences, err = s.firstAttributes(nil, m.Preferences, session.MaxAttributesBytes); err != nil {
-		return u, about("preferences", err)
+	if u.preferences, err = s.initialAttributes(nil, m.Preferences, session.MaxAttributesBytes); err != nil {
+		return u, withField("preferences", err)
 	}
 	if m.Account != nil {
 		err = u.decodeAccount(s, m.Account)

@@ -22,22 +22,22 @@ func update(c *fsmpb.PutUser) *fsmpb.Command {
 	return putUser(c)
 }
 
-func TestALoginNeedsTheRecordThatWasVerified(t *testing.T) {
+func TestLogin_RequiresVerifiedVersion(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("ann", "old"))).GetVersion()
 	l.must(login(1, "ann", v))
 	l.wantCode(login(2, "ann", v-1), codeConflict)
-	l.wantCode(login(2, "nobody", 0), codeConflict)
-	l.must(create(vouched(3, "shell")))
+	l.wantCode(login(2, "unknown", 0), codeConflict)
+	l.must(create(trustedLogin(3, "shell")))
 	l.wantCode(login(2, "shell", 0), codeConflict)
 	w := l.must(update(&fsmpb.PutUser{Name: "ann", Disabled: ptr(true)})).GetVersion()
 	l.wantCode(login(2, "ann", v), codeConflict)
 	l.wantCode(login(2, "ann", w), codeConflict)
-	l.wantCode(create(vouched(2, "ann")), codeForbidden)
+	l.wantCode(create(trustedLogin(2, "ann")), codeForbidden)
 }
 
-func TestANewPasswordEndsTheOtherSessions(t *testing.T) {
+func TestPutUser_NewPasswordRevokesOthers(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("ann", "old"))).GetVersion()
@@ -53,14 +53,14 @@ func TestANewPasswordEndsTheOtherSessions(t *testing.T) {
 		t.Fatalf("got %+v", u)
 	}
 	l.must(login(5, "ann", v))
-	if r := l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: authority(2),
+	if r := l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: callerKey(2),
 		ExceptId: bytesOf(idOf(5))})); r.GetCount() != 1 {
 		t.Fatalf("%d ended, want 1", r.GetCount())
 	}
 	l.wantLive(2, false) // spared once, not for ever
 	l.wantLive(5, true)
 	// The same password again, and another's session as the exception.
-	l.must(create(vouched(6, "bob")))
+	l.must(create(trustedLogin(6, "bob")))
 	l.must(update(&fsmpb.PutUser{Name: "ann", PasswordHash: ptr("new")}))
 	l.wantLive(5, true)
 	l.must(update(&fsmpb.PutUser{Name: "ann", PasswordHash: ptr("newer"), ExceptId: bytesOf(idOf(6))}))
@@ -68,29 +68,29 @@ func TestANewPasswordEndsTheOtherSessions(t *testing.T) {
 	l.wantLive(6, true)
 }
 
-// The key behind a command is judged where the command stands in the log, whatever was true when it was proposed.
-func TestAuthorityIsJudgedAtTheCommandsPlace(t *testing.T) {
+// The caller is authorized at the command's position in the log, not when it was proposed.
+func TestAuthorize_AtApplyTime(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("svc", "hash", service))).GetVersion()
 	l.must(login(1, "svc", v))
-	l.must(create(vouched(2, "ann")))
+	l.must(create(trustedLogin(2, "ann")))
 	by := func(n int, a *fsmpb.Caller) *fsmpb.Command {
-		c := vouched(n, "bob")
+		c := trustedLogin(n, "bob")
 		c.Caller = a
 		return create(c)
 	}
-	l.must(by(10, authority(1, service, admin)))
-	l.wantCode(by(11, authority(2)), codeForbidden) // a plain user vouches for nobody
-	l.wantCode(by(11, authority(1, admin)), codeForbidden)
-	l.wantCode(by(11, authority(99)), codeUnauthenticated)
-	results := l.apply(revokeKey(1), by(12, authority(1, service))).Batches[0].Results
+	l.must(by(10, callerKey(1, service, admin)))
+	l.wantCode(by(11, callerKey(2)), codeForbidden) // a plain user cannot perform trusted logins
+	l.wantCode(by(11, callerKey(1, admin)), codeForbidden)
+	l.wantCode(by(11, callerKey(99)), codeUnauthenticated)
+	results := l.apply(revokeKey(1), by(12, callerKey(1, service))).Batches[0].Results
 	if codeOf(results[1]) != codeUnauthenticated {
 		t.Fatalf("got %v", results[1])
 	}
 	l.wantLive(12, false)
 	// An owner's own session, and another's.
-	l.must(create(vouched(3, "ann")))
+	l.must(create(trustedLogin(3, "ann")))
 	own := &fsmpb.Caller{KeyHash: bytesOf(keyOf(2)), AnyOf: []fsmpb.Role{admin}, OrOwner: true}
 	l.wantCode(revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(10)), Caller: own}), codeNotFound)
 	l.must(revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(3)), Caller: own}))
@@ -105,7 +105,7 @@ func TestAuthorityIsJudgedAtTheCommandsPlace(t *testing.T) {
 	) // it has just ended itself
 }
 
-func TestTheFirstAdminIsMadeOnce(t *testing.T) {
+func TestPutUser_BootstrapsAdminOnce(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	first := account("admin", "hash")
@@ -123,8 +123,8 @@ func TestTheFirstAdminIsMadeOnce(t *testing.T) {
 	l.wantCode(putUser(other), codeExists)
 }
 
-// The last enabled admin stays one, whoever asks for its end, and in whichever way.
-func TestTheLastAdminStays(t *testing.T) {
+// No caller can delete, disable or demote the last enabled admin.
+func TestLastAdmin_IsProtected(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putUser(account("ann", "hash", admin)))
@@ -144,7 +144,7 @@ func TestTheLastAdminStays(t *testing.T) {
 	l.must(
 		update(&fsmpb.PutUser{Name: "ann", Disabled: ptr(false), Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{plain, admin}}}),
 	)
-	l.must(deleteUser(&fsmpb.DeleteUser{Name: "off", Caller: system()})) // a disabled one is not missed
+	l.must(deleteUser(&fsmpb.DeleteUser{Name: "off", Caller: system()})) // a disabled admin does not count
 	// Two that end each other in one entry: one of them stays.
 	l.must(putUser(account("bob", "hash", admin)))
 	results := l.apply(deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}),
@@ -158,12 +158,12 @@ func TestTheLastAdminStays(t *testing.T) {
 	l.wantCode(update(&fsmpb.PutUser{Name: "bob", Disabled: ptr(true)}), codeConflict)
 }
 
-// A log-in that was verified elsewhere is let in only where the cluster has no password and no word against it.
-func TestOutsideLogins(t *testing.T) {
+// An externally verified login is accepted only if the account has no local password and is not disabled.
+func TestExternalLogin(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("night", 1000, 0, 0)))
-	outside := func(n int, user string, version uint64, policy string, grants bool) *fsmpb.Command {
+	external := func(n int, user string, version uint64, policy string, grants bool) *fsmpb.Command {
 		return create(
 			&fsmpb.CreateSession{
 				KeyHash:     bytesOf(keyOf(n)),
@@ -177,36 +177,36 @@ func TestOutsideLogins(t *testing.T) {
 	}
 	withPassword := l.must(putUser(account("own", "hash"))).GetVersion()
 	without := l.must(putUser(account("ann", ""))).GetVersion()
-	l.must(outside(1, "xan", 0, "", false)) // a shell
-	l.must(outside(2, "xan", 0, "night", true))
-	l.must(outside(3, "ann", without, "", false))
+	l.must(external(1, "xan", 0, "", false)) // a shell
+	l.must(external(2, "xan", 0, "night", true))
+	l.must(external(3, "ann", without, "", false))
 	for name, c := range map[string]*fsmpb.Command{
-		"the cluster's own password is bypassed": outside(9, "own", withPassword, "", false),
-		"the account was not looked at":          outside(9, "ann", 0, "", false),
-		"the account was another":                outside(9, "ann", without-1, "", false),
-		"a shell has no version":                 outside(9, "xan", 5, "", false),
-		"there was an account":                   outside(9, "yan", 5, "", false),
+		"the cluster's own password is bypassed": external(9, "own", withPassword, "", false),
+		"the account was not looked at":          external(9, "ann", 0, "", false),
+		"the account was another":                external(9, "ann", without-1, "", false),
+		"a shell has no version":                 external(9, "xan", 5, "", false),
+		"there was an account":                   external(9, "yan", 5, "", false),
 	} {
 		if r := l.do(c); codeOf(r) != codeConflict {
 			t.Errorf("%s: got %v", name, r)
 		}
 	}
-	l.wantCode(outside(9, "xan", 0, "night", false), codeForbidden)
-	l.wantCode(outside(9, "xan", 0, "", true), codeInvalid)
+	l.wantCode(external(9, "xan", 0, "night", false), codeForbidden)
+	l.wantCode(external(9, "xan", 0, "", true), codeInvalid)
 	v := l.must(update(&fsmpb.PutUser{Name: "ann", Disabled: ptr(true)})).GetVersion()
 	l.wantLive(3, false)
-	l.wantCode(outside(9, "ann", v, "", false), codeConflict)
+	l.wantCode(external(9, "ann", v, "", false), codeConflict)
 	l.must(putUser(&fsmpb.PutUser{Name: "xan", Mode: fsmpb.PutUser_MODE_CREATE, Disabled: ptr(true), Caller: system()}))
 	l.wantLive(1, false)
-	l.wantCode(outside(9, "xan", 0, "", false), codeConflict)
+	l.wantCode(external(9, "xan", 0, "", false), codeConflict)
 }
 
-// What a directory's groups give counts for users without account, and anew with each proof.
-func TestOutsideRoles(t *testing.T) {
+// Roles from a directory's groups apply to users without an account, and are refreshed by each authentication.
+func TestExternalLogin_Roles(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	roles := func(r ...fsmpb.Role) *fsmpb.RoleList { return &fsmpb.RoleList{Roles: r} }
-	outside := func(n int, user string, version uint64, r *fsmpb.RoleList, idem bool) *fsmpb.Command {
+	external := func(n int, user string, version uint64, r *fsmpb.RoleList, idem bool) *fsmpb.Command {
 		c := &fsmpb.CreateSession{
 			KeyHash:     bytesOf(keyOf(n)),
 			Id:          bytesOf(idOf(n)),
@@ -225,20 +225,20 @@ func TestOutsideRoles(t *testing.T) {
 			t.Fatalf("key %d: got %v %v, want %v", n, ok, got.Roles, r)
 		}
 	}
-	l.must(outside(1, "xan", 0, roles(admin), true))
+	l.must(external(1, "xan", 0, roles(admin), true))
 	want(1, session.RoleAdmin)
-	l.must(putUser(&fsmpb.PutUser{Name: "new", Mode: fsmpb.PutUser_MODE_CREATE, Caller: authority(1, admin)}))
-	l.must(outside(2, "xan", 0, nil, false))
+	l.must(putUser(&fsmpb.PutUser{Name: "new", Mode: fsmpb.PutUser_MODE_CREATE, Caller: callerKey(1, admin)}))
+	l.must(external(2, "xan", 0, nil, false))
 	want(2, session.RoleUser)
-	want(1, session.RoleAdmin) // groups are judged at log-in
-	l.wantCode(outside(9, "xan", 0, roles(9), false), codeInvalid)
-	// An account decides on its own, and no service comes to a directory's admin by vouching.
+	want(1, session.RoleAdmin) // groups are evaluated at login
+	l.wantCode(external(9, "xan", 0, roles(9), false), codeInvalid)
+	// An account's own roles take precedence, and a trusted login does not get a directory admin's roles.
 	v := l.must(putUser(account("ann", ""))).GetVersion()
-	l.must(outside(3, "ann", v, roles(admin), false))
+	l.must(external(3, "ann", v, roles(admin), false))
 	want(3, session.RoleUser)
-	l.must(create(vouched(4, "xan")))
+	l.must(create(trustedLogin(4, "xan")))
 	want(4, session.RoleUser)
-	// A new proof brings what the groups say now, a rotation alone what the session has; so does a repeated create.
+	// A reauthentication or a retried login refreshes the roles from the groups. A plain rotation keeps them.
 	retry := rotation(1, 5)
 	l.must(rotate(retry))
 	want(5, session.RoleAdmin)
@@ -246,7 +246,7 @@ func TestOutsideRoles(t *testing.T) {
 	retry.Reauthentication = &fsmpb.Reauthentication{External: true, Roles: roles(service)}
 	l.must(rotate(retry))
 	want(6, session.RoleService)
-	if r := l.must(outside(7, "xan", 0, nil, true)); !r.Repeated {
+	if r := l.must(external(7, "xan", 0, nil, true)); !r.Repeated {
 		t.Fatal("the create was not repeated")
 	}
 	want(7, session.RoleUser)
@@ -256,7 +256,7 @@ func TestOutsideRoles(t *testing.T) {
 }
 
 // Users may change their password, and nothing else.
-func TestUsersChangeTheirOwnPassword(t *testing.T) {
+func TestPutUser_OwnPassword(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("ann", "hash"))).GetVersion()
@@ -284,16 +284,16 @@ func TestUsersChangeTheirOwnPassword(t *testing.T) {
 		Name:         "bob",
 		PasswordHash: ptr("mine"),
 		Mode:         fsmpb.PutUser_MODE_UPDATE,
-		Caller:       authority(1),
+		Caller:       callerKey(1),
 	}
-	l.wantCode(putUser(anyKey), codeForbidden) // an authority of any role is no admin's
+	l.wantCode(putUser(anyKey), codeForbidden) // requiring no role does not make the caller an admin
 	l.must(by(&fsmpb.PutUser{Name: "ann", PasswordHash: ptr("new"), ExceptId: bytesOf(idOf(1))}))
 	l.wantLive(1, true)
 	l.wantLive(2, false)
 }
 
-// Another hash of the same password changes nothing else, and comes too late for a changed user.
-func TestUpgradedPasswordsEndNothing(t *testing.T) {
+// Rehashing a password changes nothing else, and is rejected if the user has changed.
+func TestUpgradePassword_RevokesNothing(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("ann", "cheap"))).GetVersion()
@@ -311,7 +311,7 @@ func TestUpgradedPasswordsEndNothing(t *testing.T) {
 	l.wantCode(upgrade("ann", v, "dear"), codeConflict)
 	none := l.must(putUser(account("none", ""))).GetVersion()
 	l.wantCode(upgrade("none", none, "dear"), codeConflict)
-	l.wantCode(upgrade("nobody", 0, "dear"), codeConflict)
+	l.wantCode(upgrade("unknown", 0, "dear"), codeConflict)
 	l.wantCode(upgrade("ann", v, ""), codeInvalid)
 	l.wantCode(upgrade("ann", v, strings.Repeat("x", fsm.MaxPasswordHashBytes+1)), codeTooLarge)
 	if u, _ := l.m.User("ann"); u.PasswordHash != "changed" {
@@ -320,11 +320,11 @@ func TestUpgradedPasswordsEndNothing(t *testing.T) {
 }
 
 // Two changes in one entry have two versions, so that a reader of the first cannot overwrite the second unseen.
-func TestVersionsDifferWithinAnEntry(t *testing.T) {
+func TestVersions_UniqueWithinEntry(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(putUser(account("ann", "hash")))
-	l.must(create(vouched(1, "bob")))
+	l.must(create(trustedLogin(1, "bob")))
 	set := func(value string, version *uint64) *fsmpb.Command {
 		return patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(1)), Caller: system(), IfVersion: version,
 			Changes: []*fsmpb.AttributeChange{{Name: "a", Value: []byte(value)}}})
@@ -339,12 +339,12 @@ func TestVersionsDifferWithinAnEntry(t *testing.T) {
 	l.must(set("3", &two))
 }
 
-// Ending a user's sessions costs one entry nothing, however many they are; their removal follows in steps.
-func TestAUsersSessionsAreRemovedInSteps(t *testing.T) {
+// Revoking a user's sessions takes constant time. Their removal follows in steps.
+func TestRevokeUser_RemovesInSteps(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{EndsPerEntry: 10})
 	for i := range 95 {
-		l.must(create(vouched(i, []string{"ann", "bob"}[i%2])))
+		l.must(create(trustedLogin(i, []string{"ann", "bob"}[i%2])))
 	}
 	if n := l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", ExceptId: bytesOf(idOf(0)),
 		Caller: system()})).GetCount(); n != 47 {
@@ -372,12 +372,12 @@ func TestAUsersSessionsAreRemovedInSteps(t *testing.T) {
 	}
 }
 
-func TestAccountsAreListedByName(t *testing.T) {
+func TestListUsers_SortedByName(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	for i := range 50 {
 		l.must(putUser(account(fmt.Sprintf("u%02d", (i*37)%50), "hash")))
-		l.must(create(vouched(i, fmt.Sprintf("shell%d", i))))
+		l.must(create(trustedLogin(i, fmt.Sprintf("shell%d", i))))
 	}
 	page := l.m.ListUsers("u10", 3)
 	if len(page) != 3 || page[0].Name != "u11" || page[2].Name != "u13" {
@@ -388,20 +388,20 @@ func TestAccountsAreListedByName(t *testing.T) {
 	}
 }
 
-func TestARenamedUserKeepsItsSessions(t *testing.T) {
+func TestPutUser_RenameKeepsSessions(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("ann", "hash"))).GetVersion()
 	l.must(putUser(account("bob", "hash")))
 	l.must(login(1, "ann", v))
-	l.must(create(vouched(2, "guest")))
+	l.must(create(trustedLogin(2, "guest")))
 	to := func(name string) *fsmpb.Command { return update(&fsmpb.PutUser{Name: "ann", NewName: name}) }
 	for _, taken := range []string{"bob", "guest"} {
 		l.wantCode(to(taken), session.CodeExists)
 	}
 	l.wantCode(to("ann"), codeInvalid)
 	own := to("eve")
-	own.GetPutUser().Caller = authority(1)
+	own.GetPutUser().Caller = callerKey(1)
 	l.wantCode(own, codeForbidden) // users do not rename themselves
 
 	v = l.must(to("zoe")).GetVersion()
@@ -421,30 +421,30 @@ func TestARenamedUserKeepsItsSessions(t *testing.T) {
 	if want := []string{"bob", "zoe"}; !slices.Equal(names, want) {
 		t.Errorf("users are %v, want %v", names, want)
 	}
-	l.must(putUser(account("ann", "other"))) // somebody else
+	l.must(putUser(account("ann", "other"))) // a different user
 	l.wantLive(1, true)
 	restored(t, snapshotOf(t, l.m), fsm.Options{})
 }
 
-// Somebody whom only a service or a directory knows has no account. An admin can keep such a person out all the same.
-func TestAUserWithoutAccountCanBeDisabled(t *testing.T) {
+// A user known only to a service or a directory has no account, but an admin can still disable it.
+func TestPutUser_DisablesShell(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	l.must(create(vouched(1, "guest")))
-	l.wantCode(update(&fsmpb.PutUser{Name: "guets", Disabled: ptr(true)}), codeNotFound) // a mistyped name makes nobody
+	l.must(create(trustedLogin(1, "guest")))
+	l.wantCode(update(&fsmpb.PutUser{Name: "guets", Disabled: ptr(true)}), codeNotFound) // a mistyped name creates no user
 	byItself := putUser(
-		&fsmpb.PutUser{Name: "guest", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("mine"), Caller: authority(1)},
+		&fsmpb.PutUser{Name: "guest", Mode: fsmpb.PutUser_MODE_UPDATE, PasswordHash: ptr("mine"), Caller: callerKey(1)},
 	)
 	byItself.GetPutUser().Caller.OrOwner = true
 	l.wantCode(byItself, codeNotFound)
 	l.must(update(&fsmpb.PutUser{Name: "guest", Disabled: ptr(true)}))
 	l.wantLive(1, false)
-	l.wantCode(create(vouched(2, "guest")), codeForbidden)
+	l.wantCode(create(trustedLogin(2, "guest")), codeForbidden)
 	l.must(update(&fsmpb.PutUser{Name: "guest", Disabled: ptr(false)}))
-	l.must(create(vouched(2, "guest")))
+	l.must(create(trustedLogin(2, "guest")))
 
-	// Who has logged out, or was deleted, is not known any more.
-	l.must(create(vouched(3, "gone")))
+	// A user without an account is unknown after logout or deletion.
+	l.must(create(trustedLogin(3, "gone")))
 	l.must(revokeKey(3))
 	l.wantCode(update(&fsmpb.PutUser{Name: "gone", Disabled: ptr(true)}), codeNotFound)
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestInvitationsThatCannotWork are refused as the caller's mistakes, not as defects of the node.
-func TestInvitationsThatCannotWork(t *testing.T) {
+// A join that cannot work is rejected as the caller's error, not as an internal one.
+func TestAddMember_RejectsInvalidAddresses(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	admin := c.admin(0)
 	cases := []struct {
 		address string

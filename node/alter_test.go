@@ -8,11 +8,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestAlter: what a protocol keeps of a session is known at every node, by its own name, and stays out of the
-// attributes.
+// Reserved attributes are visible on every node under their own names, and are not among the attributes.
 func TestAlter(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx := t.Context()
 	if _, err := c.nodes[0].CreateUser(ctx, session.Call{Operator: true}, session.NewUser{Name: "ann",
 		Password: "ann-password"}); err != nil {
@@ -48,7 +47,7 @@ func TestAlter(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, n := range c.nodes {
-		got, err := n.Look(ctx, key)
+		got, err := n.Peek(ctx, key)
 		if err != nil || got.IdleTimeout != hour || string(got.Reserved["x.b"]) != `"2"` || len(got.Reserved) != 1 ||
 			len(got.Attributes) != 0 ||
 			got.AttributesVersion != issued.AttributesVersion {
@@ -83,10 +82,10 @@ func TestAlter(t *testing.T) {
 	}
 }
 
-// TestPreferences: a user finds them again in every session at every node; nobody sets another one's.
+// Preferences are visible in all of a user's sessions on every node, and only that user can set them.
 func TestPreferences(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx, operator := t.Context(), session.Call{Operator: true}
 	for _, name := range []string{"ann", "bob"} {
 		if _, err := c.nodes[0].CreateUser(ctx, operator, session.NewUser{Name: name, Password: name +
@@ -118,7 +117,7 @@ func TestPreferences(t *testing.T) {
 	}
 }
 
-// key draws one that nobody has.
+// key generates an unknown key.
 func key(t *testing.T) session.Key {
 	t.Helper()
 	k, err := session.NewKey(zeros{})

@@ -9,23 +9,23 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// People move the tokens of identity providers to a server, because they are too long for cookies.
-func TestLongTokensAreKeptWhereSettingsSaySo(t *testing.T) {
+// Applications store identity provider tokens on the server because they are too long for cookies.
+func TestAttributes_RaisedLimitsAllowLongTokens(t *testing.T) {
 	t.Parallel()
-	limits := session.AttributeLimits{Bytes: session.MaxAttributeBytes, AllBytes: session.MaxAttributesBytes}
-	c := startTrio(t, 1, func(i int, config *node.Config) {
-		withSealing(sealingWith(firstSafe))(i, config)
+	limits := session.AttributeLimits{Bytes: session.MaxAttributeBytes, TotalBytes: session.MaxAttributesBytes}
+	c := startCluster(t, 1, func(i int, config *node.Config) {
+		withSealing(sealingWith(firstPassphrase))(i, config)
 		config.Attributes = limits
 	})
 	text := func(n int) json.RawMessage { return json.RawMessage(`"` + strings.Repeat("x", n-2) + `"`) }
 	app, n := c.service(0), c.nodes[0]
 
 	open := session.Attributes{"a": text(limits.Bytes), "b": text(limits.Bytes - 2)} // and their names
-	issued, err := n.Login(t.Context(), app, session.Login{User: "ada", Vouched: true, Attributes: open})
+	issued, err := n.Login(t.Context(), app, session.Login{User: "ada", Trusted: true, Attributes: open})
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen, err := n.Look(t.Context(), with(issued.Key))
+	seen, err := n.Peek(t.Context(), with(issued.Key))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,11 +41,11 @@ func TestLongTokensAreKeptWhereSettingsSaySo(t *testing.T) {
 	}
 
 	sealed := session.Attributes{"a": text(limits.SealedBytes()), "b": text(limits.SealedBytes() - 2)}
-	issued, err = n.Login(t.Context(), app, session.Login{User: "bob", Vouched: true, Sealed: sealed})
+	issued, err = n.Login(t.Context(), app, session.Login{User: "bob", Trusted: true, Sealed: sealed})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.restartWith(0, sealingWith(secondSafe, firstSafe))
+	c.restartWith(0, sealingWith(secondPassphrase, firstPassphrase))
 	c.awaitReady(0)
 	if resealed, err := c.nodes[0].Reseal(t.Context(), operator, ""); err != nil || resealed.Count != 2 ||
 		resealed.Left != 0 {

@@ -12,28 +12,29 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// ErrAudit is the error of New when the audit trail cannot be written where it should.
-var ErrAudit = errors.New("start the audit trail")
+// ErrAudit is returned by New if the audit log cannot be opened.
+var ErrAudit = errors.New("open the audit log")
 
-// openAudit opens the audit trail, if there is to be one. The data folder is there, and nothing has been applied.
+// openAudit opens the audit log, if one is configured. The data directory must exist and no entry may have been applied
+// yet.
 func (n *Node) openAudit() error {
 	c := n.config.Audit
 	if c.File == "" {
 		return nil
 	}
-	c.Mark = filepath.Join(n.config.Cluster.Dir, "audit.mark")
+	c.CheckpointFile = filepath.Join(n.config.Cluster.Dir, "audit.mark")
 	c.Node = n.config.Cluster.Name
 	c.Logger = n.logger
-	trail, err := audit.Open(c)
+	auditLog, err := audit.Open(c)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrAudit, err)
 	}
-	n.audit = trail
+	n.audit = auditLog
 	return nil
 }
 
-// ReopenAudit lets go of an audit file that was renamed, and goes on in a new one under the configured name. Without a
-// file it does nothing.
+// ReopenAudit closes the audit file and reopens it under the configured name, for log rotation. It does nothing without
+// an audit file.
 func (n *Node) ReopenAudit(ctx context.Context) error {
 	if n.audit == nil {
 		return nil
@@ -41,20 +42,20 @@ func (n *Node) ReopenAudit(ctx context.Context) error {
 	return n.audit.Reopen(ctx)
 }
 
-// history reads the audit trail. A trail that cannot be written keeps nobody from reading what it has.
+// history queries the audit log. Existing lines stay readable even if writes are failing.
 func (n *Node) history(ctx context.Context, q session.HistoryQuery) (session.History, error) {
-	waiting, cancel := context.WithTimeout(ctx, auditPatience)
+	waiting, cancel := context.WithTimeout(ctx, auditWaitTimeout)
 	defer cancel()
-	if err := n.audit.Written(waiting); err != nil && ctx.Err() != nil {
+	if err := n.audit.WaitWritten(waiting); err != nil && ctx.Err() != nil {
 		return session.History{}, ctx.Err()
 	}
 	return audit.History(ctx, n.config.Audit.File, q)
 }
 
-// auditPatience is how long a history waits for lines that are not written yet.
-const auditPatience = time.Second
+// auditWaitTimeout is how long a history query waits for queued lines to be written.
+const auditWaitTimeout = time.Second
 
-// closeAudit writes what waits. Nothing is applied any more.
+// closeAudit writes the queued lines and closes the audit log. No more entries may be applied.
 func (n *Node) closeAudit(ctx context.Context) error {
 	if n.audit == nil {
 		return nil
@@ -65,9 +66,9 @@ func (n *Node) closeAudit(ctx context.Context) error {
 func (n *Node) collectAudit(out metric.Scrape) {
 	m := n.audit.Metrics()
 	out.Counter("audit_lines_total", "Audit lines written.", float64(m.Written))
-	out.Counter("audit_lost_lines_total", "Audit lines lost because too many waited; each loss has a gap line.",
+	out.Counter("audit_lost_lines_total", "Audit lines dropped because the queue was full; each loss has a gap line.",
 		float64(m.Lost))
-	out.Counter("audit_write_failures_total", "Writes of the audit trail that failed and were tried again.",
+	out.Counter("audit_write_failures_total", "Writes to the audit log that failed and were retried.",
 		float64(m.Failed))
 	out.Gauge("audit_queued_lines", "Audit lines that wait to be written.", float64(m.Waiting))
 }

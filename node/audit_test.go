@@ -16,7 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// auditLine is what these tests read of a line.
+// auditLine is the part of an audit line that these tests read.
 type auditLine struct {
 	Event     string
 	Index     uint64
@@ -32,8 +32,8 @@ type auditLine struct {
 	ToIndex   uint64 `json:"to_index"`
 }
 
-// audited makes node i keep a trail in a file of its own.
-func audited(dir, nodes string) func(int, *node.Config) {
+// withAuditLog gives node i its own audit file.
+func withAuditLog(dir, nodes string) func(int, *node.Config) {
 	return func(i int, c *node.Config) {
 		c.Audit = audit.Config{File: auditFile(dir, i), Nodes: nodes}
 	}
@@ -57,7 +57,7 @@ func auditLines(t *testing.T, path string) (lines []auditLine) {
 	return lines
 }
 
-// awaitAudit waits until node i's trail holds a line that ok accepts.
+// awaitAudit waits until an audit file has a line that ok accepts.
 func awaitAudit(t *testing.T, path string, what string, ok func(auditLine) bool) {
 	t.Helper()
 	testutil.Eventually(t, what, func() error {
@@ -68,19 +68,19 @@ func awaitAudit(t *testing.T, path string, what string, ok func(auditLine) bool)
 	})
 }
 
-// TestTheTrailIsTheSameOnEveryNode, byte for byte, over restarts of each; and it tells what was done.
-func TestTheTrailIsTheSameOnEveryNode(t *testing.T) {
+// The audit log is byte-identical on every node, across restarts, and records what was done.
+func TestAudit_IdenticalOnEveryNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := startTrio(t, 3, audited(dir, audit.AllNodes))
-	sessions := auditedStory(t, c)
+	c := startCluster(t, 3, withAuditLog(dir, audit.AllNodes))
+	sessions := runAuditScenario(t, c)
 	for i := range c.nodes {
 		c.stop(i)
 		c.start(i)
 		c.awaitReady(i)
 	}
 	last := c.admin(1)
-	checked, err := c.nodes[1].Look(t.Context(), last)
+	checked, err := c.nodes[1].Peek(t.Context(), last)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestTheTrailIsTheSameOnEveryNode(t *testing.T) {
 		awaitAudit(
 			t,
 			auditFile(dir, i),
-			"the last log-in",
+			"the last login",
 			func(l auditLine) bool { return l.SessionID == checked.Session.ID.String() },
 		)
 		text, err := os.ReadFile(auditFile(dir, i))
@@ -100,12 +100,15 @@ func TestTheTrailIsTheSameOnEveryNode(t *testing.T) {
 			want = text
 		}
 		if !bytes.Equal(text, want) {
-			t.Errorf("node %d's trail is\n%s\nnode 1's\n%s", i+1, text, want)
+			t.Errorf(`node %d's audit log is
+%s
+node 1's
+%s`, i+1, text, want)
 		}
 	}
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	for _, l := range auditLines(t, auditFile(dir, 0)) {
-		told[strings.Join([]string{l.Event, l.User, l.Cause + l.Reason, l.Actor}, " ")] = true
+		reported[strings.Join([]string{l.Event, l.User, l.Cause + l.Reason, l.Actor}, " ")] = true
 		if l.Event == "login" && l.ClientIP == "" || l.Event == "gap" {
 			t.Errorf("got the line %+v", l)
 		}
@@ -118,8 +121,8 @@ func TestTheTrailIsTheSameOnEveryNode(t *testing.T) {
 		"user_changed bob  admin", "user_sessions_revoked ada  admin",
 		"session_ended ada user ", "user_deleted bob  admin", "policy_changed   admin",
 	} {
-		if !told[want] {
-			t.Errorf("no line tells %q; told: %v", want, told)
+		if !reported[want] {
+			t.Errorf("no line reports %q; got %v", want, reported)
 		}
 	}
 	if len(sessions) > 0 || strings.Contains(string(want), "misplaced-password") ||
@@ -128,8 +131,8 @@ func TestTheTrailIsTheSameOnEveryNode(t *testing.T) {
 	}
 }
 
-// auditedStory does what an audit has to tell, and returns the ids of all sessions.
-func auditedStory(t *testing.T, c *trio) map[string]bool {
+// runAuditScenario performs auditable operations and returns the ids of all sessions.
+func runAuditScenario(t *testing.T, c *testCluster) map[string]bool {
 	t.Helper()
 	ctx, sessions := t.Context(), map[string]bool{}
 	must := func(err error) {
@@ -139,21 +142,21 @@ func auditedStory(t *testing.T, c *trio) map[string]bool {
 		}
 	}
 	admin, service := c.admin(0), c.service(1)
-	vouch := func() session.Issued {
+	trust := func() session.Issued {
 		issued, err := c.nodes[2].Login(
 			ctx,
 			service,
-			session.Login{User: "ada", Vouched: true, ClientAddress: service.Address},
+			session.Login{User: "ada", Trusted: true, ClientAddress: service.Address},
 		)
 		must(err)
 		sessions[issued.Session.ID.String()] = true
 		return issued
 	}
-	_, err := c.nodes[0].Logout(ctx, with(vouch().Key))
+	_, err := c.nodes[0].Logout(ctx, with(trust().Key))
 	must(err)
-	_, err = c.nodes[1].RevokeSession(ctx, admin, vouch().Session.ID)
+	_, err = c.nodes[1].RevokeSession(ctx, admin, trust().Session.ID)
 	must(err)
-	vouch()
+	trust()
 	_, err = c.nodes[2].RevokeUserSessions(ctx, admin, "ada", session.UserSessions{})
 	must(err)
 	for _, name := range []string{"ada", "bob"} {
@@ -168,10 +171,10 @@ func auditedStory(t *testing.T, c *trio) map[string]bool {
 		if _, err := c.nodes[1].Login(ctx, from("192.0.2.9"), session.Login{User: name, Password: password}); session.CodeOf(
 			err,
 		) != session.CodeUnauthenticated {
-			t.Fatalf("log-in of %s: %v", name, err)
+			t.Fatalf("login of %s: %v", name, err)
 		}
 	}
-	// they are reported without waiting
+	// Failed logins are reported asynchronously.
 	for _, reason := range []string{"wrong_password", "unknown_user", "user_disabled"} {
 		path := c.auditPath(0)
 		awaitAudit(t, path, reason, func(l auditLine) bool { return l.Reason == reason && l.ClientIP == "192.0.2.9" })
@@ -184,23 +187,22 @@ func auditedStory(t *testing.T, c *trio) map[string]bool {
 	return sessions
 }
 
-// auditPath is where node i keeps its trail, as its configuration says.
-func (c *trio) auditPath(i int) string {
+// auditPath returns the path of node i's audit file.
+func (c *testCluster) auditPath(i int) string {
 	var config node.Config
 	c.setup(i, &config)
 	return config.Audit.File
 }
 
-// TestEachLineOnceWhereLeadersWrite: with nodes=leader the nodes' files together hold each log-in once, whoever led,
-// through transfers, the loss of leaders and restarts.
-func TestEachLineOnceWhereLeadersWrite(t *testing.T) {
+// With nodes=leader, the nodes' files together hold each login once, across transfers, leader failures and restarts.
+func TestAudit_LeaderOnlyWritesEachLineOnce(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := startTrio(t, 3, audited(dir, audit.LeaderOnly))
+	c := startCluster(t, 3, withAuditLog(dir, audit.LeaderOnly))
 	want := map[string]bool{}
 	for round := range 6 {
 		for i := range c.nodes {
-			checked, err := c.nodes[i].Look(t.Context(), c.admin(i))
+			checked, err := c.nodes[i].Peek(t.Context(), c.admin(i))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -236,17 +238,16 @@ func TestEachLineOnceWhereLeadersWrite(t *testing.T) {
 		}
 	}
 	if len(want) > 0 || files < 2 {
-		t.Errorf("log-ins without a line: %v; %d nodes wrote", want, files)
+		t.Errorf("logins without a line: %v; %d nodes wrote", want, files)
 	}
 }
 
-// TestASnapshotLeavesOneGapLine: a node that was given a snapshot instead of the log says which lines it does not have,
-// and its own snapshots leave none.
-func TestASnapshotLeavesOneGapLine(t *testing.T) {
+// A node that receives a snapshot instead of entries writes one gap line. Its own snapshots cause none.
+func TestAudit_SnapshotLeavesOneGap(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := startTrio(t, 3, func(i int, config *node.Config) {
-		audited(dir, audit.AllNodes)(i, config)
+	c := startCluster(t, 3, func(i int, config *node.Config) {
+		withAuditLog(dir, audit.AllNodes)(i, config)
 		config.Cluster.SnapshotCommands, config.Cluster.TrailingBytes = 20, 1
 	})
 	service := c.service(0)
@@ -257,14 +258,14 @@ func TestASnapshotLeavesOneGapLine(t *testing.T) {
 	makeSome := func() {
 		t.Helper()
 		for range 60 {
-			issued, err := c.nodes[up].Login(t.Context(), service, session.Login{User: "ada", Vouched: true})
+			issued, err := c.nodes[up].Login(t.Context(), service, session.Login{User: "ada", Trusted: true})
 			if err != nil {
 				t.Fatal(err)
 			}
 			last = issued
 		}
 	}
-	for range 2 { // the log is shortened after a snapshot, and before the next one
+	for range 2 { // the log is truncated after one snapshot and before the next
 		status, err := c.nodes[up].ClusterStatus(t.Context(), operator)
 		if err != nil {
 			t.Fatal(err)
@@ -284,7 +285,7 @@ func TestASnapshotLeavesOneGapLine(t *testing.T) {
 		awaitAudit(
 			t,
 			auditFile(dir, i),
-			"the last log-in",
+			"the last login",
 			func(l auditLine) bool { return l.SessionID == last.Session.ID.String() },
 		)
 		c.stop(i)
@@ -312,7 +313,7 @@ func TestASnapshotLeavesOneGapLine(t *testing.T) {
 		}
 		if n := min(len(explained), len(whole)); !slices.Equal(explained[:n], whole[:n]) || n < 180 {
 			t.Errorf(
-				"node %d: lines and gaps together are not the whole trail: %d lines, %d of the whole",
+				"node %d: lines and gaps do not cover the whole audit log: %d lines, %d in the whole",
 				i+1,
 				len(explained),
 				len(whole),
@@ -321,7 +322,7 @@ func TestASnapshotLeavesOneGapLine(t *testing.T) {
 	}
 }
 
-// awaitSnapshot waits until the data folder holds a snapshot of an index behind after.
+// awaitSnapshot waits until the data directory holds a snapshot with an index greater than after.
 func awaitSnapshot(t *testing.T, dir string, after uint64) {
 	t.Helper()
 	testutil.Eventually(t, "a snapshot", func() error {
@@ -337,12 +338,12 @@ func awaitSnapshot(t *testing.T, dir string, after uint64) {
 	})
 }
 
-// TestAFloodOfWrongPasswordsDoesNotFillTheLog: each is told, most of them only in a sum.
-func TestAFloodOfWrongPasswordsDoesNotFillTheLog(t *testing.T) {
+// Every failed login is reported, but most only as a count.
+func TestAudit_RateLimitsFailedLogins(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := startTrio(t, 1, audited(dir, audit.AllNodes))
-	c.freeze() // each second allows some lines more
+	c := startCluster(t, 1, withAuditLog(dir, audit.AllNodes))
+	c.freeze() // each second allows more lines
 	const attempts = 400
 	for range attempts {
 		if _, err := c.nodes[0].Login(t.Context(), from("192.0.2.9"), session.Login{User: "admin",
@@ -350,33 +351,32 @@ func TestAFloodOfWrongPasswordsDoesNotFillTheLog(t *testing.T) {
 			t.Fatal("logged in")
 		}
 	}
-	c.stop(0) // in good order: what was only counted is told
-	lines, told := 0, uint64(0)
+	c.stop(0) // a graceful stop reports the remaining count
+	lines, reported := 0, uint64(0)
 	for _, l := range auditLines(t, auditFile(dir, 0)) {
 		if l.Event == "login_failed" {
 			lines++
-			told += max(1, l.Count)
+			reported += max(1, l.Count)
 		}
 	}
-	if told != attempts || lines >= attempts/2 {
-		t.Errorf("%d attempts made %d lines, which tell %d", attempts, lines, told)
+	if reported != attempts || lines >= attempts/2 {
+		t.Errorf("%d attempts produced %d lines, which report %d", attempts, lines, reported)
 	}
 }
 
-// TestVouchingForADisabledUser: the service and the audit trail hear that the user is disabled, not that it is an
-// admin.
-func TestVouchingForADisabledUser(t *testing.T) {
+// The service and the audit log learn that the user is disabled, not that the user is an admin.
+func TestTrustedLogin_DisabledUser(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, audited(t.TempDir(), audit.AllNodes))
+	c := startCluster(t, 3, withAuditLog(t.TempDir(), audit.AllNodes))
 	ctx, disabled := t.Context(), true
 	if _, err := c.nodes[0].CreateUser(ctx, c.admin(0), session.NewUser{Name: "bob", Disabled: disabled}); err != nil {
 		t.Fatal(err)
 	}
-	_, err := c.nodes[0].Login(ctx, c.service(0), session.Login{User: "bob", Vouched: true})
+	_, err := c.nodes[0].Login(ctx, c.service(0), session.Login{User: "bob", Trusted: true})
 	if session.CodeOf(err) != session.CodeForbidden || !strings.Contains(err.Error(), "this user is disabled") {
 		t.Errorf("got %v, want that the user is disabled", err)
 	}
-	awaitAudit(t, c.auditPath(0), "the refusal", func(l auditLine) bool {
+	awaitAudit(t, c.auditPath(0), "the rejection", func(l auditLine) bool {
 		return l.Event == "login_failed" && l.User == "bob" && l.Reason == "user_disabled"
 	})
 }

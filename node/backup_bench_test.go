@@ -23,14 +23,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// BenchmarkBackup restores a million sessions into a node and saves them while others log in. It reports how long a
-// restore and a backup take, and how large the file is. ms-writes-held-up is how long the backup kept entries from
-// being applied. The longest log-in, with a backup and without one, shows what else the machine does. What the entries
-// beside a backup cost is in fsm: BenchmarkApplyStallDuringSnapshot1M.
+// BenchmarkBackup restores a million sessions into a node and backs them up during logins. It reports the duration of
+// the restore and the backup, and the file size. ms-writes-held-up is how long the backup blocked apply. The longest
+// login with and without a backup shows the machine's background load. For the cost of entries during a backup, see
+// BenchmarkApplyStallDuringSnapshot1M in fsm.
 //
 //	go test ./node -run '^$' -bench '^BenchmarkBackup$' -benchtime 1x
 func BenchmarkBackup(b *testing.B) {
-	file := manySessions(b, 1_000_000)
+	file := syntheticBackup(b, 1_000_000)
 	c := node.DefaultConfig()
 	address := freeAddress(b)
 	c.Cluster.Dir, c.Cluster.Name, c.Cluster.PeerListen, c.Cluster.GossipListen = b.TempDir(), "one", address,
@@ -78,15 +78,15 @@ func BenchmarkBackup(b *testing.B) {
 			size = counted.n
 		})
 		b.ReportMetric(time.Since(begun).Seconds(), "s/backup")
-		b.ReportMetric(1000*sumOf(b, registry, "hydrastore_backup_pause_seconds")/float64(b.N), "ms-writes-held-up")
+		b.ReportMetric(1000*histogramSum(b, registry, "hydrastore_backup_pause_seconds")/float64(b.N), "ms-writes-held-up")
 		b.ReportMetric(float64(size)/1e6, "MB")
 		b.ReportMetric(float64(with.Microseconds())/1000, "ms-longest-login")
 		b.ReportMetric(float64(without.Microseconds())/1000, "ms-longest-login-before")
 	}
 }
 
-// sumOf is the sum of a histogram.
-func sumOf(b *testing.B, registry *prometheus.Registry, name string) float64 {
+// histogramSum returns the sum of a histogram.
+func histogramSum(b *testing.B, registry *prometheus.Registry, name string) float64 {
 	families, err := registry.Gather()
 	if err != nil {
 		b.Fatal(err)
@@ -104,7 +104,7 @@ type counter struct{ n int64 }
 
 func (c *counter) Write(p []byte) (int, error) { c.n += int64(len(p)); return len(p), nil }
 
-// longestLogin is the longest of the log-ins, one after the other, while something is done.
+// longestLogin returns the slowest of the sequential logins made while during runs.
 func longestLogin(b *testing.B, n *node.Node, during func()) (longest time.Duration) {
 	var stop atomic.Bool
 	var load sync.WaitGroup
@@ -112,7 +112,7 @@ func longestLogin(b *testing.B, n *node.Node, during func()) (longest time.Durat
 		for i := 0; !stop.Load(); i++ {
 			begun := time.Now()
 			if _, err := n.Login(b.Context(), session.Call{Operator: true}, session.Login{User: fmt.Sprint("new-", i),
-				Vouched: true}); err != nil {
+				Trusted: true}); err != nil {
 				b.Error(err)
 				return
 			}
@@ -125,8 +125,8 @@ func longestLogin(b *testing.B, n *node.Node, during func()) (longest time.Durat
 	return longest
 }
 
-// manySessions makes a backup of a cluster that never was.
-func manySessions(b *testing.B, sessions int) io.Reader {
+// syntheticBackup generates a backup with many sessions.
+func syntheticBackup(b *testing.B, sessions int) io.Reader {
 	m := fsm.New(fsm.Options{})
 	const batch = 1000
 	clock := time.Now().UnixMilli()

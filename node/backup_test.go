@@ -13,18 +13,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestABackupHoldsWhatWasAcknowledged at any node before it was asked for, while others write.
-func TestABackupHoldsWhatWasAcknowledged(t *testing.T) {
+// A backup includes everything acknowledged on any node before the request, despite concurrent writes.
+func TestBackup_IncludesAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	operator := session.Call{Operator: true}
-	vouched := func(user string) session.Login { return session.Login{User: user, Vouched: true} }
+	trusted := func(user string) session.Login { return session.Login{User: user, Trusted: true} }
 	var stop atomic.Bool
 	var load sync.WaitGroup
 	for i := range c.nodes {
 		load.Go(func() {
 			for j := 0; !stop.Load(); j++ {
-				if _, err := c.nodes[i].Login(t.Context(), operator, vouched(fmt.Sprintf("load-%d-%d", i, j))); err != nil {
+				if _, err := c.nodes[i].Login(t.Context(), operator, trusted(fmt.Sprintf("load-%d-%d", i, j))); err != nil {
 					t.Errorf("log in beside a backup: %v", err)
 					return
 				}
@@ -32,7 +32,7 @@ func TestABackupHoldsWhatWasAcknowledged(t *testing.T) {
 		})
 	}
 	for i := range 12 {
-		issued, err := c.nodes[i%3].Login(t.Context(), operator, vouched("ada"))
+		issued, err := c.nodes[i%3].Login(t.Context(), operator, trusted("ada"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,10 +62,10 @@ func TestABackupHoldsWhatWasAcknowledged(t *testing.T) {
 	load.Wait()
 }
 
-// TestBackupsAreNotForEverybody, and only some are written at once.
-func TestBackupsAreNotForEverybody(t *testing.T) {
+// Backups require authorization, and their concurrency is limited.
+func TestBackup_AuthorizationAndLimit(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	if _, err := c.nodes[0].Backup(t.Context(), session.Call{}); session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("without a key: %v", err)
 	}

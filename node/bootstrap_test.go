@@ -9,11 +9,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestReadyMeansThatTheFirstValuesAreThere: whoever has waited for a new cluster to be ready can log in as its admin,
-// however long the password takes to hash, and finds every policy of the configuration.
-func TestReadyMeansThatTheFirstValuesAreThere(t *testing.T) {
+// Once a new cluster is ready, its admin can log in, however slow hashing is, and all configured policies exist.
+func TestReady_ImpliesSeeded(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, func(_ int, config *node.Config) {
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
 		config.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 64 << 10, Iterations: 6, Parallelism: 1}}
 		web := session.DefaultPolicy()
 		web.Name, web.IdleTimeout = "web", time.Hour

@@ -14,27 +14,27 @@ import (
 
 var operator = session.Call{Operator: true}
 
-// A service that only logs users in uses its own key each time, and keeps it alive.
-func TestAServicesWritesKeepItsOwnKeyAlive(t *testing.T) {
+// A service that only logs users in keeps its own session alive by doing so.
+func TestLogin_TouchesServiceSession(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	app := c.service(0)
 	for round := range 6 {
 		c.advance(9 * time.Minute) // idle is 30 minutes
-		if _, err := c.nodes[round%3].Login(t.Context(), app, session.Login{User: "bob", Vouched: true}); err != nil {
+		if _, err := c.nodes[round%3].Login(t.Context(), app, session.Login{User: "bob", Trusted: true}); err != nil {
 			t.Fatalf("round %d: %v", round, err)
 		}
 		testutil.Eventually(t, "the replicated clock to follow", func() error {
-			_, err := c.nodes[0].Look(t.Context(), app)
+			_, err := c.nodes[0].Peek(t.Context(), app)
 			return err
 		})
 	}
 }
 
-// "Revoke everything" ends the caller's own session too, and last.
-func TestRevokingEverythingEndsTheCallerLast(t *testing.T) {
+// Revoking everything also revokes the caller's session, last.
+func TestRevokeSessions_RevokesCallerLast(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	admin := c.admin(0) // its session is older than all others
 	const sessions = 1_500
 	var work sync.WaitGroup
@@ -42,7 +42,7 @@ func TestRevokingEverythingEndsTheCallerLast(t *testing.T) {
 		work.Go(func() {
 			for range sessions / 30 {
 				if _, err := c.nodes[0].Login(t.Context(), operator, session.Login{User: fmt.Sprint("u", i),
-					Vouched: true}); err != nil {
+					Trusted: true}); err != nil {
 					t.Error(err)
 				}
 			}
@@ -57,14 +57,14 @@ func TestRevokingEverythingEndsTheCallerLast(t *testing.T) {
 	if err != nil || len(list.Items) != 0 {
 		t.Errorf("%d sessions live on, %v", len(list.Items), err)
 	}
-	if _, err := c.nodes[0].Look(t.Context(), admin); session.CodeOf(err) != session.CodeUnauthenticated {
+	if _, err := c.nodes[0].Peek(t.Context(), admin); session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("the caller's own session: %v", err)
 	}
 }
 
-func TestEveryPageOfUsersLeadsToTheNext(t *testing.T) {
+func TestListUsers_Pagination(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	const users = 1_005
 	var work sync.WaitGroup
 	for i := range 15 {
@@ -96,21 +96,21 @@ func TestEveryPageOfUsersLeadsToTheNext(t *testing.T) {
 	}
 }
 
-func TestWhoMayChooseAPolicy(t *testing.T) {
+func TestLogin_PolicyPermissions(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, withPolicy("other", time.Hour))
+	c := startCluster(t, 1, withPolicy("other", time.Hour))
 	n, ctx := c.nodes[0], t.Context()
 	if _, err := n.CreateUser(ctx, operator, session.NewUser{Name: "ada", Password: "ada-password"}); err != nil {
 		t.Fatal(err)
 	}
 	for name, l := range map[string]session.Login{
-		"an admin, its own":   {User: "admin", Password: adminPassword, Policy: "default"},
-		"an admin, another":   {User: "admin", Password: adminPassword, Policy: "other"},
-		"a user, its own":     {User: "ada", Password: "ada-password", Policy: "default"},
-		"the operator, vouch": {User: "bob", Vouched: true, Policy: "other"},
+		"an admin, its own":     {User: "admin", Password: adminPassword, Policy: "default"},
+		"an admin, another":     {User: "admin", Password: adminPassword, Policy: "other"},
+		"a user, its own":       {User: "ada", Password: "ada-password", Policy: "default"},
+		"the operator, trusted": {User: "bob", Trusted: true, Policy: "other"},
 	} {
 		call := from("192.0.2.1")
-		call.Operator = l.Vouched
+		call.Operator = l.Trusted
 		if _, err := n.Login(ctx, call, l); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -125,11 +125,11 @@ func TestWhoMayChooseAPolicy(t *testing.T) {
 	}
 }
 
-// A service whose own session has ended logs a user in with password and attributes. It hears of its own key, so that
-// it logs in again; a user alone hears that attributes are for services.
-func TestADeadServiceHearsOfItsOwnKey(t *testing.T) {
+// A service with an expired session logs a user in with a password and attributes. It learns that its own key is
+// invalid, so that it logs in again. A user without a service learns that only services may set attributes.
+func TestLogin_ReportsExpiredServiceKey(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	n, ctx := c.nodes[0], t.Context()
 	for name, role := range map[string]session.Role{"ada": session.RoleUser, "shop": session.RoleService} {
 		if _, err := n.CreateUser(ctx, operator, session.NewUser{Name: name, Password: name + "-password",
@@ -145,7 +145,7 @@ func TestADeadServiceHearsOfItsOwnKey(t *testing.T) {
 	with := from("192.0.2.1")
 	with.Key = shop.Key
 	if _, err := n.Login(ctx, with, l); err != nil {
-		t.Errorf("by a living service: %v", err)
+		t.Errorf("by a service with a valid key: %v", err)
 	}
 	if _, err := n.Logout(ctx, with); err != nil {
 		t.Fatal(err)
@@ -159,9 +159,9 @@ func TestADeadServiceHearsOfItsOwnKey(t *testing.T) {
 }
 
 // The retry of a phone that has changed networks is the same request.
-func TestARepetitionMayComeFromAnotherAddress(t *testing.T) {
+func TestLogin_IdempotentAcrossAddresses(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	l := session.Login{User: "admin", Password: adminPassword, IdempotencyKey: "k1"}
 	first, err := c.nodes[0].Login(t.Context(), from("192.0.2.1"), l)
 	if err != nil {
@@ -173,8 +173,8 @@ func TestARepetitionMayComeFromAnotherAddress(t *testing.T) {
 	}
 }
 
-// A node that never found a leader stops in time, and tells its waiting caller that nothing was done.
-func TestANodeWithoutALeaderStops(t *testing.T) {
+// A node that never found a leader stops in time, and its waiting caller gets a definite error.
+func TestShutdown_WithoutLeader(t *testing.T) {
 	t.Parallel()
 	config := node.DefaultConfig()
 	config.Cluster.Dir, config.Cluster.PeerListen, config.Cluster.GossipListen = t.TempDir(), freeAddress(t), "127.0.0.1:0"
@@ -189,10 +189,10 @@ func TestANodeWithoutALeaderStops(t *testing.T) {
 	if err := n.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	answer := make(chan error, 1)
+	response := make(chan error, 1)
 	go func() {
-		_, err := n.Login(t.Context(), operator, session.Login{User: "ada", Vouched: true})
-		answer <- err
+		_, err := n.Login(t.Context(), operator, session.Login{User: "ada", Trusted: true})
+		response <- err
 	}()
 	testutil.Eventually(t, "the write to wait", func() error {
 		if n.WritesWaiting() == 0 {
@@ -205,16 +205,16 @@ func TestANodeWithoutALeaderStops(t *testing.T) {
 	if err := n.Shutdown(ctx); err != nil {
 		t.Logf("shutdown: %v", err)
 	}
-	if err := <-answer; session.CodeOf(err) != session.CodeUnavailable && session.CodeOf(err) != session.CodeNoQuorum {
+	if err := <-response; session.CodeOf(err) != session.CodeUnavailable && session.CodeOf(err) != session.CodeNoQuorum {
 		t.Errorf("the waiting write: %v, want unavailable or no_quorum", err)
 	}
 }
 
-// After an hour without a majority, a session whose minute is long over opens nothing, however soon one reads.
-func TestAfterALongOutageNothingOverdueOpens(t *testing.T) {
+// After an hour without a quorum, even the first read rejects a session that expired meanwhile.
+func TestCheck_RejectsExpiredSessionAfterOutage(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withPolicy("minute", time.Minute))
-	issued := c.vouch(c.service(0), 0, "minute")
+	c := startCluster(t, 3, withPolicy("minute", time.Minute))
+	issued := c.trustedLogin(c.service(0), 0, "minute")
 	for i := range c.nodes {
 		c.isolate(i)
 	}
@@ -222,7 +222,7 @@ func TestAfterALongOutageNothingOverdueOpens(t *testing.T) {
 		testutil.Eventually(t, "every node to have lost the majority", func() error {
 			local := with(issued.Key)
 			local.Consistency = session.Local
-			if _, err := n.Look(t.Context(), local); session.CodeOf(err) != session.CodeTooStale {
+			if _, err := n.Peek(t.Context(), local); session.CodeOf(err) != session.CodeTooStale {
 				return fmt.Errorf("node %d: %v", i+1, err)
 			}
 			return nil
@@ -236,8 +236,8 @@ func TestAfterALongOutageNothingOverdueOpens(t *testing.T) {
 			readers.Go(func() {
 				call := with(issued.Key)
 				call.MinIndex = index
-				for asked := time.Now(); time.Since(asked) < patience; {
-					_, err := n.Look(t.Context(), call)
+				for requested := time.Now(); time.Since(requested) < waitTimeout; {
+					_, err := n.Peek(t.Context(), call)
 					switch session.CodeOf(err) {
 					case "":
 						t.Errorf("node %d accepts the key (min_index %q)", i+1, index)
@@ -246,7 +246,7 @@ func TestAfterALongOutageNothingOverdueOpens(t *testing.T) {
 						return
 					}
 				}
-				t.Errorf("node %d never answered", i+1)
+				t.Errorf("node %d never responded", i+1)
 			})
 		}
 	}

@@ -28,13 +28,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// What a release has written must be read by the next ones. docs/compatibility.md says what that means before the first
-// release, and how these files are made anew.
-var writeCompatibility = flag.Bool("update", false, "write the files of testdata/compatibility anew")
+// Later releases must read what a release has written. docs/compatibility.md explains what that means before the first
+// release, and how to regenerate these files.
+var writeCompatibility = flag.Bool("update", false, "regenerate the files in testdata/compatibility")
 
 const (
 	compatibility   = "testdata/compatibility/"
-	savedFolder     = compatibility + "folder.tar.gz" // a stopped node's data folder: a snapshot, and a log after it
+	savedDataDir    = compatibility + "folder.tar.gz" // a stopped node's data directory: a snapshot and the log after it
 	savedBackup     = compatibility + "cluster.backup"
 	savedKeys       = compatibility + "keys.json" // of the sessions that both hold
 	savedMessages   = compatibility + "messages.txt"
@@ -42,18 +42,18 @@ const (
 	savedAttributes = `{"cart":[1,2]}`
 )
 
-// allowPermanent is for the sessions of the files, which must live for as long as there are tests.
+// allowPermanent allows the saved sessions, which must never expire.
 func allowPermanent(_ int, c *node.Config) {
 	p := session.DefaultPolicy()
 	p.PermanentAllowed = true
 	c.Policies = []session.Policy{p}
 }
 
-// TestCompatibilityOfFolders starts a node from the data folder of an earlier version, then restores a backup of it.
-func TestCompatibilityOfFolders(t *testing.T) {
+// A node starts from the data directory of an earlier version, then restores a backup of that version.
+func TestCompatibility_DataDir(t *testing.T) {
 	t.Parallel()
 	if *writeCompatibility {
-		writeFolder(t)
+		writeDataDir(t)
 	}
 	var keys []string
 	text, err := os.ReadFile(savedKeys)
@@ -61,8 +61,8 @@ func TestCompatibilityOfFolders(t *testing.T) {
 		t.Fatalf("%s: %d keys, %v", savedKeys, len(keys), err)
 	}
 	dir := t.TempDir()
-	unpack(t, savedFolder, dir)
-	c := startTrio(t, 1, func(i int, config *node.Config) {
+	unpack(t, savedDataDir, dir)
+	c := startCluster(t, 1, func(i int, config *node.Config) {
 		allowPermanent(i, config)
 		config.Cluster.Dir = dir
 	})
@@ -73,7 +73,7 @@ func TestCompatibilityOfFolders(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			checked, err := c.nodes[0].Look(t.Context(), session.Call{Key: key})
+			checked, err := c.nodes[0].Peek(t.Context(), session.Call{Key: key})
 			if err != nil || checked.User != fmt.Sprint("user-", i) || string(checked.Attributes["cart"]) != "[1,2]" {
 				t.Errorf("%s: session %d: %q %v, %v", from, i, checked.User, checked.Attributes, err)
 			}
@@ -83,7 +83,7 @@ func TestCompatibilityOfFolders(t *testing.T) {
 			t.Errorf("%s: log in: %v", from, err)
 		}
 	}
-	wantSaved("the folder")
+	wantSaved("the data directory")
 	file, err := os.Open(savedBackup)
 	if err != nil {
 		t.Fatal(err)
@@ -96,11 +96,11 @@ func TestCompatibilityOfFolders(t *testing.T) {
 	wantSaved("the backup")
 }
 
-// writeFolder lets a node write its data folder and a backup.
-func writeFolder(t *testing.T) {
+// writeDataDir runs a node and saves its data directory and a backup.
+func writeDataDir(t *testing.T) {
 	t.Helper()
 	const beforeSnapshot = savedSessions / 2
-	c := startTrio(t, 1, func(i int, config *node.Config) {
+	c := startCluster(t, 1, func(i int, config *node.Config) {
 		allowPermanent(i, config)
 		config.Cluster.SnapshotCommands = beforeSnapshot
 	})
@@ -122,7 +122,7 @@ func writeFolder(t *testing.T) {
 		issued, err := c.nodes[0].Login(
 			t.Context(),
 			operator,
-			session.Login{User: fmt.Sprint("user-", i), Vouched: true, Permanent: true, Attributes: attributes},
+			session.Login{User: fmt.Sprint("user-", i), Trusted: true, Permanent: true, Attributes: attributes},
 		)
 		if err != nil {
 			t.Fatal(err)
@@ -145,7 +145,7 @@ func writeFolder(t *testing.T) {
 	}
 	write(t, savedBackup, file.Bytes())
 	write(t, savedKeys, append(text, '\n'))
-	write(t, savedFolder, pack(t, c.dirs[0]))
+	write(t, savedDataDir, pack(t, c.dirs[0]))
 }
 
 func write(t *testing.T, name string, content []byte) {
@@ -202,9 +202,9 @@ func unpack(t *testing.T, name, dir string) {
 	}
 }
 
-// TestCompatibilityOfMessages reads what nodes of an earlier version say to each other, each message with all its
-// fields. A field that has gone, or has another number or type, is one that they would misunderstand.
-func TestCompatibilityOfMessages(t *testing.T) {
+// The peer messages of an earlier version, with every field set, must still decode. A removed, renumbered or retyped
+// field would break mixed-version clusters.
+func TestCompatibility_Messages(t *testing.T) {
 	t.Parallel()
 	if *writeCompatibility {
 		var all []string
@@ -236,7 +236,7 @@ func TestCompatibilityOfMessages(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		// Fields that are new since are not in the file. All others have the values that they were given.
+		// Newer fields are not in the file. All others must have their original values.
 		want := fullMessage(t, protoreflect.FullName(name))
 		want.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
 			if !got.ProtoReflect().Has(f) {
@@ -259,7 +259,7 @@ func newMessage(t *testing.T, name protoreflect.FullName) proto.Message {
 	return kind.New().Interface()
 }
 
-// fullMessage has a value in each field, by the field's number.
+// fullMessage returns a message with each field set to a value derived from its number.
 func fullMessage(t *testing.T, name protoreflect.FullName) proto.Message {
 	t.Helper()
 	m := newMessage(t, name)

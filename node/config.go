@@ -21,124 +21,124 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Throttle bounds how often passwords may be tried. Wrong ones are counted in the replicated state.
+// Throttle limits password attempts. Failures are counted in the replicated state.
 type Throttle = auth.Throttle
 
-// Sealing is what sealed attributes are sealed with.
+// Sealing configures the encryption of sealed attributes.
 type Sealing = auth.Sealing
 
 // PeerTLS names the PEM files with which nodes authenticate each other.
 type PeerTLS = cluster.TLSFiles
 
-// Clock is a node's own sense of time, replaced in tests.
+// Clock is a node's local clock. Tests replace it.
 type Clock = raftlog.Clock
 
 // SystemClock returns the machine's clock.
 func SystemClock() Clock { return raftlog.SystemClock() }
 
-// Config of a Node. Start from DefaultConfig; it is copied by New and not changed after.
+// Config configures a Node. Start from DefaultConfig. New copies it.
 type Config struct {
-	// Cluster holds the node's place in the cluster: folder, addresses, join list, peer security. New fills in its
-	// FormatLevel, Terms, Fatal and Logger.
+	// Cluster configures the data directory, addresses, join list and peer security. New sets its FormatLevel,
+	// SharedSettings, Fatal and Logger.
 	Cluster cluster.Config
 
-	// Store keeps the log in place of a Raft cluster. Of Cluster only Dir, Name and APIAddress count then. Shutdown closes
-	// it if it is an io.Closer. Default: none.
+	// Store holds the log instead of a Raft cluster; of Cluster, only Dir, Name and APIAddress are then used. Shutdown
+	// closes it if it is an io.Closer. Default: none.
 	Store storelog.Store
-	// StoreClocks says that Store has no clock of its own: the servers' clocks must agree.
+	// StoreClocks means that Store has no clock, so the servers' clocks must be synchronized.
 	StoreClocks bool
-	// StoreSweep is how often leftovers of stopped servers are looked for in Store, which reads it whole. Default 6 h.
+	// StoreSweep is how often Store is scanned for records orphaned by stopped servers. A sweep reads the whole store.
+	// Default 6 h.
 	StoreSweep time.Duration
 
-	// Version of the software, shown to operators.
+	// Version is the software version shown to operators.
 	Version string
 
-	// RequestTimeout bounds every request: how long it waits for a leader, a majority, an index. Longer rides out longer
-	// elections; shorter tells callers earlier. Default 5 s.
+	// RequestTimeout bounds how long a request waits for a leader, a quorum or an index. A longer one survives longer
+	// elections; a shorter one fails faster. Default 5 s.
 	RequestTimeout time.Duration
-	// MaxStale is how old the data of a local read may be. Longer keeps local reads going through longer losses of the
-	// majority, at the cost of accepting keys that were revoked meanwhile. Default 5 s.
+	// MaxStale is the maximum age of the data behind a local read. A longer one keeps local reads working through longer
+	// quorum losses, at the cost of accepting keys revoked meanwhile. Default 5 s.
 	MaxStale time.Duration
 
-	// DeviceCookie is how long the cookie of a device-bound session lives. Shorter ends a stolen one sooner; browsers sign
-	// some six times in nine minutes. Default 5 min.
+	// DeviceCookie is the cookie lifetime of a device-bound session. A shorter one limits a stolen cookie, but browsers
+	// sign only about six times in nine minutes. Default 5 min.
 	DeviceCookie time.Duration
 
 	// MemoryBytes is the memory that this node may use. The smallest node determines the cluster's budget. Default 0:
 	// this node does not limit the budget.
 	MemoryBytes int64
 
-	// Limits of queues and batches.
+	// Limits bounds queues and batches.
 	Limits Limits
 
-	// Attributes are what sessions may keep. Higher limits cost memory on every node. All nodes should say the same.
-	// Default 4 KiB a value and 16 KiB in all.
+	// Attributes limits the size of session attributes. Higher limits cost memory on every node. It should be equal on all
+	// nodes. Default 4 KiB per value and 16 KiB in total.
 	Attributes session.AttributeLimits
 
-	// ApplicationValueBytes bounds what an application saves of one session in a form of its own. All nodes should say the
-	// same. Default 4 MiB.
+	// ApplicationValueBytes bounds one value that an application stores. It should be equal on all nodes. Default 4 MiB.
 	ApplicationValueBytes int
 
-	// Policies are the first values of policies that the cluster does not have yet. "default" is always among them.
+	// Policies are created if the cluster does not have them yet. "default" is always included.
 	Policies []session.Policy
 	// AdminPassword is the password of the user "admin", created by the first leader if there is no admin yet; "" = none.
 	AdminPassword string
-	// Socket is the operator's, which advice in the log names.
+	// Socket is the path of the operator socket, for hints in the log.
 	Socket string
 
-	// Throttle bounds how often passwords may be tried.
+	// Throttle limits password attempts.
 	Throttle Throttle
 
-	// SessionsAtNode gives each session to the node that made it: only that node accepts its key, lists it and counts
-	// it. All nodes must say the same. Default: every node serves all sessions.
+	// SessionsAtNode makes sessions node-local: only the node that created a session accepts, lists and counts it. It must
+	// be equal on all nodes. Default: every node serves all sessions.
 	SessionsAtNode bool
 
-	// Audit is the trail of who did what. Only File, Nodes and QueueLines are its owner's to set. Default: none.
+	// Audit configures the audit log. New sets its Mark, Node and Logger. Default: none.
 	Audit audit.Config
 
-	// Webhook is who is sent the events. All nodes need the same. Default: nobody.
+	// Webhook configures the receiver of events. It must be equal on all nodes. Default: none.
 	Webhook webhook.Config
 
-	// Sealing is what sealed attributes are sealed with.
+	// Sealing configures the encryption of sealed attributes.
 	Sealing Sealing
 
-	// Hashing are the costs of new password hashes and how many are computed at once.
+	// Hashing sets the cost of new password hashes and how many are computed concurrently.
 	Hashing auth.Config
 
-	// Authenticators outside of the cluster judge users that have no password here, in this order. Shutdown closes them.
+	// Authenticators check, in this order, the passwords of users who have none in the cluster. Shutdown closes them.
 	// Default: none.
 	Authenticators []auth.Authenticator
 
-	// Clock and Random are the machine's by default; tests replace them.
+	// Clock and Random default to the system's; tests replace them.
 	Clock  Clock
 	Random io.Reader
 
-	// Logger receives what operators should know; default slog.Default(). Registerer takes the node's metrics; nil = none.
+	// Logger defaults to slog.Default(). Registerer receives the node's metrics; nil = none.
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
-	// Fatal is called at most once when the node cannot go on; the process must end. Required.
+	// Fatal is called at most once when the node cannot continue; the process must exit. Required.
 	Fatal func(error)
 }
 
-// Limits bound what a node holds for others. Zero fields take their default.
+// Limits bounds a node's queues and buffers. Zero fields take their default.
 type Limits struct {
-	QueueCommands   int // writes waiting on this node before others are refused; default 65,536
+	QueueCommands   int // queued writes before more are rejected; default 65,536
 	QueueBytes      int // bytes of those writes; default 256 MiB
-	WaitingReads    int // reads waiting for one read index before others are refused; default 65,536
+	WaitingReads    int // reads waiting for one read index before more are rejected; default 65,536
 	BatchCommands   int // commands in one batch and in one log entry; default 1,024
 	BatchBytes      int // bytes in one batch and in one log entry; default 256 KiB
-	BatchesInFlight int // batches of this node on their way at once; default 1: the next fills meanwhile
-	// log entries of the leader on their way at once; default 1: more made smaller entries and more flushes
+	BatchesInFlight int // of this node; default 1: the next batch fills meanwhile
+	// The leader's log entries in flight; default 1, because more resulted in smaller entries and more fsyncs.
 	EntriesInFlight int
 	InboxBatches    int // batches waiting at the leader; default 1,024
-	AsyncTouches    int // touches sent without waiting, at once; default 4,096
+	AsyncTouches    int // asynchronous touches in flight; default 4,096
 
-	LocalAttributeBytes int // bytes of attributes under policies that leave them to nodes; default 64 MiB
-	EventBytes          int // bytes of the newest events, for those who follow them; default 16 MiB
-	Followers           int // of events, at once; default 256
+	LocalAttributeBytes int // memory for node-local attributes; default 64 MiB
+	EventBytes          int // buffer of recent events for subscribers; default 16 MiB
+	Subscribers         int // open event streams; default 256
 }
 
-// DefaultConfig returns the defaults that the fields of Config name.
+// DefaultConfig returns the defaults documented on the fields of Config.
 func DefaultConfig() Config {
 	return Config{
 		Cluster: cluster.DefaultConfig(), Version: "dev", RequestTimeout: 5 * time.Second, MaxStale: 5 * time.Second,
@@ -149,17 +149,17 @@ func DefaultConfig() Config {
 	}
 }
 
-// DefaultLimits returns the defaults that the fields of Limits name.
+// DefaultLimits returns the defaults documented on the fields of Limits.
 func DefaultLimits() Limits {
 	return Limits{
 		QueueCommands: 65_536, QueueBytes: 256 << 20, WaitingReads: 65_536, BatchCommands: 1_024, BatchBytes: 256 << 10,
 		BatchesInFlight: 1, EntriesInFlight: 1,
 		InboxBatches: 1_024, AsyncTouches: 4_096, LocalAttributeBytes: 64 << 20,
-		EventBytes: events.DefaultBytes, Followers: 256,
+		EventBytes: events.DefaultBytes, Subscribers: 256,
 	}
 }
 
-// service gives what the service of a node needs of c.
+// service derives the service's configuration.
 func (c Config) service(node string, hasher *auth.Hasher, logger *slog.Logger) service.Config {
 	owner := ""
 	if c.SessionsAtNode {
@@ -169,8 +169,9 @@ func (c Config) service(node string, hasher *auth.Hasher, logger *slog.Logger) s
 		RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, DeviceCookie: c.DeviceCookie,
 		CommandBytes:        batching.Limits{BatchBytes: c.Limits.BatchBytes}.MaxCommandBytes(),
 		AsyncTouches:        c.Limits.AsyncTouches,
-		LocalAttributeBytes: c.Limits.LocalAttributeBytes, EventBytes: c.Limits.EventBytes, Followers: c.Limits.Followers,
-		Attributes: c.Attributes, ApplicationValueBytes: c.ApplicationValueBytes,
+		LocalAttributeBytes: c.Limits.LocalAttributeBytes, EventBytes: c.Limits.EventBytes,
+		MaxSubscribers: c.Limits.Subscribers,
+		Attributes:     c.Attributes, ApplicationValueBytes: c.ApplicationValueBytes,
 		Policies: c.Policies, AdminPassword: c.AdminPassword, Socket: c.Socket,
 		Hasher: hasher, Authenticators: c.Authenticators, Throttle: c.Throttle, PlainCredentials: c.Sealing.PlainCredentials,
 		ReportFailures: c.Audit.File != "", Owner: owner, BackupKeys: c.Cluster.EncryptionKeys,
@@ -178,7 +179,7 @@ func (c Config) service(node string, hasher *auth.Hasher, logger *slog.Logger) s
 	}
 }
 
-// raftlog gives what the log needs of c.
+// raftlog derives the Raft log's configuration.
 func (c Config) raftlog() raftlog.Config {
 	l := c.Limits
 	return raftlog.Config{
@@ -186,15 +187,15 @@ func (c Config) raftlog() raftlog.Config {
 		Limits: raftlog.Limits{
 			Limits: batching.Limits{
 				QueueCommands: l.QueueCommands, QueueBytes: l.QueueBytes, BatchCommands: l.BatchCommands, BatchBytes: l.BatchBytes,
-				BatchesInFlight: l.BatchesInFlight, Patient: true,
+				BatchesInFlight: l.BatchesInFlight, ExtendedLinger: true,
 			},
 			WaitingReads: l.WaitingReads, EntriesInFlight: l.EntriesInFlight, InboxBatches: l.InboxBatches,
 		},
 	}
 }
 
-// filled completes c with what absent fields mean.
-func (c Config) filled() Config {
+// withDefaults returns c with defaults for unset fields.
+func (c Config) withDefaults() Config {
 	if c.Clock == nil {
 		c.Clock = SystemClock()
 	}
@@ -215,7 +216,7 @@ func (c Config) filled() Config {
 		c.Policies = append([]session.Policy{session.DefaultPolicy()}, c.Policies...)
 	}
 	c.Cluster.FormatLevel = fsm.SupportedFormatLevel
-	c.Cluster.Terms = c.terms()
+	c.Cluster.SharedSettings = c.sharedSettings()
 	c.Cluster.Fatal = c.Fatal
 	c.Cluster.Logger = c.Logger
 	return c
@@ -232,25 +233,25 @@ func hasPolicy(policies []session.Policy, name string) bool {
 
 func (l Limits) withDefaults() Limits {
 	d := DefaultLimits()
-	for _, f := range []struct{ value, standard *int }{
+	for _, f := range []struct{ value, fallback *int }{
 		{&l.QueueCommands, &d.QueueCommands}, {&l.QueueBytes, &d.QueueBytes}, {&l.WaitingReads, &d.WaitingReads},
 		{&l.BatchCommands, &d.BatchCommands}, {&l.BatchBytes, &d.BatchBytes},
 		{&l.BatchesInFlight, &d.BatchesInFlight}, {&l.EntriesInFlight, &d.EntriesInFlight},
 		{&l.InboxBatches, &d.InboxBatches}, {&l.AsyncTouches, &d.AsyncTouches}, {&l.LocalAttributeBytes,
-			&d.LocalAttributeBytes}, {&l.EventBytes, &d.EventBytes}, {&l.Followers, &d.Followers},
+			&d.LocalAttributeBytes}, {&l.EventBytes, &d.EventBytes}, {&l.Subscribers, &d.Subscribers},
 	} {
 		if *f.value <= 0 {
-			*f.value = *f.standard
+			*f.value = *f.fallback
 		}
 	}
 	return l
 }
 
-// Validate tells the first setting that cannot work. The cluster's own settings are judged by cluster.Open.
+// Validate returns an error for the first invalid setting. cluster.Open validates Cluster.
 func (c Config) Validate() error {
 	switch {
 	case c.Fatal == nil:
-		return session.Invalid("fatal", "a handler for fatal errors is needed")
+		return session.Invalid("fatal", "a handler for fatal errors is required")
 	case c.RequestTimeout < 100*time.Millisecond:
 		return session.Invalid("request_timeout", "%v is too short for an election: at least 100ms", c.RequestTimeout)
 	case c.Limits.BatchBytes > cluster.MaxEntryBytes/2:

@@ -14,9 +14,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// BenchmarkCreate256 compares batched creates with one command an entry, on the same stack: three nodes on raft-boltdb
-// with every entry flushed, and 256 callers at the leader or spread over all nodes. One command an entry still has
-// Raft's own group commit, of up to 64 entries a flush.
+// BenchmarkCreate256 compares batched creates with one command per entry on the same stack: three nodes on raft-boltdb
+// with an fsync per entry, and 256 callers at the leader or spread over all nodes. One command per entry still benefits
+// from Raft's group commit of up to 64 entries.
 //
 //	go test ./node -run '^$' -bench Create256 -benchtime 5s
 func BenchmarkCreate256(b *testing.B) {
@@ -46,7 +46,7 @@ func benchmarkCreate(b *testing.B, limits node.Limits, where string) {
 		work.Go(func() {
 			for left.Add(-1) >= 0 {
 				if _, err := nodes[caller%len(nodes)].Login(b.Context(), app, session.Login{User: "u" + strconv.Itoa(caller),
-					Vouched: true}); err != nil {
+					Trusted: true}); err != nil {
 					b.Error(err)
 					return
 				}
@@ -57,7 +57,7 @@ func benchmarkCreate(b *testing.B, limits node.Limits, where string) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "creates/s")
 }
 
-// benchCluster is startTrio for benchmarks: no faults, no logs.
+// benchCluster starts a cluster for benchmarks, without fault injection or logging.
 func benchCluster(b *testing.B, limits node.Limits) []*node.Node {
 	b.Helper()
 	var addrs []string
@@ -84,7 +84,7 @@ func benchCluster(b *testing.B, limits node.Limits) []*node.Node {
 	}
 	for _, n := range nodes {
 		for start := time.Now(); n.Ready(false) != nil; time.Sleep(10 * time.Millisecond) {
-			if time.Since(start) > patience {
+			if time.Since(start) > waitTimeout {
 				b.Fatal(n.Ready(false))
 			}
 		}

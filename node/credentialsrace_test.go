@@ -10,12 +10,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestCredentialsPatchedDuringTheFirstProof: a service patches the credentials of a session that it has answered for,
-// while the user proves itself with its password for the first time. The proof ends the key at once, so a patch comes
-// before it, in the clear as it was due, or is refused; whatever comes under the next key is sealed.
-func TestCredentialsPatchedDuringTheFirstProof(t *testing.T) {
+// A service patches the credentials of a trusted-login session while the user reauthenticates with a password for the
+// first time. That invalidates the key at once, so a patch either comes first and is stored in plaintext, or is
+// rejected. Every patch with the new key is sealed.
+func TestCredentials_PatchRacesWithReauthentication(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 3, withSealing(sealingWith(firstPassphrase)))
 	ctx, app := t.Context(), c.service(0)
 	preset, _ := session.Preset(session.PresetTokenizer)
 	c.policy(0, session.PresetTokenizer, preset.AsChange())
@@ -29,7 +29,7 @@ func TestCredentialsPatchedDuringTheFirstProof(t *testing.T) {
 	}
 	var before atomic.Int64
 	for round := range 10 {
-		issued, err := c.nodes[0].Login(ctx, app, session.Login{User: "ada", Vouched: true, Policy: session.PresetTokenizer})
+		issued, err := c.nodes[0].Login(ctx, app, session.Login{User: "ada", Trusted: true, Policy: session.PresetTokenizer})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +43,7 @@ func TestCredentialsPatchedDuringTheFirstProof(t *testing.T) {
 						if session.CodeOf(err) != session.CodeUnauthenticated {
 							t.Errorf("patch: %v", err)
 						}
-						return // the key has ended
+						return // the key is no longer valid
 					}
 					if before.Add(1); slices.Contains(patched.Methods, session.MethodPassword) {
 						t.Errorf("a patch under the earlier key, after the proof: %s in the clear", patched.Attributes)
@@ -58,7 +58,7 @@ func TestCredentialsPatchedDuringTheFirstProof(t *testing.T) {
 				t.Errorf("prove: %v", err)
 				return
 			}
-			// Whoever still presents the earlier key may have ended the session by now.
+			// A request with the old key may have revoked the session by now.
 			patched, err := c.nodes[(round+1)%3].PatchAttributes(
 				ctx,
 				presenting(app, with(proved.Key)),

@@ -12,16 +12,16 @@ import (
 // collectDataDir reports the size of the data directory and the free space on its disk, where they are known.
 func (n *Node) collectDataDir(out metric.Scrape) {
 	dir := n.config.Cluster.Dir
-	if size, err := folderBytes(dir); err == nil {
-		out.Gauge("data_dir_bytes", "Size of the files in the data folder.", float64(size))
+	if size, err := dirBytes(dir); err == nil {
+		out.Gauge("data_dir_bytes", "Size of the files in the data directory.", float64(size))
 	}
 	if free, known := cluster.FreeBytes(dir); known {
-		out.Gauge("data_disk_free_bytes", "Space that this node may still use on the data folder's disk.", float64(free))
+		out.Gauge("data_disk_free_bytes", "Space available to this node on the data directory's disk.", float64(free))
 	}
 }
 
-// folderBytes adds up the files below dir. Those that go meanwhile do not count.
-func folderBytes(dir string) (total int64, err error) {
+// dirBytes sums the sizes of the files under dir, ignoring files deleted during the walk.
+func dirBytes(dir string) (total int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			var info fs.FileInfo

@@ -22,8 +22,8 @@ import (
 
 const oldPassword = "old-password"
 
-// withProofs gives all nodes a safe password, and lifts the throttle where it is not what is tested.
-func withProofs(_ int, c *node.Config) {
+// withDigestLogins gives all nodes a passphrase and relaxes the throttle.
+func withDigestLogins(_ int, c *node.Config) {
 	c.Sealing = auth.Sealing{
 		Password: "a safe password",
 		Params:   auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1},
@@ -36,15 +36,15 @@ func hexMD5(text string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// answer is what a client makes of a challenge.
-func answer(challenge, password string) *session.Digest {
+// digestFor computes a client's response to a challenge.
+func digestFor(challenge, password string) *session.Digest {
 	return &session.Digest{Challenge: challenge, Response: hexMD5(challenge + hexMD5(password))}
 }
 
-// addMD5User makes a user who may log in by MD5.
-func (c *trio) addMD5User(name, password string) {
+// addMD5User creates a user who may log in by MD5.
+func (c *testCluster) addMD5User(name, password string) {
 	c.t.Helper()
-	testutil.Eventually(c.t, "user "+name, func() error { // once all nodes have said that they hold the seal key
+	testutil.Eventually(c.t, "user "+name, func() error { // once all nodes have announced the seal key
 		_, err := c.nodes[0].CreateUser(
 			c.t.Context(),
 			operator,
@@ -54,7 +54,7 @@ func (c *trio) addMD5User(name, password string) {
 	})
 }
 
-func (c *trio) challenge(i int) string {
+func (c *testCluster) challenge(i int) string {
 	c.t.Helper()
 	var got session.Challenge
 	testutil.Eventually(c.t, "a challenge", func() (err error) {
@@ -64,7 +64,7 @@ func (c *trio) challenge(i int) string {
 	return got.Text
 }
 
-func (c *trio) byDigest(i int, user string, d *session.Digest) error {
+func (c *testCluster) byDigest(i int, user string, d *session.Digest) error {
 	_, err := c.nodes[i].Login(c.t.Context(), from("192.0.2.7"), session.Login{User: user, Digest: d})
 	return err
 }
@@ -73,39 +73,39 @@ func wantWrong(t *testing.T, what string, err error) {
 	t.Helper()
 	var e *session.Error
 	if !errors.As(err, &e) || e.Code != session.CodeUnauthenticated || e.Field != "" {
-		t.Errorf("%s: %v, want the answer of wrong credentials", what, err)
+		t.Errorf("%s: %v, want the error for wrong credentials", what, err)
 	}
 }
 
-// A challenge is taken at one node, answered at another, and good nowhere after that; nor is one whose answer was
-// wrong, or that was forged.
-func TestAChallengeIsGoodOnceAtAnyNode(t *testing.T) {
+// A challenge issued by one node can be used once, on any node. A wrong response also consumes it, and a forged one is
+// rejected.
+func TestChallenge_SingleUseOnAnyNode(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withProofs)
+	c := startCluster(t, 3, withDigestLogins)
 	c.addMD5User("ada", oldPassword)
 	for i := range 3 {
 		text := c.challenge(i)
-		if err := c.byDigest((i+1)%3, "Ada ", answer(text, oldPassword)); err != nil {
+		if err := c.byDigest((i+1)%3, "Ada ", digestFor(text, oldPassword)); err != nil {
 			t.Fatalf("challenge of node %d: %v", i+1, err)
 		}
 		for j := range 3 {
-			wantWrong(t, "a used challenge", c.byDigest(j, "ada", answer(text, oldPassword)))
+			wantWrong(t, "a used challenge", c.byDigest(j, "ada", digestFor(text, oldPassword)))
 		}
 	}
 	text := c.challenge(0)
-	wantWrong(t, "a wrong answer", c.byDigest(1, "ada", answer(text, "wrong-password")))
-	wantWrong(t, "a challenge that a wrong answer has used", c.byDigest(2, "ada", answer(text, oldPassword)))
+	wantWrong(t, "a wrong response", c.byDigest(1, "ada", digestFor(text, "wrong-password")))
+	wantWrong(t, "a challenge consumed by a wrong response", c.byDigest(2, "ada", digestFor(text, oldPassword)))
 	forged := []byte(c.challenge(0))
 	forged[len(forged)-1] ^= 1
-	wantWrong(t, "a forged challenge", c.byDigest(0, "ada", answer(string(forged), oldPassword)))
-	wantWrong(t, "no challenge", c.byDigest(0, "ada", answer("c0:x", oldPassword)))
-	wantWrong(t, "an unknown user", c.byDigest(0, "nobody", answer(c.challenge(0), oldPassword)))
+	wantWrong(t, "a forged challenge", c.byDigest(0, "ada", digestFor(string(forged), oldPassword)))
+	wantWrong(t, "no challenge", c.byDigest(0, "ada", digestFor("c0:x", oldPassword)))
+	wantWrong(t, "an unknown user", c.byDigest(0, "unknown", digestFor(c.challenge(0), oldPassword)))
 }
 
-// The time line of a challenge: 60 seconds, and at the 60th it is too old. The answer says so, and uses nothing up.
-func TestAChallengeIsTooOldAfterAMinute(t *testing.T) {
+// A challenge expires after exactly 60 seconds. The error says so, and nothing is consumed.
+func TestChallenge_ExpiresAfterOneMinute(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, withProofs)
+	c := startCluster(t, 1, withDigestLogins)
 	c.addMD5User("ada", oldPassword)
 	challenge := func() session.Challenge {
 		got, err := c.nodes[0].IssueChallenge(t.Context(), session.Call{})
@@ -127,12 +127,12 @@ func TestAChallengeIsTooOldAfterAMinute(t *testing.T) {
 	c.freeze()
 	old, young := challenge(), challenge()
 	c.clocks[0].advance(young.IssuedAt.Add(59*time.Second + 500*time.Millisecond).Sub(now()))
-	if err := c.byDigest(0, "ada", answer(young.Text, oldPassword)); err != nil {
+	if err := c.byDigest(0, "ada", digestFor(young.Text, oldPassword)); err != nil {
 		t.Errorf("after 59.5 s: %v", err)
 	}
 	c.clocks[0].advance(500 * time.Millisecond)
-	for _, d := range []*session.Digest{answer(old.Text, oldPassword), answer(old.Text, "wrong-password"),
-		answer(young.Text, oldPassword)} {
+	for _, d := range []*session.Digest{digestFor(old.Text, oldPassword), digestFor(old.Text, "wrong-password"),
+		digestFor(young.Text, oldPassword)} {
 		testutil.Eventually(t, "the challenge to be too old", func() error {
 			err := c.byDigest(0, "ada", d)
 			var e *session.Error
@@ -144,46 +144,47 @@ func TestAChallengeIsTooOldAfterAMinute(t *testing.T) {
 	}
 }
 
-// A leader is killed between a challenge and its answer, and then after the answer.
-func TestAChallengeSurvivesALeaderAndItsUseToo(t *testing.T) {
+// The leader is killed between a challenge and its response, and again after the response.
+func TestChallenge_SurvivesLeaderChanges(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withProofs)
+	c := startCluster(t, 3, withDigestLogins)
 	c.addMD5User("ada", oldPassword)
 	leader := c.leader()
 	text, used := c.challenge(leader), c.challenge((leader+1)%3)
-	if err := c.byDigest(leader, "ada", answer(used, oldPassword)); err != nil {
+	if err := c.byDigest(leader, "ada", digestFor(used, oldPassword)); err != nil {
 		t.Fatal(err)
 	}
 	c.isolate(leader)
 	others := []int{(leader + 1) % 3, (leader + 2) % 3}
-	testutil.Eventually(t, "a log-in under another leader", func() error {
-		err := c.byDigest(others[0], "ada", answer(text, oldPassword))
+	testutil.Eventually(t, "a login under another leader", func() error {
+		err := c.byDigest(others[0], "ada", digestFor(text, oldPassword))
 		if session.CodeOf(err) == session.CodeUnauthenticated {
 			t.Fatalf("%v: the challenge was used up by an attempt that did not become known", err)
 		}
 		return err
 	})
 	for _, i := range others {
-		wantWrong(t, "a used challenge", c.byDigest(i, "ada", answer(text, oldPassword)))
-		wantWrong(t, "one that the old leader took", c.byDigest(i, "ada", answer(used, oldPassword)))
+		wantWrong(t, "a used challenge", c.byDigest(i, "ada", digestFor(text, oldPassword)))
+		wantWrong(t, "one that the old leader took", c.byDigest(i, "ada", digestFor(used, oldPassword)))
 	}
 	c.heal()
 	testutil.Eventually(t, "the old leader to know", func() error {
-		if err := c.byDigest(leader, "ada", answer(text, oldPassword)); session.CodeOf(err) != session.CodeUnauthenticated {
+		if err := c.byDigest(leader, "ada",
+			digestFor(text, oldPassword)); session.CodeOf(err) != session.CodeUnauthenticated {
 			return fmt.Errorf("got %w", err)
 		}
 		return nil
 	})
 }
 
-// The same answer at two nodes at the same moment is taken once.
-func TestOneAnswerAtTwoNodesIsTakenOnce(t *testing.T) {
+// The same response sent to two nodes concurrently is accepted once.
+func TestChallenge_ConcurrentUseAcceptedOnce(t *testing.T) {
 	t.Parallel()
 	rounds := testutil.Count(200, 1000)
 	if electionTimeout > time.Second { // under the race detector
 		rounds = 100
 	}
-	c := startTrio(t, 3, withProofs)
+	c := startCluster(t, 3, withDigestLogins)
 	c.addMD5User("ada", oldPassword)
 	const atOnce = 8
 	var work sync.WaitGroup
@@ -196,7 +197,7 @@ func TestOneAnswerAtTwoNodesIsTakenOnce(t *testing.T) {
 					t.Errorf("challenge: %v", err)
 					return
 				}
-				d := answer(issued.Text, oldPassword)
+				d := digestFor(issued.Text, oldPassword)
 				var good atomic.Int64
 				var both sync.WaitGroup
 				for _, at := range []int{(w + i) % 3, (w + i + 1) % 3} {
@@ -219,15 +220,14 @@ func TestOneAnswerAtTwoNodesIsTakenOnce(t *testing.T) {
 	}
 	work.Wait()
 	if want := int64(rounds / atOnce * atOnce); twice.Load() != 0 || taken.Load() != want {
-		t.Errorf("of %d answers %d were taken, %d of them twice", want, taken.Load(), twice.Load())
+		t.Errorf("of %d responses %d were accepted, %d of them twice", want, taken.Load(), twice.Load())
 	}
 }
 
-// By MD5 nobody logs in for whom an admin has not allowed it; what allows it follows the password, and is gone when it
-// is taken back.
-func TestLoginsByMD5(t *testing.T) {
+// MD5 logins must be enabled by an admin. The verifier follows the password and is deleted when they are disabled.
+func TestMD5Login(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, withProofs)
+	c := startCluster(t, 1, withDigestLogins)
 	byMD5 := func(password string) error {
 		return c.byDigest(0, "ada", &session.Digest{MD5: strings.ToUpper(hexMD5(password))})
 	}
@@ -246,7 +246,7 @@ func TestLoginsByMD5(t *testing.T) {
 	})
 	wantWrong(t, "allowed, and nothing known yet", byMD5(oldPassword))
 	c.wantTry(0, "ada", oldPassword, "192.0.2.7", "")
-	testutil.Eventually(t, "the log-in to have brought the verifier", func() error { return byMD5(oldPassword) })
+	testutil.Eventually(t, "the login to store the verifier", func() error { return byMD5(oldPassword) })
 	wantWrong(t, "another password", byMD5(other))
 	update(session.UserChange{Password: &other})
 	wantWrong(t, "the old password", byMD5(oldPassword))
@@ -268,9 +268,9 @@ func TestLoginsByMD5(t *testing.T) {
 	}
 }
 
-func TestMD5NeedsASafePassword(t *testing.T) {
+func TestMD5Login_RequiresPassphrase(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	_, err := c.nodes[0].CreateUser(
 		t.Context(),
 		operator,
@@ -282,28 +282,28 @@ func TestMD5NeedsASafePassword(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if _, err := c.nodes[0].IssueChallenge(t.Context(), session.Call{}); session.CodeOf(err) != session.CodeConflict {
-		t.Errorf("a challenge that nobody can answer: %v", err)
+		t.Errorf("a challenge that cannot be used: %v", err)
 	}
 	if _, err := c.nodes[0].GetUser(t.Context(), operator, "ada"); session.CodeOf(err) != session.CodeNotFound {
 		t.Errorf("the user was made: %v", err)
 	}
 }
 
-// Digests pass the throttle that passwords pass, and are tested before anything is used up.
-func TestDigestsAreThrottled(t *testing.T) {
+// Digests share the password throttle, which is checked before a challenge is consumed.
+func TestDigestLogin_Throttled(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, func(i int, conf *node.Config) {
-		withProofs(i, conf)
+	c := startCluster(t, 3, func(i int, conf *node.Config) {
+		withDigestLogins(i, conf)
 		perUser(2)(i, conf)
-		conf.Throttle.Window = time.Minute // the challenge does not live longer
+		conf.Throttle.Window = time.Minute // the lifetime of a challenge
 	})
 	c.addMD5User("ada", oldPassword)
 	c.freeze()
 	text := c.challenge(0)
 	wantWrong(t, "a wrong MD5", c.byDigest(0, "ada", &session.Digest{MD5: hexMD5("wrong")}))
-	wantWrong(t, "a wrong answer", c.byDigest(1, "ada", answer(c.challenge(1), "wrong")))
+	wantWrong(t, "a wrong response", c.byDigest(1, "ada", digestFor(c.challenge(1), "wrong")))
 	for i := range 3 {
-		if err := c.byDigest(i, "ada", answer(text, oldPassword)); session.CodeOf(err) != session.CodeThrottled {
+		if err := c.byDigest(i, "ada", digestFor(text, oldPassword)); session.CodeOf(err) != session.CodeThrottled {
 			t.Errorf("node %d: %v", i+1, err)
 		}
 	}
@@ -311,14 +311,14 @@ func TestDigestsAreThrottled(t *testing.T) {
 	testutil.Eventually(
 		t,
 		"the same challenge to be good later",
-		func() error { return c.byDigest(2, "ada", answer(text, oldPassword)) },
+		func() error { return c.byDigest(2, "ada", digestFor(text, oldPassword)) },
 	)
 }
 
-// Credentials end sessions by number, of their own user and no other, and make none.
-func TestCredentialsEndSessions(t *testing.T) {
+// Per-call credentials can revoke their own user's sessions by number, and create none.
+func TestCredentials_RevokeSessions(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withProofs)
+	c := startCluster(t, 3, withDigestLogins)
 	c.addMD5User("ada", oldPassword)
 	c.addUser("bob", "bob-password")
 	var keys []session.Key
@@ -329,7 +329,7 @@ func TestCredentialsEndSessions(t *testing.T) {
 	call := func() session.Call {
 		return session.Call{
 			Address:     from("192.0.2.9").Address,
-			Credentials: &session.Credentials{User: " ADA", Digest: answer(c.challenge(0), oldPassword)},
+			Credentials: &session.Credentials{User: " ADA", Digest: digestFor(c.challenge(0), oldPassword)},
 		}
 	}
 	who, err := c.nodes[1].Identify(t.Context(), call())
@@ -342,7 +342,7 @@ func TestCredentialsEndSessions(t *testing.T) {
 		t.Fatalf("got %+v, %v", r, err)
 	}
 	for i, k := range keys {
-		_, err := c.nodes[2].Look(t.Context(), with(k))
+		_, err := c.nodes[2].Peek(t.Context(), with(k))
 		if (err == nil) != (i != 1) {
 			t.Errorf("session %d: %v", i+1, err)
 		}
@@ -358,7 +358,7 @@ func TestCredentialsEndSessions(t *testing.T) {
 		r.Count != 2 {
 		t.Errorf("all: %+v, %v", r, err)
 	}
-	if _, err := c.nodes[0].Look(t.Context(), bob); err != nil {
+	if _, err := c.nodes[0].Peek(t.Context(), bob); err != nil {
 		t.Errorf("bob's session: %v", err)
 	}
 	wrong := session.Call{Credentials: &session.Credentials{User: "ada", Password: "wrong-password"}}
@@ -367,7 +367,7 @@ func TestCredentialsEndSessions(t *testing.T) {
 	) != session.CodeUnauthenticated {
 		t.Errorf("a wrong password: %v", err)
 	}
-	_, err = c.nodes[1].Look(
+	_, err = c.nodes[1].Peek(
 		t.Context(),
 		session.Call{Credentials: &session.Credentials{User: "ada", Password: oldPassword}})
 
@@ -382,13 +382,13 @@ func TestCredentialsEndSessions(t *testing.T) {
 	}
 }
 
-// Neither the MD5 of a password nor the secret of an hour is on any disk in the clear, nor a challenge that was used.
-func TestProofsAreNotOnDisk(t *testing.T) {
+// No disk holds a password's MD5, an hour's secret or a used challenge in plaintext.
+func TestDigestLogin_NoSecretsOnDisk(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, withProofs)
+	c := startCluster(t, 1, withDigestLogins)
 	c.addMD5User("ada", oldPassword)
 	text := c.challenge(0)
-	if err := c.byDigest(0, "ada", answer(text, oldPassword)); err != nil {
+	if err := c.byDigest(0, "ada", digestFor(text, oldPassword)); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(0)
@@ -413,13 +413,13 @@ func TestProofsAreNotOnDisk(t *testing.T) {
 	}
 }
 
-// New safe passwords reach the verifiers, too.
-func TestVerifiersAreSealedAnew(t *testing.T) {
+// A passphrase change also reseals the verifiers.
+func TestReseal_CoversVerifiers(t *testing.T) {
 	t.Parallel()
 	var password atomic.Value
 	password.Store("a safe password")
-	c := startTrio(t, 1, func(i int, conf *node.Config) {
-		withProofs(i, conf)
+	c := startCluster(t, 1, func(i int, conf *node.Config) {
+		withDigestLogins(i, conf)
 		if now := password.Load().(string); now != conf.Sealing.Password {
 			conf.Sealing.Password, conf.Sealing.Previous = now, []string{conf.Sealing.Password}
 		}
@@ -431,7 +431,7 @@ func TestVerifiersAreSealedAnew(t *testing.T) {
 		session.PolicyChange{PermanentAllowed: &yes}); err != nil {
 		t.Fatal(err)
 	}
-	permanent := session.Login{User: "ada", Vouched: true, Permanent: true, Sealed: values("token", "7")}
+	permanent := session.Login{User: "ada", Trusted: true, Permanent: true, Sealed: values("token", "7")}
 	kept, err := c.nodes[0].Login(t.Context(), operator, permanent)
 	if err != nil {
 		t.Fatal(err)
@@ -441,7 +441,7 @@ func TestVerifiersAreSealedAnew(t *testing.T) {
 	c.start(0)
 	c.awaitReady(0)
 	var done int
-	testutil.Eventually(t, "everything to be sealed anew", func() error {
+	testutil.Eventually(t, "everything to be resealed", func() error {
 		for cursor := ""; ; {
 			r, err := c.nodes[0].Reseal(t.Context(), operator, cursor)
 			if err != nil {
@@ -457,9 +457,9 @@ func TestVerifiersAreSealedAnew(t *testing.T) {
 		}
 	})
 	if done != 3 {
-		t.Errorf("%d were sealed anew, want two users' and a permanent session's", done)
+		t.Errorf("%d were resealed, want two users' and a permanent session's", done)
 	}
-	if got, err := c.nodes[0].Look(t.Context(), with(kept.Key)); err != nil || string(got.Sealed["token"]) != "7" {
+	if got, err := c.nodes[0].Peek(t.Context(), with(kept.Key)); err != nil || string(got.Sealed["token"]) != "7" {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	if err := c.byDigest(0, "ada", &session.Digest{MD5: hexMD5(oldPassword)}); err != nil {
@@ -470,15 +470,14 @@ func TestVerifiersAreSealedAnew(t *testing.T) {
 	}
 }
 
-// TestChallengesOutliveASafePassword: the hour's secret is sealed with a safe password that no node has any more. There
-// are challenges all the same.
-func TestChallengesOutliveASafePassword(t *testing.T) {
+// Challenges are still issued when the hour's secret is sealed with a passphrase that no node has any more.
+func TestChallenge_SurvivesPassphraseChange(t *testing.T) {
 	t.Parallel()
 	var safe atomic.Pointer[auth.Sealing]
 	cheap := auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
 	safe.Store(&auth.Sealing{Password: "a safe password", Params: cheap})
-	c := startTrio(t, 1, func(i int, conf *node.Config) {
-		withProofs(i, conf)
+	c := startCluster(t, 1, func(i int, conf *node.Config) {
+		withDigestLogins(i, conf)
 		conf.Sealing = *safe.Load()
 	})
 	c.addMD5User("ada", oldPassword)
@@ -492,7 +491,7 @@ func TestChallengesOutliveASafePassword(t *testing.T) {
 		c.start(0)
 		c.awaitReady(0)
 		if len(next.Previous) > 0 {
-			testutil.Eventually(t, "the verifier to be sealed anew", func() error {
+			testutil.Eventually(t, "the verifier to be resealed", func() error {
 				for cursor := ""; ; {
 					r, err := c.nodes[0].Reseal(t.Context(), operator, cursor)
 					if err != nil {
@@ -506,9 +505,9 @@ func TestChallengesOutliveASafePassword(t *testing.T) {
 		}
 	}
 	text := c.challenge(0)
-	if err := c.byDigest(0, "ada", answer(text, oldPassword)); err != nil {
+	if err := c.byDigest(0, "ada", digestFor(text, oldPassword)); err != nil {
 		t.Errorf("a challenge after that: %v", err)
 	}
-	wantWrong(t, "a used challenge", c.byDigest(0, "ada", answer(text, oldPassword)))
-	wantWrong(t, "a challenge of before", c.byDigest(0, "ada", answer(before, oldPassword)))
+	wantWrong(t, "a used challenge", c.byDigest(0, "ada", digestFor(text, oldPassword)))
+	wantWrong(t, "a challenge of before", c.byDigest(0, "ada", digestFor(before, oldPassword)))
 }

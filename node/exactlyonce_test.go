@@ -10,11 +10,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Leadership moves again and again while all nodes create sessions: every create succeeds, and once.
-func TestCreatesAreAppliedOnceWhileLeadershipMoves(t *testing.T) {
+// Leadership changes repeatedly while all nodes create sessions. Every create succeeds exactly once.
+func TestLogin_ExactlyOnceAcrossLeaderChanges(t *testing.T) {
 	t.Parallel()
 	const clients, moves = 48, 8
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	app := c.service(0)
 	var stop atomic.Bool
 	var created [clients]int
@@ -26,7 +26,7 @@ func TestCreatesAreAppliedOnceWhileLeadershipMoves(t *testing.T) {
 				_, err := c.nodes[(client+k)%3].Login(
 					t.Context(),
 					app,
-					session.Login{User: fmt.Sprintf("user%d", client), Vouched: true},
+					session.Login{User: fmt.Sprintf("user%d", client), Trusted: true},
 				)
 				if err != nil {
 					t.Errorf("client %d, create %d: %v", client, k, err)
@@ -45,7 +45,7 @@ func TestCreatesAreAppliedOnceWhileLeadershipMoves(t *testing.T) {
 			}
 			return nil
 		})
-		c.moveLeader((c.leader() + 1) % 3)
+		c.transferLeadership((c.leader() + 1) % 3)
 	}
 	stop.Store(true)
 	work.Wait()
@@ -68,7 +68,7 @@ func TestCreatesAreAppliedOnceWhileLeadershipMoves(t *testing.T) {
 			}
 		}
 		if got != want {
-			t.Errorf("client %d was told of %d creates, the cluster has %d", client, want, got)
+			t.Errorf("client %d had %d creates acknowledged, the cluster has %d", client, want, got)
 		}
 	}
 	t.Logf("%d creates across %d changes of leader", total.Load(), moves)

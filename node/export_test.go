@@ -6,27 +6,27 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
-// What the tests of this package look at from outside.
+// Internals exposed to this package's external tests.
 
-// WritesWaiting tells how many batches are under way.
+// WritesWaiting returns the number of batches in flight.
 func (n *Node) WritesWaiting() int {
 	batches, _ := n.raft.Waiting()
 	return batches
 }
 
-// TouchesWaiting tells how many uses are under way that nobody waits for.
-func (n *Node) TouchesWaiting() int { return n.service.Held().Touches }
+// TouchesWaiting returns the number of asynchronous touches in flight.
+func (n *Node) TouchesWaiting() int { return n.service.Usage().Touches }
 
-// InitializeSealing finds the seal keys once more, as a node does that could not finish it at its start.
+// InitializeSealing initializes the seal keys again, as a node does after a failure at startup.
 func (n *Node) InitializeSealing(ctx context.Context) error { return n.sealing.Initialize(ctx) }
 
-// SealKeys tells how many seal keys the cluster knows.
+// SealKeys returns the number of the cluster's seal keys.
 func (n *Node) SealKeys() int {
 	known, _ := n.fsm.SealKeys()
 	return len(known)
 }
 
-// HoldSealKeys says for another node which seal keys it holds.
+// HoldSealKeys announces seal keys on behalf of another node.
 func (n *Node) HoldSealKeys(ctx context.Context, name string) error {
 	_, _, err := n.log.Submit(
 		ctx,
@@ -35,15 +35,15 @@ func (n *Node) HoldSealKeys(ctx context.Context, name string) error {
 	return err
 }
 
-// PasswordHash is what is stored of a user's password.
+// PasswordHash returns a user's stored password hash.
 func (n *Node) PasswordHash(user string) string {
 	record, _ := n.fsm.User(user)
 	return record.PasswordHash
 }
 
-// LocalAttributes tells of how many sessions the node has attributes of its own.
-func (n *Node) LocalAttributes() int { return n.service.Held().LocalAttributes }
+// LocalAttributes returns the number of sessions with local attributes on this node.
+func (n *Node) LocalAttributes() int { return n.service.Usage().LocalAttributes }
 
-// ReplicatedMS is the replicated clock, and Recorded how many sessions are recorded, as this node has applied them.
+// ReplicatedMS returns this node's replicated clock.
 func (n *Node) ReplicatedMS() int64 { return n.fsm.ClockMS() }
-func (n *Node) Recorded() int       { return n.fsm.Stats().Sessions }
+func (n *Node) SessionCount() int   { return n.fsm.Stats().Sessions }

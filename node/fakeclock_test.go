@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// fakeClock is a clock that tests set. Its monotonic part runs with the machine's unless it is frozen.
+// fakeClock is a clock that tests control. Its monotonic part follows the real clock unless it is frozen.
 type fakeClock struct {
 	mu     sync.Mutex
 	frozen bool
-	step   time.Duration // that a frozen clock goes on by at each look at its monotonic part
+	step   time.Duration // added to a frozen clock at each monotonic reading
 	start  time.Time
 	wall   time.Duration // error of the wall clock
 	mono   time.Duration // added to the monotonic clock and to the wall clock
@@ -37,15 +37,14 @@ func (c *fakeClock) elapsedLocked() time.Duration {
 	return time.Since(c.start) + c.mono
 }
 
-// advance lets time pass.
+// advance moves the clock forward.
 func (c *fakeClock) advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mono += d
 }
 
-// advanceTogether lets time pass for clocks of one cluster. Nobody sees some of them moved and others not: those would
-// be wrong clocks.
+// advanceTogether advances the clocks of a cluster atomically, so that no node observes skew.
 func advanceTogether(clocks []*fakeClock, d time.Duration) {
 	for _, c := range clocks {
 		c.mu.Lock()
@@ -56,8 +55,8 @@ func advanceTogether(clocks []*fakeClock, d time.Duration) {
 	}
 }
 
-// freezeTogether stops clocks: from here on time passes by advance alone, however long the machine takes. A microsecond
-// passes at each look, so that nodes can still tell what came first.
+// freezeTogether stops the clocks, so that only advance moves them, however slow the machine is. Each reading adds a
+// microsecond, so that nodes can still order events.
 func freezeTogether(clocks []*fakeClock) {
 	for _, c := range clocks {
 		c.mu.Lock()
@@ -71,7 +70,7 @@ func freezeTogether(clocks []*fakeClock) {
 	}
 }
 
-// setWallError makes the time of day wrong by d.
+// setWallError skews the wall clock by d.
 func (c *fakeClock) setWallError(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

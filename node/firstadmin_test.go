@@ -12,26 +12,26 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// logBook keeps what a node logs.
-type logBook struct {
+// logBuffer collects a node's log output.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (b *logBook) Write(line []byte) (int, error) {
+func (b *logBuffer) Write(line []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.Write(line)
 }
 
-// says waits for a line that holds all of the texts.
-func (b *logBook) says(t *testing.T, texts ...string) {
+// await waits for a line that contains all the strings.
+func (b *logBuffer) await(t *testing.T, texts ...string) {
 	t.Helper()
-	testutil.Eventually(t, "the log to say "+strings.Join(texts, ", "), func() error { return b.has(texts...) })
+	testutil.Eventually(t, "the log to contain "+strings.Join(texts, ", "), func() error { return b.has(texts...) })
 }
 
-// has looks for a line that holds all of the texts.
-func (b *logBook) has(texts ...string) error {
+// has checks for a line that contains all the strings.
+func (b *logBuffer) has(texts ...string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for line := range strings.Lines(b.text.String()) {
@@ -46,13 +46,13 @@ func (b *logBook) has(texts ...string) error {
 	return fmt.Errorf("the log has no such line:\n%s", b.text.String())
 }
 
-// Log-ins just fail in a cluster without users. The log says what to do.
-func TestAClusterWithoutAnAdminSaysHowToMakeOne(t *testing.T) {
+// Logins fail without explanation in a cluster without users, so the log says what to do.
+func TestSeed_WarnsWithoutAdmin(t *testing.T) {
 	t.Parallel()
-	log := new(logBook)
-	startTrio(t, 1, func(_ int, config *node.Config) {
+	log := new(logBuffer)
+	startCluster(t, 1, func(_ int, config *node.Config) {
 		config.AdminPassword, config.Socket = "", "/run/operator.sock"
 		config.Logger = slog.New(slog.NewTextHandler(log, nil))
 	})
-	log.says(t, "level=WARN", "no admin", "hydrastore user add admin --role admin --socket /run/operator.sock")
+	log.await(t, "level=WARN", "no admin", "hydrastore user add admin --role admin --socket /run/operator.sock")
 }

@@ -2,8 +2,8 @@ package node
 
 import "github.com/hydrastore/hydrastore/cluster"
 
-// NewGossipKey draws a key that the nodes of a cluster share, as text that ParseGossipKeys reads.
+// NewGossipKey generates a shared gossip key in the form that ParseGossipKeys reads.
 func NewGossipKey() string { return cluster.NewGossipKey() }
 
-// ParseGossipKeys decodes keys for Config.Cluster.GossipKeys. No error of it holds a key.
-func ParseGossipKeys(texts []string) ([][]byte, error) { return cluster.ParseGossipKeys(texts) }
+// ParseGossipKeys decodes keys for Config.Cluster.GossipKeys. Its errors never contain a key.
+func ParseGossipKeys(encoded []string) ([][]byte, error) { return cluster.ParseGossipKeys(encoded) }

@@ -22,31 +22,31 @@ import (
 
 const (
 	adminPassword = "correct-horse-battery"
-	patience      = time.Minute // bound of every wait; a good run needs far less
+	waitTimeout   = time.Minute // bounds every wait; a passing test needs far less
 )
 
-// cheapHashing keeps password checks out of the way of what is tested.
+// cheapHashing keeps password checks fast.
 var cheapHashing = auth.Config{Params: auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}}
 
-// trio is a cluster of nodes in one process, on real sockets and real disks.
-type trio struct {
+// testCluster is a cluster of nodes in one process, on real sockets and real disks.
+type testCluster struct {
 	t      *testing.T
 	nodes  []*node.Node
 	clocks []*fakeClock
-	nets   *wires
+	nets   *testNetwork
 	setup  func(i int, c *node.Config)
 	dirs   []string
 	addrs  []string
 }
 
-// startTrio starts n nodes that find each other. setup may change each node's configuration. With -short it starts only
-// a single node: the rules of sessions are tested in fsm and service too, and what nodes agree on in cluster.
-func startTrio(t *testing.T, n int, setup func(i int, c *node.Config)) *trio {
+// startCluster starts a cluster of n nodes. setup may change each node's configuration. With -short it starts a single
+// node: session rules are also tested in fsm and service, and consensus in cluster.
+func startCluster(t *testing.T, n int, setup func(i int, c *node.Config)) *testCluster {
 	t.Helper()
 	if testing.Short() && n > 1 {
 		t.Skipf("this test starts %d nodes: go test without -short runs it", n)
 	}
-	c := &trio{t: t, nets: newWires(), setup: setup}
+	c := &testCluster{t: t, nets: newTestNetwork(), setup: setup}
 	for range n {
 		c.addrs = append(c.addrs, freeAddress(t))
 		c.dirs = append(c.dirs, t.TempDir())
@@ -57,7 +57,7 @@ func startTrio(t *testing.T, n int, setup func(i int, c *node.Config)) *trio {
 		c.start(i)
 	}
 	t.Cleanup(func() {
-		ended, cancel := context.WithCancel(context.Background()) // the last ones could hand over to nobody
+		ended, cancel := context.WithCancel(context.Background()) // the last nodes have no peer to transfer leadership to
 		cancel()
 		for i := range c.nodes {
 			c.stopWithin(ended, i)
@@ -69,10 +69,10 @@ func startTrio(t *testing.T, n int, setup func(i int, c *node.Config)) *trio {
 	return c
 }
 
-// gossipKeys are what the nodes of every test share.
+// gossipKeys returns the keys that all test nodes share.
 func gossipKeys() [][]byte { return [][]byte{[]byte("the key of tests")} }
 
-func (c *trio) start(i int) {
+func (c *testCluster) start(i int) {
 	c.t.Helper()
 	config := node.DefaultConfig()
 	config.Cluster.Dir = c.dirs[i]
@@ -83,14 +83,14 @@ func (c *trio) start(i int) {
 	config.Cluster.Join = c.addrs
 	config.Cluster.BootstrapExpect = len(c.addrs)
 	config.Cluster.ElectionTimeout = electionTimeout
-	config.Cluster.WriteTimeout = 10 * patience // a slow disk fails no test
+	config.Cluster.WriteTimeout = 10 * waitTimeout // a slow disk fails no test
 	config.Cluster.Faults = &cluster.Faults{Dial: c.nets.dialer(i, c.addrs)}
 	config.AdminPassword = adminPassword
 	config.Hashing = cheapHashing
 	config.Clock = c.clocks[i]
 	config.Logger = testLogger(c.t, config.Cluster.Name)
-	// no request fails because a busy machine elects again: tests of refusals have their own
-	config.RequestTimeout = patience
+	// An extra election on a busy machine must not fail requests. Timeout tests set their own value.
+	config.RequestTimeout = waitTimeout
 	config.Fatal = func(err error) { c.t.Errorf("node %d failed: %v", i+1, err) }
 	if c.setup != nil {
 		c.setup(i, &config)
@@ -105,15 +105,15 @@ func (c *trio) start(i int) {
 	c.nodes[i] = n
 }
 
-// stop ends node i gracefully; a stopped one stays stopped.
-func (c *trio) stop(i int) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// stop stops node i gracefully, if it is running.
+func (c *testCluster) stop(i int) {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	c.stopWithin(ctx, i)
 }
 
-// stopWithin ends node i, and what is graceful about that with ctx.
-func (c *trio) stopWithin(ctx context.Context, i int) {
+// stopWithin stops node i; ctx bounds the graceful part.
+func (c *testCluster) stopWithin(ctx context.Context, i int) {
 	if c.nodes[i] == nil {
 		return
 	}
@@ -123,13 +123,13 @@ func (c *trio) stopWithin(ctx context.Context, i int) {
 	c.nodes[i] = nil
 }
 
-func (c *trio) awaitReady(i int) {
+func (c *testCluster) awaitReady(i int) {
 	c.t.Helper()
 	testutil.Eventually(c.t, "node "+strconv.Itoa(i+1)+" is ready", func() error { return c.nodes[i].Ready(false) })
 }
 
-// leader waits for a node that leads among those running and returns its place.
-func (c *trio) leader() int {
+// leader waits until a running node leads and returns its index.
+func (c *testCluster) leader() int {
 	c.t.Helper()
 	found := -1
 	testutil.Eventually(c.t, "a leader", func() error {
@@ -148,8 +148,8 @@ func (c *trio) leader() int {
 	return found
 }
 
-// isolate cuts node i off from all others, heal joins it again.
-func (c *trio) isolate(i int) {
+// isolate partitions node i from all others until heal.
+func (c *testCluster) isolate(i int) {
 	for j := range c.nodes {
 		if j != i {
 			c.nets.cut(i, j)
@@ -157,27 +157,27 @@ func (c *trio) isolate(i int) {
 	}
 }
 
-func (c *trio) heal() { c.nets.heal() }
+func (c *testCluster) heal() { c.nets.heal() }
 
 // admin logs the admin in at node i.
-func (c *trio) admin(i int) session.Call {
+func (c *testCluster) admin(i int) session.Call {
 	c.t.Helper()
 	return c.login(i, "admin", adminPassword)
 }
 
-// login returns a call with the key of a fresh session.
-func (c *trio) login(i int, user, password string) session.Call {
+// login returns a call with the key of a new session.
+func (c *testCluster) login(i int, user, password string) session.Call {
 	c.t.Helper()
 	var issued session.Issued
-	testutil.Eventually(c.t, "log-in of "+user, func() (err error) {
+	testutil.Eventually(c.t, "login of "+user, func() (err error) {
 		issued, err = c.nodes[i].Login(c.t.Context(), from("192.0.2.1"), session.Login{User: user, Password: password})
 		return err
 	})
 	return session.Call{Key: issued.Key, Address: netip.MustParseAddr("192.0.2.1")}
 }
 
-// service makes a user with role service and logs it in at node i.
-func (c *trio) service(i int) session.Call {
+// service creates a user with role service and logs it in at node i.
+func (c *testCluster) service(i int) session.Call {
 	c.t.Helper()
 	_, err := c.nodes[i].CreateUser(c.t.Context(), c.admin(i), session.NewUser{
 		Name: "app", Password: "service-password", Roles: []session.Role{session.RoleService},
@@ -222,21 +222,21 @@ func testLogger(t *testing.T, name string) *slog.Logger {
 	return slog.New(slog.NewTextHandler(file, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// wires is the network between the nodes of a test: connections that can be cut.
-type wires struct {
+// testNetwork connects the nodes of a test and can partition them.
+type testNetwork struct {
 	mu    sync.Mutex
 	cuts  map[[2]int]bool
 	conns map[[2]int]map[net.Conn]struct{}
 }
 
-func newWires() *wires {
-	return &wires{cuts: map[[2]int]bool{}, conns: map[[2]int]map[net.Conn]struct{}{}}
+func newTestNetwork() *testNetwork {
+	return &testNetwork{cuts: map[[2]int]bool{}, conns: map[[2]int]map[net.Conn]struct{}{}}
 }
 
 func pair(a, b int) [2]int { return [2]int{min(a, b), max(a, b)} }
 
 // dialer opens the connections of node src.
-func (w *wires) dialer(src int, addrs []string) func(context.Context, string) (net.Conn, error) {
+func (w *testNetwork) dialer(src int, addrs []string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		dst := -1
 		for i, a := range addrs {
@@ -269,7 +269,7 @@ func (w *wires) dialer(src int, addrs []string) func(context.Context, string) (n
 	}
 }
 
-func (w *wires) cut(a, b int) {
+func (w *testNetwork) cut(a, b int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p := pair(a, b)
@@ -280,7 +280,7 @@ func (w *wires) cut(a, b int) {
 	delete(w.conns, p)
 }
 
-func (w *wires) heal() {
+func (w *testNetwork) heal() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	clear(w.cuts)

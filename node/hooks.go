@@ -8,24 +8,24 @@ import (
 	"github.com/hydrastore/hydrastore/node/raftlog"
 )
 
-// hooks tell whoever wants to know of it what the log does to the state machine.
+// hooks forwards the log's notifications to the service and the audit log.
 func (n *Node) hooks() raftlog.Hooks {
 	return raftlog.Hooks{
 		Applied: func(a *fsm.Applied) {
-			n.service.Applied(a)
+			n.service.OnApply(a)
 			if n.audit != nil {
 				n.audit.Entry(a.Index, a.ClockMS, a.Events)
 			}
 		},
 		Restored: func() {
-			n.service.Restored()
+			n.service.OnRestore()
 			if n.audit != nil {
 				n.audit.Restored(n.fsm.Index(), n.fsm.ClockMS())
 			}
 		},
 		Established: func(self bool) {
 			if n.audit != nil {
-				n.audit.Lead(self)
+				n.audit.SetLeader(self)
 			}
 		},
 		Leading:  func(ctx context.Context) { n.service.Seed(ctx) },
@@ -33,14 +33,15 @@ func (n *Node) hooks() raftlog.Hooks {
 	}
 }
 
-// flushAudit returns when the audit trail has come as far as a snapshot: what that hides from a restart has its lines.
+// flushAudit waits until the audit log has reached a snapshot's index, because a restart does not replay the entries
+// before it.
 func (n *Node) flushAudit(index uint64) {
 	if n.audit == nil {
 		return
 	}
 	if err := n.audit.Flush(index); err != nil {
 		n.logger.Error(
-			"a snapshot is written before the audit trail; if the node stops now, lines are missing and a gap says so",
+			"writing a snapshot ahead of the audit log; if the node stops now, the audit log will have a gap",
 			slog.Any("error", err),
 		)
 	}

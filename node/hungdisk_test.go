@@ -12,35 +12,35 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// hang lets the disk hang until the test ends.
+// hang blocks the disk until the test ends.
 func (d *hangingDisk) hang(t *testing.T) {
 	always := func() bool { return true }
-	t.Cleanup(func() { close(d.mended) })
+	t.Cleanup(func() { close(d.released) })
 	d.hangs.Store(&always)
 }
 
 // startOnHangingDisks starts three nodes, and returns the disks that can hang.
-func startOnHangingDisks(t *testing.T) (*trio, []*hangingDisk) {
+func startOnHangingDisks(t *testing.T) (*testCluster, []*hangingDisk) {
 	t.Helper()
 	disks := make([]*hangingDisk, 3)
-	return startTrio(t, 3, func(i int, config *node.Config) {
-		disks[i] = &hangingDisk{mended: make(chan struct{})}
+	return startCluster(t, 3, func(i int, config *node.Config) {
+		disks[i] = &hangingDisk{released: make(chan struct{})}
 		config.Cluster.Faults.Disk = disks[i]
 	}), disks
 }
 
-// TestLogInsGoOnWhenTheLeadersDiskHangs: the node that has the disk says so, and its process does not end meanwhile.
-func TestLogInsGoOnWhenTheLeadersDiskHangs(t *testing.T) {
+// Logins continue, and the affected node reports its disk and keeps running.
+func TestHungDisk_LoginsContinue(t *testing.T) {
 	t.Parallel()
 	c, disks := startOnHangingDisks(t)
 	lead := c.leader()
 	disks[lead].hang(t)
 	began := time.Now()
 	c.login((lead+1)%3, "admin", adminPassword)
-	t.Logf("log-ins went on after %v", time.Since(began))
+	t.Logf("logins resumed after %v", time.Since(began))
 
 	namesDisk := func(err error) error {
-		if err == nil || !strings.Contains(err.Error(), "disk does not answer") {
+		if err == nil || !strings.Contains(err.Error(), "disk is not responding") {
 			return errors.New("the disk is not named in: " + session.AsError("test", err).Error())
 		}
 		return nil
@@ -58,34 +58,34 @@ func TestLogInsGoOnWhenTheLeadersDiskHangs(t *testing.T) {
 	}
 }
 
-// TestReadsAskTheNextLeaderAtOnce: the leader cannot answer before it has written that an hour has passed.
-func TestReadsAskTheNextLeaderAtOnce(t *testing.T) {
+// The old leader cannot serve a read before it has written that an hour has passed, so reads go to the next leader.
+func TestHungDisk_ReadsMoveToNextLeader(t *testing.T) {
 	t.Parallel()
 	c, disks := startOnHangingDisks(t)
 	lead := c.leader()
 	at := (lead + 1) % 3
-	issued, err := c.nodes[at].Login(t.Context(), operator, session.Login{User: "ada", Vouched: true})
+	issued, err := c.nodes[at].Login(t.Context(), operator, session.Login{User: "ada", Trusted: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	disks[lead].hang(t)
 	c.advance(time.Hour)
 	began := time.Now()
-	if _, err := c.nodes[at].Look(t.Context(), with(issued.Key)); session.CodeOf(
+	if _, err := c.nodes[at].Peek(t.Context(), with(issued.Key)); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("half an hour idle, an hour passed: %v, want unauthenticated", err)
 	}
-	if took := time.Since(began); took > patience/10 { // a question may take a fifth
-		t.Errorf("the answer took %v", took)
+	if took := time.Since(began); took > waitTimeout/10 { // one read index request may take a fifth
+		t.Errorf("the response took %v", took)
 	}
 }
 
-// TestNoSessionOutlivesItsEndWhileDisksHang, although all nodes answer the leader and so hold their data for fresh.
-func TestNoSessionOutlivesItsEndWhileDisksHang(t *testing.T) {
+// Sessions expire although all nodes still respond to the leader and so consider their data fresh.
+func TestHungDisk_SessionsStillExpire(t *testing.T) {
 	t.Parallel()
 	c, disks := startOnHangingDisks(t)
-	issued, err := c.nodes[0].Login(t.Context(), operator, session.Login{User: "ada", Vouched: true})
+	issued, err := c.nodes[0].Login(t.Context(), operator, session.Login{User: "ada", Trusted: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestNoSessionOutlivesItsEndWhileDisksHang(t *testing.T) {
 	for i, n := range c.nodes {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := n.Look(ctx, call); err == nil {
+		if _, err := n.Peek(ctx, call); err == nil {
 			t.Errorf("half an hour idle, an hour passed: node %d accepts the key", i+1)
 		}
 	}

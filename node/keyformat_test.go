@@ -11,7 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// withFormats adds a policy for each format, of its name.
+// withFormats adds one policy per key format, named after it.
 func withFormats(_ int, config *node.Config) {
 	for _, format := range session.KeyFormats() {
 		p := session.DefaultPolicy()
@@ -20,12 +20,12 @@ func withFormats(_ int, config *node.Config) {
 	}
 }
 
-// TestAKeyOfEveryFormatIsAKeyEverywhere: it is used, shown, written with, rotated, proved anew, repeated and ended at
-// other nodes than the one that issued it, and every key of its session has its format.
-func TestAKeyOfEveryFormatIsAKeyEverywhere(t *testing.T) {
+// A key of each format is checked, read, patched, rotated, reauthenticated, reissued and revoked on other nodes than
+// its issuer. Every key of the session keeps the format.
+func TestKeyFormats_WorkOnEveryNode(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withFormats)
-	c.freeze() // the grace is half a minute
+	c := startCluster(t, 3, withFormats)
+	c.freeze() // the grace period is 30 seconds
 	ctx, app := t.Context(), c.service(0)
 	for n, format := range session.KeyFormats() {
 		at := func(step int) *node.Node { return c.nodes[(n+step)%3] }
@@ -37,14 +37,14 @@ func TestAKeyOfEveryFormatIsAKeyEverywhere(t *testing.T) {
 				t.Fatalf("%s: %s: key of format %q, %v, %v", format, what, s.Key.Format(), err, parses)
 			}
 			if format == session.KeyWS && !strings.HasPrefix(text, fmt.Sprintf("ws:ada:%d:", s.Number)) {
-				t.Fatalf("%s: a key of session %d that says %s", what, s.Number, text[:len(text)-22])
+				t.Fatalf("%s: a key of session %d starts with %s", what, s.Number, text[:len(text)-22])
 			}
 			return s.Key
 		}
-		asked := session.Login{User: "ada", Vouched: true, Policy: string(format), IdempotencyKey: string(format)}
-		first, err := at(0).Login(ctx, app, asked)
-		issued("log-in", first, err)
-		again, err := at(1).Login(ctx, app, asked)
+		requested := session.Login{User: "ada", Trusted: true, Policy: string(format), IdempotencyKey: string(format)}
+		first, err := at(0).Login(ctx, app, requested)
+		issued("login", first, err)
+		again, err := at(1).Login(ctx, app, requested)
 		key := issued("repetition", again, err)
 		if again.ID != first.ID {
 			t.Errorf("%s: a repetition made another session", format)
@@ -76,16 +76,16 @@ func TestAKeyOfEveryFormatIsAKeyEverywhere(t *testing.T) {
 		if issued("rotation of the first key", chain, err) != last {
 			t.Errorf("%s: the first key leads to another than the last", format)
 		}
-		proved, err := at(0).Reauthenticate(ctx, subject(app, last), session.Proof{Vouched: true})
+		proved, err := at(0).Reauthenticate(ctx, subject(app, last), session.Proof{Trusted: true})
 		last = issued("re-authentication", proved, err)
 		c.wantDead(string(format)+": the key before it", further.Key)
 		if format == session.KeyWS {
-			continue // what is left is done to it below
+			continue // the rest is tested below
 		}
 		if _, err := at(2).Logout(ctx, with(last)); err != nil {
 			t.Errorf("%s: log out: %v", format, err)
 		}
-		c.wantDead(string(format)+": after the log-out", last)
+		c.wantDead(string(format)+": after the logout", last)
 	}
 }
 
@@ -94,14 +94,14 @@ func subject(service session.Call, k session.Key) session.Call {
 	return service
 }
 
-// TestAKeyThatNamesAnotherSessionIsUnknown, in whichever way it is presented, also where only its hash goes into the
-// log; and it does its session no harm, even when it was rotated and its grace is over.
-func TestAKeyThatNamesAnotherSessionIsUnknown(t *testing.T) {
+// A key that embeds another session's number is unknown to every operation, including those that log only its hash. It
+// does not affect its session, even if it is superseded.
+func TestKeyFormats_RejectsWrongSessionNumber(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withFormats)
+	c := startCluster(t, 3, withFormats)
 	ctx, app := t.Context(), c.service(0)
-	c.vouch(app, 0, "ws") // so that ada has a session 1
-	right := c.vouch(app, 1, "ws")
+	c.trustedLogin(app, 0, "ws") // so that ada has a session 1
+	right := c.trustedLogin(app, 1, "ws")
 	wrong := right.Key.WithNumber(1)
 	unknown, err := session.NewKey(randomness{})
 	if err != nil {
@@ -136,15 +136,15 @@ func TestAKeyThatNamesAnotherSessionIsUnknown(t *testing.T) {
 			return err
 		},
 		"reauthenticate": func(n *node.Node, k session.Key) error {
-			_, err := n.Reauthenticate(ctx, subject(app, k), session.Proof{Vouched: true})
+			_, err := n.Reauthenticate(ctx, subject(app, k), session.Proof{Trusted: true})
 			return err
 		},
 		"log in over it": func(n *node.Node, k session.Key) error {
-			_, err := n.Login(ctx, subject(app, k), session.Login{User: "bob", Vouched: true})
+			_, err := n.Login(ctx, subject(app, k), session.Login{User: "bob", Trusted: true})
 			return err
 		},
 	}
-	refused := func(when string) {
+	rejected := func(when string) {
 		t.Helper()
 		for name, way := range ways {
 			for i, n := range c.nodes {
@@ -154,7 +154,7 @@ func TestAKeyThatNamesAnotherSessionIsUnknown(t *testing.T) {
 			}
 		}
 	}
-	refused("the present key")
+	rejected("the present key")
 	got, err := c.nodes[2].Check(ctx, with(right.Key))
 	if err != nil || len(got.Attributes) != 0 {
 		t.Fatalf("its session has come to harm: %+v, %v", got, err)
@@ -163,9 +163,9 @@ func TestAKeyThatNamesAnotherSessionIsUnknown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	refused("in its grace")
+	rejected("in its grace")
 	c.pastGrace()
-	refused("after its grace")
+	rejected("after its grace")
 	if _, err := c.nodes[1].Check(ctx, with(next.Key)); err != nil {
 		t.Fatalf("its session has come to harm: %v", err)
 	}
@@ -175,13 +175,13 @@ func TestAKeyThatNamesAnotherSessionIsUnknown(t *testing.T) {
 	c.wantDead("after the spent key with the right number was used", next.Key)
 }
 
-// TestAChangedFormatHoldsFromTheNextLogIn at every node: a node that has not heard of it yet draws its key again.
-func TestAChangedFormatHoldsFromTheNextLogIn(t *testing.T) {
+// A new key format applies to the next login on every node. A node with a stale policy regenerates the key.
+func TestKeyFormats_ChangeAppliesToNextLogin(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	app := c.service(0)
 	c.policy(0, "web", session.PolicyChange{IdleTimeout: ptr(time.Hour)})
-	first := c.vouch(app, 1, "web")
+	first := c.trustedLogin(app, 1, "web")
 	formats := session.KeyFormats()
 	for round := range 30 {
 		format := formats[round%len(formats)]
@@ -190,8 +190,8 @@ func TestAChangedFormatHoldsFromTheNextLogIn(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, other := range []int{(round + 1) % 3, (round + 2) % 3} {
-			if got := c.vouch(app, other, "web"); got.Key.Format() != format {
-				t.Errorf("round %d: a log-in at node %d has a key of format %s, want %s", round, other+1, got.Key.Format(), format)
+			if got := c.trustedLogin(app, other, "web"); got.Key.Format() != format {
+				t.Errorf("round %d: a login at node %d has a key of format %s, want %s", round, other+1, got.Key.Format(), format)
 			}
 		}
 	}

@@ -104,7 +104,7 @@ func (h *keyHistory) client(ctx context.Context, id int) {
 			h.done.Add(1)
 		case session.CodeOutcomeUnknown:
 			in.kind = "unknown"
-		case session.CodeNoQuorum, session.CodeUnavailable, session.CodeOverloaded: // certainly not done
+		case session.CodeNoQuorum, session.CodeUnavailable, session.CodeOverloaded: // definitely not applied
 			time.Sleep(10 * time.Millisecond) // a client's backoff
 			continue
 		default:
@@ -129,7 +129,7 @@ func (h *keyHistory) awaitProgress() {
 }
 
 // application returns a function that connects to a node.
-func (c *trio) application(t *testing.T) (connect func(node int) session.Keyspace) {
+func (c *testCluster) application(t *testing.T) (connect func(node int) session.Keyspace) {
 	created, err := c.nodes[0].CreateApplication(t.Context(), session.Call{Operator: true},
 		session.Application{Name: "a", UserField: "user"})
 	if err != nil {
@@ -147,7 +147,7 @@ func (c *trio) application(t *testing.T) (connect func(node int) session.Keyspac
 // Leaders are partitioned, and every second one is also stopped without a handover and restarted.
 func TestKeyspace_Linearizable(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	connect := c.application(t)
 	h := &keyHistory{
 		t: t, began: time.Now(), conns: []session.Keyspace{connect(0), connect(1), connect(2)},
@@ -200,7 +200,7 @@ func TestKeyModel_RejectsLostUpdatesAndSharedLocks(t *testing.T) {
 // Commands and scripts at the leader keep changing the counter that scripts at the followers have read.
 func TestScript_HotCounterDoesNotStarve(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	connect, leader := c.application(t), c.leader()
 	var total, finished atomic.Int64
 	var clients sync.WaitGroup
@@ -232,7 +232,7 @@ func TestScript_HotCounterDoesNotStarve(t *testing.T) {
 // On the state of the lagging node, the writes look unchanged or anonymous.
 func TestKeyspace_LaggingNodeDecidesNothing(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	connect, leader := c.application(t), c.leader()
 	current, lagging := connect(leader), connect((leader+1)%3)
 	do := func(k session.Keyspace, line string) int64 {

@@ -17,14 +17,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// An operation on one session: a check reads the register "v", a patch writes it, a log-out ends it.
+// operation acts on one session: a check reads the register "v", a patch writes it, and a logout revokes the session.
 type operation struct {
 	session int
 	kind    string // check, patch, logout
 	value   int
 }
 
-// What came back: opened is false for the answer "unauthenticated".
+// observation is an operation's result. opened is false for CodeUnauthenticated.
 type observation struct {
 	opened  bool
 	value   int
@@ -36,7 +36,7 @@ type register struct {
 	value int
 }
 
-// sessionModel is a session as one would like to see it: one copy, one operation at a time.
+// sessionModel is the sequential specification of a session.
 func sessionModel() porcupine.Model {
 	return porcupine.Model{
 		Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
@@ -57,7 +57,7 @@ func sessionModel() porcupine.Model {
 			switch {
 			case in.kind == "logout":
 				return true, register{ended: true, value: r.value}
-			case out.unknown: // a patch without an end: it may take effect at any time, or after everything else
+			case out.unknown: // it may take effect at any later time, or after everything else
 				if !r.ended {
 					r.value = in.value
 				}
@@ -76,12 +76,11 @@ func sessionModel() porcupine.Model {
 	}
 }
 
-// G2 and G3: random checks, patches and log-outs at all nodes, while leaders are cut off and come back, look as if
-// there were one copy.
-func TestSessionsAreLinearizable(t *testing.T) {
+// G2 and G3: random checks, patches and logouts on all nodes are linearizable while leaders are partitioned and healed.
+func TestSessions_Linearizable(t *testing.T) {
 	t.Parallel()
 	const sessions, clients, rounds = 24, 9, 4
-	c := startTrio(t, 3, func(_ int, config *node.Config) {
+	c := startCluster(t, 3, func(_ int, config *node.Config) {
 		p := session.DefaultPolicy()
 		p.Name, p.AttributesWrite = "register", session.WriteByBearer
 		config.Policies = append(config.Policies, p)
@@ -90,7 +89,7 @@ func TestSessionsAreLinearizable(t *testing.T) {
 	keys := make([]session.Key, sessions)
 	for i := range keys {
 		issued, err := c.nodes[i%3].Login(t.Context(), app, session.Login{
-			User: "ada", Vouched: true, Policy: "register", Attributes: session.Attributes{"v": []byte("0")},
+			User: "ada", Trusted: true, Policy: "register", Attributes: session.Attributes{"v": []byte("0")},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -140,7 +139,7 @@ func TestSessionsAreLinearizable(t *testing.T) {
 			}
 		})
 	}
-	// A slow machine needs more rounds for as much to happen.
+	// A slow machine needs more rounds for the same number of operations.
 	for round := 0; round < rounds || round < 20*rounds && !enough(); round++ {
 		leader := c.leader()
 		c.isolate(leader)
@@ -166,8 +165,10 @@ func TestSessionsAreLinearizable(t *testing.T) {
 	}
 }
 
-// perform does one operation. Operations that certainly changed nothing and saw nothing are dropped.
-func (c *trio) perform(ctx context.Context, n *node.Node, in operation, call session.Call) (observation, string) {
+// perform runs one operation. Operations that definitely changed and observed nothing are dropped.
+func (c *testCluster) perform(
+	ctx context.Context, n *node.Node, in operation, call session.Call,
+) (observation, string) {
 	var err error
 	var got session.Checked
 	switch in.kind {
@@ -188,24 +189,24 @@ func (c *trio) perform(ctx context.Context, n *node.Node, in operation, call ses
 		return observation{}, "dropped"
 	default:
 		if in.kind == "check" {
-			return observation{}, "dropped" // its touch may have been written; what it read is not known
+			return observation{}, "dropped" // its touch may have been written, but its result is unknown
 		}
 		return observation{unknown: true}, "unknown"
 	}
 }
 
-// The model must refuse what no single copy could show, or the test above proves nothing.
-func TestTheModelRefusesImpossibleHistories(t *testing.T) {
+// The model must reject non-linearizable histories, or the test above proves nothing.
+func TestSessionModel_RejectsInvalidHistories(t *testing.T) {
 	t.Parallel()
 	op := func(kind string, value int, out observation, call, end int64) porcupine.Operation {
 		return porcupine.Operation{Input: operation{kind: kind, value: value}, Output: out, Call: call, Return: end}
 	}
 	opened := func(v int) observation { return observation{opened: true, value: v} }
 	for name, history := range map[string][]porcupine.Operation{
-		"a stale read":             {op("patch", 1, opened(1), 0, 1), op("check", 0, opened(0), 2, 3)},
-		"a log-out that is undone": {op("logout", 0, opened(0), 0, 1), op("check", 0, opened(0), 2, 3)},
-		"a patch after the end":    {op("logout", 0, opened(0), 0, 1), op("patch", 5, opened(5), 2, 3)},
-		"a session that vanishes":  {op("check", 0, observation{}, 0, 1)},
+		"a stale read":            {op("patch", 1, opened(1), 0, 1), op("check", 0, opened(0), 2, 3)},
+		"a logout that is undone": {op("logout", 0, opened(0), 0, 1), op("check", 0, opened(0), 2, 3)},
+		"a patch after the end":   {op("logout", 0, opened(0), 0, 1), op("patch", 5, opened(5), 2, 3)},
+		"a session that vanishes": {op("check", 0, observation{}, 0, 1)},
 	} {
 		if porcupine.CheckOperations(sessionModel(), history) {
 			t.Errorf("%s passes", name)
@@ -221,20 +222,20 @@ func TestTheModelRefusesImpossibleHistories(t *testing.T) {
 		), op("check", 0, opened(0), 2, 3), op("check", 0, opened(1), 4, 5),
 	}
 	if !porcupine.CheckOperations(sessionModel(), fine) {
-		t.Error("a late write of unknown outcome is refused")
+		t.Error("a late write of unknown outcome is rejected")
 	}
 }
 
-func TestLogoutStaysUnderConcurrentUse(t *testing.T) {
+func TestLogout_FinalUnderConcurrentUse(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, func(_ int, config *node.Config) {
+	c := startCluster(t, 3, func(_ int, config *node.Config) {
 		p := session.DefaultPolicy()
 		p.Name, p.AttributesWrite, p.TouchWindow = "busy", session.WriteByBearer, 0
 		config.Policies = append(config.Policies, p)
 	})
 	app := c.service(0)
 	for round := range 20 {
-		key := c.vouch(app, round%3, "busy").Key
+		key := c.trustedLogin(app, round%3, "busy").Key
 		var users sync.WaitGroup
 		stop := make(chan struct{})
 		for user := range 50 {
@@ -258,10 +259,10 @@ func TestLogoutStaysUnderConcurrentUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		for check := range 9 { // while uses and patches are still in flight
-			if _, err := c.nodes[check%3].Look(t.Context(), with(key)); session.CodeOf(
+			if _, err := c.nodes[check%3].Peek(t.Context(), with(key)); session.CodeOf(
 				err,
 			) != session.CodeUnauthenticated {
-				t.Errorf("round %d: node %d accepts a key after its log-out: %v", round, check%3+1, err)
+				t.Errorf("round %d: node %d accepts a key after its logout: %v", round, check%3+1, err)
 			}
 		}
 		close(stop)

@@ -17,37 +17,37 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// attributesAt tells what node i says of a session's attributes.
-func (c *trio) attributesAt(i int, k session.Key) string {
+// attributesAt returns a session's attributes as seen by node i.
+func (c *testCluster) attributesAt(i int, k session.Key) string {
 	c.t.Helper()
-	got, err := c.nodes[i].Look(c.t.Context(), with(k))
+	got, err := c.nodes[i].Peek(c.t.Context(), with(k))
 	if err != nil {
 		c.t.Fatalf("node %d: %v", i+1, err)
 	}
 	return fmt.Sprintf("%s", got.Attributes)
 }
 
-// TestLocalAttributesStayAtTheirNode: each node has its own, none is in the log, and all of them go with their session.
-func TestLocalAttributesStayAtTheirNode(t *testing.T) {
+// Each node has its own local attributes. They never enter the log and are dropped with their session.
+func TestLocalAttributes_StayOnTheirNode(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx, app := t.Context(), c.service(0)
 	local, bearer := session.AttributesLocal, session.WriteByBearer
 	c.policy(0, "desk", session.PolicyChange{Attributes: &local, IdleTimeout: ptr(time.Hour)})
 	c.policy(0, "open", session.PolicyChange{Attributes: &local, AttributesWrite: &bearer})
-	const secret = "nobody-else-may-see-this-3307"
+	const secret = "no-other-node-may-see-it-3307"
 	made, err := c.nodes[1].Login(
 		ctx,
 		app,
 		session.Login{
 			User:       "ada",
-			Vouched:    true,
+			Trusted:    true,
 			Policy:     "desk",
 			Attributes: session.Attributes{"note": []byte(`"` + secret + `"`)},
 		},
 	)
 	if err != nil || len(made.Attributes) != 1 {
-		t.Fatalf("log-in: %s, %v", made.Attributes, err)
+		t.Fatalf("login: %s, %v", made.Attributes, err)
 	}
 	patch := func(i int, call session.Call, p session.AttributePatch) (session.Checked, error) {
 		return c.nodes[i].PatchAttributes(ctx, call, p, nil)
@@ -70,7 +70,7 @@ func TestLocalAttributesStayAtTheirNode(t *testing.T) {
 		t.Errorf("by its id: %s, %v", byID.Attributes, err)
 	}
 
-	// What is refused, and by whom it may be asked.
+	// Rejected patches and permissions.
 	version := uint64(3)
 	var e *session.Error
 	if _, err := c.nodes[1].PatchAttributes(ctx, subject(app, made.Key), session.AttributePatch{"a": []byte("1")},
@@ -87,7 +87,7 @@ func TestLocalAttributesStayAtTheirNode(t *testing.T) {
 	) != session.CodeForbidden {
 		t.Errorf("the bearer under attributes_write service: %v", err)
 	}
-	if _, err := patch(1, with(c.vouch(app, 1, "open").Key), session.AttributePatch{"a": []byte("1")}); err != nil {
+	if _, err := patch(1, with(c.trustedLogin(app, 1, "open").Key), session.AttributePatch{"a": []byte("1")}); err != nil {
 		t.Errorf("the bearer under attributes_write bearer: %v", err)
 	}
 	if _, err := patch(1, subject(app, made.Key), session.AttributePatch{"a": []byte(`"` + strings.Repeat("x", session.DefaultAttributeBytes) + `"`)}); session.CodeOf(
@@ -106,21 +106,21 @@ func TestLocalAttributesStayAtTheirNode(t *testing.T) {
 		t.Errorf("twenty kilobytes: %v", err)
 	}
 
-	// A log-in over the session takes along what this node has; a rotation changes nothing.
+	// A login that replaces the session inherits this node's attributes. A rotation changes nothing.
 	over, err := c.nodes[2].Login(
 		ctx,
 		subject(app, made.Key),
-		session.Login{User: "ada", Vouched: true, Policy: "desk", Attributes: session.Attributes{"b": []byte("2")}},
+		session.Login{User: "ada", Trusted: true, Policy: "desk", Attributes: session.Attributes{"b": []byte("2")}},
 	)
 	if got := fmt.Sprintf("%s", over.Attributes); err != nil || got != "map[b:2 cart:[3]]" {
-		t.Errorf("a log-in over it: %s, %v", got, err)
+		t.Errorf("a replacing login: %s, %v", got, err)
 	}
 	rotated, err := c.nodes[2].Rotate(ctx, with(over.Key))
 	if got := fmt.Sprintf("%s", rotated.Attributes); err != nil || got != "map[b:2 cart:[3]]" {
 		t.Errorf("rotated: %s, %v", got, err)
 	}
 	for i, n := range c.nodes {
-		want := map[int]int{1: 1, 2: 1}[i] // the bearer's, and those of the last one
+		want := map[int]int{1: 1, 2: 1}[i] // the bearer's and the last session's
 		testutil.Eventually(t, fmt.Sprintf("node %d to forget what has ended", i+1), func() error {
 			if got := n.LocalAttributes(); got != want {
 				return fmt.Errorf("it has attributes of %d sessions, want %d", got, want)
@@ -129,21 +129,21 @@ func TestLocalAttributesStayAtTheirNode(t *testing.T) {
 		})
 	}
 
-	// Nothing of it was written, anywhere.
+	// None of it was written to any disk.
 	for i := range c.nodes {
 		c.stop(i)
-		if where := findInFolder(t, c.dirs[i], secret); where != "" {
+		if where := findInDir(t, c.dirs[i], secret); where != "" {
 			t.Errorf("%s holds a local attribute", where)
 		}
 	}
 }
 
-// TestANodeThatIsLateSendsNoLocalAttribute: it has not heard of the policy, nor of its session, and does not send their
-// attributes to the log, where they would be refused and stay.
-func TestANodeThatIsLateSendsNoLocalAttribute(t *testing.T) {
+// A node that knows neither the policy nor the session does not send their attributes to the log, where they would be
+// rejected but stay on disk.
+func TestLocalAttributes_LaggingNodeDoesNotLogThem(t *testing.T) {
 	t.Parallel()
 	var holds [3]atomic.Pointer[chan struct{}]
-	c := startTrio(t, 3, func(i int, config *node.Config) {
+	c := startCluster(t, 3, func(i int, config *node.Config) {
 		config.Cluster.Faults.Apply = func() {
 			if released := holds[i].Load(); released != nil {
 				<-*released
@@ -153,7 +153,7 @@ func TestANodeThatIsLateSendsNoLocalAttribute(t *testing.T) {
 	app := c.service(0)
 	lead := c.leader()
 	late := (lead + 1) % 3
-	if _, err := c.nodes[late].Look(t.Context(), app); err != nil { // from here on it knows the service
+	if _, err := c.nodes[late].Peek(t.Context(), app); err != nil { // from here on it knows the service
 		t.Fatal(err)
 	}
 	released := make(chan struct{})
@@ -161,13 +161,13 @@ func TestANodeThatIsLateSendsNoLocalAttribute(t *testing.T) {
 	defer release()
 	holds[late].Store(&released)
 	c.policy(lead, "desk", session.PolicyChange{Attributes: ptr(session.AttributesLocal)})
-	made := c.vouch(app, lead, "desk")
+	made := c.trustedLogin(app, lead, "desk")
 
-	const secret = "nobody-else-may-see-this-8812"
+	const secret = "no-other-node-may-see-it-8812"
 	attributes := map[string]json.RawMessage{"note": []byte(`"` + secret + `"`)}
-	for what, ask := range map[string]func(ctx context.Context) error{
-		"a log-in": func(ctx context.Context) error {
-			_, err := c.nodes[late].Login(ctx, app, session.Login{User: "ada", Vouched: true, Policy: "desk",
+	for what, request := range map[string]func(ctx context.Context) error{
+		"a login": func(ctx context.Context) error {
+			_, err := c.nodes[late].Login(ctx, app, session.Login{User: "ada", Trusted: true, Policy: "desk",
 				Attributes: attributes})
 			return err
 		},
@@ -176,8 +176,9 @@ func TestANodeThatIsLateSendsNoLocalAttribute(t *testing.T) {
 			return err
 		},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond) // which is time enough to send it
-		if err := ask(ctx); session.CodeOf(err) != session.CodeNoQuorum && session.CodeOf(err) != session.CodeUnavailable {
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond) // long enough to send it
+		if err := request(ctx); session.CodeOf(err) != session.CodeNoQuorum &&
+			session.CodeOf(err) != session.CodeUnavailable {
 			t.Errorf("%s at a node that cannot know: %v, want that nothing was changed", what, err)
 		}
 		cancel()
@@ -185,17 +186,16 @@ func TestANodeThatIsLateSendsNoLocalAttribute(t *testing.T) {
 	release()
 	for i := range c.nodes {
 		c.stop(i)
-		if where := findInFolder(t, c.dirs[i], secret); where != "" {
+		if where := findInDir(t, c.dirs[i], secret); where != "" {
 			t.Errorf("%s holds a local attribute", where)
 		}
 	}
 }
 
-// TestLocalAttributesStayWhereTheirSessionIsBound: a log-in over a session that is bound to another address carries
-// nothing of it over, and leaves it alone.
-func TestLocalAttributesStayWhereTheirSessionIsBound(t *testing.T) {
+// A login neither inherits from nor replaces a session that is bound to another address.
+func TestLocalAttributes_NotCarriedAcrossAddresses(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	app := c.service(0)
 	c.policy(
 		0,
@@ -205,7 +205,7 @@ func TestLocalAttributesStayWhereTheirSessionIsBound(t *testing.T) {
 	login := func(call session.Call, address string, first session.Attributes) session.Issued {
 		t.Helper()
 		issued, err := c.nodes[0].Login(t.Context(), call, session.Login{
-			User: "bob", Vouched: true, Policy: "desk", ClientAddress: netip.MustParseAddr(address), Attributes: first})
+			User: "bob", Trusted: true, Policy: "desk", ClientAddress: netip.MustParseAddr(address), Attributes: first})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -221,10 +221,10 @@ func TestLocalAttributesStayWhereTheirSessionIsBound(t *testing.T) {
 	}
 }
 
-// TestLocalAttributesGoWithTheirSession, however it ends.
-func TestLocalAttributesGoWithTheirSession(t *testing.T) {
+// Local attributes are dropped however their session ends.
+func TestLocalAttributes_DroppedWithSession(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx, app, admin := t.Context(), c.service(0), c.admin(0)
 	c.policy(0, "desk", session.PolicyChange{Attributes: ptr(session.AttributesLocal), IdleTimeout: ptr(time.Hour)})
 	holds := func(want int) {
@@ -237,7 +237,7 @@ func TestLocalAttributesGoWithTheirSession(t *testing.T) {
 		})
 	}
 	for name, end := range map[string]func(s session.Issued) error{
-		"log-out":    func(s session.Issued) error { _, err := c.nodes[0].Logout(ctx, with(s.Key)); return err },
+		"logout":     func(s session.Issued) error { _, err := c.nodes[0].Logout(ctx, with(s.Key)); return err },
 		"revocation": func(s session.Issued) error { _, err := c.nodes[2].RevokeSession(ctx, admin, s.ID); return err },
 		"revocation of all": func(s session.Issued) error {
 			_, err := c.nodes[2].RevokeUserSessions(ctx, admin, "ada", session.UserSessions{})
@@ -251,7 +251,7 @@ func TestLocalAttributesGoWithTheirSession(t *testing.T) {
 		s, err := c.nodes[1].Login(
 			ctx,
 			c.service(0),
-			session.Login{User: "ada", Vouched: true, Policy: "desk", Attributes: session.Attributes{"a": []byte("1")}},
+			session.Login{User: "ada", Trusted: true, Policy: "desk", Attributes: session.Attributes{"a": []byte("1")}},
 		)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -266,7 +266,7 @@ func TestLocalAttributesGoWithTheirSession(t *testing.T) {
 	_, err := c.nodes[1].Login(
 		ctx,
 		app,
-		session.Login{User: "ada", Vouched: true, Policy: "missing", Attributes: session.Attributes{"a": []byte("1")}},
+		session.Login{User: "ada", Trusted: true, Policy: "missing", Attributes: session.Attributes{"a": []byte("1")}},
 	)
 	if err == nil {
 		t.Error("logged in under no policy")
@@ -274,14 +274,13 @@ func TestLocalAttributesGoWithTheirSession(t *testing.T) {
 	holds(0)
 }
 
-// TestAPolicysAttributesChangeLive: from the answer to the change on, patches go to the other place, at every node, and
-// what is in the one is not shown in the other.
-func TestAPolicysAttributesChangeLive(t *testing.T) {
+// Once a change of the policy's attribute storage is acknowledged, every node patches and reads only the new storage.
+func TestLocalAttributes_PolicyChangeAppliesAtOnce(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx, app := t.Context(), c.service(0)
 	c.policy(0, "web", session.PolicyChange{IdleTimeout: ptr(time.Hour)})
-	s := c.vouch(app, 0, "web")
+	s := c.trustedLogin(app, 0, "web")
 	for round := range 12 {
 		place := []session.AttributesPlace{session.AttributesShared, session.AttributesLocal}[round%2]
 		if _, err := c.nodes[round%3].PatchPolicy(ctx, session.Call{Operator: true}, "web",
@@ -296,7 +295,7 @@ func TestAPolicysAttributesChangeLive(t *testing.T) {
 		for i := range c.nodes {
 			got, want := c.attributesAt(i, s.Key), fmt.Sprintf("map[%s:%s]", place, value)
 			if place == session.AttributesLocal && i != at {
-				continue // its own of an earlier round, or none
+				continue // it has those of an earlier round, or none
 			}
 			if got != want {
 				t.Errorf("round %d, node %d: %s, want %s", round, i+1, got, want)
@@ -305,7 +304,7 @@ func TestAPolicysAttributesChangeLive(t *testing.T) {
 		made, err := c.nodes[(round+2)%3].Login(
 			ctx,
 			app,
-			session.Login{User: "bob", Vouched: true, Policy: "web", Attributes: session.Attributes{"a": []byte("1")}},
+			session.Login{User: "bob", Trusted: true, Policy: "web", Attributes: session.Attributes{"a": []byte("1")}},
 		)
 		if err != nil {
 			t.Fatalf("round %d: %v", round, err)
@@ -318,20 +317,20 @@ func TestAPolicysAttributesChangeLive(t *testing.T) {
 		}
 		if want := map[session.AttributesPlace]int{session.AttributesShared: 3,
 			session.AttributesLocal: 1}[place]; shown != want {
-			t.Errorf("round %d: %d nodes show what a log-in brought, want %d", round, shown, want)
+			t.Errorf("round %d: %d nodes return the login's attributes, want %d", round, shown, want)
 		}
 	}
 }
 
-func TestLocalAttributesAreBoundedAndNeverSealed(t *testing.T) {
+func TestLocalAttributes_BoundedAndNeverSealed(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, func(_ int, config *node.Config) {
+	c := startCluster(t, 3, func(_ int, config *node.Config) {
 		config.Limits.LocalAttributeBytes = 3000
-		config.Sealing = sealingWith(firstSafe)
+		config.Sealing = sealingWith(firstPassphrase)
 	})
 	ctx, app := t.Context(), c.service(0)
 	c.policy(0, "desk", session.PolicyChange{Attributes: ptr(session.AttributesLocal)})
-	first := c.vouch(app, 1, "desk")
+	first := c.trustedLogin(app, 1, "desk")
 	fill := func(k session.Key, bytes int) error {
 		_, err := c.nodes[1].PatchAttributes(
 			ctx,
@@ -344,18 +343,18 @@ func TestLocalAttributesAreBoundedAndNeverSealed(t *testing.T) {
 	if err := fill(first.Key, 2000); err != nil {
 		t.Fatal(err)
 	}
-	second := c.vouch(app, 1, "desk")
+	second := c.trustedLogin(app, 1, "desk")
 	if err := fill(second.Key, 1000); session.CodeOf(err) != session.CodeOverloaded {
 		t.Errorf("a full node: %v", err)
 	}
 	many := session.Login{
 		User:       "ada",
-		Vouched:    true,
+		Trusted:    true,
 		Policy:     "desk",
 		Attributes: session.Attributes{"a": []byte(`"` + strings.Repeat("x", 1000) + `"`)},
 	}
 	if _, err := c.nodes[1].Login(ctx, app, many); session.CodeOf(err) != session.CodeOverloaded {
-		t.Errorf("a log-in at a full node: %v", err)
+		t.Errorf("a login at a full node: %v", err)
 	}
 	if err := fill(first.Key, 100); err != nil {
 		t.Errorf("less instead of more: %v", err)
@@ -363,9 +362,9 @@ func TestLocalAttributesAreBoundedAndNeverSealed(t *testing.T) {
 	if err := fill(second.Key, 1000); err != nil {
 		t.Errorf("with room again: %v", err)
 	}
-	sealed := session.Login{User: "ada", Vouched: true, Policy: "desk", Sealed: session.Attributes{"s": []byte("1")}}
+	sealed := session.Login{User: "ada", Trusted: true, Policy: "desk", Sealed: session.Attributes{"s": []byte("1")}}
 	if _, err := c.nodes[1].Login(ctx, app, sealed); session.CodeOf(err) != session.CodeInvalid {
-		t.Errorf("sealed at log-in: %v", err)
+		t.Errorf("sealed at login: %v", err)
 	}
 	if _, err := c.nodes[1].SealAttributes(ctx, subject(app, second.Key), session.AttributePatch{"s": []byte("1")},
 		nil); session.CodeOf(
@@ -375,20 +374,19 @@ func TestLocalAttributesAreBoundedAndNeverSealed(t *testing.T) {
 	}
 }
 
-// TestLocalAttributesGoWithSessionsThatASnapshotHasNotAnyMore: a node that was away hears of no end, only of what is
-// left.
-func TestLocalAttributesGoWithSessionsThatASnapshotHasNotAnyMore(t *testing.T) {
+// A node that catches up by snapshot sees no removals, only the remaining sessions.
+func TestLocalAttributes_PrunedAfterSnapshot(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, func(_ int, config *node.Config) {
+	c := startCluster(t, 3, func(_ int, config *node.Config) {
 		config.Cluster.SnapshotCommands, config.Cluster.TrailingBytes = 20, 1
 	})
 	ctx, app := t.Context(), c.service(0)
 	c.policy(0, "desk", session.PolicyChange{Attributes: ptr(session.AttributesLocal)})
-	c.moveLeader(0)
+	c.transferLeadership(0)
 	made, err := c.nodes[2].Login(
 		ctx,
 		app,
-		session.Login{User: "ada", Vouched: true, Policy: "desk", Attributes: session.Attributes{"a": []byte("1")}},
+		session.Login{User: "ada", Trusted: true, Policy: "desk", Attributes: session.Attributes{"a": []byte("1")}},
 	)
 	if err != nil {
 		t.Fatal(err)
@@ -396,7 +394,7 @@ func TestLocalAttributesGoWithSessionsThatASnapshotHasNotAnyMore(t *testing.T) {
 	stays, err := c.nodes[2].Login(
 		ctx,
 		app,
-		session.Login{User: "bob", Vouched: true, Policy: "desk", Attributes: session.Attributes{"b": []byte("1")}},
+		session.Login{User: "bob", Trusted: true, Policy: "desk", Attributes: session.Attributes{"b": []byte("1")}},
 	)
 	if err != nil || c.nodes[2].LocalAttributes() != 2 {
 		t.Fatalf("attributes of %d sessions, %v", c.nodes[2].LocalAttributes(), err)
@@ -406,7 +404,7 @@ func TestLocalAttributesGoWithSessionsThatASnapshotHasNotAnyMore(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 100 {
-		if _, err := c.nodes[0].Login(ctx, app, session.Login{User: "ada", Vouched: true}); err != nil {
+		if _, err := c.nodes[0].Login(ctx, app, session.Login{User: "ada", Trusted: true}); err != nil {
 			t.Fatal(err)
 		}
 	}

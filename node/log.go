@@ -20,29 +20,29 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog"
 )
 
-// maxAhead is how far a server's clock may be ahead of the others' where the store has none.
-const maxAhead = 10 * time.Second
+// maxClockSkew is how far a server's clock may be ahead of the others if the store has no clock.
+const maxClockSkew = 10 * time.Second
 
-// replicated is the log that a node follows, as the node needs it.
-type replicated interface {
+// replicatedLog is the part of a log that a node uses.
+type replicatedLog interface {
 	service.Log
 	service.Cluster
 	NodeID() string
 	PeerAddress() string
 	Term() uint64
-	Ready() error          // why requests should go to other nodes now
-	Disagreeing() []string // names of other living servers whose terms are not this one's
+	Ready() error          // non-nil if requests should go to other nodes
+	Disagreeing() []string // names of live servers with different shared settings
 	Awaits(term uint64, origin string, incarnation uint64) bool
 	Collectors() []prometheus.Collector
 	Start(context.Context) error
 	Close(context.Context) error
 }
 
-// openLog opens the log that the configuration chooses.
+// openLog opens the configured log.
 func (n *Node) openLog() error {
 	if n.config.Store != nil {
 		if err := os.MkdirAll(n.config.Cluster.Dir, 0o700); err != nil {
-			return fmt.Errorf("make the data folder: %w", err)
+			return fmt.Errorf("create the data directory: %w", err)
 		}
 		id, err := serverID(n.config.Cluster.Dir)
 		if err != nil {
@@ -50,7 +50,7 @@ func (n *Node) openLog() error {
 		}
 		c := n.config.storelog()
 		c.ID = id
-		n.log = stored{storelog.New(c, n.fsm, n.storeHooks()), n.config.Store}
+		n.log = storeBackedLog{storelog.New(c, n.fsm, n.storeHooks()), n.config.Store}
 		return nil
 	}
 	n.raft = raftlog.New(n.config.raftlog())
@@ -58,8 +58,8 @@ func (n *Node) openLog() error {
 	return n.raft.Open(n.fsm, n.hooks())
 }
 
-// serverID reads the id of a server over a store from its data folder, or draws one. Sessions can belong to the server,
-// so it keeps the id over restarts.
+// serverID reads a store-backed server's id from its data directory, or generates one. The id must survive restarts
+// because sessions can be node-local.
 func serverID(dir string) (string, error) {
 	path := filepath.Join(dir, "server.id")
 	text, err := os.ReadFile(path)
@@ -73,20 +73,20 @@ func serverID(dir string) (string, error) {
 	return id, os.WriteFile(path, []byte(id+"\n"), 0o600)
 }
 
-// stored is a log over a store that belongs to the node.
-type stored struct {
+// storeBackedLog is a storelog.Log that owns its store.
+type storeBackedLog struct {
 	*storelog.Log
 	store storelog.Store
 }
 
-// PeerAddress is "": the servers of a store do not talk to one another.
-func (stored) PeerAddress() string { return "" }
+// PeerAddress returns "": servers that share a store do not connect to each other.
+func (storeBackedLog) PeerAddress() string { return "" }
 
-// Term is 0: there are no leaders.
-func (stored) Term() uint64 { return 0 }
+// Term returns 0: there is no leader.
+func (storeBackedLog) Term() uint64 { return 0 }
 
 // Close closes the store, too.
-func (s stored) Close(ctx context.Context) error {
+func (s storeBackedLog) Close(ctx context.Context) error {
 	err := s.Log.Close(ctx)
 	if c, ok := s.store.(io.Closer); ok {
 		err = errors.Join(err, c.Close())
@@ -94,21 +94,21 @@ func (s stored) Close(ctx context.Context) error {
 	return err
 }
 
-// storelog gives what a log over a store needs of c.
+// storelog derives the configuration of a store-backed log.
 func (c Config) storelog() storelog.Config {
 	s := storelog.DefaultConfig()
 	s.Store, s.Name, s.APIAddress, s.Version = c.Store, c.Cluster.Name, c.Cluster.APIAddress, c.Version
-	s.Terms, s.Keys = c.terms(), c.Cluster.EncryptionKeys
+	s.SharedSettings, s.Keys = c.sharedSettings(), c.Cluster.EncryptionKeys
 	s.Limits, s.WaitingReads, s.RequestTimeout = c.raftlog().Limits.Limits, c.Limits.WaitingReads, c.RequestTimeout
 	s.Monotonic, s.Logger, s.Fatal = c.Clock.Monotonic, c.Logger, c.Fatal
 	s.Sweep = cmp.Or(c.StoreSweep, s.Sweep)
 	if c.StoreClocks {
-		s.MaxAhead = maxAhead
+		s.MaxAhead = maxClockSkew
 	}
 	return s
 }
 
-// storeHooks are those of a log over a store. No server leads: each writes first values that are missing.
+// storeHooks returns the hooks of a store-backed log. There is no leader, so every server runs Seed.
 func (n *Node) storeHooks() storelog.Hooks {
 	h := n.hooks()
 	return storelog.Hooks{Applied: h.Applied, Restored: h.Restored, Seed: h.Leading, Snapshot: h.Snapshot}

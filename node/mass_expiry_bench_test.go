@@ -17,9 +17,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// BenchmarkMassExpiry measures a cluster of three nodes in this process that holds sixty thousand, a hundred thousand
-// or a million sessions: how long creating them took, what checks cost before and while all of them expire at once, how
-// long a node's start takes, and what the three nodes occupy.
+// BenchmarkMassExpiry measures a three-node in-process cluster with 60,000, 100,000 or a million sessions: the time to
+// create them, check latency before and while all expire at once, a node's startup time, and the total memory.
 //
 //	go test ./node -run '^$' -bench MassExpiry/1000000 -benchtime 1x -timeout 20m
 func BenchmarkMassExpiry(b *testing.B) {
@@ -64,7 +63,7 @@ type massCluster struct {
 	config []node.Config
 	clocks []*fakeClock
 	app    session.Call
-	keep   session.Call // a session that lives on, to be checked
+	keep   session.Call // a session that does not expire, for checks
 }
 
 func startMass(b *testing.B) *massCluster {
@@ -103,7 +102,7 @@ func startMass(b *testing.B) *massCluster {
 		m.await(b, i)
 	}
 	m.app = benchService(b, m.nodes[0])
-	issued, err := m.nodes[0].Login(b.Context(), m.app, session.Login{User: "kept", Vouched: true, Policy: "day"})
+	issued, err := m.nodes[0].Login(b.Context(), m.app, session.Login{User: "kept", Trusted: true, Policy: "day"})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -126,7 +125,7 @@ func (m *massCluster) start(b *testing.B, i int) {
 func (m *massCluster) await(b *testing.B, i int) {
 	b.Helper()
 	for start := time.Now(); m.nodes[i].Ready(false) != nil; time.Sleep(5 * time.Millisecond) {
-		if time.Since(start) > 2*patience {
+		if time.Since(start) > 2*waitTimeout {
 			b.Fatal(m.nodes[i].Ready(false))
 		}
 	}
@@ -141,7 +140,7 @@ func (m *massCluster) restart(b *testing.B, i int) {
 	m.await(b, i)
 }
 
-// fill makes count sessions of up to a hundred thousand users.
+// fill creates count sessions for up to 100,000 users.
 func (m *massCluster) fill(b *testing.B, count int64) {
 	b.Helper()
 	started := time.Now()
@@ -155,7 +154,7 @@ func (m *massCluster) fill(b *testing.B, count int64) {
 					return
 				}
 				user := "user" + strconv.FormatInt(k%100_000, 10)
-				if _, err := m.nodes[caller%3].Login(b.Context(), m.app, session.Login{User: user, Vouched: true,
+				if _, err := m.nodes[caller%3].Login(b.Context(), m.app, session.Login{User: user, Trusted: true,
 					Policy: "hour"}); err != nil {
 					b.Error(err)
 					return
@@ -178,15 +177,15 @@ func (m *massCluster) sessions(b *testing.B) int {
 type quantiles struct {
 	n        int
 	p50, p99 time.Duration
-	most     time.Duration
+	longest  time.Duration
 }
 
 func (q quantiles) String() string {
-	return fmt.Sprintf("%d, p50 %v, p99 %v, longest %v", q.n, q.p50, q.p99, q.most)
+	return fmt.Sprintf("%d, p50 %v, p99 %v, longest %v", q.n, q.p50, q.p99, q.longest)
 }
 
-// checks lets 16 callers check one session at all nodes, a thousand times a second in all, until d has passed or done
-// is closed.
+// checks runs 16 callers that check one session on all nodes, 1,000 times per second in total, until d has passed or
+// done is closed.
 func (m *massCluster) checks(b *testing.B, d time.Duration, done <-chan struct{}) quantiles {
 	b.Helper()
 	const callers = 16
@@ -204,11 +203,11 @@ func (m *massCluster) checks(b *testing.B, d time.Duration, done <-chan struct{}
 				case <-done:
 					stop = true
 				case <-pace.C:
-					asked := time.Now()
+					requested := time.Now()
 					if _, err := m.nodes[(caller+k)%3].Check(b.Context(), m.keep); err != nil {
 						b.Error(err)
 					}
-					mine = append(mine, time.Since(asked))
+					mine = append(mine, time.Since(requested))
 				}
 			}
 			mu.Lock()
@@ -218,10 +217,10 @@ func (m *massCluster) checks(b *testing.B, d time.Duration, done <-chan struct{}
 	}
 	work.Wait()
 	slices.Sort(all)
-	return quantiles{n: len(all), p50: all[len(all)/2], p99: all[len(all)*99/100], most: all[len(all)-1]}
+	return quantiles{n: len(all), p50: all[len(all)/2], p99: all[len(all)*99/100], longest: all[len(all)-1]}
 }
 
-// residentMiB is what this process occupies, as the kernel sees it.
+// residentMiB returns the resident set size of this process.
 func residentMiB(b *testing.B) float64 {
 	b.Helper()
 	text, err := os.ReadFile("/proc/self/status")

@@ -13,17 +13,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// What operators watch is there, and moves when the cluster works.
-func TestMetricsTellWhatTheClusterDoes(t *testing.T) {
+// The metrics exist and change when the cluster is used.
+func TestMetrics_ReflectActivity(t *testing.T) {
 	t.Parallel()
 	registry := prometheus.NewRegistry()
-	c := startTrio(t, 3, func(i int, config *node.Config) {
+	c := startCluster(t, 3, func(i int, config *node.Config) {
 		if i == 0 {
 			config.Registerer = registry
 			config.Audit = audit.Config{File: audit.Stdout, Output: io.Discard}
 		}
 	})
-	if _, err := c.nodes[0].Look(t.Context(), c.admin(0)); err != nil {
+	if _, err := c.nodes[0].Peek(t.Context(), c.admin(0)); err != nil {
 		t.Fatal(err)
 	}
 	testutil.Eventually(t, "all figures to have moved", func() error {
@@ -54,7 +54,7 @@ func TestMetricsTellWhatTheClusterDoes(t *testing.T) {
 	})
 }
 
-// series reads one series of a counter or gauge by the value of its only label; "" = it has none.
+// series reads a counter or gauge by the value of its only label; "" = no label.
 func series(t *testing.T, registry *prometheus.Registry, name, label string) float64 {
 	t.Helper()
 	families, err := registry.Gather()
@@ -72,11 +72,11 @@ func series(t *testing.T, registry *prometheus.Registry, name, label string) flo
 	return 0
 }
 
-// Every node says how many servers may still fail, and counts log-outs wherever they were asked for.
-func TestMetricsForAlarmsAreRightAtEveryNode(t *testing.T) {
+// Every node reports the tolerated failures and counts the logouts of all nodes.
+func TestMetrics_AlertSeriesOnEveryNode(t *testing.T) {
 	t.Parallel()
 	var registries [3]*prometheus.Registry
-	c := startTrio(t, 3, func(i int, config *node.Config) {
+	c := startCluster(t, 3, func(i int, config *node.Config) {
 		registries[i] = prometheus.NewRegistry()
 		config.Registerer = registries[i]
 	})
@@ -100,10 +100,10 @@ func TestMetricsForAlarmsAreRightAtEveryNode(t *testing.T) {
 	if _, err := c.nodes[0].Logout(t.Context(), key); err != nil {
 		t.Fatal(err)
 	}
-	everywhere("to count the log-out", "hydrastore_sessions_ended_total", "logout", 1)
+	everywhere("to count the logout", "hydrastore_sessions_ended_total", "logout", 1)
 	for outcome, want := range map[string]float64{"success": 1, "rejected": 1, "failed": 0} {
 		if got := series(t, registries[0], "hydrastore_logins_total", outcome); got != want {
-			t.Errorf("log-ins %s: got %v, want %v", outcome, got, want)
+			t.Errorf("logins %s: got %v, want %v", outcome, got, want)
 		}
 	}
 	c.isolate((c.leader() + 1) % 3)

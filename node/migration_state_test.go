@@ -17,7 +17,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// backupOf gives a backup of a state that these commands have made: one that no cluster here would come to in time.
+// backupOf returns a backup of the state that these commands produce, which a test cluster would take too long to
+// reach.
 func backupOf(t *testing.T, clockMS int64, commands ...*fsmpb.Command) []byte {
 	t.Helper()
 	m := fsm.New(fsm.Options{})
@@ -49,9 +50,9 @@ func backupOf(t *testing.T, clockMS int64, commands ...*fsmpb.Command) []byte {
 	return file.Bytes()
 }
 
-const madeFilling = 2 // the number of the first filling of a new machine
+const firstRestoreNumber = 2 // the number of a new machine's first restore
 
-func movedPolicy(name string) *fsmpb.StoredPolicy {
+func migratedPolicy(name string) *fsmpb.StoredPolicy {
 	idle, absolute, window, grace := time.Hour.Milliseconds(), (12 * time.Hour).Milliseconds(), int64(-1), int64(1000)
 	return &fsmpb.StoredPolicy{Version: 1, Policy: &fsmpb.PutPolicy{
 		Name: name, Mode: fsmpb.PutPolicy_MODE_PUT, IdleMs: &idle, AbsoluteMs: &absolute, TouchWindowMs: &window,
@@ -59,16 +60,15 @@ func movedPolicy(name string) *fsmpb.StoredPolicy {
 	}}
 }
 
-// sealedHome is a backup with a session in which something is sealed, by the first of several keys, each from its
-// password.
-func sealedHome(t *testing.T, costs auth.Params, passwords ...string) (file []byte, key session.Key) {
+// sealedBackup returns a backup with one key per passphrase and a session sealed with the first.
+func sealedBackup(t *testing.T, costs auth.Params, passwords ...string) (file []byte, key session.Key) {
 	t.Helper()
 	key = unknownKey(t)
 	now := time.Now().Add(-time.Hour).UnixMilli()
 	id := session.ID{7}
 	begin := &fsmpb.BeginImport{
 		Origin: "made", History: 1, Version: 1, LastSealKey: uint32(len(passwords)),
-		Policies: []*fsmpb.StoredPolicy{movedPolicy(session.DefaultPolicyName)},
+		Policies: []*fsmpb.StoredPolicy{migratedPolicy(session.DefaultPolicyName)},
 	}
 	var sealed []byte
 	for i, password := range passwords {
@@ -100,20 +100,20 @@ func sealedHome(t *testing.T, costs auth.Params, passwords ...string) (file []by
 		now,
 		&fsmpb.Command{Kind: &fsmpb.Command_BeginImport{BeginImport: begin}},
 		&fsmpb.Command{Kind: &fsmpb.Command_ImportUsers{ImportUsers: &fsmpb.ImportUsers{
-			Origin: "made", ImportId: madeFilling, Users: []*fsmpb.StoredUser{{Name: "ada", LastNumber: 1}},
+			Origin: "made", ImportId: firstRestoreNumber, Users: []*fsmpb.StoredUser{{Name: "ada", LastNumber: 1}},
 		}}},
 		&fsmpb.Command{Kind: &fsmpb.Command_ImportSessions{ImportSessions: &fsmpb.ImportSessions{
-			Origin: "made", ImportId: madeFilling, Sessions: []*fsmpb.StoredSession{s},
+			Origin: "made", ImportId: firstRestoreNumber, Sessions: []*fsmpb.StoredSession{s},
 		}}},
 		&fsmpb.Command{
 			Kind: &fsmpb.Command_FinishImport{
-				FinishImport: &fsmpb.FinishImport{Origin: "made", ImportId: madeFilling, Sessions: 1},
+				FinishImport: &fsmpb.FinishImport{Origin: "made", ImportId: firstRestoreNumber, Sessions: 1},
 			},
 		},
 	), key
 }
 
-func (c *trio) restored(i int, file []byte) {
+func (c *testCluster) mustRestore(i int, file []byte) {
 	c.t.Helper()
 	options := session.RestoreOptions{Sessions: session.KeepSessions}
 	if _, err := c.nodes[i].Restore(c.t.Context(), byOperator, bytes.NewReader(file), options); err != nil {
@@ -122,7 +122,7 @@ func (c *trio) restored(i int, file []byte) {
 	c.awaitReady(i)
 }
 
-func (c *trio) wantToken(key session.Key) {
+func (c *testCluster) wantToken(key session.Key) {
 	c.t.Helper()
 	got, err := c.nodes[0].Check(c.t.Context(), with(key))
 	if err != nil || string(got.Sealed["token"]) != `"one"` {
@@ -130,14 +130,14 @@ func (c *trio) wantToken(key session.Key) {
 	}
 }
 
-// costsOf gives costs at which deriving a key takes about so long here, at the least.
+// costsOf returns parameters with which deriving a key takes at least about took on this machine.
 func costsOf(t *testing.T, took time.Duration) auth.Params {
 	t.Helper()
 	p := auth.Params{MemoryKiB: 8 << 10, Iterations: 1, Parallelism: 1}
 	fastest := took
 	for range 5 {
 		begun := time.Now()
-		if _, _, err := auth.NewSealKey(nil, firstSafe, p); err != nil {
+		if _, _, err := auth.NewSealKey(nil, firstPassphrase, p); err != nil {
 			t.Fatal(err)
 		}
 		fastest = min(fastest, max(time.Since(begun), time.Millisecond))
@@ -146,39 +146,38 @@ func costsOf(t *testing.T, took time.Duration) auth.Params {
 	return p
 }
 
-// TestARestoreOutlastsSlowSealKeys: a backup has as many keys as can be, and to try the node's passwords on all of them
-// takes several times the request timeout.
-func TestARestoreOutlastsSlowSealKeys(t *testing.T) {
+// A backup has the maximum number of keys, and trying the node's passphrases on all of them takes several request
+// timeouts.
+func TestRestore_SlowKeyDerivation(t *testing.T) {
 	t.Parallel()
 	const timeout = time.Second
-	passwords := slices.Repeat([]string{"nobody-knows-this-one"}, session.MaxSealKeys)
-	passwords[0] = firstSafe                                         // the oldest, which is tried last
-	file, key := sealedHome(t, costsOf(t, timeout/16), passwords...) // with two passwords for each twice the timeout
-	c := startTrio(t, 1, func(_ int, config *node.Config) {
-		config.Sealing = sealingWith(secondSafe, firstSafe)
+	passwords := slices.Repeat([]string{"an-unknown-passphrase"}, session.MaxSealKeys)
+	passwords[0] = firstPassphrase                                     // the oldest, which is tried last
+	file, key := sealedBackup(t, costsOf(t, timeout/16), passwords...) // two passphrases per key take twice the timeout
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
+		config.Sealing = sealingWith(secondPassphrase, firstPassphrase)
 		config.RequestTimeout = timeout
 	})
-	c.restored(0, file)
+	c.mustRestore(0, file)
 	c.wantToken(key)
 }
 
-// TestARestoreMayComeManyTimes: each time the same seal keys come under other ids, and in the end the node has held
-// more of them than one may say that it holds.
-func TestARestoreMayComeManyTimes(t *testing.T) {
+// Each restore supplies the same seal keys under new ids, eventually more than a node may announce.
+func TestRestore_Repeated(t *testing.T) {
 	t.Parallel()
-	file, key := sealedHome(t, sealingWith(firstSafe).Params, slices.Repeat([]string{firstSafe}, session.MaxSealKeys/2)...)
-	c := startTrio(t, 1, withSealing(sealingWith(secondSafe, firstSafe)))
+	file, key := sealedBackup(t, sealingWith(firstPassphrase).Params,
+		slices.Repeat([]string{firstPassphrase}, session.MaxSealKeys/2)...)
+	c := startCluster(t, 1, withSealing(sealingWith(secondPassphrase, firstPassphrase)))
 	for range 3 {
-		c.restored(0, file)
+		c.mustRestore(0, file)
 	}
 	c.wantToken(key)
 }
 
-// TestAsMuchPolicyHistoryAsAClusterCanHave: all policies that there can be, with names as long as can be, and of each
-// as many earlier lifetimes in force as can be, are restored.
-func TestAsMuchPolicyHistoryAsAClusterCanHave(t *testing.T) {
+// A restore handles the maximum number of policies, with the longest names and the most earlier lifetimes.
+func TestRestore_MaxPolicyHistory(t *testing.T) {
 	t.Parallel()
-	const most = 64 // earlier lifetimes of one policy
+	const limit = 64 // earlier lifetimes of one policy
 	now := time.Now().UnixMilli()
 	begin := &fsmpb.BeginImport{Origin: "made", History: 1, Version: 1}
 	commands := []*fsmpb.Command{{Kind: &fsmpb.Command_BeginImport{BeginImport: begin}}}
@@ -187,27 +186,27 @@ func TestAsMuchPolicyHistoryAsAClusterCanHave(t *testing.T) {
 		if i > 0 {
 			name = fmt.Sprintf("p.%0*d", session.MaxPolicyNameBytes-2, i)
 		}
-		begin.Policies = append(begin.Policies, movedPolicy(name))
+		begin.Policies = append(begin.Policies, migratedPolicy(name))
 		history := &fsmpb.StoredRevisions{Policy: name}
-		for n := range int64(most) {
+		for n := range int64(limit) {
 			history.Lifetimes = append(
 				history.Lifetimes,
 				&fsmpb.StoredLifetime{UntilMs: now - 24*3_600_000 + n, LifetimeMs: 3_600_000 + 1000*n},
 			)
 		}
 		revisions := &fsmpb.ImportRevisions{
-			Origin: "made", ImportId: madeFilling, Policies: []*fsmpb.StoredRevisions{history},
+			Origin: "made", ImportId: firstRestoreNumber, Policies: []*fsmpb.StoredRevisions{history},
 		}
 		commands = append(commands, &fsmpb.Command{Kind: &fsmpb.Command_ImportRevisions{ImportRevisions: revisions}})
 	}
 	commands = append(
 		commands,
 		&fsmpb.Command{
-			Kind: &fsmpb.Command_FinishImport{FinishImport: &fsmpb.FinishImport{Origin: "made", ImportId: madeFilling}},
+			Kind: &fsmpb.Command_FinishImport{FinishImport: &fsmpb.FinishImport{Origin: "made", ImportId: firstRestoreNumber}},
 		},
 	)
-	c := startTrio(t, 1, nil)
-	c.restored(0, backupOf(t, now, commands...))
+	c := startCluster(t, 1, nil)
+	c.mustRestore(0, backupOf(t, now, commands...))
 	r, err := backup.NewReader(bytes.NewReader(c.backup(0)))
 	if err != nil {
 		t.Fatal(err)
@@ -220,7 +219,7 @@ func TestAsMuchPolicyHistoryAsAClusterCanHave(t *testing.T) {
 	for _, p := range m.ExportRevisions() {
 		got += len(p.Lifetimes)
 	}
-	if got != most*session.MaxPolicies {
-		t.Errorf("%d earlier lifetimes are there, want %d", got, most*session.MaxPolicies)
+	if got != limit*session.MaxPolicies {
+		t.Errorf("%d earlier lifetimes are there, want %d", got, limit*session.MaxPolicies)
 	}
 }

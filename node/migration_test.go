@@ -17,7 +17,7 @@ import (
 
 var byOperator = session.Call{Operator: true}
 
-func (c *trio) step(i int, s session.MoveStep) session.Moving {
+func (c *testCluster) migrate(i int, s session.MigrationStep) session.MigrationStatus {
 	c.t.Helper()
 	m, err := c.nodes[i].Move(c.t.Context(), byOperator, s)
 	if err != nil {
@@ -26,8 +26,8 @@ func (c *trio) step(i int, s session.MoveStep) session.Moving {
 	return m
 }
 
-// backup gives a backup, made at node i.
-func (c *trio) backup(i int) []byte {
+// backup returns a backup taken at node i.
+func (c *testCluster) backup(i int) []byte {
 	c.t.Helper()
 	saved, err := c.nodes[i].Backup(c.t.Context(), byOperator)
 	if err != nil {
@@ -41,34 +41,36 @@ func (c *trio) backup(i int) []byte {
 	return file.Bytes()
 }
 
-// toMove closes the cluster and gives its backup.
-func (c *trio) toMove(i int) []byte {
+// closeAndBackUp closes the cluster and returns its backup.
+func (c *testCluster) closeAndBackUp(i int) []byte {
 	c.t.Helper()
-	c.step(i, session.MoveStep{Kind: session.MoveClose})
+	c.migrate(i, session.MigrationStep{Kind: session.MigrationClose})
 	return c.backup(i)
 }
 
-// fill brings a backup to a cluster, which serves nobody until the step.
-func (c *trio) fill(ctx context.Context, i int, file io.Reader) (finish session.MoveStep, err error) {
+// restoreForMigration loads a backup into a cluster, which rejects requests until the returned step.
+func (c *testCluster) restoreForMigration(
+	ctx context.Context, i int, file io.Reader,
+) (finish session.MigrationStep, err error) {
 	r, err := c.nodes[i].Restore(ctx, byOperator, file, session.RestoreOptions{
-		Sessions: session.KeepSessions, Move: session.FillForMove, Replace: true,
+		Sessions: session.KeepSessions, Migration: session.MigrationRestore, Replace: true,
 	})
-	return session.MoveStep{
-		Kind: session.MoveFinish, Number: r.Filling, Origin: r.Origin, Users: r.Users, Sessions: r.Sessions,
+	return session.MigrationStep{
+		Kind: session.MigrationFinish, Number: r.RestoreNumber, Origin: r.Origin, Users: r.Users, Sessions: r.Sessions,
 	}, err
 }
 
-func (c *trio) filled(i int, file []byte) session.MoveStep {
+func (c *testCluster) mustRestoreForMigration(i int, file []byte) session.MigrationStep {
 	c.t.Helper()
-	finish, err := c.fill(c.t.Context(), i, bytes.NewReader(file))
+	finish, err := c.restoreForMigration(c.t.Context(), i, bytes.NewReader(file))
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	return finish
 }
 
-// wantClosed holds all nodes to it that they serve nobody, and say why, since when, and what an operator can do.
-func (c *trio) wantClosed(phase session.MovePhase, when string, says ...string) {
+// wantClosed checks that all nodes reject requests and report why, since when, and what an operator can do.
+func (c *testCluster) wantClosed(phase session.MovePhase, when string, says ...string) {
 	c.t.Helper()
 	for i, n := range c.nodes {
 		testutil.Eventually(c.t, fmt.Sprintf("node %d to be %s %s", i+1, phase, when), func() error {
@@ -76,7 +78,7 @@ func (c *trio) wantClosed(phase session.MovePhase, when string, says ...string) 
 			if err != nil || status.Phase != phase || time.Since(status.PhaseSince).Abs() > time.Hour {
 				return fmt.Errorf("its status is %s since %v, %w", status.Phase, status.PhaseSince, err)
 			}
-			_, err = n.Look(c.t.Context(), with(unknownKey(c.t)))
+			_, err = n.Peek(c.t.Context(), with(unknownKey(c.t)))
 			for what, err := range map[string]error{"a check": err, "ready": n.Ready(false),
 				"ready for local reads": n.Ready(true)} {
 				if session.CodeOf(err) != session.CodeUnavailable {
@@ -84,7 +86,7 @@ func (c *trio) wantClosed(phase session.MovePhase, when string, says ...string) 
 				}
 				for _, text := range append(slices.Clone(says), "has been closed since "+status.PhaseSince.Format(time.RFC3339)) {
 					if !strings.Contains(err.Error(), text) {
-						return fmt.Errorf("%s: got %w, want that it says %q", what, err, text)
+						return fmt.Errorf("%s: got %w, want it to contain %q", what, err, text)
 					}
 				}
 			}
@@ -93,36 +95,36 @@ func (c *trio) wantClosed(phase session.MovePhase, when string, says ...string) 
 	}
 }
 
-// TestWhatIsSealedOpensAtEveryNodeAfterAMove: the nodes have a seal key of their own under the id that the old
-// cluster's had, and one of them cannot open what comes. The filling does not begin before it can.
-func TestWhatIsSealedOpensAtEveryNodeAfterAMove(t *testing.T) {
+// The nodes have their own seal key under the id that the source cluster's key had, and one of them cannot open the
+// incoming values. The restore does not start until it can.
+func TestMigration_SealedValuesOpenOnEveryNode(t *testing.T) {
 	t.Parallel()
-	old := startTrio(t, 1, withSealing(sealingWith(firstSafe)))
+	old := startCluster(t, 1, withSealing(sealingWith(firstPassphrase)))
 	secret := values("token", `"one"`)
 	_, user := old.sealedSession(0, secret)
-	file := old.toMove(0)
+	file := old.closeAndBackUp(0)
 
-	c := startTrio(t, 3, func(i int, config *node.Config) {
-		config.Sealing = sealingWith(secondSafe, firstSafe)
+	c := startCluster(t, 3, func(i int, config *node.Config) {
+		config.Sealing = sealingWith(secondPassphrase, firstPassphrase)
 		if i == 2 {
-			config.Sealing = sealingWith(secondSafe)
+			config.Sealing = sealingWith(secondPassphrase)
 		}
 	})
 	for _, i := range []int{2, 0} {
-		_, err := c.fill(t.Context(), i, bytes.NewReader(file))
+		_, err := c.restoreForMigration(t.Context(), i, bytes.NewReader(file))
 		if session.CodeOf(err) != session.CodeConflict || !strings.Contains(err.Error(), "encryption.passphrase") {
 			t.Errorf("at node %d, while node 3 has not the password: got %v, want a conflict", i+1, err)
 		}
-		c.awaitReady(i) // nothing was begun
+		c.awaitReady(i) // nothing was started
 	}
-	c.restartWith(2, sealingWith(secondSafe, firstSafe))
+	c.restartWith(2, sealingWith(secondPassphrase, firstPassphrase))
 	c.awaitReady(2)
-	c.step(0, c.filled(0, file))
+	c.migrate(0, c.mustRestoreForMigration(0, file))
 	for i := range c.nodes {
 		c.awaitReady(i)
 		c.wantSealed(i, user, secret)
 	}
-	// The nodes make a new key of their present password, though it had one before the move: the newest seals.
+	// The nodes create a new key for their current passphrase although it already had one, because the newest key seals.
 	testutil.Eventually(t, "the present password to seal", func() error {
 		resealed, err := c.nodes[1].Reseal(t.Context(), byOperator, "")
 		if err == nil && (resealed.Count != 1 || resealed.Left != 0) {
@@ -131,22 +133,22 @@ func TestWhatIsSealedOpensAtEveryNodeAfterAMove(t *testing.T) {
 		return err
 	})
 	for i := range c.nodes {
-		c.restartWith(i, sealingWith(secondSafe))
+		c.restartWith(i, sealingWith(secondPassphrase))
 		c.awaitReady(i)
 		c.wantSealed(i, user, secret)
 	}
 }
 
-// TestAClosedClusterStaysClosed over restarts of all its nodes, in each phase of a move.
-func TestAClosedClusterStaysClosed(t *testing.T) {
+// In each phase of a migration, the cluster stays closed across restarts of all nodes.
+func TestMigration_PhaseSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	old := startTrio(t, 3, nil)
+	old := startCluster(t, 3, nil)
 	admin, app := old.admin(0), old.service(0)
-	issued, err := old.nodes[0].Login(t.Context(), app, session.Login{User: "ada", Vouched: true})
+	issued, err := old.nodes[0].Login(t.Context(), app, session.Login{User: "ada", Trusted: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	restart := func(c *trio) {
+	restart := func(c *testCluster) {
 		for i := range c.nodes {
 			c.stop(i)
 		}
@@ -154,27 +156,27 @@ func TestAClosedClusterStaysClosed(t *testing.T) {
 			c.start(i)
 		}
 	}
-	closing := old.step(1, session.MoveStep{Kind: session.MoveClose}).Number
-	if status, err := old.nodes[1].ClusterStatus(t.Context(), admin); err != nil || status.Phase != session.MoveClosed {
+	closing := old.migrate(1, session.MigrationStep{Kind: session.MigrationClose}).Number
+	if status, err := old.nodes[1].ClusterStatus(t.Context(), admin); err != nil || status.Phase != session.PhaseClosed {
 		t.Errorf("an admin's key at a closed cluster: %s, %v", status.Phase, err)
 	}
 	restart(old)
-	old.wantClosed(session.MoveClosed, "after a restart", "repeat `hydrastore migrate`", "`hydrastore cluster open`")
+	old.wantClosed(session.PhaseClosed, "after a restart", "repeat `hydrastore migrate`", "`hydrastore cluster open`")
 	file := old.backup(2)
 
-	c := startTrio(t, 3, nil)
-	finish := c.filled(0, file)
+	c := startCluster(t, 3, nil)
+	finish := c.mustRestoreForMigration(0, file)
 	restart(c)
-	c.wantClosed(session.MoveFilling, "filled, after a restart", "repeat `hydrastore migrate`, which begins it anew")
+	c.wantClosed(session.PhaseRestoring, "filled, after a restart", "repeat `hydrastore migrate`, which restarts it")
 	if _, err := c.nodes[1].ClusterStatus(t.Context(), with(unknownKey(t))); session.CodeOf(
 		err,
 	) != session.CodeUnavailable {
 		t.Errorf("a key that may be on its way, at a cluster that is filled: %v", err)
 	}
-	old.step(1, session.MoveStep{Kind: session.MoveLeave, Number: closing, Target: "new"})
+	old.migrate(1, session.MigrationStep{Kind: session.MigrationLeave, Number: closing, Target: "new"})
 	restart(old)
-	old.wantClosed(session.MoveMoved, "when it was left", "its sessions were moved to cluster new")
-	c.step(1, finish)
+	old.wantClosed(session.PhaseMigrated, "when it was left", "its sessions were moved to cluster new")
+	c.migrate(1, finish)
 	for i, n := range c.nodes {
 		c.awaitReady(i)
 		if _, err := n.Check(t.Context(), with(issued.Key)); err != nil {
@@ -182,12 +184,13 @@ func TestAClosedClusterStaysClosed(t *testing.T) {
 		}
 	}
 
-	if _, err := old.nodes[0].Move(t.Context(), byOperator, session.MoveStep{Kind: session.MoveReopen}); session.CodeOf(
+	if _, err := old.nodes[0].Move(t.Context(), byOperator,
+		session.MigrationStep{Kind: session.MigrationReopen}); session.CodeOf(
 		err,
 	) != session.CodeConflict {
 		t.Errorf("a cluster that was left is opened: %v", err)
 	}
-	old.step(0, session.MoveStep{Kind: session.MoveReopen, Force: true})
+	old.migrate(0, session.MigrationStep{Kind: session.MigrationReopen, Force: true})
 	for i, n := range old.nodes {
 		old.awaitReady(i)
 		if _, err := n.Check(t.Context(), with(issued.Key)); err != nil {
@@ -196,12 +199,11 @@ func TestAClosedClusterStaysClosed(t *testing.T) {
 	}
 }
 
-// TestAMoveBeginsANewHistory: index tokens of before are refused, and the cluster has what its configuration asks for
-// beside what came.
-func TestAMoveBeginsANewHistory(t *testing.T) {
+// Earlier index tokens are rejected, and the configured initial records are added to the migrated ones.
+func TestMigration_StartsNewHistory(t *testing.T) {
 	t.Parallel()
-	file := startTrio(t, 1, nil).toMove(0)
-	c := startTrio(t, 1, func(_ int, config *node.Config) {
+	file := startCluster(t, 1, nil).closeAndBackUp(0)
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
 		mine := session.DefaultPolicy()
 		mine.Name = "mine"
 		config.Policies = append(config.Policies, mine)
@@ -210,9 +212,9 @@ func TestAMoveBeginsANewHistory(t *testing.T) {
 	if err != nil || len(before.Items) != 2 {
 		t.Fatalf("got %+v, %v", before, err)
 	}
-	c.step(0, c.filled(0, file))
+	c.migrate(0, c.mustRestoreForMigration(0, file))
 	c.awaitReady(0)
-	_, err = c.nodes[0].Look(t.Context(), session.Call{Key: unknownKey(t), MinIndex: before.Index})
+	_, err = c.nodes[0].Peek(t.Context(), session.Call{Key: unknownKey(t), MinIndex: before.Index})
 	if session.CodeOf(err) != session.CodeHistoryMismatch {
 		t.Errorf("a token of before: %v", err)
 	}
@@ -222,22 +224,22 @@ func TestAMoveBeginsANewHistory(t *testing.T) {
 	})
 }
 
-// TestARestoreThatIsOvertakenUndoesNothing: while a node reads one backup, another one is restored, and the cluster is
-// in use again.
-func TestARestoreThatIsOvertakenUndoesNothing(t *testing.T) {
+// While a node reads one backup, another one is restored and the cluster is used again. The first restore must not undo
+// that.
+func TestRestore_OvertakenRestoreIsRejected(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	file := c.backup(0)
-	for _, move := range []session.RestoreMove{"", session.FillForMove} {
+	for _, move := range []session.RestoreMove{"", session.MigrationRestore} {
 		from := file
 		if move != "" {
-			from = startTrio(t, 1, nil).toMove(0)
+			from = startCluster(t, 1, nil).closeAndBackUp(0)
 		}
 		slow, rest := io.Pipe()
 		ended := make(chan error, 1)
 		go func() {
 			_, err := c.nodes[1].Restore(t.Context(), byOperator, slow, session.RestoreOptions{
-				Sessions: session.KeepSessions, Move: move, Replace: true,
+				Sessions: session.KeepSessions, Migration: move, Replace: true,
 			})
 			ended <- err
 		}()
@@ -249,7 +251,7 @@ func TestARestoreThatIsOvertakenUndoesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.awaitReady(2)
-		issued, err := c.nodes[2].Login(t.Context(), byOperator, session.Login{User: "ada", Vouched: true})
+		issued, err := c.nodes[2].Login(t.Context(), byOperator, session.Login{User: "ada", Trusted: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -273,48 +275,49 @@ func errorsOf(closed, ended error) error {
 	return ended
 }
 
-// TestARestoreWaitsForALateClock: the clock of the backup's cluster may be a little ahead.
-func TestARestoreWaitsForALateClock(t *testing.T) {
+// The backup's clock may be slightly ahead.
+func TestRestore_WaitsForClock(t *testing.T) {
 	t.Parallel()
-	old := startTrio(t, 1, nil)
+	old := startCluster(t, 1, nil)
 	old.advance(time.Second)
 	testutil.Eventually(t, "the time to be in the log", func() error {
 		status, err := old.nodes[0].ClusterStatus(t.Context(), byOperator)
 		if err == nil && time.Until(status.Time) < 0 {
-			_, err = old.nodes[0].Login(t.Context(), byOperator, session.Login{User: "ada", Vouched: true})
+			_, err = old.nodes[0].Login(t.Context(), byOperator, session.Login{User: "ada", Trusted: true})
 			return fmt.Errorf("it is %v: %w", status.Time, err)
 		}
 		return err
 	})
-	file := old.toMove(0)
-	c := startTrio(t, 1, nil)
-	c.step(0, c.filled(0, file))
+	file := old.closeAndBackUp(0)
+	c := startCluster(t, 1, nil)
+	c.migrate(0, c.mustRestoreForMigration(0, file))
 	c.awaitReady(0)
 
-	old.step(0, session.MoveStep{Kind: session.MoveReopen})
+	old.migrate(0, session.MigrationStep{Kind: session.MigrationReopen})
 	old.awaitReady(0)
 	old.advance(time.Hour)
 	testutil.Eventually(t, "an hour to be in the log", func() error {
-		_, err := old.nodes[0].Login(t.Context(), byOperator, session.Login{User: "ada", Vouched: true})
+		_, err := old.nodes[0].Login(t.Context(), byOperator, session.Login{User: "ada", Trusted: true})
 		status, errStatus := old.nodes[0].ClusterStatus(t.Context(), byOperator)
 		if err == nil && errStatus == nil && time.Until(status.Time) < time.Minute {
 			return fmt.Errorf("it is %v", status.Time)
 		}
 		return err
 	})
-	if _, err := c.fill(t.Context(), 0, bytes.NewReader(old.toMove(0))); session.CodeOf(err) != session.CodeInvalid ||
-		!strings.Contains(err.Error(), "still to come") {
+	if _, err := c.restoreForMigration(t.Context(), 0,
+		bytes.NewReader(old.closeAndBackUp(0))); session.CodeOf(err) != session.CodeInvalid ||
+		!strings.Contains(err.Error(), "in the future") {
 		t.Errorf("an hour ahead: %v", err)
 	}
 	c.awaitReady(0)
 }
 
-// TestAClosedClusterCanLoseAMember: its operator hands leadership over and removes a server that is lost.
-func TestAClosedClusterCanLoseAMember(t *testing.T) {
+// In a closed cluster, the operator can transfer leadership and remove a lost server.
+func TestMigration_MembershipChangesWhileClosed(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	admin := c.admin(0)
-	c.step(0, session.MoveStep{Kind: session.MoveClose})
+	c.migrate(0, session.MigrationStep{Kind: session.MigrationClose})
 	if _, err := c.nodes[0].TransferLeadership(t.Context(), admin, ""); session.CodeOf(err) != session.CodeUnavailable {
 		t.Errorf("an admin over the API: %v", err)
 	}

@@ -1,5 +1,5 @@
-// Package node puts a server of the cluster together: the log over Raft or over a store, the state machine that follows
-// it, and the service that answers every protocol's requests by both.
+// Package node assembles one server of the cluster: the log (Raft or a shared store), the state machine that applies
+// it, and the service that handles the requests of all protocols.
 package node
 
 import (
@@ -30,30 +30,30 @@ type Node struct {
 	config  Config
 	logger  *slog.Logger
 	fsm     *fsm.Machine
-	log     replicated
-	raft    *raftlog.Log // log, where that is over Raft; otherwise nil
+	log     replicatedLog
+	raft    *raftlog.Log // same as log with Raft; otherwise nil
 	sealing *sealing.Ring
 	service *service.Service
-	audit   *audit.Trail    // nil = none is kept
-	webhook *webhook.Sender // nil = there is no receiver
+	audit   *audit.Log      // nil = disabled
+	webhook *webhook.Sender // nil = disabled
 
 	draining atomic.Bool
 	cancel   context.CancelFunc
 	work     sync.WaitGroup
-	// The webhook's sender stops before the log does, so that another node goes on at once.
+	// The webhook sender stops before the log does, so that another node can take over at once.
 	stopWebhook context.CancelFunc
 	sending     sync.WaitGroup
 }
 
-// New opens the node's data folder and peer port. Nothing is sent or answered before Start.
+// New opens the node's data directory and peer port. The node sends and serves nothing before Start.
 func New(c Config) (*Node, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("node configuration: %w", err)
 	}
-	c = c.filled()
+	c = c.withDefaults()
 	var seed [8]byte
 	if _, err := rand.Read(seed[:]); err != nil {
-		return nil, fmt.Errorf("draw hash seed: %w", err)
+		return nil, fmt.Errorf("generate hash seed: %w", err)
 	}
 	hasher, err := auth.NewHasher(c.Hashing)
 	if err != nil {
@@ -66,7 +66,7 @@ func New(c Config) (*Node, error) {
 			return n.log.Awaits(term, origin, incarnation)
 		},
 		Self:    func() string { return n.log.NodeID() },
-		Removed: func(id session.ID, why fsm.Cause) { n.service.Removed(id, why) },
+		Removed: func(id session.ID, why fsm.Cause) { n.service.OnRemove(id, why) },
 	})
 	if err := n.openLog(); err != nil {
 		return nil, err
@@ -75,11 +75,11 @@ func New(c Config) (*Node, error) {
 	n.sealing = sealing.New(sealing.Config{
 		Sealing: c.Sealing, Random: c.Random, Timeout: c.RequestTimeout, Logger: n.logger, Fatal: c.Fatal,
 	}, n.fsm, n.log, n.log)
-	forService := c.service(n.NodeID(), hasher, n.logger)
+	serviceConfig := c.service(n.NodeID(), hasher, n.logger)
 	if c.Audit.ToFile() {
-		forService.History = n.history
+		serviceConfig.History = n.history
 	}
-	n.service = service.New(forService, n.fsm, n.log, n.log, n.sealing)
+	n.service = service.New(serviceConfig, n.fsm, n.log, n.log, n.sealing)
 	n.Service = n.service
 	n.openWebhook()
 	if err = n.openAudit(); err == nil {
@@ -113,8 +113,7 @@ func (n *Node) registerMetrics() error {
 	return nil
 }
 
-// Start begins to take part in the cluster. It returns when the work in the background runs; Ready tells when requests
-// are served. ctx bounds Start alone.
+// Start starts the node's background work and returns; Ready reports when it serves requests. ctx bounds only the call.
 func (n *Node) Start(ctx context.Context) error {
 	if err := n.log.Start(ctx); err != nil {
 		return err
@@ -122,7 +121,7 @@ func (n *Node) Start(ctx context.Context) error {
 	running, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
 	n.work.Go(func() { n.sealing.Run(running) })
-	n.work.Go(func() { n.watchTerms(running) })
+	n.work.Go(func() { n.watchSharedSettings(running) })
 	if bytes := n.config.MemoryBytes; bytes > 0 {
 		n.work.Go(func() { n.service.ReportMemory(running, fsm.NodeMemory{Node: n.NodeID(), Bytes: bytes}) })
 	}
@@ -134,10 +133,10 @@ func (n *Node) Start(ctx context.Context) error {
 	return nil
 }
 
-// NodeID returns the node's id: random, made once, kept with its data.
+// NodeID returns the node's random id, which is stored with its data.
 func (n *Node) NodeID() string { return n.log.NodeID() }
 
-// PeerAddress returns the address of the peer port, for the join lists of others.
+// PeerAddress returns the address of the peer port, for other nodes' join lists.
 func (n *Node) PeerAddress() string { return n.log.PeerAddress() }
 
 // Term returns Raft's current term, for logs; 0 before the cluster was bootstrapped.
@@ -156,11 +155,11 @@ func (n *Node) Ready(local bool) error {
 	return n.service.Ready(local)
 }
 
-// Drain makes Ready fail, so that load balancers turn away, while requests are still served.
+// Drain makes Ready fail so that load balancers stop routing here. Requests are still served.
 func (n *Node) Drain() { n.draining.Store(true) }
 
-// Shutdown ends the node gracefully: it refuses new writes, sees those under way through, hands leadership over and
-// closes everything. ctx bounds the graceful part; the rest always happens.
+// Shutdown stops the node gracefully: it rejects new writes, completes those in flight, transfers leadership and closes
+// everything. ctx bounds only the graceful part.
 func (n *Node) Shutdown(ctx context.Context) error {
 	n.Drain()
 	if n.stopWebhook != nil {

@@ -14,25 +14,25 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// ownSessions lets each node alone serve the sessions that it makes, under the policies of all protocols.
-func ownSessions(_ int, c *node.Config) {
+// withNodeLocalSessions makes sessions node-local and adds the policies of all protocols.
+func withNodeLocalSessions(_ int, c *node.Config) {
 	c.SessionsAtNode = true
-	c.Sealing = sealingWith(firstSafe)
+	c.Sealing = sealingWith(firstPassphrase)
 	c.Policies = append(c.Policies, session.Presets()...)
 }
 
-func (c *trio) loginAt(i int, l session.Login) session.Issued {
+func (c *testCluster) loginAt(i int, l session.Login) session.Issued {
 	c.t.Helper()
-	l.Vouched, l.ClientAddress = true, from("192.0.2.1").Address
+	l.Trusted, l.ClientAddress = true, from("192.0.2.1").Address
 	issued, err := c.nodes[i].Login(c.t.Context(), operator, l)
 	if err != nil {
-		c.t.Fatalf("vouch for %s at node %d: %v", l.User, i+1, err)
+		c.t.Fatalf("trusted login of %s at node %d: %v", l.User, i+1, err)
 	}
 	return issued
 }
 
-// wantGoodAt checks a key at all nodes: it is good at some, and unknown at the others.
-func (c *trio) wantGoodAt(what string, k session.Key, good ...int) {
+// wantValidAt checks that a key is valid on the given nodes and unknown on the others.
+func (c *testCluster) wantValidAt(what string, k session.Key, good ...int) {
 	c.t.Helper()
 	var at []int
 	for i, n := range c.nodes {
@@ -49,13 +49,13 @@ func (c *trio) wantGoodAt(what string, k session.Key, good ...int) {
 	}
 }
 
-// TestSessionsOfOneNode: a key is good where it was made. Lists and counts show the asked node's sessions, and say so.
-// What is done to a user reaches its sessions at all nodes.
-func TestSessionsOfOneNode(t *testing.T) {
+// A key is valid only on its own node. Lists and counts cover the queried node and say so. Changes to a user affect the
+// sessions on all nodes.
+func TestNodeLocalSessions(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, ownSessions)
+	c := startCluster(t, 3, withNodeLocalSessions)
 	here, there := c.loginAt(0, session.Login{User: "ann"}), c.loginAt(1, session.Login{User: "ann"})
-	c.wantGoodAt("a log-in", here.Key, 0)
+	c.wantValidAt("a login", here.Key, 0)
 	for i, want := range []int{1, 1, 0} {
 		n := c.nodes[i]
 		list, err := n.ListSessions(t.Context(), operator, session.Filter{User: "ann"}, session.Page{})
@@ -73,25 +73,24 @@ func TestSessionsOfOneNode(t *testing.T) {
 	if _, err := c.nodes[1].Logout(t.Context(), with(here.Key)); err != nil {
 		t.Errorf("log out at another node: %v", err)
 	}
-	c.wantGoodAt("after a log-out at another node", here.Key, 0)
+	c.wantValidAt("after a logout at another node", here.Key, 0)
 	revoked, err := c.nodes[1].RevokeSessions(t.Context(), operator, session.Filter{})
 	if err != nil || revoked.Count != 1 || revoked.Node != c.nodes[1].NodeID() {
 		t.Errorf("ended %+v, %v; want the one session of node 2", revoked, err)
 	}
-	c.wantGoodAt("ended with all of its node", there.Key)
-	c.wantGoodAt("of another node", here.Key, 0)
+	c.wantValidAt("ended with all of its node", there.Key)
+	c.wantValidAt("of another node", here.Key, 0)
 	revoked, err = c.nodes[2].RevokeUserSessions(t.Context(), operator, "ann", session.UserSessions{})
 	if err != nil || revoked.Count != 1 || revoked.Node != "" {
 		t.Errorf("logged the user out everywhere: %+v, %v; want 1 session", revoked, err)
 	}
-	c.wantGoodAt("after the user was logged out at a third node", here.Key)
+	c.wantValidAt("after the user was logged out at a third node", here.Key)
 }
 
-// TestAccountsReachSessionsOfAllNodes: what changes an account at one node ends its sessions at the others, and a new
-// password spares the session that asked for it.
-func TestAccountsReachSessionsOfAllNodes(t *testing.T) {
+// An account change on one node revokes sessions on the others. A password change spares the caller's session.
+func TestNodeLocalSessions_AccountChangesReachAllNodes(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, ownSessions)
+	c := startCluster(t, 3, withNodeLocalSessions)
 	ann := session.NewUser{Name: "ann", Password: "password one"}
 	if _, err := c.nodes[0].CreateUser(t.Context(), operator, ann); err != nil {
 		t.Fatal(err)
@@ -101,8 +100,8 @@ func TestAccountsReachSessionsOfAllNodes(t *testing.T) {
 	if _, err := c.nodes[0].UpdateUser(t.Context(), here, "ann", change); err != nil {
 		t.Fatal(err)
 	}
-	c.wantGoodAt("which changed the password", here.Key, 0)
-	c.wantGoodAt("at another node", there.Key)
+	c.wantValidAt("which changed the password", here.Key, 0)
+	c.wantValidAt("at another node", there.Key)
 	user, err := c.nodes[0].GetUser(t.Context(), operator, "ann")
 	if err != nil || user.Sessions != 1 || user.Node != c.nodes[0].NodeID() {
 		t.Errorf("the user has %d sessions at %q, %v", user.Sessions, user.Node, err)
@@ -113,20 +112,20 @@ func TestAccountsReachSessionsOfAllNodes(t *testing.T) {
 	if _, err := c.nodes[2].UpdateUser(t.Context(), operator, "ann", session.UserChange{Disabled: ptr(true)}); err != nil {
 		t.Fatal(err)
 	}
-	c.wantGoodAt("of a disabled user", here.Key)
+	c.wantValidAt("of a disabled user", here.Key)
 }
 
-// TestLimitsCountSessionsOfAllNodes: simultaneous log-ins at all nodes make as many sessions as the policy allows.
-func TestLimitsCountSessionsOfAllNodes(t *testing.T) {
+// Concurrent logins on all nodes create exactly as many sessions as the policy allows.
+func TestNodeLocalSessions_LimitsAreClusterWide(t *testing.T) {
 	t.Parallel()
-	const most, each = 5, 6
-	c := startTrio(t, 3, ownSessions)
-	c.policy(0, "few", session.PolicyChange{LimitsChange: session.LimitsChange{MaxSessions: ptr(most)}})
+	const limit, each = 5, 6
+	c := startCluster(t, 3, withNodeLocalSessions)
+	c.policy(0, "few", session.PolicyChange{LimitsChange: session.LimitsChange{MaxSessions: ptr(limit)}})
 	var work sync.WaitGroup
 	for i, n := range c.nodes {
 		for j := range each {
 			work.Go(func() {
-				l := session.Login{User: fmt.Sprintf("user-%d-%d", i, j), Vouched: true, Policy: "few"}
+				l := session.Login{User: fmt.Sprintf("user-%d-%d", i, j), Trusted: true, Policy: "few"}
 				if _, err := n.Login(t.Context(), operator, l); err != nil && session.CodeOf(err) != session.CodeSessionLimit {
 					t.Errorf("log in at node %d: %v", i+1, err)
 				}
@@ -142,17 +141,17 @@ func TestLimitsCountSessionsOfAllNodes(t *testing.T) {
 		}
 		made += len(list.Items)
 	}
-	if made != most {
-		t.Errorf("%d sessions were made, want %d", made, most)
+	if made != limit {
+		t.Errorf("%d sessions were made, want %d", made, limit)
 	}
 }
 
-// TestKeysOfAllKindsAreGoodAtTheirNode: rotated ones, those of a repeated log-in, and those of every protocol's policy.
-func TestKeysOfAllKindsAreGoodAtTheirNode(t *testing.T) {
+// Rotated keys, keys of repeated logins and keys of every protocol's policy are node-local too.
+func TestNodeLocalSessions_AllKeyKinds(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, ownSessions)
+	c := startCluster(t, 3, withNodeLocalSessions)
 	for _, name := range session.PresetNames() {
-		c.wantGoodAt("a key of the policy "+name, c.loginAt(1, session.Login{User: "ann", Policy: name}).Key, 1)
+		c.wantValidAt("a key of the policy "+name, c.loginAt(1, session.Login{User: "ann", Policy: name}).Key, 1)
 	}
 	first := c.loginAt(0, session.Login{User: "bob"})
 	if _, err := c.nodes[1].Rotate(t.Context(), with(first.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
@@ -162,20 +161,20 @@ func TestKeysOfAllKindsAreGoodAtTheirNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.wantGoodAt("a rotated key", second.Key, 0)
+	c.wantValidAt("a rotated key", second.Key, 0)
 	request := session.Login{User: "cid", IdempotencyKey: "the same request"}
 	made, again := c.loginAt(0, request), c.loginAt(2, request)
 	if again.ID != made.ID {
-		t.Error("a repeated log-in made a second session")
+		t.Error("a repeated login created a second session")
 	}
-	c.wantGoodAt("the first key of a repeated log-in", made.Key)
-	c.wantGoodAt("its second key, from another node", again.Key, 2)
+	c.wantValidAt("the first key of a repeated login", made.Key)
+	c.wantValidAt("its second key, from another node", again.Key, 2)
 }
 
-// TestListsGoOnWhereTheyBegan, because the next node lists other sessions.
-func TestListsGoOnWhereTheyBegan(t *testing.T) {
+// A list must continue on the same node, because another one has other sessions.
+func TestNodeLocalSessions_CursorIsBoundToNode(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, ownSessions)
+	c := startCluster(t, 3, withNodeLocalSessions)
 	for i := range 3 {
 		c.loginAt(0, session.Login{User: fmt.Sprint("user-", i)})
 	}
@@ -194,16 +193,16 @@ func TestListsGoOnWhereTheyBegan(t *testing.T) {
 	}
 }
 
-// TestResealReachesSessionsOfAllNodes: otherwise an old safe password could never be given up.
-func TestResealReachesSessionsOfAllNodes(t *testing.T) {
+// Reseal must cover all nodes, or an old passphrase could never be retired.
+func TestNodeLocalSessions_ResealCoversAllNodes(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, ownSessions)
+	c := startCluster(t, 3, withNodeLocalSessions)
 	issued := c.loginAt(0, session.Login{User: "ann", Sealed: values("token", `"one"`)})
 	for i := range c.nodes {
 		c.stop(i)
 		c.setup = func(i int, config *node.Config) {
-			ownSessions(i, config)
-			config.Sealing = sealingWith(secondSafe, firstSafe)
+			withNodeLocalSessions(i, config)
+			config.Sealing = sealingWith(secondPassphrase, firstPassphrase)
 		}
 		c.start(i)
 		c.awaitReady(i)
@@ -218,10 +217,10 @@ func TestResealReachesSessionsOfAllNodes(t *testing.T) {
 	c.wantSealed(0, with(issued.Key), values("token", `"one"`))
 }
 
-// TestARestoredSessionHasANode: its own, if that is a member, and otherwise the node that restores.
-func TestARestoredSessionHasANode(t *testing.T) {
+// A restored session belongs to its original node if that is a member, and otherwise to the restoring node.
+func TestNodeLocalSessions_OwnerAfterRestore(t *testing.T) {
 	t.Parallel()
-	c, other := startTrio(t, 3, ownSessions), startTrio(t, 1, ownSessions)
+	c, other := startCluster(t, 3, withNodeLocalSessions), startCluster(t, 1, withNodeLocalSessions)
 	issued := c.loginAt(1, session.Login{User: "ann"})
 	saved, err := c.nodes[0].Backup(t.Context(), operator)
 	if err != nil {
@@ -234,24 +233,24 @@ func TestARestoredSessionHasANode(t *testing.T) {
 		t.Fatal(err)
 	}
 	keep := session.RestoreOptions{Sessions: session.KeepSessions}
-	for _, at := range []*trio{c, other} {
+	for _, at := range []*testCluster{c, other} {
 		done, err := at.nodes[0].Restore(t.Context(), operator, bytes.NewReader(file.Bytes()), keep)
 		if err != nil || done.Sessions != 1 {
 			t.Fatalf("restored %+v, %v", done, err)
 		}
 	}
-	c.wantGoodAt("restored in its own cluster", issued.Key, 1)
-	other.wantGoodAt("restored in another cluster", issued.Key, 0)
+	c.wantValidAt("restored in its own cluster", issued.Key, 1)
+	other.wantValidAt("restored in another cluster", issued.Key, 0)
 }
 
-// TestTheSettingChangesNodeByNode: each session keeps what it was made with, and nodes warn while they differ.
-func TestTheSettingChangesNodeByNode(t *testing.T) {
+// Each session keeps the setting that it was created with, and nodes warn while their settings differ.
+func TestNodeLocalSessions_RollingChange(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	shared := c.loginAt(0, session.Login{User: "ann"})
 	warned := &logLines{}
 	c.setup = func(i int, config *node.Config) {
-		ownSessions(i, config)
+		withNodeLocalSessions(i, config)
 		config.Sealing = node.Sealing{}
 		config.Logger = slog.New(slog.NewTextHandler(warned, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
@@ -259,8 +258,8 @@ func TestTheSettingChangesNodeByNode(t *testing.T) {
 	c.start(2)
 	c.awaitReady(2)
 	owned := c.loginAt(2, session.Login{User: "ann"})
-	c.wantGoodAt("made before the change", shared.Key, 0, 1, 2)
-	c.wantGoodAt("made after the change", owned.Key, 2)
+	c.wantValidAt("made before the change", shared.Key, 0, 1, 2)
+	c.wantValidAt("made after the change", owned.Key, 2)
 	testutil.Eventually(t, "a warning that names the other nodes", func() error {
 		text := warned.String()
 		if !strings.Contains(text, "storage.shared_sessions: false") || !strings.Contains(text, "n1") {
@@ -272,13 +271,13 @@ func TestTheSettingChangesNodeByNode(t *testing.T) {
 	c.setup = nil
 	c.start(2)
 	c.awaitReady(2)
-	c.wantGoodAt("after the change was taken back", owned.Key, 2)
+	c.wantValidAt("after the change was taken back", owned.Key, 2)
 }
 
-// TestProtocolsAtOneNode: their tokens are good where they were made, and the others answer as to any unknown one.
-func TestProtocolsAtOneNode(t *testing.T) {
+// Protocol tokens are valid on their own node and unknown on the others.
+func TestNodeLocalSessions_Protocols(t *testing.T) {
 	t.Parallel()
-	c := &spoken{trio: startTrio(t, 3, ownSessions), apis: make([]*api.Server, 3)}
+	c := &protocolCluster{testCluster: startCluster(t, 3, withNodeLocalSessions), apis: make([]*api.Server, 3)}
 	c.serve()
 	policies := []string{session.PresetFairCom, session.PresetNetX}
 	user := session.NewUser{Name: "ann", Password: "ann-password", Policies: policies}
@@ -291,8 +290,8 @@ func TestProtocolsAtOneNode(t *testing.T) {
 		ping  int
 		valid bool
 	}{{0, true}, {12031, false}, {12031, false}} {
-		if code, answer := c.faircom(i, "pingSession", token, nil); code != want.ping {
-			t.Errorf("FairCom's token at node %d: got %v, want %d", i+1, answer, want.ping)
+		if code, response := c.faircom(i, "pingSession", token, nil); code != want.ping {
+			t.Errorf("FairCom's token at node %d: got %v, want %d", i+1, response, want.ping)
 		}
 		if valid := c.rpc(i, "validateSession", key); valid != want.valid {
 			t.Errorf("NetX's key at node %d: valid %v, want %v", i+1, valid, want.valid)

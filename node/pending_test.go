@@ -12,22 +12,21 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// held is a request that a test has sent, and that waits for something.
-type held struct {
+// pendingRequest is a request that a test has sent and that is blocked.
+type pendingRequest struct {
 	name string
 	done chan error
 }
 
-// hold sends a request on a goroutine that has its name.
-func hold(ctx context.Context, name string, request func(ctx context.Context) error) *held {
-	h := &held{name: name, done: make(chan error, 1)}
+// sendAsync sends a request on a goroutine labeled with its name.
+func sendAsync(ctx context.Context, name string, request func(ctx context.Context) error) *pendingRequest {
+	h := &pendingRequest{name: name, done: make(chan error, 1)}
 	go pprof.Do(ctx, pprof.Labels("held", name), func(ctx context.Context) { h.done <- request(ctx) })
 	return h
 }
 
-// awaitIn waits until the request stands in one of these functions: so it has arrived, and has done all that comes
-// before.
-func (h *held) awaitIn(t *testing.T, functions ...string) {
+// awaitIn waits until the request is blocked in one of these functions, and so has done everything before it.
+func (h *pendingRequest) awaitIn(t *testing.T, functions ...string) {
 	t.Helper()
 	testutil.Eventually(t, h.name+" to wait", func() error {
 		select {

@@ -7,14 +7,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestAPolicyChangeIsInForceEverywhereWhenItIsAnswered: living sessions follow it at the other nodes from the first
-// read after the answer on, and so do log-ins.
-func TestAPolicyChangeIsInForceEverywhereWhenItIsAnswered(t *testing.T) {
+// Once a policy change is acknowledged, it applies to existing sessions and logins on every node.
+func TestPatchPolicy_AppliesOnEveryNode(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	app := c.service(0)
 	c.policy(0, "web", session.PolicyChange{IdleTimeout: ptr(time.Hour), TouchWindow: ptr(time.Duration(0))})
-	living := c.vouch(app, 1, "web")
+	active := c.trustedLogin(app, 1, "web")
 	for round := range 30 {
 		idle := time.Duration(round+1) * time.Minute
 		if _, err := c.nodes[round%3].PatchPolicy(t.Context(), session.Call{Operator: true}, "web",
@@ -22,7 +21,7 @@ func TestAPolicyChangeIsInForceEverywhereWhenItIsAnswered(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, other := range []int{(round + 1) % 3, (round + 2) % 3} {
-			got, err := c.nodes[other].Look(t.Context(), with(living.Key))
+			got, err := c.nodes[other].Peek(t.Context(), with(active.Key))
 			if err != nil {
 				t.Fatalf("round %d: node %d: %v", round, other+1, err)
 			}
@@ -36,8 +35,8 @@ func TestAPolicyChangeIsInForceEverywhereWhenItIsAnswered(t *testing.T) {
 					idle,
 				)
 			}
-			if fresh := c.vouch(app, other, "web"); fresh.IdleTimeout != idle {
-				t.Errorf("round %d: a log-in at node %d has %v, want %v", round, other+1, fresh.IdleTimeout, idle)
+			if fresh := c.trustedLogin(app, other, "web"); fresh.IdleTimeout != idle {
+				t.Errorf("round %d: a login at node %d has %v, want %v", round, other+1, fresh.IdleTimeout, idle)
 			}
 		}
 	}

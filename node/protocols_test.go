@@ -19,18 +19,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// spoken is a cluster whose nodes speak FairCom's and NetX's protocols beside REST, with the users ann and bob.
-type spoken struct {
-	*trio
+// protocolCluster is a cluster that serves the FairCom and NetX protocols and REST, with the users ann and bob.
+type protocolCluster struct {
+	*testCluster
 	apis []*api.Server
 }
 
 type object = map[string]any
 
-// speak starts n nodes, whose time passes by advance alone. change alters the presets of the protocols' policies.
-func speak(t *testing.T, n int, change func(p *session.Policy)) *spoken {
+// startProtocolCluster starts n nodes with frozen clocks. change modifies the protocols' policy presets.
+func startProtocolCluster(t *testing.T, n int, change func(p *session.Policy)) *protocolCluster {
 	t.Helper()
-	c := &spoken{trio: startTrio(t, n, func(_ int, config *node.Config) {
+	c := &protocolCluster{testCluster: startCluster(t, n, func(_ int, config *node.Config) {
 		for _, name := range []string{session.PresetFairCom, session.PresetNetX} {
 			p, _ := session.Preset(name)
 			if change != nil {
@@ -57,8 +57,8 @@ func speak(t *testing.T, n int, change func(p *session.Policy)) *spoken {
 	return c
 }
 
-// serve puts an API before each node as it runs now.
-func (c *spoken) serve() {
+// serve starts an API server for each running node.
+func (c *protocolCluster) serve() {
 	c.t.Helper()
 	for i, n := range c.nodes {
 		config := api.DefaultConfig()
@@ -71,8 +71,8 @@ func (c *spoken) serve() {
 	}
 }
 
-// send makes one request of node i, from 192.0.2.1 unless from says otherwise.
-func (c *spoken) send(i int, method, path string, key session.Key, from string, body any) (int, object) {
+// send sends one request to node i, by default from 192.0.2.1.
+func (c *protocolCluster) send(i int, method, path string, key session.Key, from string, body any) (int, object) {
 	text, err := json.Marshal(body)
 	if err != nil {
 		c.t.Error(err)
@@ -90,22 +90,22 @@ func (c *spoken) send(i int, method, path string, key session.Key, from string, 
 	}
 	w := httptest.NewRecorder()
 	c.apis[i].Handler(false).ServeHTTP(w, r)
-	var answer object
+	var response object
 	if w.Body.Len() > 0 {
-		if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
+		if err := json.Unmarshal(w.Body.Bytes(), &response); err != nil {
 			c.t.Errorf("%s %s: %v: %s", method, path, err, w.Body)
 		}
 	}
-	return w.Code, answer
+	return w.Code, response
 }
 
-// faircom asks node i for one of FairCom's actions and returns its code and the answer.
-func (c *spoken) faircom(i int, action, token string, params object) (int, object) {
+// faircom calls a FairCom action on node i and returns its code and response.
+func (c *protocolCluster) faircom(i int, action, token string, params object) (int, object) {
 	c.t.Helper()
 	return c.faircomFrom("", i, action, token, params)
 }
 
-func (c *spoken) faircomFrom(from string, i int, action, token string, params object) (int, object) {
+func (c *protocolCluster) faircomFrom(from string, i int, action, token string, params object) (int, object) {
 	request := object{"api": "admin", "action": action}
 	if token != "" {
 		request["authToken"] = token
@@ -113,51 +113,50 @@ func (c *spoken) faircomFrom(from string, i int, action, token string, params ob
 	if params != nil {
 		request["params"] = params
 	}
-	_, answer := c.send(i, "POST", faircom.DefaultPath, session.Key{}, from, request)
-	code, _ := answer["errorCode"].(float64)
-	return int(code), answer
+	_, response := c.send(i, "POST", faircom.DefaultPath, session.Key{}, from, request)
+	code, _ := response["errorCode"].(float64)
+	return int(code), response
 }
 
-// create makes one of FairCom's sessions at node i.
-func (c *spoken) create(i int, user string, params object) (token string, result object) {
+// create creates a FairCom session at node i.
+func (c *protocolCluster) create(i int, user string, params object) (token string, result object) {
 	c.t.Helper()
 	all := object{"username": user, "password": user + "-password"}
 	for name, value := range params {
 		all[name] = value
 	}
-	code, answer := c.faircom(i, "createSession", "", all)
+	code, response := c.faircom(i, "createSession", "", all)
 	if code != 0 {
-		c.t.Fatalf("create a session of %s: %v", user, answer)
+		c.t.Fatalf("create a session of %s: %v", user, response)
 	}
-	return answer["authToken"].(string), answer["result"].(object)
+	return response["authToken"].(string), response["result"].(object)
 }
 
-func (c *spoken) wantPing(what string, token string, want int) {
+func (c *protocolCluster) wantPing(what string, token string, want int) {
 	c.t.Helper()
 	for i := range c.nodes {
-		if code, answer := c.faircom(i, "pingSession", token, nil); code != want {
-			c.t.Errorf("%s: ping at node %d: got %v, want %d", what, i+1, answer, want)
+		if code, response := c.faircom(i, "pingSession", token, nil); code != want {
+			c.t.Errorf("%s: ping at node %d: got %v, want %d", what, i+1, response, want)
 		}
 	}
 }
 
-// described shows a session without using it: the token is named, and another session asks.
-func (c *spoken) described(i int, asking, token string) object {
+// describe returns a session without touching it, by querying it through another session.
+func (c *protocolCluster) describe(i int, requester, token string) object {
 	c.t.Helper()
-	_, answer := c.faircom(i, "describeSessions", asking, object{"authTokens": []string{token}})
-	list, _ := answer["result"].(object)["sessions"].([]any)
+	_, response := c.faircom(i, "describeSessions", requester, object{"authTokens": []string{token}})
+	list, _ := response["result"].(object)["sessions"].([]any)
 	if len(list) != 1 {
-		c.t.Fatalf("described: %v", answer)
+		c.t.Fatalf("described: %v", response)
 	}
 	return list[0].(object)
 }
 
-// TestFairComTimeLines: the life of sessions as FairCom's documents have it. Minutes stand for the documents' seconds,
-// and no step comes nearer to an end than the second of guarantee G4 and a little. fsm/timelines_test.go has ends to
-// the millisecond.
-func TestFairComTimeLines(t *testing.T) {
+// Session lifetimes follow FairCom's documentation, with minutes for its seconds. No step comes closer to an expiry
+// than the second of guarantee G4 plus a margin. fsm/timelines_test.go tests expiry to the millisecond.
+func TestFairCom_Timelines(t *testing.T) {
 	t.Parallel()
-	c := speak(t, 3, nil)
+	c := startProtocolCluster(t, 3, nil)
 	short, _ := c.create(0, "ann", object{"idleConnectionTimeoutSeconds": 120})
 	kept, _ := c.create(1, "ann", object{"idleConnectionTimeoutSeconds": 120})
 	ordinary, made := c.create(2, "ann", nil)
@@ -177,42 +176,42 @@ func TestFairComTimeLines(t *testing.T) {
 	c.advance(3 * time.Minute)
 	c.wantPing("kept, then left", kept, 12031)
 
-	c.advance(53 * time.Minute) // 59 after its making
+	c.advance(53 * time.Minute) // 59 after its creation
 	c.wantPing("within the hour", ordinary, 0)
 	c.advance(59 * time.Minute)
-	asking, _ := c.create(1, "ann", nil)
-	before := c.described(2, asking, ordinary)["sessionLastAccessedTimestamp"].(string) // which is no use of it
+	requester, _ := c.create(1, "ann", nil)
+	before := c.describe(2, requester, ordinary)["sessionLastAccessedTimestamp"].(string) // this is not a use
 	if code, _ := c.faircom(0, "alterSession", ordinary, object{"description": "used"}); code != 0 {
 		t.Errorf("within the hour of its last use: got %d", code)
 	}
-	if after := c.described(2, asking, ordinary)["sessionLastAccessedTimestamp"].(string); after <= before {
+	if after := c.describe(2, requester, ordinary)["sessionLastAccessedTimestamp"].(string); after <= before {
 		t.Errorf("last accessed %s, then %s: altering is a use", before, after)
 	}
 	c.advance(time.Hour + 5*time.Second)
 	c.wantPing("an hour and some seconds unused", ordinary, 12031)
 	c.advance(365 * 24 * time.Hour)
 	c.wantPing("a year unused, of one that does not expire", never, 0)
-	if code, answer := c.faircom(1, "alterSession", never, object{"idleConnectionTimeoutSeconds": 60}); code != 0 ||
-		answer["result"].(object)["idleConnectionTimeoutSeconds"] != 60.0 {
-		t.Errorf("altered: %v", answer)
+	if code, response := c.faircom(1, "alterSession", never, object{"idleConnectionTimeoutSeconds": 60}); code != 0 ||
+		response["result"].(object)["idleConnectionTimeoutSeconds"] != 60.0 {
+		t.Errorf("altered: %v", response)
 	}
 	c.advance(65 * time.Second)
 	c.wantPing("altered to a minute", never, 12031)
 	for i := range c.nodes {
-		if code, answer := c.faircom(i, "deleteSession", never, nil); code != 0 {
-			t.Errorf("delete what is gone: %v", answer)
+		if code, response := c.faircom(i, "deleteSession", never, nil); code != 0 {
+			t.Errorf("delete what is gone: %v", response)
 		}
 	}
 }
 
-// TestFairComPermanentSessions: refused while they are off; on, they outlive a restart of all nodes and end by deletion
-// alone.
-func TestFairComPermanentSessions(t *testing.T) {
+// Permanent sessions are rejected while disabled. When enabled, they survive a restart of all nodes and end only by
+// deletion.
+func TestFairCom_PermanentSessions(t *testing.T) {
 	t.Parallel()
-	c := speak(t, 3, nil)
-	ask := object{"username": "ann", "password": "ann-password", "permanentSession": true}
-	if code, answer := c.faircom(0, "createSession", "", ask); code != 90403 {
-		t.Errorf("while they are off: %v, want 90403", answer)
+	c := startProtocolCluster(t, 3, nil)
+	request := object{"username": "ann", "password": "ann-password", "permanentSession": true}
+	if code, response := c.faircom(0, "createSession", "", request); code != 90403 {
+		t.Errorf("while they are off: %v, want 90403", response)
 	}
 	c.policy(
 		1,
@@ -236,7 +235,7 @@ func TestFairComPermanentSessions(t *testing.T) {
 	c.serve()
 	c.wantPing("after a restart of all nodes", token, 0)
 	for i := range c.nodes {
-		if s := c.described(i, token, token); s["permanentSession"] != true || s["idleConnectionTimeoutSeconds"] != -1.0 ||
+		if s := c.describe(i, token, token); s["permanentSession"] != true || s["idleConnectionTimeoutSeconds"] != -1.0 ||
 			s["description"] != "robot" ||
 			s["authToken"] != token {
 			t.Errorf("node %d describes %v", i+1, s)
@@ -248,9 +247,8 @@ func TestFairComPermanentSessions(t *testing.T) {
 	c.wantPing("deleted", token, 12031)
 }
 
-// TestFairComLimits: two hundred at once, at all nodes: as many get in as the limits have room for, and each deletion
-// makes room for one.
-func TestFairComLimits(t *testing.T) {
+// Of 200 concurrent logins on all nodes, exactly the limit succeeds, and each deletion frees one slot.
+func TestFairCom_Limits(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		change     func(p *session.Policy)
@@ -269,7 +267,7 @@ func TestFairComLimits(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := speak(t, 3, test.change)
+			c := startProtocolCluster(t, 3, test.change)
 			for _, user := range []string{"cid", "dora", "eve"} {
 				u := session.NewUser{Name: user, Password: user + "-password", Policies: []string{session.PresetFairCom}}
 				if _, err := c.nodes[0].CreateUser(t.Context(), session.Call{Operator: true}, u); err != nil {
@@ -283,7 +281,7 @@ func TestFairComLimits(t *testing.T) {
 			var wait sync.WaitGroup
 			create := func(n int) {
 				user := test.user(n)
-				code, answer := c.faircomFrom(
+				code, response := c.faircomFrom(
 					test.from(n),
 					n%3,
 					"createSession",
@@ -293,7 +291,7 @@ func TestFairComLimits(t *testing.T) {
 				mu.Lock()
 				defer mu.Unlock()
 				if codes[code]++; code == 0 {
-					tokens = append(tokens, answer["authToken"].(string))
+					tokens = append(tokens, response["authToken"].(string))
 				}
 			}
 			for n := range attempts {
@@ -316,9 +314,9 @@ func TestFairComLimits(t *testing.T) {
 }
 
 // rpc calls one of NetX's methods at node i and returns its result, or the error's code.
-func (c *spoken) rpc(i int, method string, params ...any) any {
+func (c *protocolCluster) rpc(i int, method string, params ...any) any {
 	c.t.Helper()
-	status, answer := c.send(
+	status, response := c.send(
 		i,
 		"POST",
 		netx.DefaultPath,
@@ -326,16 +324,16 @@ func (c *spoken) rpc(i int, method string, params ...any) any {
 		"",
 		object{"jsonrpc": "2.0", "id": "1", "method": method, "params": params, "dataContext": "json"},
 	)
-	if failed, is := answer["error"].(object); is {
+	if failed, is := response["error"].(object); is {
 		return failed["code"]
 	}
 	if status != http.StatusOK {
-		c.t.Errorf("%s: got %d %v", method, status, answer)
+		c.t.Errorf("%s: got %d %v", method, status, response)
 	}
-	return answer["result"]
+	return response["result"]
 }
 
-func (c *spoken) authenticate(i int) string {
+func (c *protocolCluster) authenticate(i int) string {
 	c.t.Helper()
 	key, _ := c.rpc(i, "authenticate", "ann", "ann-password").(string)
 	if len(key) != 25 {
@@ -344,7 +342,7 @@ func (c *spoken) authenticate(i int) string {
 	return key
 }
 
-func (c *spoken) wantRPC(what string, want any, method string, params ...any) {
+func (c *protocolCluster) wantRPC(what string, want any, method string, params ...any) {
 	c.t.Helper()
 	for i := range c.nodes {
 		if got := c.rpc(i, method, params...); got != want {
@@ -355,16 +353,16 @@ func (c *spoken) wantRPC(what string, want any, method string, params ...any) {
 
 func tickle(value string) object { return object{"label": "TickleTime", "value": value} }
 
-// prompts asks whether the user should be asked to stay, which is no use of the session.
-func (c *spoken) prompts(i int, key string) any {
+// prompts reports whether the user should be prompted to stay. It is not a use of the session.
+func (c *protocolCluster) prompts(i int, key string) any {
 	state, _ := c.rpc(i, "getSessionState", key).(object)
 	return state["prompt"]
 }
 
-// TestNetXTimeLines: the life of session keys as NetX's documents have it, in minutes of the replicated clock.
-func TestNetXTimeLines(t *testing.T) {
+// Session lifetimes follow NetX's documentation, in minutes of the replicated clock.
+func TestNetX_Timelines(t *testing.T) {
 	t.Parallel()
-	c := speak(t, 3, nil)
+	c := startProtocolCluster(t, 3, nil)
 	unused, used, tickled := c.authenticate(0), c.authenticate(1), c.authenticate(2)
 	for minute := 1; minute <= 87; minute++ {
 		c.advance(time.Minute)
@@ -386,7 +384,7 @@ func TestNetXTimeLines(t *testing.T) {
 				t.Error("without calls: dead at 29 minutes, want it alive")
 			}
 		case 30:
-			c.advance(5 * time.Second) // the touch window, the second of guarantee G4, and a little
+			c.advance(5 * time.Second) // the touch window, the second of guarantee G4, and a margin
 			c.wantRPC("without calls, after 30 minutes", false, "validateSession", unused)
 		case 59:
 			if got := c.prompts(0, tickled); got != false {
@@ -401,8 +399,8 @@ func TestNetXTimeLines(t *testing.T) {
 			}
 		case 61:
 			c.advance(5 * time.Second)
-			c.wantRPC("nobody answered", false, "setUserPreference", tickled, tickle("later"))
-			c.wantRPC("nobody answered", false, "validateSession", tickled)
+			c.wantRPC("prompt ignored", false, "setUserPreference", tickled, tickle("later"))
+			c.wantRPC("prompt ignored", false, "validateSession", tickled)
 		}
 	}
 	c.advance(31 * time.Minute)
@@ -410,33 +408,33 @@ func TestNetXTimeLines(t *testing.T) {
 	c.wantRPC("used until 87 minutes", -32001.0, "getUserPreference", used, "colour")
 }
 
-// TestNetXAnswerToThePrompt: in the minute of grace any call but setUserPreference keeps the session.
-func TestNetXAnswerToThePrompt(t *testing.T) {
+// During the prompt's minute, any call except setUserPreference keeps the session.
+func TestNetX_InactivityPrompt(t *testing.T) {
 	t.Parallel()
-	c := speak(t, 3, nil)
-	answered, preferring := c.authenticate(0), c.authenticate(1)
+	c := startProtocolCluster(t, 3, nil)
+	responded, preferring := c.authenticate(0), c.authenticate(1)
 	for range 6 {
 		c.advance(10 * time.Minute)
-		c.wantRPC("tickled", true, "setUserPreference", answered, tickle("x"))
+		c.wantRPC("tickled", true, "setUserPreference", responded, tickle("x"))
 		c.wantRPC("tickled", true, "setUserPreference", preferring, tickle("x"))
 	}
 	c.advance(30 * time.Second)
 	if got := c.rpc(2, "setUserPreference", preferring, object{"label": "colour", "value": "green"}); got != true {
 		t.Errorf("a preference in the grace: got %v", got)
 	}
-	if got, _ := c.rpc(0, "getUserPreference", answered, "colour").(object); got["value"] != "green" {
+	if got, _ := c.rpc(0, "getUserPreference", responded, "colour").(object); got["value"] != "green" {
 		t.Errorf("a call in the grace: got %v, want the user's preference", got)
 	}
 	c.advance(36 * time.Second)
-	c.wantRPC("a preference is no answer", false, "validateSession", preferring)
-	c.wantRPC("the answer", true, "validateSession", answered)
+	c.wantRPC("a preference is not activity", false, "validateSession", preferring)
+	c.wantRPC("after activity", true, "validateSession", responded)
 }
 
-// TestNetXWithoutInactivityTimeout: sessionInactivityTimeout 0 and a tickle every ten minutes keep a session for as
-// long as one likes; with sessionNoTickle tickles keep nothing.
-func TestNetXWithoutInactivityTimeout(t *testing.T) {
+// With sessionInactivityTimeout 0, a tickle every ten minutes keeps a session indefinitely. With sessionNoTickle,
+// tickles have no effect.
+func TestNetX_WithoutInactivityTimeout(t *testing.T) {
 	t.Parallel()
-	c := speak(t, 3, nil)
+	c := startProtocolCluster(t, 3, nil)
 	c.policy(
 		0,
 		session.PresetNetX,
@@ -473,10 +471,10 @@ func TestNetXWithoutInactivityTimeout(t *testing.T) {
 	c.wantRPC("only tickled, and tickles move nothing", false, "validateSession", key)
 }
 
-// TestSessionsOfAllProtocolsAreOneKind: what a protocol makes, REST lists and ends.
-func TestSessionsOfAllProtocolsAreOneKind(t *testing.T) {
+// REST lists and revokes the sessions that any protocol creates.
+func TestProtocols_ShareSessions(t *testing.T) {
 	t.Parallel()
-	c := speak(t, 3, nil)
+	c := startProtocolCluster(t, 3, nil)
 	admin, err := c.nodes[0].Login(t.Context(), from("192.0.2.1"), session.Login{User: "admin", Password: adminPassword})
 	if err != nil {
 		t.Fatal(err)
@@ -492,7 +490,7 @@ func TestSessionsOfAllProtocolsAreOneKind(t *testing.T) {
 	if len(ids) != 2 || ids["faircom"] != made["sessionId"] || ids["netx"] == "" {
 		t.Fatalf("listed: %v, want one of each protocol, and FairCom's as %v", ids, made["sessionId"])
 	}
-	// The keys are keys: REST takes them too, and shows nothing of what the protocol keeps.
+	// REST accepts the same keys and does not expose the protocol's reserved attributes.
 	own, err := session.ParseKey(token)
 	if err != nil {
 		t.Fatal(err)
@@ -503,40 +501,39 @@ func TestSessionsOfAllProtocolsAreOneKind(t *testing.T) {
 		t.Errorf("GET /v1/session with FairCom's token: %d %v", status, s)
 	}
 	for _, id := range ids {
-		if status, answer := c.send(1, "DELETE", "/v1/sessions/"+id, admin.Key, "", nil); status != 204 {
-			t.Errorf("revoke: %d %v", status, answer)
+		if status, response := c.send(1, "DELETE", "/v1/sessions/"+id, admin.Key, "", nil); status != 204 {
+			t.Errorf("revoke: %d %v", status, response)
 		}
 	}
 	c.wantPing("revoked by REST", token, 12031)
 	c.wantRPC("revoked by REST", false, "validateSession", key)
 	for _, params := range [][]any{{"ann", "wrong"}, {"eve", "wrong"}, {"ann", ""}} {
-		c.wantRPC("a wrong log-in", "-1", "authenticate", params...)
+		c.wantRPC("a wrong login", "-1", "authenticate", params...)
 	}
 	if got := c.rpc(0, "authenticate", "ann", "ann-password"); got == "-1" {
 		t.Error("the right password after wrong ones: -1")
 	}
 }
 
-// TestALogOutFromElsewhereEndsTheSession: a key opens nothing at another address than the one that its session is bound
-// to, and that the session is over is true all the same when it has been said there.
-func TestALogOutFromElsewhereEndsTheSession(t *testing.T) {
+// A bound key is rejected at another address, but a logout from there still revokes the session.
+func TestProtocols_LogoutFromOtherAddress(t *testing.T) {
 	t.Parallel()
-	c := speak(t, 1, func(p *session.Policy) { p.BindAddress = session.BindStrict })
+	c := startProtocolCluster(t, 1, func(p *session.Policy) { p.BindAddress = session.BindStrict })
 	const elsewhere = "192.0.2.9"
 	token, _ := c.create(0, "ann", nil)
-	if code, answer := c.faircomFrom(elsewhere, 0, "pingSession", token, nil); code != 12031 {
-		t.Fatalf("a ping from elsewhere: got %v", answer)
+	if code, response := c.faircomFrom(elsewhere, 0, "pingSession", token, nil); code != 12031 {
+		t.Fatalf("a ping from elsewhere: got %v", response)
 	}
 	c.wantPing("after that", token, 0)
-	if code, answer := c.faircomFrom(elsewhere, 0, "deleteSession", token, nil); code != 0 {
-		t.Errorf("deleteSession from elsewhere: got %v", answer)
+	if code, response := c.faircomFrom(elsewhere, 0, "deleteSession", token, nil); code != 0 {
+		t.Errorf("deleteSession from elsewhere: got %v", response)
 	}
 	c.wantPing("deleted from elsewhere", token, 12031)
 
 	key := c.authenticate(0)
 	request := object{"jsonrpc": "2.0", "id": "1", "method": "closeSession", "params": []any{key}}
-	if _, answer := c.send(0, "POST", netx.DefaultPath, session.Key{}, elsewhere, request); answer["result"] != true {
-		t.Errorf("closeSession from elsewhere: got %v", answer)
+	if _, response := c.send(0, "POST", netx.DefaultPath, session.Key{}, elsewhere, request); response["result"] != true {
+		t.Errorf("closeSession from elsewhere: got %v", response)
 	}
 	c.wantRPC("closed from elsewhere", false, "validateSession", key)
 }

@@ -4,5 +4,5 @@ package node_test
 
 import "time"
 
-// electionTimeout is long under the race detector: it slows the nodes, and these tests judge no time.
+// electionTimeout is long under the race detector, which slows the nodes. These tests measure no latency.
 const electionTimeout = 2 * time.Second

@@ -11,7 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/raftlog"
 )
 
-// Recovered is what the data folder of a stopped node holds of its cluster.
+// Recovered is the cluster state found in the data directory of a stopped node.
 type Recovered struct {
 	Dir      string
 	Time     time.Time // of the last entry, by the cluster's clock
@@ -25,16 +25,16 @@ type Recovered struct {
 	state   *fsm.Snapshot
 }
 
-// Recover reads the data folder of a node that does not run. It changes nothing that the node would need.
+// Recover reads the data directory of a stopped node. The node can still be started from it afterwards.
 func Recover(dir string, keys encryption.Keyring) (*Recovered, error) {
 	m := fsm.New(fsm.Options{})
 	found, err := raftlog.Replay(dir, keys, m)
 	if err != nil {
-		return nil, fmt.Errorf("read the data folder %s: %w", dir, err)
+		return nil, fmt.Errorf("read the data directory %s: %w", dir, err)
 	}
-	if m.Phase() == fsm.PhaseFilling {
+	if m.Phase() == fsm.PhaseRestoring {
 		return nil, fmt.Errorf(
-			"%s holds a part of another home's sessions: a move or a restore was under way; repeat that",
+			"%s holds an unfinished migration or restore; repeat that instead",
 			dir,
 		)
 	}
@@ -47,5 +47,5 @@ func Recover(dir string, keys encryption.Keyring) (*Recovered, error) {
 	}, nil
 }
 
-// Save writes a backup of it, encrypted with the current key.
+// Save writes the state as a backup, encrypted with the current key.
 func (r *Recovered) Save(w io.Writer) error { return backup.Write(w, r.cluster, r.state, r.keys) }

@@ -16,11 +16,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// lostLeader is a cluster of three whose leader loses the others when it has applied a part of a restore.
+// lostLeader is a three-node cluster whose leader is partitioned after it has applied part of a restore.
 type lostLeader struct {
-	*trio
+	*testCluster
 	leads int
-	lost  chan struct{} // closed then
+	lost  chan struct{} // closed at the partition
 	keys  []session.Key // of the backup
 	file  []byte
 }
@@ -33,13 +33,13 @@ func startLostLeader(t *testing.T) *lostLeader {
 		c.isolate(c.leads)
 		close(c.lost)
 	})
-	c.trio = startTrio(t, 3, func(i int, config *node.Config) {
-		config.Limits.BatchBytes = 2 << 10 // many entries, so that there is a midst
+	c.testCluster = startCluster(t, 3, func(i int, config *node.Config) {
+		config.Limits.BatchBytes = 2 << 10 // many entries, so that the partition falls between them
 		config.Cluster.Faults.Apply = func() {
 			if !armed.Load() || i != c.leads {
 				return
 			}
-			switch recorded := c.nodes[i].Recorded(); {
+			switch recorded := c.nodes[i].SessionCount(); {
 			case recorded == 0:
 				begun.Store(true)
 			case begun.Load():
@@ -53,7 +53,7 @@ func startLostLeader(t *testing.T) *lostLeader {
 		issued, err := c.nodes[c.leads].Login(
 			t.Context(),
 			operator,
-			session.Login{User: fmt.Sprint("user-", i), Vouched: true},
+			session.Login{User: fmt.Sprint("user-", i), Trusted: true},
 		)
 		if err != nil {
 			t.Fatal(err)
@@ -83,8 +83,8 @@ func (c *lostLeader) restore(ctx context.Context, i int) (session.Restored, erro
 	)
 }
 
-// wantWhole looks for all sessions of the backup, at the lost leader, too.
-func (c *lostLeader) wantWhole(r session.Restored) {
+// wantAllRestored checks for all sessions of the backup, also on the old leader.
+func (c *lostLeader) wantAllRestored(r session.Restored) {
 	c.t.Helper()
 	if r.Sessions != len(c.keys) {
 		c.t.Errorf("restored %d sessions, want %d", r.Sessions, len(c.keys))
@@ -93,15 +93,15 @@ func (c *lostLeader) wantWhole(r session.Restored) {
 	for i := range c.nodes {
 		for _, key := range c.keys {
 			testutil.Eventually(c.t, "a session of the backup", func() error {
-				_, err := c.nodes[i].Look(c.t.Context(), session.Call{Key: key})
+				_, err := c.nodes[i].Peek(c.t.Context(), session.Call{Key: key})
 				return err
 			})
 		}
 	}
 }
 
-// TestARestoreOutlivesTheLeader: the node that restores is another one, and goes on with the next leader.
-func TestARestoreOutlivesTheLeader(t *testing.T) {
+// A follower runs the restore and continues with the next leader.
+func TestRestore_SurvivesLeaderChange(t *testing.T) {
 	t.Parallel()
 	c := startLostLeader(t)
 	restored, err := c.restore(t.Context(), (c.leads+1)%3)
@@ -113,12 +113,12 @@ func TestARestoreOutlivesTheLeader(t *testing.T) {
 	default:
 		t.Fatal("the leader was not lost")
 	}
-	c.wantWhole(restored)
+	c.wantAllRestored(restored)
 }
 
-// TestTwoRestoresAtOnce: both were asked for before either began. One fills the cluster, the other one is refused. A
-// third that is asked for then takes the place of the first.
-func TestTwoRestoresAtOnce(t *testing.T) {
+// Two restores are requested before either starts. One proceeds and the other is rejected. A third one requested later
+// replaces the first.
+func TestRestore_Concurrent(t *testing.T) {
 	t.Parallel()
 	for _, third := range []bool{false, true} {
 		t.Run(fmt.Sprintf("third=%v", third), func(t *testing.T) {
@@ -130,22 +130,22 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 
 func testRestoresAtOnce(t *testing.T, third bool) {
 	t.Helper()
-	var slow atomic.Int32 // the node that stops within its restore; 0 = none yet
+	var slow atomic.Int32 // the node that pauses in its restore; 0 = none yet
 	begun, goOn := make(chan struct{}), make(chan struct{})
 	stop := sync.OnceFunc(func() {
 		close(begun)
 		<-goOn
 	})
-	var c *trio
-	c = startTrio(t, 3, func(i int, config *node.Config) {
+	var c *testCluster
+	c = startCluster(t, 3, func(i int, config *node.Config) {
 		config.Cluster.Faults.Apply = func() {
-			if int(slow.Load()) == i+1 && c.nodes[i].Recorded() == 0 {
+			if int(slow.Load()) == i+1 && c.nodes[i].SessionCount() == 0 {
 				stop()
 			}
 		}
 	})
 	leads := c.leader()
-	issued, err := c.nodes[leads].Login(t.Context(), byOperator, session.Login{User: "ada", Vouched: true})
+	issued, err := c.nodes[leads].Login(t.Context(), byOperator, session.Login{User: "ada", Trusted: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func testRestoresAtOnce(t *testing.T, third bool) {
 	}
 	other := (leads + 1) % 3
 	testutil.Eventually(t, "the other node has the session", func() error {
-		if c.nodes[other].Recorded() == 0 {
+		if c.nodes[other].SessionCount() == 0 {
 			return errors.New("it has none")
 		}
 		return nil
@@ -186,7 +186,7 @@ func testRestoresAtOnce(t *testing.T, third bool) {
 		}
 	}
 	close(goOn)
-	if err := <-first; third != (err != nil) || third && !strings.Contains(err.Error(), "this restore was given up") {
+	if err := <-first; third != (err != nil) || third && !strings.Contains(err.Error(), "restore aborted") {
 		t.Errorf("the first restore: %v", err)
 	}
 	if _, err := c.nodes[leads].Check(t.Context(), with(issued.Key)); err != nil {
@@ -194,15 +194,15 @@ func testRestoresAtOnce(t *testing.T, third bool) {
 	}
 }
 
-// TestARestoreThatDiesIsRepeated: the leader that is lost is the node that restores. The others serve nobody, say why,
-// and take the next restore.
-func TestARestoreThatDiesIsRepeated(t *testing.T) {
+// The restoring node is the leader and is lost. The others reject requests, give the reason and accept the next
+// restore.
+func TestRestore_RetryAfterFailure(t *testing.T) {
 	t.Parallel()
 	c := startLostLeader(t)
-	asking, stop := context.WithCancel(t.Context())
+	requester, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		_, err := c.restore(asking, c.leads)
+		_, err := c.restore(requester, c.leads)
 		ended <- err
 	}()
 	select {
@@ -211,17 +211,17 @@ func TestARestoreThatDiesIsRepeated(t *testing.T) {
 		t.Fatalf("ended before the leader was lost: %v", err)
 	}
 	stop()
-	if err := <-ended; err == nil || !strings.Contains(err.Error(), "serves nobody until one succeeds. Repeat it") {
-		t.Errorf("the lost leader says %v", err)
+	if err := <-ended; err == nil || !strings.Contains(err.Error(), "rejects requests until one succeeds. Repeat it") {
+		t.Errorf("the lost leader returned %v", err)
 	}
 
 	other := (c.leads + 1) % 3
 	testutil.Eventually(t, "another leader", func() error {
-		_, err := c.nodes[other].Look(t.Context(), session.Call{Key: c.keys[0]})
+		_, err := c.nodes[other].Peek(t.Context(), session.Call{Key: c.keys[0]})
 		if session.CodeOf(err) == session.CodeUnavailable && strings.Contains(err.Error(), "repeat `hydrastore restore`") {
 			return nil
 		}
-		return fmt.Errorf("a check was answered: %w", err)
+		return fmt.Errorf("a check was served: %w", err)
 	})
 	if _, err := c.nodes[other].Backup(t.Context(), session.Call{Operator: true}); session.CodeOf(
 		err,
@@ -232,5 +232,5 @@ func TestARestoreThatDiesIsRepeated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.wantWhole(restored)
+	c.wantAllRestored(restored)
 }

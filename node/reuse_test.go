@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// withoutGrace lets keys under the policy "default" end with their rotation.
-func (c *trio) withoutGrace() {
+// withoutGrace removes the rotation grace period from the policy "default".
+func (c *testCluster) withoutGrace() {
 	c.t.Helper()
 	none, yes := time.Duration(0), true
 	if _, err := c.nodes[0].PatchPolicy(c.t.Context(), operator, session.DefaultPolicyName,
@@ -21,12 +21,12 @@ func (c *trio) withoutGrace() {
 	}
 }
 
-// TestRequestsUnderWayOutliveARotation: whoever sends requests side by side and rotates the key with one of them stays
-// logged in. The node that has the others hears nothing of the cluster meanwhile, as when the leader is lost; some
-// seconds pass before they come, and the rotation is done before they are judged.
-func TestRequestsUnderWayOutliveARotation(t *testing.T) {
+// A client that sends parallel requests and rotates its key with one of them stays logged in. The node with the other
+// requests is partitioned meanwhile, as during a leader change, so the rotation is applied seconds before they are
+// validated.
+func TestRotate_InFlightRequestsAreNotReuse(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, func(_ int, config *node.Config) { config.Limits.BatchesInFlight = 32 })
+	c := startCluster(t, 3, func(_ int, config *node.Config) { config.Limits.BatchesInFlight = 32 })
 	c.withoutGrace()
 	app, lead := c.service(0), c.leader()
 	if _, err := c.nodes[0].CreateUser(t.Context(), operator, session.NewUser{Name: "ada",
@@ -34,13 +34,13 @@ func TestRequestsUnderWayOutliveARotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	away := c.nodes[(lead+1)%3]
-	var later session.IndexToken // one that the node has not reached
+	var later session.IndexToken // an index that the node has not reached
 	requests := map[string]func(ctx context.Context, own, presented session.Call) error{
 		"check": func(ctx context.Context, own, _ session.Call) error { return failed(away.Check(ctx, own)) },
-		"look":  func(ctx context.Context, own, _ session.Call) error { return failed(away.Look(ctx, own)) },
+		"look":  func(ctx context.Context, own, _ session.Call) error { return failed(away.Peek(ctx, own)) },
 		"look at an index": func(ctx context.Context, own, _ session.Call) error {
 			own.MinIndex = later
-			return failed(away.Look(ctx, own))
+			return failed(away.Peek(ctx, own))
 		},
 		"touch":  func(ctx context.Context, own, _ session.Call) error { return failed(away.Touch(ctx, own)) },
 		"rotate": func(ctx context.Context, own, _ session.Call) error { return failed(away.Rotate(ctx, own)) },
@@ -53,25 +53,25 @@ func TestRequestsUnderWayOutliveARotation(t *testing.T) {
 		"list of own sessions": func(ctx context.Context, own, _ session.Call) error {
 			return failed(away.ListSessions(ctx, own, session.Filter{User: "ada"}, session.Page{}))
 		},
-		"log-in for an API key": func(ctx context.Context, own, _ session.Call) error {
+		"login for an API key": func(ctx context.Context, own, _ session.Call) error {
 			return failed(away.Login(ctx, own, session.Login{User: "ada", Password: "ada-password", Permanent: true}))
 		},
 	}
 	keys := map[string]session.Key{}
 	for name := range requests {
-		keys[name] = c.vouch(app, lead, "").Key
-		if _, err := away.Look(t.Context(), with(keys[name])); err != nil { // it knows the key
+		keys[name] = c.trustedLogin(app, lead, "").Key
+		if _, err := away.Peek(t.Context(), with(keys[name])); err != nil { // it knows the key
 			t.Fatal(err)
 		}
 	}
 	c.isolate((lead + 1) % 3)
 	c.advance(3 * time.Second)
-	later = c.vouch(app, lead, "").Meta.Index
-	var all []*held
+	later = c.trustedLogin(app, lead, "").Meta.Index
+	var all []*pendingRequest
 	for name, request := range requests {
 		served := app
 		served.Subject = &session.Presented{Key: keys[name]}
-		h := hold(t.Context(), name, func(ctx context.Context) error { return request(ctx, with(keys[name]), served) })
+		h := sendAsync(t.Context(), name, func(ctx context.Context) error { return request(ctx, with(keys[name]), served) })
 		h.awaitIn(t, "raftlog.(*readGate).wait", "core.(*Core).readFrom", "batching.(*Outbox).Submit")
 		all = append(all, h)
 	}
@@ -86,62 +86,61 @@ func TestRequestsUnderWayOutliveARotation(t *testing.T) {
 	c.heal()
 	for _, h := range all {
 		want := session.CodeUnauthenticated
-		if h.name == "log-in for an API key" {
+		if h.name == "login for an API key" {
 			want = ""
 		}
 		if err := <-h.done; session.CodeOf(err) != want {
 			t.Errorf("%s: %v, want %q", h.name, err, want)
 		}
-		if _, err := c.nodes[lead].Look(t.Context(), with(next[h.name])); err != nil {
+		if _, err := c.nodes[lead].Peek(t.Context(), with(next[h.name])); err != nil {
 			t.Errorf("%s has ended the session: %v", h.name, err)
 		}
 	}
-	// A key that comes after its end is still the sign of a theft.
+	// A key that arrives after its grace period still indicates theft.
 	c.wantDead("the old key", keys["check"])
 	c.wantDead("the key after its use", next["check"])
 }
 
 func failed[T any](_ T, err error) error { return err }
 
-// TestASpentKeyThatCannotBeWrittenIsNoUnknownOne: its use has to end the session, and where no majority can write that,
-// the answer says so.
-func TestASpentKeyThatCannotBeWrittenIsNoUnknownOne(t *testing.T) {
+// Using a superseded key must revoke the session. If there is no quorum to write that, the error says so.
+func TestKeyReuse_ReportsFailedRevocation(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	c.withoutGrace()
 	app, lead := c.service(0), c.leader()
 	away := c.nodes[(lead+1)%3]
-	old := c.vouch(app, lead, "").Key
+	old := c.trustedLogin(app, lead, "").Key
 	issued, err := c.nodes[lead].Rotate(t.Context(), with(old))
 	if err != nil {
 		t.Fatal(err)
 	}
-	// one that needs no majority while the node's data is fresh, which it stays: time stands still
+	// This read needs no quorum while the node's data is fresh, and the clock is frozen.
 	read := func(k session.Key) session.Call {
 		call := with(k)
 		call.MinIndex = issued.Meta.Index
 		return call
 	}
 	c.freeze()
-	if _, err := away.Look(t.Context(), read(issued.Key)); err != nil {
+	if _, err := away.Peek(t.Context(), read(issued.Key)); err != nil {
 		t.Fatal(err)
 	}
 	c.isolate((lead + 1) % 3)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	h := hold(
+	h := sendAsync(
 		ctx,
 		"use of a spent key",
-		func(ctx context.Context) error { return failed(away.Look(ctx, read(old))) },
+		func(ctx context.Context) error { return failed(away.Peek(ctx, read(old))) },
 	)
-	h.awaitIn(t, "service.(*Service).open")
+	h.awaitIn(t, "service.(*Service).resolveKey")
 	cancel()
 	if err := <-h.done; session.CodeOf(err) != session.CodeOutcomeUnknown {
 		t.Errorf("got %v, want %s", err, session.CodeOutcomeUnknown)
 	}
 	c.heal()
 	testutil.Eventually(t, "the session to end", func() error {
-		if _, err := c.nodes[lead].Look(t.Context(), with(issued.Key)); session.CodeOf(
+		if _, err := c.nodes[lead].Peek(t.Context(), with(issued.Key)); session.CodeOf(
 			err,
 		) != session.CodeUnauthenticated {
 			return errors.New("it lives")
@@ -150,11 +149,11 @@ func TestASpentKeyThatCannotBeWrittenIsNoUnknownOne(t *testing.T) {
 	})
 }
 
-// TestABodyThatComesLateEndsNoSession: a request asks the node about its keys before its body is there, and for the
-// thing itself afterwards. Whoever rotates a key in between stays logged in, and so does the service.
-func TestABodyThatComesLateEndsNoSession(t *testing.T) {
+// A request is authenticated before its body arrives and executed afterwards. A rotation in between revokes neither the
+// user's session nor the service's.
+func TestKeyReuse_SlowBodyIsNotReuse(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	c.withoutGrace()
 	app, lead := c.service(0), c.leader()
 	n := c.nodes[lead]
@@ -181,9 +180,9 @@ func TestABodyThatComesLateEndsNoSession(t *testing.T) {
 		{"patch by a service", true, patch, session.CodeUnauthenticated},
 		{"seal", false, seal, session.CodeUnauthenticated},
 		{"seal by a service", true, seal, session.CodeUnauthenticated},
-		{"log-in with attributes", false, logIn, session.CodeCallerUnauthenticated},
+		{"login with attributes", false, logIn, session.CodeCallerUnauthenticated},
 	} {
-		old := c.vouch(app, lead, "").Key
+		old := c.trustedLogin(app, lead, "").Key
 		call := with(old)
 		if test.presented {
 			call = app
@@ -200,7 +199,7 @@ func TestABodyThatComesLateEndsNoSession(t *testing.T) {
 		if err := test.request(request, call); session.CodeOf(err) != test.want {
 			t.Errorf("%s: %v, want %s", test.name, err, test.want)
 		}
-		if _, err := n.Look(t.Context(), with(issued.Key)); err != nil {
+		if _, err := n.Peek(t.Context(), with(issued.Key)); err != nil {
 			t.Errorf("%s: the late body has ended the session: %v", test.name, err)
 		}
 	}

@@ -13,31 +13,31 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// pastGrace lets the grace of rotated keys under the policy "default" end.
-func (c *trio) pastGrace() {
+// pastGrace advances the clocks past the default grace period.
+func (c *testCluster) pastGrace() {
 	c.advance(session.DefaultRotateGrace + time.Second)
 }
 
-// wantDead looks at every node whether a key opens nothing.
-func (c *trio) wantDead(what string, k session.Key) {
+// wantDead checks that every node rejects a key.
+func (c *testCluster) wantDead(what string, k session.Key) {
 	c.t.Helper()
 	for i, n := range c.nodes {
 		if n == nil {
 			continue
 		}
-		if _, err := n.Look(c.t.Context(), with(k)); session.CodeOf(err) != session.CodeUnauthenticated {
+		if _, err := n.Peek(c.t.Context(), with(k)); session.CodeOf(err) != session.CodeUnauthenticated {
 			c.t.Errorf("%s at node %d: %v, want unauthenticated", what, i+1, err)
 		}
 	}
 }
 
-// Twenty who rotate the same key at once, at all nodes and while the leader goes, and as many who only use it: all
-// succeed, and all who rotate have the same key afterwards.
-func TestParallelRotationsReachOneSuccessor(t *testing.T) {
+// Twenty clients rotate one key concurrently on all nodes during a leader change, while twenty more use it. All
+// succeed, and all rotations return the same key.
+func TestRotate_ConcurrentRotationsShareSuccessor(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
-	c.freeze() // the grace is half a minute
-	old := c.vouch(c.service(0), 0, "").Key
+	c := startCluster(t, 3, nil)
+	c.freeze() // the grace period is 30 seconds
+	old := c.trustedLogin(c.service(0), 0, "").Key
 	lead := c.leader()
 	var mu sync.Mutex
 	var work sync.WaitGroup
@@ -78,18 +78,17 @@ func TestParallelRotationsReachOneSuccessor(t *testing.T) {
 			if got, err := n.Check(t.Context(), with(next)); err != nil || got.Rotate {
 				t.Errorf("the successor at node %d: %+v, %v", i+1, got, err)
 			}
-			if got, err := n.Look(t.Context(), with(old)); err != nil || !got.Rotate {
+			if got, err := n.Peek(t.Context(), with(old)); err != nil || !got.Rotate {
 				t.Errorf("the old key at node %d: %+v, %v", i+1, got, err)
 			}
 		}
 	}
 }
 
-// One use of a rotated key after its grace ends the session, by whichever way it comes, and is answered like any bad
-// key.
-func TestOneUseAfterTheGraceEndsTheSession(t *testing.T) {
+// Any use of a rotated key after its grace period revokes the session and fails like an unknown key.
+func TestKeyReuse_RevokesSession(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	app := c.service(0)
 	local := func(k session.Key) session.Call {
 		call := with(k)
@@ -107,12 +106,12 @@ func TestOneUseAfterTheGraceEndsTheSession(t *testing.T) {
 			return err
 		},
 		"look": func(ctx context.Context, n *node.Node, k session.Key) error {
-			_, err := n.Look(ctx, with(k))
+			_, err := n.Peek(ctx, with(k))
 			return err
 		},
 		"local look": func(ctx context.Context, n *node.Node, k session.Key) error {
-			for { // until the node has heard of the leader since its clock was moved
-				if _, err := n.Look(ctx, local(k)); session.CodeOf(err) != session.CodeTooStale {
+			for { // until the node has had leader contact since its clock was advanced
+				if _, err := n.Peek(ctx, local(k)); session.CodeOf(err) != session.CodeTooStale {
 					return err
 				}
 			}
@@ -142,21 +141,21 @@ func TestOneUseAfterTheGraceEndsTheSession(t *testing.T) {
 			return err
 		},
 		"by a service": func(ctx context.Context, n *node.Node, k session.Key) error {
-			_, err := n.Look(ctx, subject(k))
+			_, err := n.Peek(ctx, subject(k))
 			return err
 		},
 		"status page": func(ctx context.Context, n *node.Node, k session.Key) error {
 			_, err := n.ClusterStatus(ctx, with(k))
 			return err
 		},
-		"log-out": func(ctx context.Context, n *node.Node, k session.Key) error {
+		"logout": func(ctx context.Context, n *node.Node, k session.Key) error {
 			_, err := n.Logout(ctx, with(k))
 			return err
 		},
 	}
 	old, next := map[string]session.Key{}, map[string]session.Key{}
 	for name := range uses {
-		old[name] = c.vouch(app, len(old)%3, "").Key
+		old[name] = c.trustedLogin(app, len(old)%3, "").Key
 		issued, err := c.nodes[len(old)%3].Rotate(t.Context(), with(old[name]))
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -172,16 +171,16 @@ func TestOneUseAfterTheGraceEndsTheSession(t *testing.T) {
 	for name, use := range uses {
 		n := c.nodes[at%3]
 		at++
-		if _, err := n.Look(t.Context(), with(next[name])); err != nil {
+		if _, err := n.Peek(t.Context(), with(next[name])); err != nil {
 			t.Fatalf("%s: the new key does not work: %v", name, err)
 		}
 		got, want := use(t.Context(), n, old[name]), use(t.Context(), n, unknown)
 		if fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("%s: the answer is %v, to an unknown key %v", name, got, want)
+			t.Errorf("%s: got %v, but %v for an unknown key", name, got, want)
 		}
-		if name == "local look" || name == "status page" { // these do not wait for a majority
+		if name == "local look" || name == "status page" { // these do not wait for a quorum
 			testutil.Eventually(t, name+" to end the session", func() error {
-				if _, err := c.nodes[at%3].Look(t.Context(), with(next[name])); err == nil {
+				if _, err := c.nodes[at%3].Peek(t.Context(), with(next[name])); err == nil {
 					return errors.New("it lives")
 				}
 				return nil
@@ -191,7 +190,7 @@ func TestOneUseAfterTheGraceEndsTheSession(t *testing.T) {
 	}
 }
 
-// randomness makes one key that nobody else has.
+// randomness is a fixed source for an unknown key.
 type randomness struct{}
 
 func (randomness) Read(p []byte) (int, error) {
@@ -201,11 +200,11 @@ func (randomness) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A caller that goes away does not save the session.
-func TestReuseIsWrittenThoughTheCallerIsGone(t *testing.T) {
+// The session is revoked even if the caller disconnects.
+func TestKeyReuse_RevokesAfterCallerDisconnects(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
-	old := c.vouch(c.service(0), 0, "").Key
+	c := startCluster(t, 3, nil)
+	old := c.trustedLogin(c.service(0), 0, "").Key
 	issued, err := c.nodes[1].Rotate(t.Context(), with(old))
 	if err != nil {
 		t.Fatal(err)
@@ -214,27 +213,27 @@ func TestReuseIsWrittenThoughTheCallerIsGone(t *testing.T) {
 	gone, cancel := context.WithCancel(t.Context())
 	local := with(old)
 	local.Consistency = session.Local
-	testutil.Eventually(t, "the key to be refused", func() error {
-		if _, err := c.nodes[2].Look(gone, local); session.CodeOf(err) == session.CodeUnauthenticated {
+	testutil.Eventually(t, "the key to be rejected", func() error {
+		if _, err := c.nodes[2].Peek(gone, local); session.CodeOf(err) == session.CodeUnauthenticated {
 			cancel()
 			return nil
 		}
 		return errors.New("it works still")
 	})
 	testutil.Eventually(t, "the session to end", func() error {
-		if _, err := c.nodes[0].Look(t.Context(), with(issued.Key)); err == nil {
+		if _, err := c.nodes[0].Peek(t.Context(), with(issued.Key)); err == nil {
 			return errors.New("it lives")
 		}
 		return nil
 	})
 }
 
-// The successor survives what its cluster survives: all nodes stop and start, and the old key still leads to it.
-func TestASuccessorSurvivesARestart(t *testing.T) {
+// After a restart of all nodes, the old key still leads to its successor.
+func TestRotate_SuccessorSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
-	c.freeze() // the grace is half a minute
-	old := c.vouch(c.service(0), 0, "").Key
+	c := startCluster(t, 3, nil)
+	c.freeze() // the grace period is 30 seconds
+	old := c.trustedLogin(c.service(0), 0, "").Key
 	issued, err := c.nodes[0].Rotate(t.Context(), with(old))
 	if err != nil {
 		t.Fatal(err)
@@ -254,9 +253,9 @@ func TestASuccessorSurvivesARestart(t *testing.T) {
 	}
 }
 
-func TestRolesFollowTheUserAtOnceDownAndByRotationUp(t *testing.T) {
+func TestRoles_LostAtOnceGainedByRotation(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx, admin := t.Context(), c.admin(0)
 	if _, err := c.nodes[0].CreateUser(ctx, admin, session.NewUser{Name: "eve", Password: "eve-password"}); err != nil {
 		t.Fatal(err)
@@ -288,14 +287,14 @@ func TestRolesFollowTheUserAtOnceDownAndByRotationUp(t *testing.T) {
 	may(with(issued.Key), "")
 	set(session.RoleUser)
 	may(with(issued.Key), session.CodeForbidden)
-	// The key from before the gain ended with it, grace or not.
+	// A rotation that grants a role has no grace period.
 	c.wantDead("the key before", eve.Key)
 	c.wantDead("the key after its use", issued.Key)
 }
 
 func TestReauthentication(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx, admin := t.Context(), c.admin(0)
 	recent := func(call session.Call) error {
 		call.MaxAuthAge = time.Minute
@@ -314,10 +313,10 @@ func TestReauthentication(t *testing.T) {
 	) != session.CodeUnauthenticated {
 		t.Errorf("with a wrong password: %v", err)
 	}
-	if _, err := c.nodes[0].Reauthenticate(ctx, admin, session.Proof{Vouched: true}); session.CodeOf(
+	if _, err := c.nodes[0].Reauthenticate(ctx, admin, session.Proof{Trusted: true}); session.CodeOf(
 		err,
 	) != session.CodeInvalid {
-		t.Errorf("vouching for oneself: %v", err)
+		t.Errorf("a trusted reauthentication by the bearer: %v", err)
 	}
 	issued, err := c.nodes[1].Reauthenticate(ctx, admin, session.Proof{Password: adminPassword})
 	if err != nil {
@@ -328,26 +327,26 @@ func TestReauthentication(t *testing.T) {
 	}
 	c.wantDead("the key before", admin.Key)
 
-	// A service for its user, and nobody for an admin.
+	// A service may assert its user's identity, but never an admin's.
 	app := c.login(0, "admin", adminPassword)
 	if _, err := c.nodes[0].CreateUser(ctx, app, session.NewUser{Name: "app", Password: "service-password",
 		Roles: []session.Role{session.RoleService}}); err != nil {
 		t.Fatal(err)
 	}
 	service, ada := c.login(0, "app", "service-password"), session.Presented{}
-	ada.Key = c.vouch(service, 1, "").Key
+	ada.Key = c.trustedLogin(service, 1, "").Key
 	for user, want := range map[session.Key]session.Code{ada.Key: "", app.Key: session.CodeForbidden} {
 		service.Subject = &session.Presented{Key: user}
-		got, err := c.nodes[2].Reauthenticate(ctx, service, session.Proof{Vouched: true})
+		got, err := c.nodes[2].Reauthenticate(ctx, service, session.Proof{Trusted: true})
 		if session.CodeOf(err) != want || want == "" && fmt.Sprint(got.Methods) != "[service]" {
-			t.Errorf("vouched: %+v, %v, want %q", got.Session, err, want)
+			t.Errorf("trusted: %+v, %v, want %q", got.Session, err, want)
 		}
 	}
 }
 
-func TestALogInTakesThePlaceOfTheSessionBefore(t *testing.T) {
+func TestLogin_ReplacesPreviousSession(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx, app := t.Context(), c.service(0)
 	for _, user := range []string{"ann", "bob"} {
 		if _, err := c.nodes[0].CreateUser(ctx, c.admin(0), session.NewUser{Name: user, Password: "a-password"}); err != nil {
@@ -365,7 +364,7 @@ func TestALogInTakesThePlaceOfTheSessionBefore(t *testing.T) {
 	first := logIn(
 		0,
 		app,
-		session.Login{User: "ann", Vouched: true, Attributes: session.Attributes{"cart": []byte("[1]")}},
+		session.Login{User: "ann", Trusted: true, Attributes: session.Attributes{"cart": []byte("[1]")}},
 	)
 	second := logIn(1, with(first.Key), session.Login{User: "ann", Password: "a-password"})
 	if string(second.Attributes["cart"]) != "[1]" || second.Number != 2 {
@@ -379,12 +378,12 @@ func TestALogInTakesThePlaceOfTheSessionBefore(t *testing.T) {
 	c.wantDead("the second key", second.Key)
 	call := app
 	call.Subject = &session.Presented{Key: third.Key}
-	fourth := logIn(0, call, session.Login{User: "bob", Vouched: true})
+	fourth := logIn(0, call, session.Login{User: "bob", Trusted: true})
 	c.wantDead("the third key", third.Key)
-	// A service's own key says who asks.
+	// A service's own key only authenticates the service.
 	logIn(1, app, session.Login{User: "ann", Password: "a-password"})
 	for i, k := range []session.Key{app.Key, fourth.Key} {
-		if _, err := c.nodes[2].Look(ctx, with(k)); err != nil {
+		if _, err := c.nodes[2].Peek(ctx, with(k)); err != nil {
 			t.Errorf("key %d: %v", i, err)
 		}
 	}
@@ -397,12 +396,12 @@ func TestALogInTakesThePlaceOfTheSessionBefore(t *testing.T) {
 	}
 }
 
-// What a node still writes after its answer is no use of the key that it names: whoever had its answer may rotate at
-// another node, under a policy without grace too, and keeps the session.
-func TestALateTouchIsNoReuse(t *testing.T) {
+// An asynchronous touch is not key reuse. After its response the client may rotate on another node, even without a
+// grace period, and keeps the session.
+func TestKeyReuse_LateTouchIsNotReuse(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, func(_ int, config *node.Config) {
-		// so that some are still waiting when the checks have their answers
+	c := startCluster(t, 3, func(_ int, config *node.Config) {
+		// Some touches must still be queued when the checks return.
 		config.Limits.BatchesInFlight, config.Limits.BatchCommands = 1, 2
 	})
 	app, none := c.service(0), time.Duration(0)
@@ -414,7 +413,7 @@ func TestALateTouchIsNoReuse(t *testing.T) {
 	away := c.nodes[(lead+1)%3]
 	var keys []session.Key
 	for range 60 {
-		keys = append(keys, c.vouch(app, lead, "").Key)
+		keys = append(keys, c.trustedLogin(app, lead, "").Key)
 	}
 	var checks, rotations sync.WaitGroup
 	for round := 0; away.TouchesWaiting() == 0; round++ {
@@ -450,25 +449,25 @@ func TestALateTouchIsNoReuse(t *testing.T) {
 		return nil
 	})
 	for _, next := range keys {
-		if _, err := c.nodes[lead].Look(t.Context(), with(next)); err != nil {
+		if _, err := c.nodes[lead].Peek(t.Context(), with(next)); err != nil {
 			t.Errorf("after the rotation: %v", err)
 		}
 	}
 }
 
-// Requests that were under way when their key's owner proved anew who it is are refused, and are no reuse of the key
-// that this has spent: the session goes on under the new one. The old key ends it when it is presented after that.
-func TestRequestsUnderWayOutliveAProof(t *testing.T) {
+// Requests in flight during a reauthentication are rejected but are not key reuse: the session continues under the new
+// key. Presenting the old key later revokes it.
+func TestReauthenticate_InFlightRequestsAreNotReuse(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, func(_ int, config *node.Config) {
-		config.RequestTimeout = patience
-		config.Limits.BatchesInFlight, config.Limits.BatchCommands = 8, 1 // so that all are seen under way
+	c := startCluster(t, 3, func(_ int, config *node.Config) {
+		config.RequestTimeout = waitTimeout
+		config.Limits.BatchesInFlight, config.Limits.BatchCommands = 8, 1 // so that all are visible in flight
 	})
 	app := c.service(0)
 	lead := c.leader()
 	away := (lead + 1) % 3
-	user := c.vouch(app, lead, "")
-	if _, err := c.nodes[away].Look(t.Context(), app); err != nil { // it knows the key
+	user := c.trustedLogin(app, lead, "")
+	if _, err := c.nodes[away].Peek(t.Context(), app); err != nil { // it knows the key
 		t.Fatal(err)
 	}
 	c.isolate(away)
@@ -488,8 +487,8 @@ func TestRequestsUnderWayOutliveAProof(t *testing.T) {
 			_, err := c.nodes[away].Alter(t.Context(), app, session.Alteration{IdleTimeout: &idle})
 			return err
 		},
-		"log-in of a user": func() error {
-			_, err := c.nodes[away].Login(t.Context(), app, session.Login{User: "bob", Vouched: true})
+		"login of a user": func() error {
+			_, err := c.nodes[away].Login(t.Context(), app, session.Login{User: "bob", Trusted: true})
 			return err
 		},
 	}
@@ -513,7 +512,7 @@ func TestRequestsUnderWayOutliveAProof(t *testing.T) {
 	}
 	c.heal()
 	underWay.Wait()
-	if _, err := c.nodes[lead].Look(t.Context(), with(proved.Key)); err != nil {
+	if _, err := c.nodes[lead].Peek(t.Context(), with(proved.Key)); err != nil {
 		t.Fatalf("the key that the proof gave: %v", err)
 	}
 	c.wantDead("the key before", app.Key)

@@ -6,11 +6,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestCredentialsWhereAttributesAreLocal: in the memory of nodes nothing is sealed, and whoever may list sessions would
-// see them.
-func TestCredentialsWhereAttributesAreLocal(t *testing.T) {
+// Node-local attributes are never sealed, so credentials there would be visible to any caller who may list sessions.
+func TestCredentials_RejectedInLocalAttributes(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 1, withSealing(sealingWith(firstPassphrase)))
 	n, ctx := c.nodes[0], t.Context()
 	local := session.AttributesLocal
 	for _, name := range []string{session.PresetTokenizer, "desk"} {
@@ -25,7 +24,7 @@ func TestCredentialsWhereAttributesAreLocal(t *testing.T) {
 	}
 	app, secret := c.service(0), values("credentials", `"scott/tiger"`)
 	if _, err := login(app, "", secret); session.CodeOf(err) != session.CodeInvalid {
-		t.Errorf("a log-in with credentials: %v", err)
+		t.Errorf("a login with credentials: %v", err)
 	}
 	desk, err := login(app, "desk", secret)
 	if err != nil {

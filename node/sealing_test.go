@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	firstSafe  = "a first safe password"
-	secondSafe = "a second safe password"
+	firstPassphrase  = "a first safe password"
+	secondPassphrase = "a second safe password"
 )
 
 func sealingWith(passwords ...string) node.Sealing {
@@ -53,14 +53,14 @@ func wantValues(t *testing.T, what string, got, want session.Attributes) {
 	}
 }
 
-// serviceFor vouches for a user at node i and returns the service's call and the user's.
-func (c *trio) sealedSession(i int, sealed session.Attributes) (app, user session.Call) {
+// sealedSession makes a trusted login with sealed attributes at node i. It returns the service's call and the user's.
+func (c *testCluster) sealedSession(i int, sealed session.Attributes) (app, user session.Call) {
 	c.t.Helper()
 	app = c.service(i)
 	issued, err := c.nodes[i].Login(
 		c.t.Context(),
 		app,
-		session.Login{User: "bob", Vouched: true, Attributes: values("cart", "[1]"), Sealed: sealed},
+		session.Login{User: "bob", Trusted: true, Attributes: values("cart", "[1]"), Sealed: sealed},
 	)
 	if err != nil {
 		c.t.Fatal(err)
@@ -75,14 +75,14 @@ func presenting(by, user session.Call) session.Call {
 	return by
 }
 
-func TestSealedAttributesAreForTheBearerAndServices(t *testing.T) {
+func TestSealedAttributes_OnlyForBearerAndServices(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 3, withSealing(sealingWith(firstPassphrase)))
 	secret := values("token", `"s3cr3t"`)
 	app, user := c.sealedSession(0, secret)
 	admin := c.admin(0)
 	for i, n := range c.nodes {
-		for _, check := range []func(context.Context, session.Call) (session.Checked, error){n.Check, n.Look} {
+		for _, check := range []func(context.Context, session.Call) (session.Checked, error){n.Check, n.Peek} {
 			own, err := check(t.Context(), user)
 			if err != nil {
 				t.Fatal(err)
@@ -104,9 +104,9 @@ func TestSealedAttributesAreForTheBearerAndServices(t *testing.T) {
 	}
 }
 
-func TestSealedAttributesArePatched(t *testing.T) {
+func TestSealedAttributes_Patch(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 3, withSealing(sealingWith(firstPassphrase)))
 	app, user := c.sealedSession(0, values("token", `"one"`, "old", "1"))
 	call := presenting(app, user)
 	patched, err := c.nodes[1].SealAttributes(
@@ -138,7 +138,7 @@ func TestSealedAttributesArePatched(t *testing.T) {
 	}
 	wantValues(t, "sealed, after a patch in the clear", patched.Sealed, values("token", `"two"`))
 	wantValues(t, "in the clear", patched.Attributes, values("cart", "4"))
-	for name, ask := range map[string]struct {
+	for name, request := range map[string]struct {
 		call session.Call
 		set  session.Attributes
 		want session.Code
@@ -146,14 +146,14 @@ func TestSealedAttributesArePatched(t *testing.T) {
 		"the bearer, against the policy": {user, values("token", "1"), session.CodeForbidden},
 		"an admin":                       {presenting(c.admin(0), user), values("token", "1"), ""},
 		"a dead key":                     {with(unknownKey(t)), values("token", "1"), session.CodeUnauthenticated},
-		"nobody":                         {from("192.0.2.1"), values("token", "1"), session.CodeUnauthenticated},
+		"no key":                         {from("192.0.2.1"), values("token", "1"), session.CodeUnauthenticated},
 		"a reserved name":                {call, values("hydrastore.x", "1"), session.CodeInvalid},
 		"too much":                       {call, values("token", `"`+strings.Repeat("x", session.DefaultAttributeLimits().SealedBytes()-1)+`"`), session.CodeTooLarge},
 		"as much as is allowed":          {call, values("token", `"`+strings.Repeat("x", session.DefaultAttributeLimits().SealedBytes()-2)+`"`), ""},
 	} {
-		seen, err := c.nodes[0].SealAttributes(t.Context(), ask.call, session.AttributePatch(ask.set), nil)
-		if session.CodeOf(err) != ask.want {
-			t.Errorf("%s: %v, want %q", name, err, ask.want)
+		seen, err := c.nodes[0].SealAttributes(t.Context(), request.call, session.AttributePatch(request.set), nil)
+		if session.CodeOf(err) != request.want {
+			t.Errorf("%s: %v, want %q", name, err, request.want)
 		}
 		if name == "an admin" && seen.Sealed != nil {
 			t.Errorf("an admin is shown %s", seen.Sealed)
@@ -170,28 +170,28 @@ func unknownKey(t *testing.T) session.Key {
 	return k
 }
 
-func TestWithoutASafePasswordNothingIsSealed(t *testing.T) {
+func TestSealing_RequiresPassphrase(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	app := c.service(0)
-	_, err := c.nodes[0].Login(t.Context(), app, session.Login{User: "bob", Vouched: true, Sealed: values("token", "1")})
+	_, err := c.nodes[0].Login(t.Context(), app, session.Login{User: "bob", Trusted: true, Sealed: values("token", "1")})
 	if session.CodeOf(err) != session.CodeConflict {
 		t.Errorf("got %v, want conflict", err)
 	}
 	_, err = c.nodes[0].Login(
 		t.Context(),
 		app,
-		session.Login{User: "bob", Vouched: true, Sealed: values("a", "1"), Attributes: values("a", "2")},
+		session.Login{User: "bob", Trusted: true, Sealed: values("a", "1"), Attributes: values("a", "2")},
 	)
 	if session.CodeOf(err) != session.CodeInvalid {
 		t.Errorf("a name in both: got %v, want invalid", err)
 	}
 }
 
-// What is sealed, and the password, stand in no file of a node.
-func TestSealedValuesStandInNoFile(t *testing.T) {
+// No file of a node contains a sealed value or the passphrase.
+func TestSealing_NoPlaintextOnDisk(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 1, withSealing(sealingWith(firstPassphrase)))
 	app, user := c.sealedSession(0, values("token", `"the-sealed-value-4711"`))
 	if _, err := c.nodes[0].SealAttributes(t.Context(), presenting(app, user), session.AttributePatch(values("more", `"the-sealed-value-4712"`)), nil); err != nil {
 		t.Fatal(err)
@@ -204,7 +204,7 @@ func TestSealedValuesStandInNoFile(t *testing.T) {
 		}
 		data, err := os.ReadFile(path)
 		cart = cart || bytes.Contains(data, []byte("cart"))
-		for _, secret := range []string{"the-sealed-value", firstSafe} {
+		for _, secret := range []string{"the-sealed-value", firstPassphrase} {
 			if bytes.Contains(data, []byte(secret)) {
 				t.Errorf("%s holds %q", d.Name(), secret)
 			}
@@ -216,8 +216,8 @@ func TestSealedValuesStandInNoFile(t *testing.T) {
 	}
 }
 
-// restartWith starts node i anew with other passwords; fatal receives why it stops, if it does.
-func (c *trio) restartWith(i int, s node.Sealing) (fatal chan error) {
+// restartWith restarts node i with other passphrases. fatal receives its fatal error, if any.
+func (c *testCluster) restartWith(i int, s node.Sealing) (fatal chan error) {
 	c.t.Helper()
 	fatal = make(chan error, 1)
 	c.stop(i)
@@ -234,10 +234,10 @@ func (c *trio) restartWith(i int, s node.Sealing) (fatal chan error) {
 	return fatal
 }
 
-func (c *trio) wantSealed(i int, user session.Call, want session.Attributes) {
+func (c *testCluster) wantSealed(i int, user session.Call, want session.Attributes) {
 	c.t.Helper()
 	testutil.Eventually(c.t, fmt.Sprintf("node %d to show the sealed attributes", i+1), func() error {
-		seen, err := c.nodes[i].Look(c.t.Context(), user)
+		seen, err := c.nodes[i].Peek(c.t.Context(), user)
 		if err == nil && fmt.Sprintf("%s", seen.Sealed) != fmt.Sprintf("%s", want) {
 			err = fmt.Errorf("got %s", seen.Sealed)
 		}
@@ -245,15 +245,15 @@ func (c *trio) wantSealed(i int, user session.Call, want session.Attributes) {
 	})
 }
 
-// A new password comes in node by node. What the old one has sealed stays readable; the new one seals once all nodes
-// have it; and after resealing the old one is not needed.
-func TestTheSafePasswordIsChangedNodeByNode(t *testing.T) {
+// A new passphrase is rolled out node by node. Old values stay readable, the new key is used once all nodes have it,
+// and after a reseal the old passphrase is not needed.
+func TestSealing_RollingPassphraseChange(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 3, withSealing(sealingWith(firstPassphrase)))
 	secret := values("token", `"one"`)
 	app, user := c.sealedSession(0, secret)
 	for i := range 3 {
-		if i > 0 { // some nodes have the new password, some do not: sealing goes on with the old one
+		if i > 0 { // only some nodes have the new passphrase, so the old one still seals
 			if _, err := c.nodes[i].SealAttributes(t.Context(), presenting(app, user), session.AttributePatch(values("at",
 				fmt.Sprint(i))), nil); err != nil {
 				t.Fatalf("sealing with %d nodes changed: %v", i, err)
@@ -263,7 +263,7 @@ func TestTheSafePasswordIsChangedNodeByNode(t *testing.T) {
 				c.wantSealed(j, user, secret)
 			}
 		}
-		c.restartWith(i, sealingWith(secondSafe, firstSafe))
+		c.restartWith(i, sealingWith(secondPassphrase, firstPassphrase))
 		c.awaitReady(i)
 	}
 	admin := c.admin(1)
@@ -276,10 +276,10 @@ func TestTheSafePasswordIsChangedNodeByNode(t *testing.T) {
 			return err
 		}
 	}
-	testutil.Eventually(t, "the new password to seal the 2 old values anew", reseal(2))
+	testutil.Eventually(t, "the 2 old values to be resealed with the new passphrase", reseal(2))
 	testutil.Eventually(t, "all nodes to seal with the new password", func() error {
 		for n := range 30 {
-			login := session.Login{User: fmt.Sprint("u", n), Vouched: true, Sealed: values("n", fmt.Sprint(n))}
+			login := session.Login{User: fmt.Sprint("u", n), Trusted: true, Sealed: values("n", fmt.Sprint(n))}
 			if _, err := c.nodes[n%3].Login(t.Context(), app, login); err != nil {
 				return err
 			}
@@ -287,15 +287,15 @@ func TestTheSafePasswordIsChangedNodeByNode(t *testing.T) {
 		return reseal(0)()
 	})
 	for i := range 3 {
-		c.restartWith(i, sealingWith(secondSafe))
+		c.restartWith(i, sealingWith(secondPassphrase))
 		c.awaitReady(i)
 		c.wantSealed(i, user, secret)
 	}
 }
 
-func TestANodeWithTheWrongSafePasswordStops(t *testing.T) {
+func TestSealing_WrongPassphraseIsFatal(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 3, withSealing(sealingWith(firstPassphrase)))
 	_, user := c.sealedSession(0, values("token", `"one"`))
 	for name, s := range map[string]node.Sealing{
 		"another one":                      sealingWith("quite another password"),
@@ -305,26 +305,26 @@ func TestANodeWithTheWrongSafePasswordStops(t *testing.T) {
 		select {
 		case err := <-c.restartWith(2, s):
 			if strings.Contains(err.Error(), "quite another") || !strings.Contains(err.Error(), "passphrase") {
-				t.Errorf("%s: the node says %v", name, err)
+				t.Errorf("%s: the node reports %v", name, err)
 			}
 			if ready := c.nodes[2].Ready(false); ready == nil {
 				t.Errorf("%s: it is ready", name)
 			}
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			t.Fatalf("%s: the node goes on", name)
 		}
 	}
-	c.restartWith(2, sealingWith(firstSafe))
+	c.restartWith(2, sealingWith(firstPassphrase))
 	c.awaitReady(2)
 	c.wantSealed(2, user, values("token", `"one"`))
 }
 
-// Resealing races with patches, and loses nothing of theirs.
-func TestResealingLosesNoPatch(t *testing.T) {
+// A reseal that races with patches loses none of them.
+func TestReseal_KeepsConcurrentPatches(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 1, withSealing(sealingWith(firstPassphrase)))
 	app, user := c.sealedSession(0, values("token", "0"))
-	c.restartWith(0, sealingWith(secondSafe, firstSafe))
+	c.restartWith(0, sealingWith(secondPassphrase, firstPassphrase))
 	c.awaitReady(0)
 	var both sync.WaitGroup
 	both.Go(func() {
@@ -352,12 +352,12 @@ func TestResealingLosesNoPatch(t *testing.T) {
 	}
 }
 
-func TestSafePasswordsThatAreRefused(t *testing.T) {
+func TestSealing_RejectsInvalidPassphrases(t *testing.T) {
 	t.Parallel()
 	for _, s := range []node.Sealing{
 		{Password: "default_password"}, {Password: "too short"}, {Previous: []string{""}}, {Password: strings.Repeat("x",
 			1025)},
-		{Password: firstSafe, Previous: make([]string, session.MaxSealKeys)},
+		{Password: firstPassphrase, Previous: make([]string, session.MaxSealKeys)},
 	} {
 		config := node.DefaultConfig()
 		config.Fatal, config.Sealing = func(error) {}, s
@@ -368,11 +368,10 @@ func TestSafePasswordsThatAreRefused(t *testing.T) {
 	}
 }
 
-// A rotated session keeps what is sealed, and a log-in in the place of a session takes it along, like attributes in the
-// clear.
-func TestSealedAttributesGoAlong(t *testing.T) {
+// Sealed attributes survive a rotation and are inherited by a replacing login, like plaintext ones.
+func TestSealedAttributes_CarriedOver(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 3, withSealing(sealingWith(firstPassphrase)))
 	app, user := c.sealedSession(0, values("token", `"one"`, "gone", "1", "plain", "2"))
 	rotated, err := c.nodes[1].Rotate(t.Context(), user)
 	if err != nil {
@@ -381,7 +380,7 @@ func TestSealedAttributesGoAlong(t *testing.T) {
 	wantValues(t, "rotated", rotated.Sealed, values("token", `"one"`, "gone", "1", "plain", "2"))
 	call := presenting(app, with(rotated.Key))
 	again, err := c.nodes[2].Login(t.Context(), call, session.Login{
-		User: "bob", Vouched: true, Sealed: values("gone", "3", "new", "4"), Attributes: values("plain", "5")})
+		User: "bob", Trusted: true, Sealed: values("gone", "3", "new", "4"), Attributes: values("plain", "5")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -393,18 +392,17 @@ func TestSealedAttributesGoAlong(t *testing.T) {
 	other, err := c.nodes[0].Login(
 		t.Context(),
 		presenting(app, with(again.Key)),
-		session.Login{User: "eve", Vouched: true},
+		session.Login{User: "eve", Trusted: true},
 	)
 	if err != nil || other.Sealed != nil || len(other.Attributes) != 0 {
 		t.Errorf("another user is given %s and %s, %v", other.Sealed, other.Attributes, err)
 	}
 }
 
-// A node that must begin again with its seal keys, because it could not say that it has them, does not make the same
-// one anew.
-func TestInitializingSealKeysTwiceMakesNoOther(t *testing.T) {
+// A node that repeats its initialization after a failed announcement does not create a second key.
+func TestSealing_InitializeIsIdempotent(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 1, withSealing(sealingWith(firstPassphrase)))
 	for range 2 {
 		if err := c.nodes[0].InitializeSealing(t.Context()); err != nil {
 			t.Fatal(err)
@@ -415,11 +413,10 @@ func TestInitializingSealKeysTwiceMakesNoOther(t *testing.T) {
 	}
 }
 
-// The cluster remembers a bounded number of nodes that hold seal keys. Those that live say so again when they are
-// forgotten.
-func TestLivingHoldersOfSealKeysAreNotForgotten(t *testing.T) {
+// The cluster records a bounded number of key holders. Running nodes announce their keys again when they are evicted.
+func TestSealing_ReannouncesEvictedHolder(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 3, withSealing(sealingWith(firstPassphrase)))
 	app := c.service(0)
 	for i := range session.MaxSealHolders {
 		if err := c.nodes[i%3].HoldSealKeys(t.Context(), fmt.Sprint("removed-", i)); err != nil {
@@ -428,17 +425,16 @@ func TestLivingHoldersOfSealKeysAreNotForgotten(t *testing.T) {
 	}
 	for i, n := range c.nodes {
 		testutil.Eventually(t, fmt.Sprintf("node %d to seal again", i+1), func() error {
-			_, err := n.Login(t.Context(), app, session.Login{User: "bob", Vouched: true, Sealed: values("n", "1")})
+			_, err := n.Login(t.Context(), app, session.Login{User: "bob", Trusted: true, Sealed: values("n", "1")})
 			return err
 		})
 	}
 }
 
-// At an address where its key opens nothing a session gives nothing away: neither what is in the clear nor what is
-// sealed.
-func TestSealedAttributesStayWhereTheirSessionIsBound(t *testing.T) {
+// A login from an address where the old key is invalid inherits neither plaintext nor sealed attributes.
+func TestSealedAttributes_NotCarriedAcrossAddresses(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, withSealing(sealingWith(firstSafe)))
+	c := startCluster(t, 1, withSealing(sealingWith(firstPassphrase)))
 	strict := session.BindStrict
 	if _, err := c.nodes[0].PatchPolicy(t.Context(), operator, session.DefaultPolicyName,
 		session.PolicyChange{BindAddress: &strict}); err != nil {
@@ -448,7 +444,7 @@ func TestSealedAttributesStayWhereTheirSessionIsBound(t *testing.T) {
 	login := func(call session.Call, address string) session.Issued {
 		t.Helper()
 		issued, err := c.nodes[0].Login(t.Context(), call, session.Login{
-			User: "bob", Vouched: true, ClientAddress: netip.MustParseAddr(address), Attributes: values("cart", "1"),
+			User: "bob", Trusted: true, ClientAddress: netip.MustParseAddr(address), Attributes: values("cart", "1"),
 			Sealed: values("token", "2")})
 		if err != nil {
 			t.Fatal(err)
@@ -462,7 +458,7 @@ func TestSealedAttributesStayWhereTheirSessionIsBound(t *testing.T) {
 		issued, err := c.nodes[0].Login(
 			t.Context(),
 			over,
-			session.Login{User: "bob", Vouched: true, ClientAddress: netip.MustParseAddr(address)},
+			session.Login{User: "bob", Trusted: true, ClientAddress: netip.MustParseAddr(address)},
 		)
 		if err != nil || len(issued.Sealed) != want || len(issued.Attributes) != want {
 			t.Errorf("at %s: %s and %s, %v; want %d of each", address, issued.Sealed, issued.Attributes, err, want)

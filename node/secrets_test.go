@@ -15,11 +15,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestSnapshotsHoldNoSecret searches data folders whose log has gone into snapshots for the keys and passwords that
-// were used.
-func TestSnapshotsHoldNoSecret(t *testing.T) {
+// Data directories with a compacted log contain none of the keys and passwords that were used.
+func TestSnapshots_ContainNoSecrets(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, func(i int, config *node.Config) {
+	c := startCluster(t, 3, func(i int, config *node.Config) {
 		config.Audit = audit.Config{File: filepath.Join(config.Cluster.Dir, "audit.log")}
 		config.Cluster.SnapshotCommands, config.Cluster.TrailingBytes = 20, 1
 	})
@@ -49,22 +48,21 @@ func TestSnapshotsHoldNoSecret(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 60 {
-		issued, err := c.nodes[2].Login(t.Context(), service, session.Login{User: user, Vouched: true})
+		issued, err := c.nodes[2].Login(t.Context(), service, session.Login{User: user, Trusted: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		keep("vouched key", issued.Key)
+		keep("trusted login's key", issued.Key)
 	}
 	for i := range c.nodes {
 		awaitSnapshot(t, c.dirs[i], at.Applied)
 		c.stop(i)
-		searchFolder(t, c.dirs[i], user, secrets)
+		searchDir(t, c.dirs[i], user, secrets)
 	}
 }
 
-// searchFolder fails the test when a file below dir holds a secret, or no file of its snapshots holds what must be
-// there.
-func searchFolder(t *testing.T, dir, findable string, secrets map[string][]byte) {
+// searchDir fails the test if a file under dir contains a secret, or no snapshot file contains findable.
+func searchDir(t *testing.T, dir, findable string, secrets map[string][]byte) {
 	t.Helper()
 	inSnapshot := false
 	err := filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
@@ -88,8 +86,8 @@ func searchFolder(t *testing.T, dir, findable string, secrets map[string][]byte)
 	}
 }
 
-// findInFolder names a file below dir that holds a text, "" when none does.
-func findInFolder(t *testing.T, dir, text string) (found string) {
+// findInDir returns a file under dir that contains text, or "".
+func findInDir(t *testing.T, dir, text string) (found string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {

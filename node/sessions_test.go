@@ -13,9 +13,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestALoginIsKnownEverywhereAndItsEndToo(t *testing.T) {
+func TestSessions_LoginAndLogoutVisibleOnEveryNode(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx := t.Context()
 	issued, err := c.nodes[0].Login(ctx, from("192.0.2.7"), session.Login{User: " Admin ", Password: adminPassword})
 	if err != nil {
@@ -38,17 +38,17 @@ func TestALoginIsKnownEverywhereAndItsEndToo(t *testing.T) {
 	}
 	for i, n := range c.nodes {
 		if _, err := n.Check(ctx, with(issued.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
-			t.Errorf("node %d after the log-out: %v, want unauthenticated", i+1, err)
+			t.Errorf("node %d after the logout: %v, want unauthenticated", i+1, err)
 		}
 	}
 	if _, err := c.nodes[2].Logout(ctx, with(issued.Key)); err != nil {
-		t.Errorf("a second log-out: %v, want none", err)
+		t.Errorf("a second logout: %v, want none", err)
 	}
 }
 
-func TestWrongCredentialsHaveOneAnswer(t *testing.T) {
+func TestLogin_UniformErrorForWrongCredentials(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	admin := c.admin(0)
 	if _, err := c.nodes[0].CreateUser(t.Context(), admin, session.NewUser{Name: "off", Password: "disabled-one",
 		Disabled: true}); err != nil {
@@ -56,30 +56,30 @@ func TestWrongCredentialsHaveOneAnswer(t *testing.T) {
 	}
 	var texts []string
 	for _, l := range []session.Login{
-		{User: "admin", Password: "wrong"}, {User: "nobody", Password: "wrong"}, {User: "admin"}, {User: "off",
+		{User: "admin", Password: "wrong"}, {User: "unknown", Password: "wrong"}, {User: "admin"}, {User: "off",
 			Password: "disabled-one"},
 	} {
 		_, err := c.nodes[0].Login(t.Context(), from("192.0.2.1"), l)
 		if session.CodeOf(err) != session.CodeUnauthenticated {
-			t.Errorf("log-in as %q: %v, want unauthenticated", l.User, err)
+			t.Errorf("login as %q: %v, want unauthenticated", l.User, err)
 			continue
 		}
 		texts = append(texts, err.Error())
 	}
 	for _, text := range texts {
 		if text != texts[0] {
-			t.Errorf("answers differ: %q and %q", text, texts[0])
+			t.Errorf("errors differ: %q and %q", text, texts[0])
 		}
 	}
 }
 
-func TestAServiceActsForItsUsers(t *testing.T) {
+func TestService_ActsForUsers(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx := t.Context()
 	app := c.service(0)
 	issued, err := c.nodes[1].Login(ctx, app, session.Login{
-		User: "ada", Vouched: true, Attributes: session.Attributes{"cart": []byte(`{ "b":2, "a":1 }`)}, ClientAddress: netip.MustParseAddr("198.51.100.4"),
+		User: "ada", Trusted: true, Attributes: session.Attributes{"cart": []byte(`{ "b":2, "a":1 }`)}, ClientAddress: netip.MustParseAddr("198.51.100.4"),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -111,22 +111,22 @@ func TestAServiceActsForItsUsers(t *testing.T) {
 	if _, err := c.nodes[0].Check(ctx, ada); session.CodeOf(err) != session.CodeInvalid {
 		t.Errorf("a user presents another key: %v, want invalid_request", err)
 	}
-	if _, err := c.nodes[0].Login(ctx, app, session.Login{User: "admin", Vouched: true}); session.CodeOf(
+	if _, err := c.nodes[0].Login(ctx, app, session.Login{User: "admin", Trusted: true}); session.CodeOf(
 		err,
 	) != session.CodeForbidden {
-		t.Errorf("vouching for an admin: %v, want forbidden", err)
+		t.Errorf("a trusted login of an admin: %v, want forbidden", err)
 	}
 }
 
-func TestListsAndRevocationsByFilter(t *testing.T) {
+func TestSessions_ListAndRevokeByFilter(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx := t.Context()
 	admin, app := c.admin(0), c.service(0)
 	var ada []session.Issued
 	for i := range 7 {
 		for _, user := range []string{"ada", "bob"} {
-			issued, err := c.nodes[i%3].Login(ctx, app, session.Login{User: user, Vouched: true})
+			issued, err := c.nodes[i%3].Login(ctx, app, session.Login{User: user, Trusted: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -162,7 +162,7 @@ func TestListsAndRevocationsByFilter(t *testing.T) {
 		t.Fatalf("revoke all but the current one: %d, %v; want 6", kept.Count, err)
 	}
 	for i, s := range ada {
-		_, err := c.nodes[i%3].Look(ctx, with(s.Key))
+		_, err := c.nodes[i%3].Peek(ctx, with(s.Key))
 		if alive := err == nil; alive != (i == 3) {
 			t.Errorf("session %d of ada: %v", i+1, err)
 		}
@@ -173,38 +173,38 @@ func TestListsAndRevocationsByFilter(t *testing.T) {
 	}
 }
 
-func TestIdempotencyKeyMakesOneSession(t *testing.T) {
+func TestLogin_IdempotencyKey(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx := t.Context()
 	app := c.service(0)
-	ask := session.Login{User: "ada", Vouched: true, IdempotencyKey: "order-1"}
-	first, err := c.nodes[0].Login(ctx, app, ask)
+	request := session.Login{User: "ada", Trusted: true, IdempotencyKey: "order-1"}
+	first, err := c.nodes[0].Login(ctx, app, request)
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := c.nodes[2].Login(ctx, app, ask)
+	again, err := c.nodes[2].Login(ctx, app, request)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if again.ID != first.ID {
 		t.Errorf("the repeated create made session %v beside %v", again.ID, first.ID)
 	}
-	if _, err := c.nodes[1].Look(ctx, with(first.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
+	if _, err := c.nodes[1].Peek(ctx, with(first.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("the first key after the repeat: %v, want unauthenticated", err)
 	}
-	if _, err := c.nodes[1].Look(ctx, with(again.Key)); err != nil {
+	if _, err := c.nodes[1].Peek(ctx, with(again.Key)); err != nil {
 		t.Errorf("the second key: %v", err)
 	}
-	ask.User = "bob"
-	if _, err := c.nodes[1].Login(ctx, app, ask); session.CodeOf(err) != session.CodeIdempotencyMismatch {
+	request.User = "bob"
+	if _, err := c.nodes[1].Login(ctx, app, request); session.CodeOf(err) != session.CodeIdempotencyMismatch {
 		t.Errorf("another request under the same key: %v, want idempotency_mismatch", err)
 	}
 }
 
-func TestMinIndexAndLocalReads(t *testing.T) {
+func TestReads_MinIndexAndLocal(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx := t.Context()
 	issued, err := c.nodes[0].Login(ctx, from("192.0.2.1"), session.Login{User: "admin", Password: adminPassword})
 	if err != nil {
@@ -217,7 +217,7 @@ func TestMinIndexAndLocalReads(t *testing.T) {
 		if err != nil {
 			t.Errorf("min_index at node %d: %v", i+1, err)
 		} else if got.Age < 0 {
-			t.Errorf("min_index at node %d does not tell its age", i+1)
+			t.Errorf("min_index at node %d does not report its age", i+1)
 		}
 	}
 	call := with(issued.Key)
@@ -231,16 +231,16 @@ func TestMinIndexAndLocalReads(t *testing.T) {
 	}
 }
 
-func TestWithoutQuorumNothingIsPretended(t *testing.T) {
+func TestQuorumLoss_RequestsFail(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, func(_ int, config *node.Config) { config.RequestTimeout = 2 * time.Second })
+	c := startCluster(t, 3, func(_ int, config *node.Config) { config.RequestTimeout = 2 * time.Second })
 	ctx := t.Context()
 	admin := c.admin(0)
 	lone := (c.leader() + 1) % 3
 	local := admin
 	local.Consistency = session.Local
 	testutil.Eventually(t, "the lone node knows the session", func() error {
-		_, err := c.nodes[lone].Look(ctx, local)
+		_, err := c.nodes[lone].Peek(ctx, local)
 		return err
 	})
 	c.isolate(lone)
@@ -250,14 +250,14 @@ func TestWithoutQuorumNothingIsPretended(t *testing.T) {
 	}
 	if _, err := c.nodes[lone].Logout(ctx, admin); session.CodeOf(err) != session.CodeNoQuorum &&
 		session.CodeOf(err) != session.CodeOutcomeUnknown {
-		t.Errorf("log-out without quorum: %v, want no_quorum", err)
+		t.Errorf("logout without quorum: %v, want no_quorum", err)
 	}
-	// the callers' contexts have no end: a refusal that forgets the request timeout never comes
-	if took := time.Since(started); took > patience/2 {
-		t.Errorf("two refusals after 2 s each took %v", took)
+	// The callers' contexts have no deadline, so only the request timeout can end these calls.
+	if took := time.Since(started); took > waitTimeout/2 {
+		t.Errorf("two rejections after 2 s each took %v", took)
 	}
 	testutil.Eventually(t, "local reads to stop after max_stale", func() error {
-		_, err := c.nodes[lone].Look(ctx, local)
+		_, err := c.nodes[lone].Peek(ctx, local)
 		if session.CodeOf(err) == session.CodeTooStale {
 			return nil
 		}
@@ -270,9 +270,9 @@ func TestWithoutQuorumNothingIsPretended(t *testing.T) {
 	})
 }
 
-func TestLosingTheLeaderIsLatencyAndNothingTwice(t *testing.T) {
+func TestLeaderLoss_NoErrorsOrDuplicates(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx := t.Context()
 	app := c.service(0)
 	leader := c.leader()
@@ -289,9 +289,9 @@ func TestLosingTheLeaderIsLatencyAndNothingTwice(t *testing.T) {
 					close(cut)
 				}
 				at := c.nodes[survivors[(client+k)%2]]
-				issued, err := at.Login(ctx, app, session.Login{User: fmt.Sprintf("user%d", client), Vouched: true})
+				issued, err := at.Login(ctx, app, session.Login{User: fmt.Sprintf("user%d", client), Trusted: true})
 				if err != nil {
-					t.Errorf("client %d, log-in %d: %v", client, k, err)
+					t.Errorf("client %d, login %d: %v", client, k, err)
 					return
 				}
 				mu.Lock()
@@ -304,7 +304,7 @@ func TestLosingTheLeaderIsLatencyAndNothingTwice(t *testing.T) {
 	c.isolate(leader)
 	wg.Wait()
 	for id, key := range keys {
-		got, err := c.nodes[survivors[0]].Look(ctx, with(key))
+		got, err := c.nodes[survivors[0]].Peek(ctx, with(key))
 		if err != nil || got.ID != id {
 			t.Errorf("session %v: %v", id, err)
 		}
@@ -328,22 +328,22 @@ func TestLosingTheLeaderIsLatencyAndNothingTwice(t *testing.T) {
 	}
 	c.heal()
 	testutil.Eventually(t, "the old leader to follow", func() error {
-		_, err := c.nodes[leader].Look(ctx, app)
+		_, err := c.nodes[leader].Peek(ctx, app)
 		return err
 	})
 }
 
-func TestAStoppedNodeKeepsItsSessions(t *testing.T) {
+func TestRestart_KeepsSessions(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx := context.Background()
 	admin := c.admin(0)
 	app := c.service(0)
-	issued, err := c.nodes[0].Login(ctx, app, session.Login{User: "ada", Vouched: true})
+	issued, err := c.nodes[0].Login(ctx, app, session.Login{User: "ada", Trusted: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	gone, err := c.nodes[0].Login(ctx, app, session.Login{User: "ada", Vouched: true})
+	gone, err := c.nodes[0].Login(ctx, app, session.Login{User: "ada", Trusted: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -358,14 +358,14 @@ func TestAStoppedNodeKeepsItsSessions(t *testing.T) {
 	}
 	for i := range c.nodes {
 		c.awaitReady(i)
-		got, err := c.nodes[i].Look(ctx, with(issued.Key))
+		got, err := c.nodes[i].Peek(ctx, with(issued.Key))
 		if err != nil {
 			t.Errorf("node %d after a restart of all: %v", i+1, err)
 		} else if !got.CreatedAt.Equal(issued.CreatedAt) || !got.ExpiresAt.Equal(issued.ExpiresAt) {
 			t.Errorf("deadlines moved: %+v, want %+v", got.Session, issued.Session)
 		}
-		if _, err := c.nodes[i].Look(ctx, with(gone.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
-			t.Errorf("node %d: the log-out is undone: %v", i+1, err)
+		if _, err := c.nodes[i].Peek(ctx, with(gone.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
+			t.Errorf("node %d: the logout is undone: %v", i+1, err)
 		}
 	}
 	_ = admin

@@ -8,18 +8,21 @@ import (
 	"time"
 )
 
-// termsLook is how often a node compares its settings with those that the others announce.
-const termsLook = 3 * time.Second
+// settingsCheckInterval is how often a node compares its shared settings with those of the other nodes.
+const settingsCheckInterval = 3 * time.Second
 
-// terms are the settings that all nodes must have alike, as operators write them. A node that has others cannot join.
-func (c Config) terms() string { return fmt.Sprintf("storage.shared_sessions: %t", !c.SessionsAtNode) }
+// sharedSettings returns the settings that must be equal on all nodes, in configuration syntax. A node with different
+// ones cannot join.
+func (c Config) sharedSettings() string {
+	return fmt.Sprintf("storage.shared_sessions: %t", !c.SessionsAtNode)
+}
 
-// watchTerms warns when other nodes run with other terms. That is so while an operator changes them, one node after the
-// other. Each session keeps what it was made with.
-func (n *Node) watchTerms(ctx context.Context) {
-	ticker := time.NewTicker(termsLook)
+// watchSharedSettings warns when other nodes run with different shared settings, as during a rolling change. Each
+// session keeps the setting that it was created with.
+func (n *Node) watchSharedSettings(ctx context.Context) {
+	ticker := time.NewTicker(settingsCheckInterval)
 	defer ticker.Stop()
-	var before, told []string
+	var before, warned []string
 	for {
 		select {
 		case <-ticker.C:
@@ -27,10 +30,12 @@ func (n *Node) watchTerms(ctx context.Context) {
 			return
 		}
 		others := n.log.Disagreeing()
-		if slices.Equal(others, before) && !slices.Equal(others, told) { // twice: an announcement may be on its way
-			if told = others; len(others) > 0 {
-				n.logger.Warn("other nodes have another value of this setting: give all nodes the same, and restart them",
-					slog.String("here", n.config.terms()), slog.Any("nodes", others))
+		if slices.Equal(others, before) && !slices.Equal(others, warned) {
+			// seen twice, since an announcement may be in flight
+			if warned = others; len(others) > 0 {
+				n.logger.Warn(
+					"other nodes have a different value for this setting; set the same value on all nodes and restart them",
+					slog.String("here", n.config.sharedSettings()), slog.Any("nodes", others))
 			}
 		}
 		before = others

@@ -14,10 +14,10 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// Every node knows of every member how far it has come, not only the leader.
-func TestStatusIsCompleteAtEveryNode(t *testing.T) {
+// Every node, not only the leader, reports each member's progress.
+func TestStatus_CompleteOnEveryNode(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	c.admin(0)
 	for i, n := range c.nodes {
 		testutil.Eventually(t, fmt.Sprintf("node %d to know all", i+1), func() error {
@@ -44,10 +44,10 @@ func TestStatusIsCompleteAtEveryNode(t *testing.T) {
 	}
 }
 
-// Without a majority the page shows who is missing, before gossip has noticed it.
-func TestStatusWithoutAMajority(t *testing.T) {
+// Without a quorum the status shows the missing members before gossip notices them.
+func TestStatus_WithoutQuorum(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 4, nil)
+	c := startCluster(t, 4, nil)
 	c.admin(0)
 	for i := range c.nodes {
 		testutil.Eventually(t, fmt.Sprintf("node %d to know all", i+1), func() error {
@@ -59,7 +59,7 @@ func TestStatusWithoutAMajority(t *testing.T) {
 	}
 	c.isolate(2)
 	c.isolate(3)
-	testutil.Eventually(t, "node 1 to know no leader, and what node 2 says of itself", func() error {
+	testutil.Eventually(t, "node 1 to know no leader, and node 2's own status", func() error {
 		s, err := c.nodes[0].ClusterStatus(t.Context(), operator)
 		if err != nil || s.LeaderID != "" {
 			return fmt.Errorf("leader %q, %v", s.LeaderID, err)
@@ -80,11 +80,11 @@ func TestStatusWithoutAMajority(t *testing.T) {
 	})
 }
 
-// watchedTrio is a cluster of three with the metrics of each node.
-func watchedTrio(t *testing.T, setup func(int, *node.Config)) (*trio, func(i int) float64) {
+// startClusterWithMetrics starts three nodes and returns access to their metrics.
+func startClusterWithMetrics(t *testing.T, setup func(int, *node.Config)) (*testCluster, func(i int) float64) {
 	t.Helper()
 	var registries [3]*prometheus.Registry
-	c := startTrio(t, 3, func(i int, config *node.Config) {
+	c := startCluster(t, 3, func(i int, config *node.Config) {
 		registries[i] = prometheus.NewRegistry()
 		config.Registerer = registries[i]
 		if setup != nil {
@@ -94,10 +94,10 @@ func watchedTrio(t *testing.T, setup func(int, *node.Config)) (*trio, func(i int
 	return c, func(i int) float64 { return metric(t, registries[i], "hydrastore_members_alive") }
 }
 
-// Gossip goes on between a member that is cut off and the others. What counts is whether the leader hears it.
-func TestAMemberThatIsCutOffIsNotHealthy(t *testing.T) {
+// Gossip still reaches a partitioned member. Its health depends on contact with the leader.
+func TestStatus_PartitionedMemberIsUnhealthy(t *testing.T) {
 	t.Parallel()
-	c, alive := watchedTrio(t, nil)
+	c, alive := startClusterWithMetrics(t, nil)
 	away := (c.leader() + 1) % 3
 	c.isolate(away)
 	for i, n := range c.nodes {
@@ -110,10 +110,10 @@ func TestAMemberThatIsCutOffIsNotHealthy(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			living, well := 0.0, 0
+			active, well := 0.0, 0
 			for j, m := range s.Members {
 				if m.State == "alive" {
-					living++
+					active++
 				}
 				if m.Healthy {
 					well++
@@ -122,10 +122,10 @@ func TestAMemberThatIsCutOffIsNotHealthy(t *testing.T) {
 					return fmt.Errorf("member %d is cut off and healthy", j+1)
 				}
 			}
-			if living != want || well != healthy || alive(i) != want {
+			if active != want || well != healthy || alive(i) != want {
 				return fmt.Errorf(
 					"%v members alive, %d healthy, %v in the metric; want %v, %d, %v",
-					living,
+					active,
 					well,
 					alive(i),
 					want,
@@ -140,10 +140,10 @@ func TestAMemberThatIsCutOffIsNotHealthy(t *testing.T) {
 
 // A node that was killed returns under its name at another address, as a container does. Gossip does not find it there
 // for up to a minute, and here never.
-func TestAMemberAtAnotherAddressNeedsNoGossip(t *testing.T) {
+func TestStatus_MovedMemberNeedsNoGossip(t *testing.T) {
 	t.Parallel()
 	moved := -1
-	c, alive := watchedTrio(t, func(i int, config *node.Config) {
+	c, alive := startClusterWithMetrics(t, func(i int, config *node.Config) {
 		if i == moved {
 			config.Cluster.PeerListen, config.Cluster.GossipListen, config.Cluster.GossipAdvertise = freeAddress(t),
 				freeAddress(t),
@@ -178,27 +178,27 @@ func TestAMemberAtAnotherAddressNeedsNoGossip(t *testing.T) {
 	}
 }
 
-// starving keeps Raft's entries from one member. Its heartbeats, and everything else, reach it.
-type starving struct{ id atomic.Pointer[string] }
+// entryBlocker blocks Raft entries to one member. Heartbeats and all other messages still reach it.
+type entryBlocker struct{ id atomic.Pointer[string] }
 
-func (s *starving) Request(m cluster.RaftMessage) error {
+func (s *entryBlocker) Request(m cluster.RaftMessage) error {
 	if id := s.id.Load(); id != nil && string(m.ToID) == *id && m.Kind == cluster.RaftAppendEntries {
 		return errors.New("kept from it")
 	}
 	return nil
 }
 
-func (*starving) Response(cluster.RaftMessage) error { return nil }
+func (*entryBlocker) Response(cluster.RaftMessage) error { return nil }
 
-// A member that answers and does not get the log cannot replace another one that is lost. Every node says so.
-func TestAMemberWithoutTheLogIsNoReserve(t *testing.T) {
+// A member that responds but does not receive the log adds no failure tolerance. Every node reports that.
+func TestStatus_LaggingMemberAddsNoTolerance(t *testing.T) {
 	t.Parallel()
-	faults := new(starving)
-	c := startTrio(t, 3, func(_ int, config *node.Config) { config.Cluster.Faults.Raft = faults })
+	faults := new(entryBlocker)
+	c := startCluster(t, 3, func(_ int, config *node.Config) { config.Cluster.Faults.Raft = faults })
 	tolerated := func(want int) {
 		t.Helper()
 		for i, n := range c.nodes {
-			testutil.Eventually(t, fmt.Sprintf("node %d to say that %d may be lost", i+1, want), func() error {
+			testutil.Eventually(t, fmt.Sprintf("node %d to report %d tolerated failures", i+1, want), func() error {
 				s, err := n.ClusterStatus(t.Context(), operator)
 				if err != nil || s.Failures != want || s.Healthy != (want == 1) {
 					return fmt.Errorf("%d may be lost, healthy %v, %v", s.Failures, s.Healthy, err)
@@ -217,13 +217,13 @@ func TestAMemberWithoutTheLogIsNoReserve(t *testing.T) {
 			faults.id.Store(&m.ID)
 		}
 	}
-	c.admin(c.leader()) // writes, where the log is
+	c.admin(c.leader()) // a write that the blocked member misses
 	tolerated(0)
 	faults.id.Store(nil)
 	tolerated(1)
 }
 
-// metric returns what a node's gauge shows.
+// metric returns the value of a node's gauge.
 func metric(t *testing.T, registry *prometheus.Registry, name string) float64 {
 	t.Helper()
 	families, err := registry.Gather()

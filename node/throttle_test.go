@@ -21,8 +21,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// addUser makes a user with a password.
-func (c *trio) addUser(name, password string) {
+// addUser creates a user with a password.
+func (c *testCluster) addUser(name, password string) {
 	c.t.Helper()
 	if _, err := c.nodes[0].CreateUser(c.t.Context(), operator, session.NewUser{Name: name,
 		Password: password}); err != nil {
@@ -31,21 +31,21 @@ func (c *trio) addUser(name, password string) {
 }
 
 // try logs a user in at node i from an address and returns the error's code.
-func (c *trio) try(i int, user, password, address string) (session.Code, *session.Error) {
+func (c *testCluster) try(i int, user, password, address string) (session.Code, *session.Error) {
 	_, err := c.nodes[i].Login(c.t.Context(), from(address), session.Login{User: user, Password: password})
 	var coded *session.Error
 	errors.As(err, &coded)
 	return session.CodeOf(err), coded
 }
 
-func (c *trio) wantTry(i int, user, password, address string, want session.Code) {
+func (c *testCluster) wantTry(i int, user, password, address string, want session.Code) {
 	c.t.Helper()
 	if got, err := c.try(i, user, password, address); got != want {
-		c.t.Fatalf("log-in of %s from %s at node %d: %v, want %q", user, address, i+1, err, want)
+		c.t.Fatalf("login of %s from %s at node %d: %v, want %q", user, address, i+1, err, want)
 	}
 }
 
-// perUser gives attempts back after so long that none comes back in a test which does not move the clocks.
+// perUser sets a window so long that no attempt expires unless the test advances the clocks.
 func perUser(n int) func(int, *node.Config) {
 	return func(_ int, c *node.Config) {
 		c.Throttle = node.Throttle{Window: time.Hour, PerUser: n, PerAddress: 3 * n, PerNode: 256}
@@ -53,18 +53,18 @@ func perUser(n int) func(int, *node.Config) {
 }
 
 // A load balancer does not multiply the allowance.
-func TestWrongPasswordsAreCountedOverAllNodes(t *testing.T) {
+func TestThrottle_CountsAcrossNodes(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, perUser(6))
+	c := startCluster(t, 3, perUser(6))
 	c.addUser("ada", "ada-password")
 	c.addUser("bob", "bob-password")
 	for i := range 6 {
 		c.wantTry(i%3, "ada", "wrong-password", "192.0.2.7", session.CodeUnauthenticated)
 	}
 	for i := range 3 {
-		code, err := c.try(i, "Ada ", "ada-password", "192.0.2.7") // right, but not looked at
+		code, err := c.try(i, "Ada ", "ada-password", "192.0.2.7") // correct, but not checked
 		if code != session.CodeThrottled || err.Field != "user" || err.RetryAfter <= 0 || err.RetryAfter > 10*time.Minute {
-			t.Errorf("node %d: %v, asks to wait %v; want throttled and at most 10m", i+1, err, err.RetryAfter)
+			t.Errorf("node %d: %v, RetryAfter %v; want throttled and at most 10m", i+1, err, err.RetryAfter)
 		}
 		c.wantTry(i, "bob", "bob-password", "192.0.2.7", "")
 		c.wantTry(i, "ada", "ada-password", "192.0.2.8", "")
@@ -76,12 +76,12 @@ func TestWrongPasswordsAreCountedOverAllNodes(t *testing.T) {
 	})
 }
 
-func TestAnAddressIsThrottledOverItsUsers(t *testing.T) {
+func TestThrottle_PerAddress(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, perUser(2))
+	c := startCluster(t, 3, perUser(2))
 	c.addUser("ada", "ada-password")
 	for i := range 6 {
-		c.wantTry(i%3, fmt.Sprint("nobody-", i), "wrong-password", "2001:db8::1", session.CodeUnauthenticated)
+		c.wantTry(i%3, fmt.Sprint("unknown-", i), "wrong-password", "2001:db8::1", session.CodeUnauthenticated)
 	}
 	if code, err := c.try(1, "ada", "ada-password", "2001:db8::2"); code != session.CodeThrottled || err.Field != "" ||
 		err.RetryAfter > 10*time.Minute {
@@ -90,10 +90,10 @@ func TestAnAddressIsThrottledOverItsUsers(t *testing.T) {
 	c.wantTry(1, "ada", "ada-password", "2001:db8:0:1::1", "")
 }
 
-// Who has forgotten the password asks an admin for a new one, and wants to log in with it now.
-func TestANewPasswordLetsItsUserTryAgain(t *testing.T) {
+// A user who gets a new password from an admin can log in with it at once.
+func TestThrottle_ResetByPasswordChange(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, perUser(2))
+	c := startCluster(t, 3, perUser(2))
 	c.addUser("ada", "ada-password")
 	lockOut := func() {
 		t.Helper()
@@ -128,37 +128,40 @@ func TestANewPasswordLetsItsUserTryAgain(t *testing.T) {
 	}
 }
 
-// Whether there is such a user, and whether it is disabled, is told neither by the answer nor by the counting.
-func TestUnknownUsersAreThrottledLikeOthers(t *testing.T) {
+// Neither the error nor the counting reveals whether a user exists or is disabled.
+func TestThrottle_DoesNotRevealUsers(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, perUser(3))
+	c := startCluster(t, 1, perUser(3))
 	c.addUser("ada", "ada-password")
 	if _, err := c.nodes[0].CreateUser(t.Context(), operator, session.NewUser{Name: "off", Password: "off-password",
 		Disabled: true}); err != nil {
 		t.Fatal(err)
 	}
 	var seen []string
-	for i, user := range []string{"ada", "nobody", "off"} {
-		answers := ""
+	for i, user := range []string{"ada", "unknown", "off"} {
+		responses := ""
 		for range 5 {
 			_, err := c.try(0, user, "off-password", fmt.Sprint("192.0.2.", 10+i))
-			answers += fmt.Sprintf("%s %q %q; ", err.Code, err.Field, err.Message)
+			responses += fmt.Sprintf("%s %q %q; ", err.Code, err.Field, err.Message)
 		}
-		seen = append(seen, answers)
+		seen = append(seen, responses)
 	}
 	if seen[0] != seen[1] || seen[0] != seen[2] {
-		t.Errorf("users are told apart:\n%s\n%s\n%s", seen[0], seen[1], seen[2])
+		t.Errorf(`users are distinguishable:
+%s
+%s
+%s`, seen[0], seen[1], seen[2])
 	}
 }
 
-func TestRightPasswordsAreNotCounted(t *testing.T) {
+func TestThrottle_IgnoresCorrectPasswords(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, perUser(2))
+	c := startCluster(t, 3, perUser(2))
 	c.addUser("ada", "ada-password")
 	for i := range 20 {
 		c.wantTry(i%3, "ada", "ada-password", "192.0.2.7", "")
 	}
-	// Nor are those that fail for another reason than the password.
+	// Logins that fail for another reason are not counted either.
 	for i := range 10 {
 		_, err := c.nodes[i%3].Login(
 			t.Context(),
@@ -172,10 +175,10 @@ func TestRightPasswordsAreNotCounted(t *testing.T) {
 	c.wantTry(0, "ada", "ada-password", "192.0.2.7", "")
 }
 
-// A node that has not heard yet that another one gave an attempt back asks before it refuses.
-func TestARightPasswordAtAnotherNodeIsKnownAtOnce(t *testing.T) {
+// A node that may have missed a refund on another node waits for a read index before it rejects.
+func TestThrottle_SeesRefundsOfOtherNodes(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, perUser(1))
+	c := startCluster(t, 3, perUser(1))
 	c.addUser("ada", "ada-password")
 	for i := range 60 {
 		c.wantTry(i%3, "ada", "ada-password", "192.0.2.7", "")
@@ -186,32 +189,32 @@ func TestARightPasswordAtAnotherNodeIsKnownAtOnce(t *testing.T) {
 	}
 }
 
-// Behind a service that names no client address all are counted by the service's own, also when it names what it knows
-// besides.
-func TestWithoutAClientAddressTheServicesOwnIsThrottled(t *testing.T) {
+// If a service supplies no client address, attempts count against the service's address, even if it supplies other
+// client data.
+func TestThrottle_FallsBackToServiceAddress(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, perUser(2))
+	c := startCluster(t, 1, perUser(2))
 	app := c.service(0)
 	for i := range 7 {
 		_, err := c.nodes[0].Login(
 			t.Context(),
 			app,
-			session.Login{User: fmt.Sprint("nobody-", i), Password: "wrong-password", UserAgent: "Firefox"},
+			session.Login{User: fmt.Sprint("unknown-", i), Password: "wrong-password", UserAgent: "Firefox"},
 		)
 		want := session.CodeUnauthenticated
 		if i == 6 {
 			want = session.CodeThrottled
 		}
 		if session.CodeOf(err) != want {
-			t.Errorf("log-in %d: %v, want %q", i, err, want)
+			t.Errorf("login %d: %v, want %q", i, err, want)
 		}
 	}
 }
 
-// With room for one attempt alone, those that come while it is under way wait for what becomes of it.
-func TestWhoWaitsIsNotRefusedForWhoGoesFirst(t *testing.T) {
+// With only one attempt left, concurrent logins wait for its outcome instead of being rejected.
+func TestThrottle_QueuedLoginsWaitForOutcome(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, func(i int, config *node.Config) {
+	c := startCluster(t, 1, func(i int, config *node.Config) {
 		perUser(1)(i, config)
 		config.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 16 << 10, Iterations: 4, Parallelism: 1}}
 	})
@@ -228,7 +231,7 @@ func TestWhoWaitsIsNotRefusedForWhoGoesFirst(t *testing.T) {
 				if err != nil {
 					t.Errorf("a right password: %v", err)
 				}
-				// A few round trips, so that the next one comes while another one is being hashed.
+				// Several rounds, so that a login arrives while another one is being hashed.
 				for range 3 {
 					_, _ = c.nodes[0].Touch(t.Context(), with(issued.Key))
 				}
@@ -253,25 +256,25 @@ func TestWhoWaitsIsNotRefusedForWhoGoesFirst(t *testing.T) {
 	}
 }
 
-// Simultaneous log-ins of one user that are all right wait for one another, and are no flood.
-func TestManyRightPasswordsAtOnceAreNoFlood(t *testing.T) {
+// Concurrent correct logins of one user are queued, not throttled.
+func TestThrottle_AllowsConcurrentCorrectPasswords(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, perUser(3))
+	c := startCluster(t, 3, perUser(3))
 	c.addUser("ada", "ada-password")
 	var work sync.WaitGroup
 	for i := range 30 {
 		work.Go(func() {
 			if code, err := c.try(i%3, "ada", "ada-password", "192.0.2.7"); code != "" {
-				t.Errorf("log-in %d: %v", i, err)
+				t.Errorf("login %d: %v", i, err)
 			}
 		})
 	}
 	work.Wait()
 }
 
-func TestWithoutLimitsNothingIsThrottled(t *testing.T) {
+func TestThrottle_Disabled(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, func(_ int, c *node.Config) { c.Throttle.PerUser, c.Throttle.PerAddress = 0, 0 })
+	c := startCluster(t, 1, func(_ int, c *node.Config) { c.Throttle.PerUser, c.Throttle.PerAddress = 0, 0 })
 	c.addUser("ada", "ada-password")
 	for range 120 {
 		c.wantTry(0, "ada", "wrong-password", "192.0.2.7", session.CodeUnauthenticated)
@@ -279,10 +282,10 @@ func TestWithoutLimitsNothingIsThrottled(t *testing.T) {
 	c.wantTry(0, "ada", "ada-password", "192.0.2.7", "")
 }
 
-// The counters go with the log and its snapshots.
-func TestTheThrottleSurvivesARestart(t *testing.T) {
+// The counters are part of the log and its snapshots.
+func TestThrottle_SurvivesRestart(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, perUser(2))
+	c := startCluster(t, 1, perUser(2))
 	c.addUser("ada", "ada-password")
 	for range 2 {
 		c.wantTry(0, "ada", "wrong-password", "192.0.2.7", session.CodeUnauthenticated)
@@ -293,10 +296,10 @@ func TestTheThrottleSurvivesARestart(t *testing.T) {
 	c.wantTry(0, "ada", "ada-password", "192.0.2.7", session.CodeThrottled)
 }
 
-// Who types the password where the name belongs finds it in no file: not as it is, and not as a hash that can be tried.
-func TestAPasswordInTheUserFieldStaysNowhere(t *testing.T) {
+// A password typed into the user field reaches no file, neither in plaintext nor as a crackable hash.
+func TestThrottle_DoesNotStoreUserField(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	const typed = "hunter2-typed-in-the-wrong-field"
 	c.wantTry(0, typed, "whatever-it-was", "192.0.2.7", session.CodeUnauthenticated)
 	c.addUser("ada", "ada-password")
@@ -321,14 +324,14 @@ func TestAPasswordInTheUserFieldStaysNowhere(t *testing.T) {
 	}
 }
 
-// roundTrip is how long a client of a flood needs until it asks again. The flood stays far above what a node can check.
+// roundTrip is the delay between a flooding client's requests. The flood still far exceeds what a node can check.
 const roundTrip = 10 * time.Millisecond
 
-// A flood of wrong passwords from many addresses, with hashes that cost something: others log in, sessions are checked,
-// and the log grows by no more than the counters let through.
-func TestAFloodStopsNobodyElse(t *testing.T) {
+// During a flood of wrong passwords from many addresses with costly hashes, other logins and checks succeed, and the
+// throttle bounds the log's growth.
+func TestThrottle_FloodDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, func(_ int, c *node.Config) {
+	c := startCluster(t, 1, func(_ int, c *node.Config) {
 		c.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 2 << 10, Iterations: 2, Parallelism: 1}, Concurrent: 2}
 		c.Throttle = node.Throttle{Window: time.Hour, PerUser: 5, PerAddress: 20, PerNode: 64}
 	})
@@ -336,7 +339,7 @@ func TestAFloodStopsNobodyElse(t *testing.T) {
 	key := c.login(0, "ada", "ada-password")
 	ctx, stop := context.WithCancel(t.Context())
 	var flood sync.WaitGroup
-	var wrong, throttled, refused atomic.Int64
+	var wrong, throttled, rejected atomic.Int64
 	const addresses = 10
 	for i := range 200 {
 		flood.Go(func() {
@@ -353,7 +356,7 @@ func TestAFloodStopsNobodyElse(t *testing.T) {
 				case session.CodeThrottled:
 					throttled.Add(1)
 				case session.CodeOverloaded:
-					refused.Add(1)
+					rejected.Add(1)
 				}
 				time.Sleep(roundTrip)
 			}
@@ -373,18 +376,17 @@ func TestAFloodStopsNobodyElse(t *testing.T) {
 	})
 	stop()
 	flood.Wait()
-	t.Logf("%d wrong, %d throttled, %d refused", wrong.Load(), throttled.Load(), refused.Load())
-	if most := int64(addresses * 20); wrong.Load() > most {
-		t.Errorf("%d passwords were compared, at most %d may be", wrong.Load(), most)
+	t.Logf("%d wrong, %d throttled, %d rejected", wrong.Load(), throttled.Load(), rejected.Load())
+	if limit := int64(addresses * 20); wrong.Load() > limit {
+		t.Errorf("%d passwords were compared, at most %d may be", wrong.Load(), limit)
 	}
 }
 
-// Wrong passwords from hundreds of sites take all places that there are for strangers. Who comes from a network from
-// which somebody has logged in is served, whoever it says that it is: nobody can find out in a flood which users there
-// are.
-func TestAFloodFromManySitesLeavesKnownNetworksTheirPlaces(t *testing.T) {
+// Wrong passwords from hundreds of subnets fill all slots for unknown networks. A client on a network with an earlier
+// login is served whatever user it names, so a flood does not reveal which users exist.
+func TestThrottle_ReservesSlotsForKnownNetworks(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, func(_ int, c *node.Config) {
+	c := startCluster(t, 1, func(_ int, c *node.Config) {
 		c.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 1 << 10, Iterations: 2, Parallelism: 1}, Concurrent: 2}
 		c.Throttle = node.Throttle{Window: time.Hour, PerUser: 1000, PerAddress: 1000, PerNode: 8}
 	})
@@ -393,40 +395,41 @@ func TestAFloodFromManySitesLeavesKnownNetworksTheirPlaces(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var flood sync.WaitGroup
-	var refused atomic.Int64
+	var rejected atomic.Int64
 	for i := range 100 {
 		flood.Go(func() {
-			call := session.Call{Address: netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, 0, byte(i)})} // each of another /48
+			// each in a different /48
+			call := session.Call{Address: netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, 0, byte(i)})}
 			for ctx.Err() == nil {
 				_, err := c.nodes[0].Login(ctx, call, session.Login{User: "ada", Password: "wrong-password"})
 				if session.CodeOf(err) == session.CodeOverloaded {
-					refused.Add(1)
+					rejected.Add(1)
 				}
 				time.Sleep(roundTrip)
 			}
 		})
 	}
 	testutil.Eventually(t, "the flood to take all places", func() error {
-		if n := refused.Load(); n < 100 {
-			return fmt.Errorf("%d were refused", n)
+		if n := rejected.Load(); n < 100 {
+			return fmt.Errorf("%d were rejected", n)
 		}
 		return nil
 	})
 	for range 20 {
 		c.wantTry(0, "ada", "ada-password", "192.0.2.7", "")
 		c.wantTry(0, "ada", "wrong-password", "192.0.2.7", session.CodeUnauthenticated)
-		c.wantTry(0, "nobody", "wrong-password", "192.0.2.7", session.CodeUnauthenticated)
+		c.wantTry(0, "unknown", "wrong-password", "192.0.2.7", session.CodeUnauthenticated)
 	}
 	stop()
 	flood.Wait()
 }
 
-// A log-in that races with the disabling of its user leaves no living session, whoever comes first.
-func TestLoginRacingWithDisablingLeavesNoSession(t *testing.T) {
+// A login that races with disabling its user leaves no active session, in either order.
+func TestLogin_RacesWithDisable(t *testing.T) {
 	t.Parallel()
 	const workers = 20
 	tries := testutil.Count(200, 1000)
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	var work sync.WaitGroup
 	var in, out atomic.Int64
 	yes := true
@@ -455,7 +458,7 @@ func TestLoginRacingWithDisablingLeavesNoSession(t *testing.T) {
 					}
 				})
 				both.Go(func() {
-					for range i % 4 { // so that now one comes first and now the other
+					for range i % 4 { // vary the order
 						_, _ = c.nodes[(i+2)%3].GetUser(t.Context(), operator, user)
 					}
 					if _, err := c.nodes[(i+2)%3].UpdateUser(t.Context(), operator, user,
@@ -469,14 +472,14 @@ func TestLoginRacingWithDisablingLeavesNoSession(t *testing.T) {
 		})
 	}
 	work.Wait()
-	t.Logf("%d log-ins came first, %d second", in.Load(), out.Load())
+	t.Logf("%d logins came first, %d second", in.Load(), out.Load())
 	if in.Load() == 0 || out.Load() == 0 {
 		t.Error("there was no race")
 	}
 }
 
-// wantNoSession looks at all nodes for a living session of a user.
-func (c *trio) wantNoSession(user string, key session.Key) {
+// wantNoSession checks that no node has an active session of a user.
+func (c *testCluster) wantNoSession(user string, key session.Key) {
 	for i, n := range c.nodes {
 		list, err := n.ListSessions(c.t.Context(), operator, session.Filter{User: user}, session.Page{})
 		if err != nil || len(list.Items) != 0 {

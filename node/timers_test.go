@@ -17,14 +17,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// advance lets time pass for all.
-func (c *trio) advance(d time.Duration) { advanceTogether(c.clocks, d) }
+// advance advances the clocks of all nodes.
+func (c *testCluster) advance(d time.Duration) { advanceTogether(c.clocks, d) }
 
-// freeze stops the time of all: for tests that come near to a deadline.
-func (c *trio) freeze() { freezeTogether(c.clocks) }
+// freeze stops all clocks, for tests that come close to a deadline.
+func (c *testCluster) freeze() { freezeTogether(c.clocks) }
 
-// policy makes or changes a policy at node i, as the operator.
-func (c *trio) policy(i int, name string, ch session.PolicyChange) {
+// policy creates or changes a policy at node i, as the operator.
+func (c *testCluster) policy(i int, name string, ch session.PolicyChange) {
 	c.t.Helper()
 	if _, err := c.nodes[i].PutPolicy(c.t.Context(), session.Call{Operator: true}, name, ch); err != nil {
 		c.t.Fatalf("put policy %s: %v", name, err)
@@ -33,24 +33,23 @@ func (c *trio) policy(i int, name string, ch session.PolicyChange) {
 
 func ptr[T any](v T) *T { return &v }
 
-// TestTheUserIsAskedToStay: a session that is only tickled prompts for its last minute, at every node, and any activity
-// is the answer.
-func TestTheUserIsAskedToStay(t *testing.T) {
+// A session that is only tickled prompts during its last minute, on every node. Any activity ends the prompt.
+func TestInactivity_Prompt(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	app := c.service(0)
 	c.policy(1, "desk", session.PolicyChange{
 		IdleTimeout:       ptr(30 * time.Minute),
 		InactivityTimeout: ptr(time.Hour), AbsoluteLifetime: ptr(time.Duration(0)), TouchWindow: ptr(time.Duration(0)),
 	})
 	c.freeze()
-	asked, silent := c.vouch(app, 0, "desk"), c.vouch(app, 0, "desk")
-	if want := asked.CreatedAt.Add(30 * time.Minute); asked.Prompt || !asked.ExpiresAt.Equal(want) {
-		t.Errorf("at log-in: prompt %v, expires %v, want false, %v", asked.Prompt, asked.ExpiresAt, want)
+	requested, silent := c.trustedLogin(app, 0, "desk"), c.trustedLogin(app, 0, "desk")
+	if want := requested.CreatedAt.Add(30 * time.Minute); requested.Prompt || !requested.ExpiresAt.Equal(want) {
+		t.Errorf("at login: prompt %v, expires %v, want false, %v", requested.Prompt, requested.ExpiresAt, want)
 	}
 	for round := range 6 {
 		c.advance(10 * time.Minute)
-		for _, s := range []session.Issued{asked, silent} {
+		for _, s := range []session.Issued{requested, silent} {
 			got, err := c.nodes[round%3].Touch(t.Context(), with(s.Key))
 			if err != nil {
 				t.Fatalf("tickle after %d minutes: %v", 10*(round+1), err)
@@ -59,31 +58,31 @@ func TestTheUserIsAskedToStay(t *testing.T) {
 				t.Errorf("after %d minutes of tickles: prompt %v, want %v", 10*(round+1), got.Prompt, want)
 			}
 			if end := got.ExpiresAt.Sub(s.CreatedAt).Round(time.Millisecond); round == 5 && end != 61*time.Minute {
-				t.Errorf("after an hour of tickles it expires %v after log-in, want 61m", end)
+				t.Errorf("after an hour of tickles it expires %v after login, want 61m", end)
 			}
 		}
 	}
 	c.advance(30 * time.Second)
 	for i, n := range c.nodes {
-		if got, err := n.Look(t.Context(), with(silent.Key)); err != nil || !got.Prompt {
+		if got, err := n.Peek(t.Context(), with(silent.Key)); err != nil || !got.Prompt {
 			t.Errorf("node %d in the last minute: prompt %v, %v; want true", i+1, got.Prompt, err)
 		}
 	}
-	if got, err := c.nodes[2].Check(t.Context(), with(asked.Key)); err != nil || got.Prompt {
-		t.Errorf("the answer: prompt %v, %v; want false", got.Prompt, err)
+	if got, err := c.nodes[2].Check(t.Context(), with(requested.Key)); err != nil || got.Prompt {
+		t.Errorf("after activity: prompt %v, %v; want false", got.Prompt, err)
 	}
 	c.advance(31 * time.Second)
 	for i, n := range c.nodes {
 		if _, err := n.Touch(t.Context(), with(silent.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
-			t.Errorf("node %d a minute after nobody answered: %v, want unauthenticated", i+1, err)
+			t.Errorf("node %d a minute after the ignored prompt: %v, want unauthenticated", i+1, err)
 		}
-		if _, err := n.Touch(t.Context(), with(asked.Key)); err != nil {
-			t.Errorf("node %d after the answer: %v", i+1, err)
+		if _, err := n.Touch(t.Context(), with(requested.Key)); err != nil {
+			t.Errorf("node %d after activity: %v", i+1, err)
 		}
 	}
 }
 
-// logLines is a log that tests read.
+// logLines collects log output.
 type logLines struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -101,13 +100,12 @@ func (l *logLines) String() string {
 	return l.text.String()
 }
 
-// TestKeysAtOtherAddresses: a strict policy gives a key at another address the answer of an unknown key, on every
-// route, and lets nothing there keep the session alive; log only notes it. Both are counted, and logged without the
-// key.
-func TestKeysAtOtherAddresses(t *testing.T) {
+// Under a strict policy, a key at another address fails like an unknown key on every route and does not keep the
+// session alive. Under log it is only recorded. Both are counted, and logged without the key.
+func TestAddressBinding(t *testing.T) {
 	t.Parallel()
 	registry, lines := prometheus.NewRegistry(), &logLines{}
-	c := startTrio(t, 1, func(_ int, config *node.Config) {
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
 		config.Registerer, config.Logger = registry, slog.New(slog.NewTextHandler(lines, nil))
 	})
 	c.freeze() // each second allows one more line
@@ -117,11 +115,11 @@ func TestKeysAtOtherAddresses(t *testing.T) {
 	c.policy(0, "bound", session.PolicyChange{BindAddress: ptr(session.BindStrict), TouchWindow: &zero})
 	home, away := netip.MustParseAddr("198.51.100.4"), netip.MustParseAddr("203.0.113.9")
 	login := func(policy string, from netip.Addr) (session.Issued, error) {
-		return n.Login(ctx, app, session.Login{User: "ada", Vouched: true, Policy: policy, ClientAddress: from})
+		return n.Login(ctx, app, session.Login{User: "ada", Trusted: true, Policy: policy, ClientAddress: from})
 	}
 	for _, none := range []netip.Addr{{}, netip.IPv6Unspecified(), netip.IPv4Unspecified()} {
 		if _, err := login("bound", none); session.CodeOf(err) != session.CodeInvalid {
-			t.Errorf("a log-in without an address (%v) under a strict policy: %v, want invalid_request", none, err)
+			t.Errorf("a login without an address (%v) under a strict policy: %v, want invalid_request", none, err)
 		}
 	}
 	bound, err := login("bound", home)
@@ -139,8 +137,8 @@ func TestKeysAtOtherAddresses(t *testing.T) {
 	c.advance(time.Minute)
 	app = c.service(0)
 	for _, address := range []netip.Addr{away, {}, home} {
-		for what, ask := range map[string]func(session.Call) error{
-			"check": func(call session.Call) error { _, err := n.Look(ctx, call); return err },
+		for what, request := range map[string]func(session.Call) error{
+			"check": func(call session.Call) error { _, err := n.Peek(ctx, call); return err },
 			"touch": func(call session.Call) error { _, err := n.Touch(ctx, call); return err },
 			"patch": func(call session.Call) error {
 				_, err := n.PatchAttributes(ctx, call, session.AttributePatch{}, nil)
@@ -169,11 +167,11 @@ func TestKeysAtOtherAddresses(t *testing.T) {
 				if byService && (what == "list" || what == "revoke") || !byService && what == "patch" {
 					continue
 				}
-				got, other := ask(call(bound.Key)), ask(call(unknown))
+				got, other := request(call(bound.Key)), request(call(unknown))
 				if address == home && got != nil || address != home && (got == nil || got.Error() != other.Error()) {
 					t.Errorf("%s at %v, by service %v: %v; of an unknown key: %v", what, address, byService, got, other)
 				}
-				if err := ask(call(noted.Key)); err != nil {
+				if err := request(call(noted.Key)); err != nil {
 					t.Errorf("%s at %v under log: %v", what, address, err)
 				}
 			}
@@ -182,38 +180,38 @@ func TestKeysAtOtherAddresses(t *testing.T) {
 	wantMismatches(t, registry)
 	text := lines.String()
 	if !strings.Contains(text, "another address") || !strings.Contains(text, "address=203.0.113.9") {
-		t.Errorf("the log does not tell of it:\n%s", text)
+		t.Errorf("the mismatch was not logged:\n%s", text)
 	}
 	if strings.Contains(text, bound.Key.Reveal()) || strings.Contains(text, noted.Key.Reveal()) {
 		t.Error("the log has a key")
 	}
 	if count := strings.Count(text, "another address"); count > 5 {
-		t.Errorf("%d lines for a few moments: whoever has a key can fill the log", count)
+		t.Errorf("%d lines in a short time: a key holder can flood the log", count)
 	}
-	// Whoever has one address of an IPv6 /64 has all of it, and changes it by the hour.
+	// A client owns its whole IPv6 /64 and changes its address within it hourly.
 	mobile, err := login("bound", netip.MustParseAddr("2001:db8::1"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for text, code := range map[string]session.Code{"2001:db8::2": "", "2001:db8:0:1::1": session.CodeUnauthenticated} {
-		if _, err := n.Look(ctx, session.Call{Key: mobile.Key, Address: netip.MustParseAddr(text)}); session.CodeOf(
+		if _, err := n.Peek(ctx, session.Call{Key: mobile.Key, Address: netip.MustParseAddr(text)}); session.CodeOf(
 			err,
 		) != code {
 			t.Errorf("a check at %s: %v, want %q", text, err, code)
 		}
 	}
-	// A log-out is answered as done, so it must be: wherever it comes from.
+	// A logout is reported as successful, so it must take effect from any address.
 	if _, err := n.Logout(ctx, session.Call{Key: bound.Key, Address: away}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.Look(ctx, session.Call{Key: bound.Key, Address: home}); session.CodeOf(
+	if _, err := n.Peek(ctx, session.Call{Key: bound.Key, Address: home}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
-		t.Errorf("after a log-out from elsewhere: %v, want unauthenticated", err)
+		t.Errorf("after a logout from elsewhere: %v, want unauthenticated", err)
 	}
 }
 
-// zeros is a random source for a key that nobody has.
+// zeros is a fixed source for an unknown key.
 type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
@@ -238,22 +236,23 @@ func wantMismatches(t *testing.T, registry *prometheus.Registry) {
 	}
 }
 
-// TestPermanentSessions: they are keys for programs: no timer, listed apart, ended by name or with their user.
+// Permanent sessions are API keys: they have no timers, are listed separately, and end only by revocation or with their
+// user.
 func TestPermanentSessions(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	ctx := t.Context()
 	if _, err := c.nodes[0].CreateUser(ctx, session.Call{Operator: true}, session.NewUser{Name: "robot",
 		Password: "robot-password"}); err != nil {
 		t.Fatal(err)
 	}
-	ask := session.Login{User: "robot", Password: "robot-password", Permanent: true}
-	_, err := c.nodes[0].Login(ctx, from("192.0.2.1"), ask)
+	request := session.Login{User: "robot", Password: "robot-password", Permanent: true}
+	_, err := c.nodes[0].Login(ctx, from("192.0.2.1"), request)
 	if session.CodeOf(err) != session.CodeForbidden || !strings.Contains(err.Error(), "allow_permanent") {
 		t.Errorf("without the policy's leave: %v, want forbidden, and what to do", err)
 	}
 	c.policy(2, session.DefaultPolicyName, session.PolicyChange{PermanentAllowed: ptr(true)})
-	key, err := c.nodes[0].Login(ctx, from("192.0.2.1"), ask)
+	key, err := c.nodes[0].Login(ctx, from("192.0.2.1"), request)
 	if err != nil || !key.Permanent || !key.ExpiresAt.IsZero() || key.IdleTimeout != 0 {
 		t.Fatalf("got %+v, %v", key.Session, err)
 	}
@@ -263,7 +262,7 @@ func TestPermanentSessions(t *testing.T) {
 	if err != nil || !got.Permanent {
 		t.Fatalf("a month later: %+v, %v", got.Session, err)
 	}
-	if _, err := c.nodes[1].Look(ctx, other); session.CodeOf(err) != session.CodeUnauthenticated {
+	if _, err := c.nodes[1].Peek(ctx, other); session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("the other session a month later: %v, want unauthenticated", err)
 	}
 	testutil.Eventually(t, "the last use to be recorded", func() error {
@@ -289,14 +288,14 @@ func TestPermanentSessions(t *testing.T) {
 		session.UserChange{Password: ptr("another-password")}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.nodes[1].Look(ctx, with(key.Key)); err != nil {
+	if _, err := c.nodes[1].Peek(ctx, with(key.Key)); err != nil {
 		t.Errorf("after another password: %v", err)
 	}
 	if _, err := c.nodes[0].UpdateUser(ctx, operator, "robot", session.UserChange{Disabled: ptr(true)}); err != nil {
 		t.Fatal(err)
 	}
 	for i, n := range c.nodes {
-		if _, err := n.Look(ctx, with(key.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
+		if _, err := n.Peek(ctx, with(key.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
 			t.Errorf("node %d, its user is disabled: %v, want unauthenticated", i+1, err)
 		}
 	}

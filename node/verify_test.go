@@ -16,56 +16,56 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// office is a directory in memory. Its users' passwords are "office " and their name.
-type office struct {
-	asked    atomic.Int32
-	down     atomic.Bool
-	policies []string
-	roles    []session.Role
-	meet     func(user string) // called in the middle of a good log-in
+// fakeDirectory is an in-memory directory. A user's password is "office " followed by the name.
+type fakeDirectory struct {
+	calls       atomic.Int32
+	down        atomic.Bool
+	policies    []string
+	roles       []session.Role
+	duringLogin func(user string) // called during a successful login
 }
 
-func (o *office) Name() string { return "office" }
-func (o *office) Close()       {}
+func (o *fakeDirectory) Name() string { return "office" }
+func (o *fakeDirectory) Close()       {}
 
-func (o *office) Authenticate(_ context.Context, user, password string) (auth.Grant, error) {
-	o.asked.Add(1)
+func (o *fakeDirectory) Authenticate(_ context.Context, user, password string) (auth.Grant, error) {
+	o.calls.Add(1)
 	switch {
 	case o.down.Load():
-		return auth.Grant{}, errors.New("nobody there")
+		return auth.Grant{}, errors.New("the directory is down")
 	case password != "office "+user:
-		return auth.Grant{}, auth.ErrRefused
+		return auth.Grant{}, auth.ErrRejected
 	}
-	if o.meet != nil {
-		o.meet(user)
+	if o.duringLogin != nil {
+		o.duringLogin(user)
 	}
 	return auth.Grant{Policies: o.policies, Roles: o.roles}, nil
 }
 
-func startOffice(t *testing.T, n int, o *office) *trio {
+func startWithDirectory(t *testing.T, n int, o *fakeDirectory) *testCluster {
 	t.Helper()
-	return startTrio(t, n, func(_ int, c *node.Config) { c.Authenticators = []auth.Authenticator{o} })
+	return startCluster(t, n, func(_ int, c *node.Config) { c.Authenticators = []auth.Authenticator{o} })
 }
 
-func officeLogin(c *trio, i int, user string) (session.Issued, error) {
+func directoryLogin(c *testCluster, i int, user string) (session.Issued, error) {
 	return c.nodes[i].Login(c.t.Context(), from("192.0.2.1"), session.Login{User: user, Password: "office " + user})
 }
 
-// TestADirectorysUsersNeedNoAccount, are known at every node, and are no accounts.
-func TestADirectorysUsersNeedNoAccount(t *testing.T) {
+// Directory users can log in without an account, are known on every node, and do not become accounts.
+func TestDirectory_UsersNeedNoAccount(t *testing.T) {
 	t.Parallel()
-	o := &office{}
-	c := startOffice(t, 3, o)
+	o := &fakeDirectory{}
+	c := startWithDirectory(t, 3, o)
 	admin := c.admin(0)
-	if got := o.asked.Load(); got != 0 {
-		t.Errorf("the directory was asked %d times about a user of the cluster's own", got)
+	if got := o.calls.Load(); got != 0 {
+		t.Errorf("the directory was queried %d times for a local user", got)
 	}
 	for number := range 2 {
-		issued, err := officeLogin(c, number, "Zoe")
+		issued, err := directoryLogin(c, number, "Zoe")
 		if err == nil {
 			t.Fatalf("%+v: the office knows no Zoe: its names are folded", issued)
 		}
-		if issued, err = officeLogin(c, number, "zoe"); err != nil || issued.Number != uint64(number+1) {
+		if issued, err = directoryLogin(c, number, "zoe"); err != nil || issued.Number != uint64(number+1) {
 			t.Fatalf("got number %d, %v", issued.Number, err)
 		}
 		checked, err := c.nodes[2].Check(t.Context(), with(issued.Key))
@@ -83,22 +83,22 @@ func TestADirectorysUsersNeedNoAccount(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	o.down.Store(true)
-	if _, err := officeLogin(c, 0, "zoe"); session.CodeOf(err) != session.CodeUnavailable {
+	if _, err := directoryLogin(c, 0, "zoe"); session.CodeOf(err) != session.CodeUnavailable {
 		t.Errorf("without the directory: got %v", err)
 	}
-	c.admin(1) // the cluster's own users do not need it
+	c.admin(1) // local users do not need it
 }
 
-// TestGuessesCountWhileADirectoryIsDown: those that another one has refused. Those that nobody could judge do not.
-func TestGuessesCountWhileADirectoryIsDown(t *testing.T) {
+// While one directory is down, attempts that another one rejected count. Attempts that none could check do not.
+func TestDirectory_ThrottleWhileDown(t *testing.T) {
 	t.Parallel()
-	up, down := &office{}, &office{}
+	up, down := &fakeDirectory{}, &fakeDirectory{}
 	down.down.Store(true)
 	for _, s := range []struct {
 		chain []auth.Authenticator
 		want  session.Code
 	}{{[]auth.Authenticator{up, down}, session.CodeThrottled}, {[]auth.Authenticator{down}, session.CodeUnavailable}} {
-		c := startTrio(t, 1, func(_ int, config *node.Config) {
+		c := startCluster(t, 1, func(_ int, config *node.Config) {
 			config.Authenticators = s.chain
 			config.Throttle = node.Throttle{Window: time.Hour, PerUser: 3, PerAddress: 100, PerNode: 16}
 		})
@@ -109,11 +109,11 @@ func TestGuessesCountWhileADirectoryIsDown(t *testing.T) {
 	}
 }
 
-// TestTheClusterDecidesOnItsOwnUsers whatever a directory says of users of the same name.
-func TestTheClusterDecidesOnItsOwnUsers(t *testing.T) {
+// Local accounts take precedence over directory users of the same name.
+func TestDirectory_LocalAccountsTakePrecedence(t *testing.T) {
 	t.Parallel()
-	o := &office{}
-	c := startOffice(t, 1, o)
+	o := &fakeDirectory{}
+	c := startWithDirectory(t, 1, o)
 	admin := c.admin(0)
 	for _, u := range []session.NewUser{
 		{Name: "own", Password: "of the cluster"}, {Name: "off", Disabled: true}, {Name: "boss",
@@ -126,11 +126,11 @@ func TestTheClusterDecidesOnItsOwnUsers(t *testing.T) {
 	for user, want := range map[string]session.Code{"admin": session.CodeUnauthenticated,
 		"own": session.CodeUnauthenticated,
 		"off": session.CodeUnauthenticated, "boss": "", "else": ""} {
-		if _, err := officeLogin(c, 0, user); session.CodeOf(err) != want {
+		if _, err := directoryLogin(c, 0, user); session.CodeOf(err) != want {
 			t.Errorf("%s: got %v, want %q", user, err, want)
 		}
 	}
-	boss, err := officeLogin(c, 0, "boss")
+	boss, err := directoryLogin(c, 0, "boss")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,13 +146,12 @@ func TestTheClusterDecidesOnItsOwnUsers(t *testing.T) {
 	}
 }
 
-// TestADirectoryLoginRacingWithAnAccount: what the directory said before the account was made or disabled does not
-// count after.
-func TestADirectoryLoginRacingWithAnAccount(t *testing.T) {
+// A directory's result is void if the account was created or disabled meanwhile.
+func TestDirectory_LoginRacesWithAccountChange(t *testing.T) {
 	t.Parallel()
 	var change func(user string)
-	o := &office{meet: func(user string) { change(user) }}
-	c := startOffice(t, 1, o)
+	o := &fakeDirectory{duringLogin: func(user string) { change(user) }}
+	c := startWithDirectory(t, 1, o)
 	admin := c.admin(0)
 	disabled := true
 	create := func(u session.NewUser) {
@@ -172,16 +171,16 @@ func TestADirectoryLoginRacingWithAnAccount(t *testing.T) {
 		},
 	} {
 		change = happens
-		if issued, err := officeLogin(c, 0, name); session.CodeOf(err) != session.CodeConflict {
+		if issued, err := directoryLogin(c, 0, name); session.CodeOf(err) != session.CodeConflict {
 			t.Errorf("%s meanwhile: got %+v, %v", name, issued.Session, err)
 		}
 	}
 }
 
-func TestGroupsGivePolicies(t *testing.T) {
+func TestDirectory_GroupsGrantPolicies(t *testing.T) {
 	t.Parallel()
-	o := &office{policies: []string{"night", "day"}}
-	c := startTrio(t, 1, func(_ int, config *node.Config) {
+	o := &fakeDirectory{policies: []string{"night", "day"}}
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
 		config.Authenticators = []auth.Authenticator{o}
 		for _, name := range []string{"night", "day", "other"} {
 			p := session.DefaultPolicy()
@@ -194,8 +193,8 @@ func TestGroupsGivePolicies(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, l := range []struct {
-		user, asked, want string
-		code              session.Code
+		user, requested, want string
+		code                  session.Code
 	}{
 		{"zoe", "", "night", ""}, {"zoe", "day", "day", ""}, {"zoe", "default", "default", ""}, {"zoe", "other", "",
 			session.CodeForbidden},
@@ -205,21 +204,21 @@ func TestGroupsGivePolicies(t *testing.T) {
 		issued, err := c.nodes[0].Login(
 			t.Context(),
 			from("192.0.2.1"),
-			session.Login{User: l.user, Password: "office " + l.user, Policy: l.asked},
+			session.Login{User: l.user, Password: "office " + l.user, Policy: l.requested},
 		)
 		if session.CodeOf(err) != l.code || issued.Policy != l.want {
-			t.Errorf("%s under %q: got %q, %v; want %q, %q", l.user, l.asked, issued.Policy, err, l.want, l.code)
+			t.Errorf("%s under %q: got %q, %v; want %q, %q", l.user, l.requested, issued.Policy, err, l.want, l.code)
 		}
 	}
 }
 
-// TestGroupsGiveRoles: at log-in and at each new proof, and never to an account.
-func TestGroupsGiveRoles(t *testing.T) {
+// Groups grant roles at login and at each reauthentication, but never to a user with an account.
+func TestDirectory_GroupsGrantRoles(t *testing.T) {
 	t.Parallel()
-	o := &office{roles: []session.Role{session.RoleAdmin}}
-	c := startOffice(t, 3, o)
+	o := &fakeDirectory{roles: []session.Role{session.RoleAdmin}}
+	c := startWithDirectory(t, 3, o)
 	n := c.nodes[1]
-	zoe, err := officeLogin(c, 0, "zoe")
+	zoe, err := directoryLogin(c, 0, "zoe")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -227,7 +226,7 @@ func TestGroupsGiveRoles(t *testing.T) {
 	if _, err := n.CreateUser(t.Context(), call, session.NewUser{Name: "ann"}); err != nil {
 		t.Fatalf("an admin by its groups: %v", err)
 	}
-	ann, err := officeLogin(c, 2, "ann")
+	ann, err := directoryLogin(c, 2, "ann")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -236,7 +235,7 @@ func TestGroupsGiveRoles(t *testing.T) {
 	}
 	o.roles = nil
 	if _, err := n.ListUsers(t.Context(), call, session.Page{}); err != nil {
-		t.Errorf("a living session keeps what it has: %v", err)
+		t.Errorf("an active session keeps its roles: %v", err)
 	}
 	proved, err := n.Reauthenticate(t.Context(), call, session.Proof{Password: "office zoe"})
 	if err != nil {
@@ -245,7 +244,7 @@ func TestGroupsGiveRoles(t *testing.T) {
 	if _, err := n.ListUsers(t.Context(), with(proved.Key), session.Page{}); session.CodeOf(err) != session.CodeForbidden {
 		t.Errorf("after a new proof, out of the group: %v", err)
 	}
-	later, err := officeLogin(c, 2, "zoe")
+	later, err := directoryLogin(c, 2, "zoe")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -254,11 +253,11 @@ func TestGroupsGiveRoles(t *testing.T) {
 	}
 }
 
-// TestHashesAreMadeAnewAtLogin when costs were raised, without ending what the user has.
-func TestHashesAreMadeAnewAtLogin(t *testing.T) {
+// After the costs are raised, a login rehashes the password without revoking the user's sessions.
+func TestLogin_RehashesOutdatedPassword(t *testing.T) {
 	t.Parallel()
 	params := auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
-	c := startTrio(t, 1, func(_ int, config *node.Config) { config.Hashing = auth.Config{Params: params} })
+	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Hashing = auth.Config{Params: params} })
 	first := c.admin(0)
 	cheap := c.nodes[0].PasswordHash("admin")
 	c.admin(0)
@@ -291,16 +290,16 @@ func TestHashesAreMadeAnewAtLogin(t *testing.T) {
 	}
 }
 
-func TestUsersChangeTheirOwnPassword(t *testing.T) {
+func TestUpdateUser_OwnPassword(t *testing.T) {
 	t.Parallel()
-	o := &office{}
-	c := startOffice(t, 1, o)
+	o := &fakeDirectory{}
+	c := startWithDirectory(t, 1, o)
 	n, admin := c.nodes[0], c.admin(0)
 	if _, err := n.CreateUser(t.Context(), admin, session.NewUser{Name: "ann", Password: "the first one"}); err != nil {
 		t.Fatal(err)
 	}
 	mine, elsewhere := c.login(0, "ann", "the first one"), c.login(0, "ann", "the first one")
-	guest, err := officeLogin(c, 0, "zoe")
+	guest, err := directoryLogin(c, 0, "zoe")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -351,10 +350,10 @@ func TestUsersChangeTheirOwnPassword(t *testing.T) {
 	c.login(0, "ann", "the second one")
 }
 
-// TestAnAdminStays though admins end each other at the same time at different nodes.
-func TestAnAdminStays(t *testing.T) {
+// One admin remains even if admins remove each other concurrently on different nodes.
+func TestUsers_LastAdminRemains(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 3, nil)
+	c := startCluster(t, 3, nil)
 	admins := []session.Call{c.admin(0)}
 	for _, name := range []string{"bea", "cat"} {
 		if _, err := c.nodes[0].CreateUser(t.Context(), admins[0], session.NewUser{Name: name, Password: adminPassword,
@@ -395,6 +394,6 @@ func TestAnAdminStays(t *testing.T) {
 		}
 	}
 	if left == 0 {
-		t.Errorf("nobody is left to administer: %+v", users.Items)
+		t.Errorf("no admin is left: %+v", users.Items)
 	}
 }

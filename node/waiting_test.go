@@ -9,17 +9,17 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// A node whose gossip key differs waits for a cluster for ever. Every answer says what is wrong, also that of
-// "hydrastore cluster members".
-func TestANodeWithAnotherKeySaysSo(t *testing.T) {
+// A node with a different gossip key never joins. Every response gives the reason, including that of "hydrastore
+// cluster members".
+func TestJoin_ReportsGossipKeyMismatch(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, 1, nil)
+	c := startCluster(t, 1, nil)
 	config := node.DefaultConfig()
 	config.Cluster.Dir = t.TempDir()
 	config.Cluster.PeerListen, config.Cluster.GossipListen = "127.0.0.1:0", "127.0.0.1:0"
 	config.Cluster.GossipKeys = [][]byte{[]byte("a different key!")}
 	config.Cluster.Join, config.Cluster.BootstrapExpect = c.addrs, 0
-	config.Hashing, config.Logger = cheapHashing, testLogger(t, "stranger")
+	config.Hashing, config.Logger = cheapHashing, testLogger(t, "outsider")
 	config.Fatal = func(err error) { t.Errorf("the node failed: %v", err) }
 	n, err := node.New(config)
 	if err != nil {
@@ -33,7 +33,7 @@ func TestANodeWithAnotherKeySaysSo(t *testing.T) {
 		_, err := n.ClusterStatus(t.Context(), operator)
 		for _, err := range []error{err, n.Ready(false)} {
 			if err == nil || !strings.Contains(err.Error(), "gossip keys") {
-				return fmt.Errorf("it says: %w", err)
+				return fmt.Errorf("got: %w", err)
 			}
 		}
 		return nil

@@ -8,18 +8,18 @@ import (
 	"github.com/hydrastore/hydrastore/node/webhook"
 )
 
-// leases lets the webhook's sender ask for its lease in this node's name.
-type leases struct{ *Node }
+// nodeLeases acquires the webhook sender's lease under this node's id.
+type nodeLeases struct{ *Node }
 
-func (l leases) Lease(ctx context.Context, name string, d time.Duration, note []byte) (bool, []byte, error) {
-	return l.service.Lease(ctx, l.NodeID(), name, d, note)
+func (l nodeLeases) AcquireLease(ctx context.Context, name string, d time.Duration, note []byte) (bool, []byte, error) {
+	return l.service.AcquireLease(ctx, l.NodeID(), name, d, note)
 }
 
-// openWebhook makes the sender, if there is a receiver.
+// openWebhook creates the sender, if a receiver is configured.
 func (n *Node) openWebhook() {
 	if c := n.config.Webhook; c.URL != "" {
 		c.Logger = n.logger
-		n.webhook = webhook.New(c, leases{n})
+		n.webhook = webhook.New(c, nodeLeases{n})
 	}
 }
 
@@ -29,5 +29,6 @@ func (n *Node) collectWebhook(out metric.Scrape) {
 	out.Counter("webhook_requests_total", requests, float64(m.Delivered), "outcome", "delivered")
 	out.Counter("webhook_requests_total", requests, float64(m.Failed), "outcome", "failed")
 	out.Gauge("webhook_failing_seconds",
-		"For how long the webhook's receiver has not taken the next event; 0 when it does.", m.Failing.Seconds())
+		"How long the webhook's receiver has been failing to accept the next event; 0 when it is healthy.",
+		m.Failing.Seconds())
 }

@@ -7,16 +7,16 @@ import (
 	"unicode/utf8"
 )
 
-// An application is a program that keeps its users' sessions here under names and in a form of its own, as session
-// libraries do that speak the Redis protocol. It has a service account, whose keys open its space of sessions and no
-// other.
+// An application is a program that stores its users' sessions here under its own keys and in its own format, as session
+// libraries for Redis do. It has a service account, whose keys grant access to its keyspace only.
 //
-// A name contains the id that a browser holds, so it is as secret as a key. The log has a keyed hash of it.
+// The Redis key of a session contains the id that the browser holds, so it is as secret as a session key. The log
+// stores a keyed hash of it.
 
 const (
 	// MaxApplications bounds the applications of a cluster.
 	MaxApplications = 1024
-	// MaxApplicationNameBytes bounds the name of an application, and of a table of users. It leaves room for users' ids.
+	// MaxApplicationNameBytes bounds the name of an application or realm. It leaves space for user ids.
 	MaxApplicationNameBytes = 64
 	// MaxPatterns bounds Application.SessionPatterns, and MaxPatternBytes each of them.
 	MaxPatterns     = 64
@@ -26,9 +26,9 @@ const (
 	// MinQuotaBytes is the lowest Application.MaxMemoryBytes, MaxQuotaBytes the highest.
 	MinQuotaBytes = 64 << 10
 	MaxQuotaBytes = 1 << 50
-	// MaxPrefixBytes bounds the part of a name that is no secret.
+	// MaxPrefixBytes bounds the non-secret prefix of a session's Redis key.
 	MaxPrefixBytes = 64
-	// MaxPrefixes bounds how many different ones an application has, in each database. Further sessions have none.
+	// MaxPrefixes bounds an application's distinct prefixes per database. Further sessions have no prefix.
 	MaxPrefixes = 64
 	// MaxUserFieldBytes bounds Application.UserField.
 	MaxUserFieldBytes = 256
@@ -40,9 +40,9 @@ const (
 	TombstoneLifetime = 10 * time.Minute
 	// MaxTombstones bounds the tombstones of the cluster. The one that expires first is dropped.
 	MaxTombstones = 1_000_000
-	// PeopleOfCluster in Application.People means the cluster's own accounts.
-	PeopleOfCluster = "cluster"
-	// NoUserField in Application.UserField means that values do not tell who is logged in.
+	// ClusterRealm in Application.Realm selects the cluster's own accounts.
+	ClusterRealm = "cluster"
+	// NoUserField in Application.UserField means that values do not identify the logged-in user.
 	NoUserField = "none"
 )
 
@@ -50,37 +50,37 @@ const (
 type Application struct {
 	Name   string // of its service account, folded; without "/"
 	Policy string // of its sessions
-	// Framework names a built-in profile; Profile is the YAML source of an own one. With neither, the framework is
+	// Framework names a built-in profile; Profile is the YAML source of a custom one. With neither, the framework is
 	// detected at the first login and stored here. See docs/profiles.md.
 	Framework, Profile string
 	// UserField overrides the profile's path of the user id; NoUserField means that values are not parsed.
 	UserField string
-	People    string // whose users they are: applications that say the same share them. "" = Name
-	// SessionPatterns are the names of its session keys beside those of the profile. All other keys are plain.
+	Realm     string // applications in the same realm share their users; "" = Name
+	// SessionPatterns match session keys in addition to the profile's patterns. All other keys are plain.
 	SessionPatterns []string
 	MaxMemoryBytes  int64    // its quota; 0 = an equal share of the cluster's budget
 	Eviction        Eviction // "" = EvictAnonymous
 	ScriptsDisabled bool
 
 	CreatedAt time.Time
-	Sessions  int // that live
+	Sessions  int // active sessions
 	Usage     ApplicationUsage
 	// Warnings are sentences on why a revocation may leave a user logged in, with the remedy.
 	Warnings []string
 }
 
-// ValidateApplication tells what is wrong with an application. That its policy exists is for others to judge.
+// ValidateApplication returns the first rule that a violates. It does not check that the policy exists.
 func ValidateApplication(a Application) error {
 	switch {
 	case a.Name == "" || len(a.Name) > MaxApplicationNameBytes || strings.Contains(a.Name, "/"),
-		a.Name == PeopleOfCluster:
-		return Invalid("name", "must have 1 to %d bytes, no slash, and not be %q", MaxApplicationNameBytes, PeopleOfCluster)
-	case len(a.People) > MaxApplicationNameBytes || strings.Contains(a.People, "/"):
+		a.Name == ClusterRealm:
+		return Invalid("name", "must have 1 to %d bytes, no slash, and not be %q", MaxApplicationNameBytes, ClusterRealm)
+	case len(a.Realm) > MaxApplicationNameBytes || strings.Contains(a.Realm, "/"):
 		return Invalid("realm", "must have at most %d bytes and no slash", MaxApplicationNameBytes)
 	case len(a.UserField) > MaxUserFieldBytes:
 		return TooLarge("user_field", "must have at most %d bytes", MaxUserFieldBytes)
 	case len(a.Framework) > MaxApplicationNameBytes || a.Framework != "" && a.Profile != "":
-		return Invalid("framework", "must name a built-in profile, and excludes an own profile")
+		return Invalid("framework", "must name a built-in profile, and excludes a custom profile")
 	case len(a.Profile) > MaxProfileBytes || !utf8.ValidString(a.Profile):
 		return Invalid("profile", "must be UTF-8 of at most %d bytes", MaxProfileBytes)
 	case len(a.SessionPatterns) > MaxPatterns:
@@ -98,22 +98,21 @@ func ValidateApplication(a Application) error {
 	return nil
 }
 
-// Applications serves the programs that keep sessions of their own, and those who look after them. Calls are
-// authenticated as everywhere.
+// Applications serves applications and their administrators. Every call is authenticated.
 type Applications interface {
-	// OpenKeyspace authenticates a connection. name "" = whichever application the key belongs to. CodeUnauthenticated:
-	// the key opens no application, or another one.
+	// OpenKeyspace authenticates a connection. An empty name selects the application that the key belongs to. It returns
+	// CodeUnauthenticated if the key belongs to no application, or to a different one.
 	OpenKeyspace(ctx context.Context, c Call, name string) (Keyspace, error)
 
-	// CreateApplication makes the account, and a key for it. The rest is for admins, too.
+	// CreateApplication creates the service account and its first key. It and the methods below require role admin.
 	CreateApplication(ctx context.Context, c Call, a Application) (NewApplication, error)
 	ListApplications(ctx context.Context, c Call) ([]Application, Meta, error)
 	GetApplication(ctx context.Context, c Call, name string) (Application, Meta, error)
 	// UpdateApplication replaces all but the name, and reclassifies the stored keys: in the background if they are many.
 	UpdateApplication(ctx context.Context, c Call, a Application) (Application, Meta, error)
-	// IssueApplicationKey gives an application another key. Earlier ones work until somebody revokes them.
+	// IssueApplicationKey issues an additional key. Earlier keys stay valid until they are revoked.
 	IssueApplicationKey(ctx context.Context, c Call, name string) (NewApplication, error)
-	// DeleteApplication ends all of an application's sessions and removes it.
+	// DeleteApplication revokes all sessions of an application and deletes it.
 	DeleteApplication(ctx context.Context, c Call, name string) (Revoked, error)
 }
 
@@ -121,8 +120,8 @@ type Applications interface {
 type NewApplication struct {
 	Application
 	Key Key
-	// Address has the key, for the application's session library: redis://shop:KEY@HOST:8703. "" = the node that answers
-	// does not speak the Redis protocol.
+	// Address is the URL for the application's session library, including the key: redis://shop:KEY@HOST:8703. It is empty
+	// if the responding node does not serve the Redis protocol.
 	Address string
 	Meta
 }

@@ -5,19 +5,19 @@ import (
 	"sync"
 )
 
-// arrival remembers of one request which of its keys were spent when it came. A request can ask a Service several
-// times, and its body can come late: what happens to a key meanwhile is no theft. It is the request's context, too:
-// every request has one.
+// arrival is a request context that records which of the request's keys were already superseded when it arrived. A
+// request can call a Service several times and its body can arrive late, so a rotation in the meantime must not be
+// mistaken for theft.
 type arrival struct {
 	context.Context
 	mu    sync.Mutex
 	keys  []keyAtArrival
-	first [1]keyAtArrival // nearly always enough
+	first [1]keyAtArrival // backs keys; nearly always enough
 }
 
 type keyAtArrival struct {
-	key   KeyHash
-	spent bool
+	key        KeyHash
+	superseded bool
 }
 
 type arrivalKey struct{}
@@ -30,9 +30,9 @@ func (a *arrival) Value(key any) any {
 	return a.Context.Value(key)
 }
 
-// WithArrival returns the context of one request, with which it may ask a Service several times.
+// WithArrival returns the context for one request, which may call a Service several times.
 func WithArrival(ctx context.Context) context.Context {
-	if _, begun := ctx.Value(arrivalKey{}).(*arrival); begun {
+	if _, found := ctx.Value(arrivalKey{}).(*arrival); found {
 		return ctx
 	}
 	a := &arrival{Context: ctx}
@@ -40,21 +40,21 @@ func WithArrival(ctx context.Context) context.Context {
 	return a
 }
 
-// SpentAtArrival tells whether a key was spent when the request came that ctx belongs to: the first answer of now
-// counts for all of it.
-func SpentAtArrival(ctx context.Context, k KeyHash, now func(KeyHash) bool) bool {
-	a, begun := ctx.Value(arrivalKey{}).(*arrival)
-	if !begun {
+// SupersededAtArrival reports whether k was superseded when the request of ctx arrived. The first result of now is
+// cached for the whole request.
+func SupersededAtArrival(ctx context.Context, k KeyHash, now func(KeyHash) bool) bool {
+	a, found := ctx.Value(arrivalKey{}).(*arrival)
+	if !found {
 		return now(k)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, known := range a.keys {
 		if known.key == k {
-			return known.spent
+			return known.superseded
 		}
 	}
-	spent := now(k)
-	a.keys = append(a.keys, keyAtArrival{k, spent})
-	return spent
+	superseded := now(k)
+	a.keys = append(a.keys, keyAtArrival{k, superseded})
+	return superseded
 }

@@ -8,15 +8,15 @@ import (
 	"unicode/utf8"
 )
 
-// AttributeLimits are what a node takes of a session's attributes.
+// AttributeLimits are a node's size limits for the attributes of a session.
 type AttributeLimits struct {
-	Bytes    int // of one value, in canonical JSON; from DefaultAttributeBytes to MaxAttributeBytes
-	AllBytes int // of names and values together; from DefaultAttributesBytes to MaxAttributesBytes
+	Bytes      int // of one value, in canonical JSON; from DefaultAttributeBytes to MaxAttributeBytes
+	TotalBytes int // of names and values together; from DefaultAttributesBytes to MaxAttributesBytes
 }
 
-// DefaultAttributeLimits are those of a node that is not set otherwise.
+// DefaultAttributeLimits returns the limits that apply unless configured otherwise.
 func DefaultAttributeLimits() AttributeLimits {
-	return AttributeLimits{Bytes: DefaultAttributeBytes, AllBytes: DefaultAttributesBytes}
+	return AttributeLimits{Bytes: DefaultAttributeBytes, TotalBytes: DefaultAttributesBytes}
 }
 
 // Validate reports the first field that is out of bounds.
@@ -24,17 +24,17 @@ func (l AttributeLimits) Validate() error {
 	switch {
 	case l.Bytes < DefaultAttributeBytes || l.Bytes > MaxAttributeBytes:
 		return Invalid("limits.attribute_kib", "must be from %d to %d", DefaultAttributeBytes>>10, MaxAttributeBytes>>10)
-	case l.AllBytes < max(DefaultAttributesBytes, l.Bytes) || l.AllBytes > MaxAttributesBytes:
+	case l.TotalBytes < max(DefaultAttributesBytes, l.Bytes) || l.TotalBytes > MaxAttributesBytes:
 		return Invalid("limits.attributes_kib", "must be from %d to %d, and no less than limits.attribute_kib",
 			DefaultAttributesBytes>>10, MaxAttributesBytes>>10)
 	}
 	return nil
 }
 
-// SealedBytes is the length of the longest value that can be kept sealed.
+// SealedBytes returns the maximum length of a value that can be sealed.
 func (l AttributeLimits) SealedBytes() int { return l.Bytes - SealOverheadBytes }
 
-// CheckSealed judges the lengths of values that are to be sealed.
+// CheckSealed validates the lengths of values that are to be sealed.
 func (l AttributeLimits) CheckSealed(values Attributes) error {
 	for _, value := range values {
 		if len(value) > l.SealedBytes() {
@@ -63,14 +63,14 @@ func (p AttributePatch) Canonical(l AttributeLimits) (AttributePatch, error) {
 		total += len(name) + len(canonical)
 		out[name] = canonical
 	}
-	if total > l.AllBytes {
+	if total > l.TotalBytes {
 		return nil, TooLarge("attributes", "names and values have at most %d bytes together, these have %d; "+
-			"limits.attributes_kib raises that", l.AllBytes, total)
+			"limits.attributes_kib raises that", l.TotalBytes, total)
 	}
 	return out, nil
 }
 
-// Canonical is AttributePatch.Canonical for first values, where a null has no meaning and is dropped.
+// Canonical is AttributePatch.Canonical for initial values. Null values are dropped.
 func (a Attributes) Canonical(l AttributeLimits) (Attributes, error) {
 	patch, err := AttributePatch(a).Canonical(l)
 	if err != nil {
@@ -85,10 +85,10 @@ func (a Attributes) Canonical(l AttributeLimits) (Attributes, error) {
 	return out, nil
 }
 
-// IsDeletion tells whether a canonical value of a patch deletes its key.
+// IsDeletion reports whether a canonical patch value deletes its key.
 func IsDeletion(value json.RawMessage) bool { return string(value) == "null" }
 
-// ReservedAttributePrefix begins the names of attributes that only Hydrastore itself sets.
+// ReservedAttributePrefix is the name prefix of attributes that only Hydrastore sets.
 const ReservedAttributePrefix = "hydrastore."
 
 func validateAttributeName(name string) error {
@@ -105,43 +105,43 @@ func validateAttributeName(name string) error {
 	return nil
 }
 
-func canonicalValue(name string, value json.RawMessage, most int) (json.RawMessage, error) {
-	if len(value) > 4*most {
-		return nil, errAttributeTooLarge(name, len(value), most)
+func canonicalValue(name string, value json.RawMessage, maxSize int) (json.RawMessage, error) {
+	if len(value) > 4*maxSize {
+		return nil, errAttributeTooLarge(name, len(value), maxSize)
 	}
 	if err := checkDepth(name, value); err != nil {
 		return nil, err
 	}
 	if !utf8.Valid(value) || !json.Valid(value) {
-		return nil, Invalid("attributes."+cut(name), "the value is not one JSON value in UTF-8")
+		return nil, Invalid("attributes."+truncate(name), "the value is not one JSON value in UTF-8")
 	}
 	decoder := json.NewDecoder(bytes.NewReader(value))
-	decoder.UseNumber() // a number keeps its spelling: 64-bit integers survive
+	decoder.UseNumber() // preserves 64-bit integers
 	var decoded any
 	if err := decoder.Decode(&decoded); err != nil {
-		return nil, Invalid("attributes."+cut(name), "the value is not one JSON value in UTF-8")
+		return nil, Invalid("attributes."+truncate(name), "the value is not one JSON value in UTF-8")
 	}
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(decoded); err != nil {
-		return nil, Invalid("attributes."+cut(name), "the value cannot be written as JSON")
+		return nil, Invalid("attributes."+truncate(name), "the value cannot be written as JSON")
 	}
 	canonical := bytes.TrimSuffix(out.Bytes(), []byte("\n"))
-	if len(canonical) > most {
-		return nil, errAttributeTooLarge(name, len(canonical), most)
+	if len(canonical) > maxSize {
+		return nil, errAttributeTooLarge(name, len(canonical), maxSize)
 	}
 	return canonical, nil
 }
 
-func errAttributeTooLarge(name string, bytes, most int) *Error {
+func errAttributeTooLarge(name string, bytes, maxSize int) *Error {
 	return TooLarge(
-		"attributes."+cut(name), "a value has at most %d bytes, this has %d; limits.attribute_kib raises that",
-		most, bytes,
+		"attributes."+truncate(name), "a value has at most %d bytes, this has %d; limits.attribute_kib raises that",
+		maxSize, bytes,
 	)
 }
 
-// checkDepth bounds nesting before anything recursive sees the value.
+// checkDepth bounds the nesting depth before any recursive code sees the value.
 func checkDepth(name string, value []byte) error {
 	depth, inString := 0, false
 	for i := 0; i < len(value); i++ {
@@ -153,7 +153,7 @@ func checkDepth(name string, value []byte) error {
 		case inString:
 		case c == '{' || c == '[':
 			if depth++; depth > MaxAttributeDepth {
-				return TooLarge("attributes."+cut(name), "a value nests at most %d levels deep", MaxAttributeDepth)
+				return TooLarge("attributes."+truncate(name), "a value nests at most %d levels deep", MaxAttributeDepth)
 			}
 		case c == '}' || c == ']':
 			depth--

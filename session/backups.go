@@ -6,58 +6,58 @@ import (
 	"time"
 )
 
-// Backup is what a cluster held at one moment. It keeps memory until Release.
+// Backup is a point-in-time copy of a cluster's state. It retains memory until Release.
 type Backup interface {
-	// Save writes the backup, once. The cluster goes on meanwhile.
+	// Save writes the backup. Call it at most once. The cluster keeps serving meanwhile.
 	Save(w io.Writer) error
 	Release()
 }
 
-// RestoredSessions says what a restore does with the sessions of a backup.
+// RestoredSessions selects what a restore does with the sessions in a backup.
 type RestoredSessions string
 
 const (
-	// KeepSessions makes their keys good again, also those of sessions that were ended after the backup.
+	// KeepSessions restores the sessions, including those revoked after the backup was taken.
 	KeepSessions RestoredSessions = "keep"
 	// DropSessions omits them, so all users log in again. Application keys are kept.
 	DropSessions RestoredSessions = "drop"
 )
 
-// RestoreOptions of a restore.
+// RestoreOptions configure a restore.
 type RestoreOptions struct {
-	Sessions RestoredSessions // one of the two
-	// Extend adds the time since the backup to all deadlines of sessions. Otherwise it counts as time without use.
+	Sessions RestoredSessions // required
+	// Extend adds the time since the backup to all session deadlines. Otherwise it counts as idle time.
 	Extend bool
-	// Move is set for the backup of a cluster whose sessions are moved. "" = the cluster forgets what it holds, and serves
-	// when everything is there.
-	Move RestoreMove
-	// Replace lets a move fill a cluster that holds users or sessions, which it then forgets.
+	// Migration is set when the backup comes from a cluster that is being migrated. If empty, the cluster discards its
+	// state and resumes serving once the restore completes.
+	Migration RestoreMove
+	// Replace lets a migration overwrite a cluster that already has users or sessions.
 	Replace bool
 }
 
-// RestoreMove says what a restore does for a move.
+// RestoreMove selects what a restore does as part of a migration.
 type RestoreMove string
 
 const (
-	// CheckForMove reads the backup, says what stands in the way of a move, and changes nothing.
-	CheckForMove RestoreMove = "check"
-	// FillForMove brings everything, and leaves it to MoveFinish to let the cluster serve. CodeExists: it was moved here
-	// before, and the cluster serves it.
-	FillForMove RestoreMove = "import"
+	// MigrationCheck reads the backup and reports what would prevent a migration. It changes nothing.
+	MigrationCheck RestoreMove = "check"
+	// MigrationRestore restores everything, but the cluster serves only after MigrationFinish. It fails with CodeExists if
+	// this migration has already completed.
+	MigrationRestore RestoreMove = "import"
 )
 
-// Restored is what a restore has brought.
+// Restored is the result of a restore.
 type Restored struct {
 	Time     time.Time // of the backup
 	Users    int       // with an account
 	Sessions int
-	TimedOut int // sessions left out, because they have timed out since the backup
-	// Regained has the first MaxRegained of RegainedTotal entries. It is empty for a move.
+	TimedOut int // sessions skipped because they expired since the backup
+	// Regained has the first MaxRegained of RegainedTotal entries. It is empty for a migration.
 	Regained      []RegainedAccess
 	RegainedTotal int
-	// Origin and Filling are for MoveFinish, after FillForMove.
-	Origin  string
-	Filling uint64
+	// Origin and RestoreNumber are passed to MigrationFinish after MigrationRestore.
+	Origin        string
+	RestoreNumber uint64
 	Meta
 }
 
@@ -80,12 +80,12 @@ const (
 	RegainApplicationKey = "application_key"
 )
 
-// Backups save what a cluster holds, and bring it back.
+// Backups saves and restores the state of a cluster.
 type Backups interface {
-	// Backup fixes everything that was acknowledged before the call. It is for admins and operators.
+	// Backup captures all writes acknowledged before the call. It is for admins and operators.
 	Backup(ctx context.Context, c Call) (Backup, error)
-	// Restore replaces all that the cluster holds by a backup. It reads the file to its end, or to its first mistake,
-	// before it changes anything. It is for operators (Call.Operator). After an error that says so, the cluster serves
-	// nobody until a restore succeeds.
+	// Restore replaces the cluster's state with a backup. It reads and validates the whole file before it changes
+	// anything. It is for operators (Call.Operator). Some errors state that the cluster will not serve until a restore
+	// succeeds.
 	Restore(ctx context.Context, c Call, file io.Reader, o RestoreOptions) (Restored, error)
 }

@@ -2,8 +2,8 @@ package session
 
 import "slices"
 
-// Over lays a change over p.
-func (ch PolicyChange) Over(p Policy) Policy {
+// ApplyTo returns p with the change applied.
+func (ch PolicyChange) ApplyTo(p Policy) Policy {
 	set(&p.IdleTimeout, ch.IdleTimeout)
 	set(&p.AbsoluteLifetime, ch.AbsoluteLifetime)
 	set(&p.TouchWindow, ch.TouchWindow)
@@ -17,13 +17,13 @@ func (ch PolicyChange) Over(p Policy) Policy {
 	set(&p.RotateGrace, ch.RotateGrace)
 	set(&p.KeyFormat, ch.KeyFormat)
 	set(&p.DeviceBound, ch.DeviceBound)
-	p.PolicyLimits = ch.LimitsChange.Over(p.PolicyLimits)
+	p.PolicyLimits = ch.LimitsChange.ApplyTo(p.PolicyLimits)
 	return p
 }
 
-// NormalPolicyNames validates the list of policies that a user may log in under; none means those that are open to
-// all: see IsOpenPolicy.
-func NormalPolicyNames(names []string) ([]string, error) {
+// NormalizePolicyNames validates the policies that a user may log in under. An empty list means the open policies: see
+// IsOpenPolicy.
+func NormalizePolicyNames(names []string) ([]string, error) {
 	if len(names) > MaxPoliciesPerUser {
 		return nil, TooLarge("policies", "a user has at most %d policies", MaxPoliciesPerUser)
 	}
@@ -38,7 +38,7 @@ func NormalPolicyNames(names []string) ([]string, error) {
 	return names, nil
 }
 
-// Size is how many items the page has at most.
+// Size returns the maximum number of items on the page, or CodeInvalid if Limit is out of range.
 func (p Page) Size() (int, error) {
 	switch {
 	case p.Limit == 0:

@@ -8,17 +8,16 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestAChangeHasEveryRule: a policy laid over another one as a change gives the first one's rules, whatever fields
-// policies get.
-func TestAChangeHasEveryRule(t *testing.T) {
+// Applying one policy to another as a change must copy all its rules, including fields added later.
+func TestPolicyChange_CoversEveryField(t *testing.T) {
 	t.Parallel()
 	for _, p := range session.Presets() {
 		for _, base := range session.Presets() {
-			got := p.AsChange().Over(base)
+			got := p.AsChange().ApplyTo(base)
 			if !got.SameRules(p) || got.Name != base.Name {
 				t.Errorf("%s over %s gives %+v", p.Name, base.Name, got)
 			}
-			if same := (session.PolicyChange{}).Over(base); same != base {
+			if same := (session.PolicyChange{}).ApplyTo(base); same != base {
 				t.Errorf("no change of %s gives %+v", base.Name, same)
 			}
 		}
@@ -31,7 +30,7 @@ func TestAChangeHasEveryRule(t *testing.T) {
 	}
 }
 
-func TestRolesInForce(t *testing.T) {
+func TestEffectiveRoles(t *testing.T) {
 	t.Parallel()
 	const user, service, admin = session.RoleUser, session.RoleService, session.RoleAdmin
 	for _, c := range []struct{ given, account, want []session.Role }{
@@ -44,17 +43,17 @@ func TestRolesInForce(t *testing.T) {
 		{[]session.Role{admin, user}, []session.Role{user}, []session.Role{user}},
 		{[]session.Role{admin, service}, []session.Role{service, user}, []session.Role{service, user}},
 	} {
-		if got := session.RolesInForce(c.given, c.account); !slices.Equal(got, c.want) {
+		if got := session.EffectiveRoles(c.given, c.account); !slices.Equal(got, c.want) {
 			t.Errorf("given %v, account %v: got %v, want %v", c.given, c.account, got, c.want)
 		}
 	}
 	if session.GainsRights([]session.Role{admin}, []session.Role{service}) ||
 		!session.GainsRights([]session.Role{user}, []session.Role{service}) {
-		t.Error("gains are judged wrongly")
+		t.Error("GainsRights returned the wrong result")
 	}
 }
 
-func TestIDsAndHashesAsText(t *testing.T) {
+func TestIDAndKeyHash_MarshalText(t *testing.T) {
 	t.Parallel()
 	id, hash := session.ID{1, 2, 15: 255}, session.KeyHash{0: 255, 31: 7}
 	idText, _ := id.MarshalText()

@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// commonPasswords are the 3,000 most common ones of those that are long enough (ASVS 5.0, 6.2.4), in lower case, one a
-// line, sorted. docs/dependencies.md says where they are from.
+// commonPasswords holds the 3,000 most common passwords of sufficient length (ASVS 5.0, 6.2.4): lower case, one per
+// line, sorted. docs/dependencies.md names the source.
 //
 //go:embed common_passwords.txt
 var commonPasswords string
 
 const commonPasswordCount = 3000
 
-// isCommon reports whether a password is in the list, in upper or lower case.
+// isCommon reports whether a password is in the list, ignoring case.
 func isCommon(password string) bool {
 	line := strings.ToLower(password) + "\n"
 	return strings.Count(line, "\n") == 1 &&

@@ -13,60 +13,60 @@ import (
 	"time"
 )
 
-// DeviceBinding says whether a policy's sessions are bound to the devices of their users. The browser of a bound
-// session proves again and again that it has a private key, which it cannot give away. So a stolen cookie ends soon.
+// DeviceBinding specifies whether a policy's sessions are bound to their users' devices. The browser of a bound session
+// periodically proves possession of a non-exportable private key, so a stolen cookie expires quickly.
 type DeviceBinding string
 
 const (
 	DeviceOff   DeviceBinding = "off"   // the default
-	DeviceOffer DeviceBinding = "offer" // browsers that can are bound; the sessions of all others stay as they are
-	// DeviceRequire ends a session that is not bound within DeviceRegistrationTime, unless it is permanent.
+	DeviceOffer DeviceBinding = "offer" // binds sessions of supporting browsers; others stay unbound
+	// DeviceRequire expires a session that is not bound within DeviceRegistrationTime, unless it is permanent.
 	DeviceRequire DeviceBinding = "require"
 )
 
 const (
-	// DefaultDeviceCookie is how long the cookie of a bound session lives. Chromium signs some six times in nine minutes
-	// for a site, and begins two minutes before the cookie's end: a shorter life can use that up.
+	// DefaultDeviceCookie is the cookie lifetime of a bound session. Chromium signs about six times in nine minutes per
+	// site and starts two minutes before the cookie expires, so a shorter lifetime can exhaust that quota.
 	DefaultDeviceCookie = 5 * time.Minute
 	MinDeviceCookie     = time.Second
 	MaxDeviceCookie     = 30 * time.Minute
-	// DeviceRegistrationTime is how long a browser has to bind a session after its log-in.
+	// DeviceRegistrationTime is how long a browser has to bind a session after login.
 	DeviceRegistrationTime = time.Minute
-	// DeviceChallengeLifetime is how long a device has to answer a challenge.
+	// DeviceChallengeLifetime is how long a device has to respond to a challenge.
 	DeviceChallengeLifetime = 5 * time.Minute
-	// MaxDeviceKeyBytes is the size of the longest public key: RSA with 4,096 bits takes 550.
+	// MaxDeviceKeyBytes bounds a device's public key. A 4,096-bit RSA key takes 550 bytes.
 	MaxDeviceKeyBytes = 1024
-	// MaxDeviceProofBytes is the size of the longest proof that a device sends.
+	// MaxDeviceProofBytes bounds the proof that a device sends.
 	MaxDeviceProofBytes = 8 << 10
-	// DeviceSecretBytes is the size of the secret from which the challenges of one session are made.
+	// DeviceSecretBytes is the size of the per-session secret from which challenges are derived.
 	DeviceSecretBytes = 32
 
-	registrationUse = "hydrastore device registration v1"
-	instantBytes    = 8
+	registrationLabel = "hydrastore device registration v1"
+	timestampBytes    = 8
 )
 
-// DeviceKeyLife is how long a key of a bound session works: a tenth longer than its cookie lives, for answers and
-// requests under way.
-func DeviceKeyLife(cookie time.Duration) time.Duration { return cookie + cookie/10 }
+// DeviceKeyLifetime returns how long the key of a bound session is valid: 10% longer than its cookie, to cover requests
+// and responses in flight.
+func DeviceKeyLifetime(cookie time.Duration) time.Duration { return cookie + cookie/10 }
 
 var challengeEncoding = base64.RawURLEncoding.Strict()
 
-// DeviceProof is what a browser sends to be given the next key of its session.
+// DeviceProof is what a browser sends to obtain its session's next key.
 type DeviceProof struct {
-	Session ID // whose key is asked for; zero for a registration, whose challenge names it
+	Session ID // zero for a registration, whose challenge identifies the session
 	// Token is the signed JWT of the Secure-Session-Response header; "" = the device has no challenge yet.
 	Token string
 }
 
-// DeviceAnswer has either the next key or a challenge.
-type DeviceAnswer struct {
+// DeviceResponse holds either the next key or a challenge.
+type DeviceResponse struct {
 	Issued
-	Challenge string // to be signed by the device, which then asks again; "" = the key was issued
+	Challenge string // the device signs it and retries; "" = the key was issued
 }
 
-// SealRegistration makes the challenge with which a device binds the session that k opens. It holds k, encrypted so
-// that nodes can read it, which know the hash of k. So it needs no write, and a stolen disk makes none: that has hashes
-// only.
+// SealRegistration returns the challenge with which a device binds the session of k. The challenge contains k,
+// encrypted under a key derived from its hash, which all nodes know. It therefore needs no write, and cannot be forged
+// from a stolen disk, which holds only hashes.
 func (k Key) SealRegistration(id ID, at time.Time) (string, error) {
 	aead, err := registrationCipher(k.Hash())
 	if err != nil {
@@ -80,15 +80,15 @@ func (k Key) SealRegistration(id ID, at time.Time) (string, error) {
 	return challengeEncoding.EncodeToString(aead.Seal(append(id[:], nonce...), nonce, plain, id[:])), nil
 }
 
-// RegistrationSession tells which session a challenge of SealRegistration is for; false when it is none. Only
-// OpenRegistration proves anything.
+// RegistrationSession returns the session that a SealRegistration challenge is for, or false if it is malformed. The
+// result is not authenticated until OpenRegistration succeeds.
 func RegistrationSession(challenge string) (id ID, ok bool) {
 	raw, err := challengeEncoding.DecodeString(challenge)
 	return id, err == nil && copy(id[:], raw) == len(id) && len(raw) > len(id)
 }
 
-// OpenRegistration returns the key that a challenge holds, if it is the one with that hash and the challenge is not too
-// old.
+// OpenRegistration returns the key in a challenge. It returns ErrUnauthenticated if the key does not match hash or the
+// challenge has expired.
 func OpenRegistration(challenge string, hash KeyHash, now time.Time) (Key, error) {
 	raw, err := challengeEncoding.DecodeString(challenge)
 	if err != nil {
@@ -103,10 +103,10 @@ func OpenRegistration(challenge string, hash KeyHash, now time.Time) (Key, error
 	}
 	id, rest := raw[:IDBytes], raw[IDBytes:]
 	plain, err := aead.Open(nil, rest[:aead.NonceSize()], rest[aead.NonceSize():], id)
-	if err != nil || len(plain) < instantBytes || isOldChallenge(plain, now) {
+	if err != nil || len(plain) < timestampBytes || isExpiredChallenge(plain, now) {
 		return Key{}, ErrUnauthenticated()
 	}
-	key, err := ParseKey(string(plain[instantBytes:]))
+	key, err := ParseKey(string(plain[timestampBytes:]))
 	if err != nil || !key.Hash().Equal(hash) {
 		return Key{}, ErrUnauthenticated()
 	}
@@ -114,7 +114,7 @@ func OpenRegistration(challenge string, hash KeyHash, now time.Time) (Key, error
 }
 
 func registrationCipher(hash KeyHash) (cipher.AEAD, error) {
-	derived, err := hkdf.Key(sha256.New, hash[:], nil, registrationUse, sha256.Size)
+	derived, err := hkdf.Key(sha256.New, hash[:], nil, registrationLabel, sha256.Size)
 	if err != nil {
 		return nil, err
 	}
@@ -125,51 +125,52 @@ func registrationCipher(hash KeyHash) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// DeviceChallenge makes the challenge for the device of a bound session, from the secret that is kept with it. It is
-// good for one key: as soon as the session has another one, a proof that answers it is worth nothing.
-func DeviceChallenge(secret []byte, id ID, present KeyHash, at time.Time) string {
-	instant := binary.BigEndian.AppendUint64(nil, uint64(at.UnixMilli()))
-	return challengeEncoding.EncodeToString(append(instant, deviceMAC(secret, id, present, instant)...))
+// DeviceChallenge derives the challenge for a bound session's device from the session's secret. It is tied to the
+// current key, so a proof for it becomes invalid once the key is rotated.
+func DeviceChallenge(secret []byte, id ID, current KeyHash, at time.Time) string {
+	timestamp := binary.BigEndian.AppendUint64(nil, uint64(at.UnixMilli()))
+	return challengeEncoding.EncodeToString(append(timestamp, deviceMAC(secret, id, current, timestamp)...))
 }
 
-// IsDeviceChallenge reports whether DeviceChallenge made a challenge of that secret, session and key, lately.
-func IsDeviceChallenge(challenge string, secret []byte, id ID, present KeyHash, now time.Time) bool {
+// IsDeviceChallenge reports whether challenge is an unexpired result of DeviceChallenge for this secret, session and
+// key.
+func IsDeviceChallenge(challenge string, secret []byte, id ID, current KeyHash, now time.Time) bool {
 	raw, err := challengeEncoding.DecodeString(challenge)
-	if err != nil || len(raw) != instantBytes+sha256.Size || isOldChallenge(raw, now) {
+	if err != nil || len(raw) != timestampBytes+sha256.Size || isExpiredChallenge(raw, now) {
 		return false
 	}
-	return hmac.Equal(raw[instantBytes:], deviceMAC(secret, id, present, raw[:instantBytes]))
+	return hmac.Equal(raw[timestampBytes:], deviceMAC(secret, id, current, raw[:timestampBytes]))
 }
 
-func deviceMAC(secret []byte, id ID, present KeyHash, instant []byte) []byte {
+func deviceMAC(secret []byte, id ID, current KeyHash, timestamp []byte) []byte {
 	mac := hmac.New(sha256.New, secret)
-	for _, part := range [...][]byte{instant, id[:], present[:]} {
-		mac.Write(part) // of fixed sizes; a hash never fails
+	for _, part := range [...][]byte{timestamp, id[:], current[:]} {
+		mac.Write(part) // fixed-size parts; a hash never fails
 	}
 	return mac.Sum(nil)
 }
 
-// isOldChallenge judges the instant that b begins with. Nodes agree about the time to a fraction of a second, so one
-// that is a little ahead is no reason to refuse.
-func isOldChallenge(b []byte, now time.Time) bool {
+// isExpiredChallenge checks the timestamp at the start of b. Node clocks differ by a fraction of a second, so a
+// timestamp slightly in the future is accepted.
+func isExpiredChallenge(b []byte, now time.Time) bool {
 	at := time.UnixMilli(int64(binary.BigEndian.Uint64(b)))
 	return now.Sub(at).Abs() >= DeviceChallengeLifetime
 }
 
-// ErrDeviceProof refuses to give a bound session another key without its device's proof.
+// ErrDeviceProof rejects rotating a bound session's key without its device's proof.
 func ErrDeviceProof() *Error {
 	return &Error{Code: CodeForbidden, Field: "device",
-		Message: "the session is bound to its user's device, which alone can ask for another key"}
+		Message: "the session is bound to a device; only that device can request another key"}
 }
 
-// ErrDeviceRefused refuses to bind a session that cannot be bound.
-func ErrDeviceRefused() *Error {
+// ErrDeviceNotBindable rejects binding a session that cannot be bound.
+func ErrDeviceNotBindable() *Error {
 	return &Error{Code: CodeConflict, Field: "device",
 		Message: "the session is bound to a device already, is permanent, or its policy has device_bound: off"}
 }
 
-// ErrDeviceChallenge says that a device has to sign the challenge that comes with the answer.
+// ErrDeviceChallenge reports that the device must sign the challenge in the response.
 func ErrDeviceChallenge() *Error {
 	return &Error{Code: CodeForbidden, Field: "proof",
-		Message: "the device has to sign the challenge in Secure-Session-Challenge; pass this answer on to the browser"}
+		Message: "the device must sign the challenge in Secure-Session-Challenge; forward this response to the browser"}
 }

@@ -34,14 +34,14 @@ func TestFoldUserName(t *testing.T) {
 }
 
 // Folding a folded name changes nothing, and all spellings that Unicode folds together fold to one.
-func TestFoldingIsStableAndJoinsAllSpellings(t *testing.T) {
+func TestFoldUserName_MatchesUnicodeFolding(t *testing.T) {
 	t.Parallel()
 	for r := rune(1); r <= unicode.MaxRune; r++ {
 		if unicode.IsControl(r) || unicode.IsSpace(r) || (r >= 0xd800 && r < 0xe000) || r == 0xfffd {
 			continue
 		}
 		if strings.Contains(norm.NFKC.String(string(r)), "/") {
-			continue // it stands for a slash among others, as U+2100 does
+			continue // it decomposes to a string with a slash, as U+2100 does
 		}
 		once, err := session.FoldUserName(string(r))
 		if err != nil && unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.P, unicode.S, unicode.Cf, unicode.Co) {
@@ -56,7 +56,7 @@ func TestFoldingIsStableAndJoinsAllSpellings(t *testing.T) {
 	}
 }
 
-func TestPolicyRules(t *testing.T) {
+func TestPolicy_Validate(t *testing.T) {
 	t.Parallel()
 	change := func(f func(*session.Policy)) session.Policy {
 		p := session.DefaultPolicy()
@@ -100,7 +100,7 @@ func TestPolicyRules(t *testing.T) {
 	}
 }
 
-func TestDefaultTouchWindow(t *testing.T) {
+func TestPolicy_DefaultTouchWindow(t *testing.T) {
 	t.Parallel()
 	for idle, want := range map[time.Duration]time.Duration{
 		2 * time.Second: 62 * time.Millisecond, 30 * time.Minute: 56250 * time.Millisecond, 12 * time.Hour: time.Minute, 0: 0,
@@ -112,7 +112,7 @@ func TestDefaultTouchWindow(t *testing.T) {
 	}
 }
 
-func TestPasswordsAndRoles(t *testing.T) {
+func TestUser_ValidatesPasswordAndRoles(t *testing.T) {
 	t.Parallel()
 	for password, ok := range map[string]bool{
 		"72345678": true, "1234567": false, "": false, strings.Repeat("a", 1024): true, strings.Repeat("a", 1025): false,
@@ -126,16 +126,16 @@ func TestPasswordsAndRoles(t *testing.T) {
 			t.Errorf("the error repeats the password")
 		}
 	}
-	roles, err := session.NormalRoles([]session.Role{"user", "admin", "user"})
+	roles, err := session.NormalizeRoles([]session.Role{"user", "admin", "user"})
 	if err != nil || fmt.Sprint(roles) != "[admin user]" {
 		t.Errorf("roles %v, %v", roles, err)
 	}
-	if _, err := session.NormalRoles([]session.Role{"root"}); err == nil {
+	if _, err := session.NormalizeRoles([]session.Role{"root"}); err == nil {
 		t.Error("role root is accepted")
 	}
 }
 
-func TestAttributesAreCanonical(t *testing.T) {
+func TestAttributes_Canonical(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]string{
 		`{"b": 1, "a" : [1 , 2]}`: `{"a":[1,2],"b":1}`, ` "x" `: `"x"`, `12345678901234567890`: `12345678901234567890`,
@@ -157,7 +157,7 @@ func TestAttributesAreCanonical(t *testing.T) {
 	}
 }
 
-func TestAttributeLimitsAtTheirEdges(t *testing.T) {
+func TestAttributeLimits_Boundaries(t *testing.T) {
 	t.Parallel()
 	value := func(n int) json.RawMessage { return json.RawMessage(`"` + strings.Repeat("a", n-2) + `"`) }
 	nested := func(n int) json.RawMessage {

@@ -14,61 +14,61 @@ const (
 	CodeInvalid Code = "invalid_request"
 	// CodeTooLarge: a named limit on a size or count was exceeded.
 	CodeTooLarge Code = "too_large"
-	// CodeUnauthenticated: no key, or one that is unknown, expired, revoked or malformed; which of them is never said.
-	// Also a wrong user name or password.
+	// CodeUnauthenticated: the key is missing, unknown, expired, revoked or malformed, or the user name or password is
+	// wrong. The error never reveals which.
 	CodeUnauthenticated Code = "unauthenticated"
-	// CodeCallerUnauthenticated: the same of the caller's own key, where the request is about somebody else's key or
-	// password. The other one was not looked at: that user is logged out by this no more than before.
+	// CodeCallerUnauthenticated: the caller's own key is invalid, in a request about another user's key or password. Those
+	// were not checked, so this does not mean that the user is logged out.
 	CodeCallerUnauthenticated Code = "caller_unauthenticated"
-	// CodeReauthenticate: the key is good, but its user proved who it is longer ago than the caller accepts.
+	// CodeReauthenticate: the key is valid, but the user's last authentication is older than the caller accepts.
 	CodeReauthenticate Code = "reauthenticate"
-	// CodeForbidden: the caller is known and may not do this.
+	// CodeForbidden: the caller is authenticated but lacks permission.
 	CodeForbidden Code = "forbidden"
 	// CodeNotFound: the named session, user, policy or member does not exist.
 	CodeNotFound Code = "not_found"
-	// CodeExists: what should be created exists already.
+	// CodeExists: the object to create already exists.
 	CodeExists Code = "already_exists"
-	// CodeConflict: the state has changed in between (a user was edited during a log-in), or forbids the change.
+	// CodeConflict: the state changed concurrently (a user was edited during a login), or forbids the change.
 	CodeConflict Code = "conflict"
-	// CodeVersionMismatch: If-Match named another version than the current one.
+	// CodeVersionMismatch: If-Match does not match the current version.
 	CodeVersionMismatch Code = "version_mismatch"
-	// CodeHistoryMismatch: an index token of another history (before a restore) or of another cluster.
+	// CodeHistoryMismatch: the index token is from another history (before a restore) or another cluster.
 	CodeHistoryMismatch Code = "history_mismatch"
-	// CodeIdempotencyMismatch: the Idempotency-Key was used before with another request.
+	// CodeIdempotencyMismatch: the Idempotency-Key was already used for a different request.
 	CodeIdempotencyMismatch Code = "idempotency_mismatch"
-	// CodeThrottled: too many passwords were tried for this user or from this address; this one was not looked at.
+	// CodeThrottled: too many failed logins for this user or from this address; the password was not checked.
 	CodeThrottled Code = "throttled"
-	// CodeSessionLimit: as many sessions live as a policy or the cluster allows, and its rule is to refuse. The field
-	// names the limit.
+	// CodeSessionLimit: a policy's or the cluster's session limit is reached, and its rule is to reject. Field names the
+	// limit.
 	CodeSessionLimit Code = "session_limit"
-	// CodeOutOfMemory: the write would exceed the cluster's memory budget; certainly not done.
+	// CodeOutOfMemory: the write would exceed the cluster's memory budget; it was not applied.
 	CodeOutOfMemory Code = "out_of_memory"
-	// CodeOverloaded: a queue is full, or ended sessions are in the way of a log-in; certainly not done.
+	// CodeOverloaded: a queue is full, or ended sessions must be removed before a login; the request was not applied.
 	CodeOverloaded Code = "overloaded"
-	// CodeNoQuorum: no majority could be reached in time; certainly not done.
+	// CodeNoQuorum: no quorum was reached in time; the request was not applied.
 	CodeNoQuorum Code = "no_quorum"
-	// CodeOutcomeUnknown: the write may or may not have been done.
+	// CodeOutcomeUnknown: the write may or may not have been applied.
 	CodeOutcomeUnknown Code = "outcome_unknown"
 	// CodeIndexTimeout: the node did not reach min_index within the request timeout.
 	CodeIndexTimeout Code = "index_timeout"
-	// CodeTooStale: a local read was refused because the node's data is older than max_stale.
+	// CodeTooStale: a local read was rejected because the node's data is older than max_stale.
 	CodeTooStale Code = "too_stale"
-	// CodeUnavailable: the node is starting, draining or stopped; certainly not done.
+	// CodeUnavailable: the node is starting, draining or stopped; the request was not applied.
 	CodeUnavailable Code = "unavailable"
-	// CodeInternal: a defect of Hydrastore; the log has the cause under the request id.
+	// CodeInternal: a bug in Hydrastore; the node logs the cause under the request id.
 	CodeInternal Code = "internal"
 )
 
-// Error is the only error type that leaves a Service. Message is a sentence for a person and holds no secret.
+// Error is the only error type that a Service returns. Message is human-readable and contains no secret.
 type Error struct {
 	Code       Code
 	Message    string
 	Field      string        // the offending field, parameter or header; "" when none
-	RetryAfter time.Duration // how long to wait before asking again; 0 = waiting does not help
+	RetryAfter time.Duration // how long to wait before retrying; 0 = waiting does not help
 	Err        error         // the cause, for logs only: it never reaches a client
 }
 
-// Error gives code, field and message, and the cause for the log.
+// Error returns the code, field, message and cause, for logs.
 func (e *Error) Error() string {
 	text := string(e.Code) + ": " + e.Message
 	if e.Field != "" {
@@ -80,11 +80,11 @@ func (e *Error) Error() string {
 	return text
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Is reports whether target says the same, or has only a code, and that is the same: errors.Is(err, ErrKeyRotated())
-// works, and errors.Is(err, &Error{Code: c}).
+// Is reports whether target has the same code, field and message, or consists of the same code only. Both
+// errors.Is(err, ErrKeyRotated()) and errors.Is(err, &Error{Code: c}) work.
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
 	return ok && t.Code == e.Code && (t.Message == e.Message && t.Field == e.Field || t.Message == "" && t.Field == "")
@@ -102,51 +102,51 @@ func CodeOf(err error) Code {
 	return CodeInternal
 }
 
-// Errorf makes an Error with a formatted message.
+// Errorf returns an Error with a formatted message.
 func Errorf(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// Invalid makes a CodeInvalid error about one field.
+// Invalid returns a CodeInvalid error for a field.
 func Invalid(field, format string, args ...any) *Error {
 	return &Error{Code: CodeInvalid, Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
-// TooLarge makes a CodeTooLarge error about one field.
+// TooLarge returns a CodeTooLarge error for a field.
 func TooLarge(field, format string, args ...any) *Error {
 	return &Error{Code: CodeTooLarge, Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
-// ErrUnauthenticated is the one answer for every key that does not open a session, whatever the reason.
+// ErrUnauthenticated is the single error for every invalid key, whatever the reason.
 func ErrUnauthenticated() *Error {
 	return &Error{Code: CodeUnauthenticated, Message: "the session key is not valid, or its session has ended"}
 }
 
-// ErrCaller is ErrUnauthenticated for the caller's own key, where the request is about somebody else.
+// ErrCaller is ErrUnauthenticated for the caller's own key in a request about another user.
 func ErrCaller() *Error {
 	return &Error{Code: CodeCallerUnauthenticated, Field: "Authorization",
-		Message: "the caller's own session key is not valid, or its session has ended; the user's was not looked at"}
+		Message: "the caller's own session key is not valid, or its session has ended; the user's was not checked"}
 }
 
-// ErrKeyMissing refuses a request that came without a key.
+// ErrKeyMissing rejects a request without a key.
 func ErrKeyMissing() *Error {
 	return &Error{Code: CodeUnauthenticated, Field: "Authorization",
 		Message: "is missing: send the key of a session as Authorization: Bearer KEY"}
 }
 
-// ErrCallerKeyMissing is ErrKeyMissing where the request is about somebody else's key or password.
+// ErrCallerKeyMissing is ErrKeyMissing for a request about another user's key or password.
 func ErrCallerKeyMissing() *Error {
 	return &Error{Code: CodeCallerUnauthenticated, Field: "Authorization",
-		Message: "is missing: send the caller's own key as Authorization: Bearer KEY; the user's was not looked at"}
+		Message: "is missing: send the caller's own key as Authorization: Bearer KEY; the user's was not checked"}
 }
 
-// ErrPasswordMissing refuses a log-in without a password by nobody who could vouch for the user.
+// ErrPasswordMissing rejects a login without a password from a caller that may not perform trusted logins.
 func ErrPasswordMissing() *Error {
 	return &Error{Code: CodeUnauthenticated, Field: "password",
-		Message: "is missing. A service may leave it out, if it sends its own key as Authorization: Bearer KEY"}
+		Message: "is missing. A service may omit it if it sends its own key as Authorization: Bearer KEY"}
 }
 
-// ErrWrongCredentials is the one answer for every failed log-in, whatever the reason.
+// ErrWrongCredentials is the single error for every failed login, whatever the reason.
 func ErrWrongCredentials() *Error {
 	return &Error{Code: CodeUnauthenticated, Message: "the user name or password is not right"}
 }

@@ -14,11 +14,11 @@ type ID [IDBytes]byte
 
 var idEncoding = base32.NewEncoding("0123456789abcdefghjkmnpqrstvwxyz").WithPadding(base32.NoPadding)
 
-// NewID draws an id from random.
+// NewID generates an id from random.
 func NewID(random io.Reader) (ID, error) {
 	var id ID
 	if _, err := io.ReadFull(random, id[:]); err != nil {
-		return ID{}, fmt.Errorf("draw session id: %w", err)
+		return ID{}, fmt.Errorf("generate session id: %w", err)
 	}
 	return id, nil
 }
@@ -33,7 +33,7 @@ func ParseID(text string) (ID, error) {
 		return ID{}, Invalid("id", "a session id has only the characters 0-9 and a-z without i, l, o, u")
 	}
 	if id.String() != text {
-		return ID{}, Invalid("id", "not the spelling of a session id")
+		return ID{}, Invalid("id", "not a canonical session id")
 	}
 	return id, nil
 }
@@ -44,14 +44,14 @@ func (id ID) String() string { return idEncoding.EncodeToString(id[:]) }
 // AppendTo appends the text form.
 func (id ID) AppendTo(b []byte) []byte { return idEncoding.AppendEncode(b, id[:]) }
 
-// MarshalText is String, for encodings.
+// MarshalText implements encoding.TextMarshaler.
 func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
 
-// UnmarshalText is ParseID, for encodings.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (id *ID) UnmarshalText(text []byte) (err error) {
 	*id, err = ParseID(string(text))
 	return err
 }
 
-// IsZero tells an absent id.
+// IsZero reports whether the id is unset.
 func (id ID) IsZero() bool { return id == ID{} }

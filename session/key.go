@@ -12,19 +12,19 @@ import (
 )
 
 const (
-	// KeyPrefix begins every native session key, so that scanners of logs and repositories can find a leaked one.
+	// KeyPrefix starts every native session key, so that secret scanners can find leaked keys.
 	KeyPrefix = "hs_"
-	// KeySecretBytes is the entropy of a native key: 256 bits, twice what OWASP asks of a session identifier. Every other
-	// format has at least 128 of them.
+	// KeySecretBytes is the entropy of a native key: 256 bits, twice what OWASP requires of a session identifier. Every
+	// other format has at least 128 bits.
 	KeySecretBytes = 32
-	// MaxKeyBytes is the length of the longest key: one that names a user, whose every byte is escaped, and a session.
+	// MaxKeyBytes is the maximum key length: a KeyWS key with a fully escaped user name and the largest session number.
 	MaxKeyBytes = len(wsPrefix) + 3*MaxUserNameBytes + len(":18446744073709551615:") + wsAuthChars
 
 	keyChecksumBytes = 4
 	keyTextBytes     = len(KeyPrefix) + (KeySecretBytes+keyChecksumBytes)*4/3
 )
 
-// keyEncoding refuses a text with stray bits in its last character: one key has one spelling.
+// keyEncoding rejects stray bits in the last character, so each key has exactly one encoding.
 var keyEncoding = base64.RawURLEncoding.Strict()
 
 // Key is the secret that a client presents. The zero Key means "none presented".
@@ -33,41 +33,40 @@ var keyEncoding = base64.RawURLEncoding.Strict()
 // Reveal gives its text.
 type Key struct {
 	text string
-	hash KeyHash // made once: a request asks for it several times
+	hash KeyHash // cached, because a request needs it several times
 }
 
 func newKey(text string) Key {
 	k := Key{text: text}
-	var room [128]byte // for all usual keys
-	k.hash = sha256.Sum256(append(room[:0], k.identity()...))
+	var buf [128]byte // fits all common keys
+	k.hash = sha256.Sum256(append(buf[:0], k.identity()...))
 	return k
 }
 
-// KeyHash is the SHA-256 of a key's text, without the number that a key of format ws has: all that log, snapshot and
-// memory keep of a key.
+// KeyHash is the SHA-256 of a key's text, excluding the session number of a KeyWS key. The log, snapshots and memory
+// store only this hash.
 type KeyHash [sha256.Size]byte
 
-// NewKey draws a native key from random, which must be a cryptographic source (crypto/rand.Reader).
+// NewKey generates a native key from random, which must be a cryptographic source (crypto/rand.Reader).
 func NewKey(random io.Reader) (Key, error) { return NewKeyFor("", KeyNative, random) }
 
-// NewKeyFor draws a key for a user, whose name is folded, in the format that a policy asks for. Where the format names
-// the session, the key is complete WithNumber only.
+// NewKeyFor generates a key in the given format for a folded user name. If the format includes the session number,
+// complete the key with WithNumber.
 func NewKeyFor(user string, format KeyFormat, random io.Reader) (Key, error) {
 	var secret keySecret
 	if _, err := io.ReadFull(random, secret[:]); err != nil {
-		return Key{}, fmt.Errorf("draw session key: %w", err)
+		return Key{}, fmt.Errorf("generate session key: %w", err)
 	}
-	return format.spell(user, secret)
+	return format.encode(user, secret)
 }
 
-// NewSuccessor draws the key that follows k when it is rotated: one of the same format, for whoever holds k is made for
-// that.
+// NewSuccessor generates the key that replaces k on rotation. It keeps the format, which the client expects.
 func (k Key) NewSuccessor(random io.Reader) (Key, error) {
 	return NewKeyFor(k.user(), k.Format(), random)
 }
 
-// ParseKey accepts a key's text in any format. Garbage is refused by its shape, and a native key by its checksum too,
-// before anything is looked up; its answer is the one for an unknown key, so that it tells a guesser nothing.
+// ParseKey parses a key of any format. It rejects malformed input by shape, and native keys also by checksum, before
+// any lookup. The error is the same as for an unknown key, so an attacker learns nothing.
 func ParseKey(text string) (Key, error) {
 	if formatOf(text) == "" {
 		return Key{}, ErrUnauthenticated()
@@ -79,7 +78,7 @@ func keyChecksum(secret []byte) uint32 {
 	return crc32.Checksum(secret, crc32.MakeTable(crc32.Castagnoli))
 }
 
-// Hash returns what is stored and looked up in place of the key. That of the zero Key is nobody's.
+// Hash returns the value that is stored and looked up instead of the key. The hash of the zero Key matches no session.
 func (k Key) Hash() KeyHash {
 	if k.IsZero() {
 		return sha256.Sum256(nil)
@@ -87,19 +86,19 @@ func (k Key) Hash() KeyHash {
 	return k.hash
 }
 
-// identity is the key's text without what is no secret and comes later. No two keys have the same.
+// identity returns the key's text without the session number, which is public and assigned later. It is unique.
 func (k Key) identity() string {
-	if !k.NamesSession() {
+	if !k.HasSessionNumber() {
 		return k.text
 	}
 	p := splitWS(k.text)
 	return wsPrefix + p.user + ":" + p.auth
 }
 
-// IsZero tells that no key was presented.
+// IsZero reports whether no key was presented.
 func (k Key) IsZero() bool { return k.text == "" }
 
-// Reveal returns the secret text: for the one answer that issues the key, and for presenting it.
+// Reveal returns the secret text. Use it only in the response that issues the key, and to present the key.
 func (k Key) Reveal() string { return k.text }
 
 // String keeps the secret out of every %v and %s.
@@ -117,7 +116,7 @@ func (k Key) String() string {
 // GoString keeps the secret out of %#v.
 func (k Key) GoString() string { return "session.Key{" + k.String() + "}" }
 
-// MarshalText keeps the secret out of encodings that nobody thought of.
+// MarshalText keeps the secret out of accidental encodings.
 func (k Key) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // LogValue keeps the secret out of structured logs.
@@ -126,10 +125,10 @@ func (k Key) LogValue() slog.Value { return slog.StringValue(k.String()) }
 // Equal compares in constant time.
 func (h KeyHash) Equal(o KeyHash) bool { return subtle.ConstantTimeCompare(h[:], o[:]) == 1 }
 
-// IsZero tells an absent hash.
+// IsZero reports whether the hash is unset.
 func (h KeyHash) IsZero() bool { return h == KeyHash{} }
 
-// MarshalText is the hash in base64, for encodings.
+// MarshalText encodes the hash in base64.
 func (h KeyHash) MarshalText() ([]byte, error) { return keyEncoding.AppendEncode(nil, h[:]), nil }
 
 // UnmarshalText reads what MarshalText writes.

@@ -23,7 +23,7 @@ func newKey(t testing.TB) session.Key {
 	return k
 }
 
-func TestKeyRoundTrip(t *testing.T) {
+func TestKey_RoundTrip(t *testing.T) {
 	t.Parallel()
 	k := newKey(t)
 	text := k.Reveal()
@@ -39,7 +39,7 @@ func TestKeyRoundTrip(t *testing.T) {
 	}
 }
 
-func TestEveryChangedCharacterIsRefused(t *testing.T) {
+func TestParseKey_RejectsAnyChangedCharacter(t *testing.T) {
 	t.Parallel()
 	text := newKey(t).Reveal()
 	for i := range text {
@@ -61,7 +61,7 @@ func TestEveryChangedCharacterIsRefused(t *testing.T) {
 	}
 }
 
-func TestKeyNeverPrintsItself(t *testing.T) {
+func TestKey_IsRedacted(t *testing.T) {
 	t.Parallel()
 	k := newKey(t)
 	secret := k.Reveal()[3:]
@@ -82,7 +82,7 @@ func TestKeyNeverPrintsItself(t *testing.T) {
 	}
 }
 
-func TestNewKeyReportsABrokenSource(t *testing.T) {
+func TestNewKey_ReportsRandomSourceError(t *testing.T) {
 	t.Parallel()
 	if _, err := session.NewKey(bytes.NewReader(make([]byte, 31))); err == nil {
 		t.Error("31 bytes made a key")
@@ -92,7 +92,7 @@ func TestNewKeyReportsABrokenSource(t *testing.T) {
 	}
 }
 
-func TestIDRoundTrip(t *testing.T) {
+func TestID_RoundTrip(t *testing.T) {
 	t.Parallel()
 	id, err := session.NewID(rand.Reader)
 	if err != nil {
@@ -110,7 +110,7 @@ func TestIDRoundTrip(t *testing.T) {
 	}
 }
 
-func TestErrorsMatchByCode(t *testing.T) {
+func TestError_MatchesByCode(t *testing.T) {
 	t.Parallel()
 	err := fmt.Errorf(
 		"log in: %w",

@@ -12,13 +12,12 @@ import (
 	"strings"
 )
 
-// KeyFormat is the form of the keys that a policy's log-ins are given. A key of every format opens its session
-// everywhere.
+// KeyFormat is the format of the keys issued under a policy. Every format is accepted by every protocol.
 type KeyFormat string
 
 const (
-	// KeyNative is "hs_" and 48 characters: 256 bits and a checksum, by which garbage is told from keys without a look-up.
-	// The default.
+	// KeyNative is "hs_" and 48 characters: 256 bits and a checksum that detects malformed keys without a lookup. It is
+	// the default.
 	KeyNative KeyFormat = "native"
 	// KeyHex32 is 32 lower-case hex digits: 128 bits.
 	KeyHex32 KeyFormat = "hex32"
@@ -49,33 +48,32 @@ const (
 	wsPrefix     = "ws:"
 	wsAuthChars  = 22
 	base62       = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-	// noNumber stands in a key of format ws until its session has a number. No session has this one, and no such text is a
-	// key.
+	// noNumber is the placeholder in a KeyWS key until its session has a number. No session has this number, and ParseKey
+	// rejects it.
 	noNumber = "0"
 )
 
-// keySecret is the random part of a key, whatever its format; a format with less room begins with it, or has its
-// remainder.
+// keySecret is the random part of a key. Shorter formats use a prefix of it, or its value modulo their range.
 type keySecret [KeySecretBytes]byte
 
-// spell writes the key of a user with that secret. Of a key of format ws the number is still missing.
-func (f KeyFormat) spell(user string, secret keySecret) (Key, error) {
+// encode builds a user's key from a secret. A KeyWS key still lacks its session number.
+func (f KeyFormat) encode(user string, secret keySecret) (Key, error) {
 	switch f {
 	case KeyNative:
-		return newKey(spellNative(secret)), nil
+		return newKey(encodeNative(secret)), nil
 	case KeyHex32:
 		return newKey(hex.EncodeToString(secret[:hex32Bytes])), nil
 	case KeyHex64:
 		return newKey(hex.EncodeToString(secret[:])), nil
 	case KeyAlnum25:
-		return newKey(spellBase62(secret, alnum25Chars)), nil
+		return newKey(encodeBase62(secret, alnum25Chars)), nil
 	case KeyWS:
-		return newKey(wsParts{url.QueryEscape(user), noNumber, spellBase62(secret, wsAuthChars)}.text()), nil
+		return newKey(wsParts{url.QueryEscape(user), noNumber, encodeBase62(secret, wsAuthChars)}.text()), nil
 	}
 	return Key{}, f.validate()
 }
 
-// formatOf tells the format by a key's shape, "" when it has none of them.
+// formatOf detects the format from a key's shape. It returns "" if none matches.
 func formatOf(text string) KeyFormat {
 	switch {
 	case strings.HasPrefix(text, KeyPrefix):
@@ -96,26 +94,26 @@ func formatOf(text string) KeyFormat {
 	return ""
 }
 
-// Format is the key's format; "" of the zero Key.
+// Format returns the key's format, or "" for the zero Key.
 func (k Key) Format() KeyFormat {
-	if k.NamesSession() { // also before it has its number
+	if k.HasSessionNumber() { // even before it has its number
 		return KeyWS
 	}
 	return formatOf(k.text)
 }
 
-// user is the name that a key of format ws has in it, "" in others.
+// user returns the user name in a KeyWS key, or "" for other formats.
 func (k Key) user() string {
-	if !k.NamesSession() {
+	if !k.HasSessionNumber() {
 		return ""
 	}
 	name, _ := url.QueryUnescape(splitWS(k.text).user)
 	return name
 }
 
-// WithNumber completes a key whose format names its session. Others stay as they are.
+// WithNumber sets the session number of a KeyWS key. Other keys are returned unchanged.
 func (k Key) WithNumber(number uint64) Key {
-	if !k.NamesSession() {
+	if !k.HasSessionNumber() {
 		return k
 	}
 	parts := splitWS(k.text)
@@ -123,19 +121,19 @@ func (k Key) WithNumber(number uint64) Key {
 	return newKey(parts.text())
 }
 
-// Names tells whether the key may open the session with that number: always, unless its format names another. The
-// number is no part of the key's hash, for a log-in's is known only when it has been done; so whoever looks a key up
-// asks here.
-func (k Key) Names(number uint64) bool {
-	return !k.NamesSession() || number > 0 && splitWS(k.text).number == strconv.FormatUint(number, 10)
+// MatchesNumber reports whether the key is valid for the session with that number, which is always true for formats
+// without one. The number is not part of the hash, because it is known only after the login is applied, so every lookup
+// must call this.
+func (k Key) MatchesNumber(number uint64) bool {
+	return !k.HasSessionNumber() || number > 0 && splitWS(k.text).number == strconv.FormatUint(number, 10)
 }
 
-// NamesSession tells whether the key's format names a session, so that Names must be asked.
-func (k Key) NamesSession() bool { return strings.HasPrefix(k.text, wsPrefix) }
+// HasSessionNumber reports whether the key's format includes a session number, which MatchesNumber must check.
+func (k Key) HasSessionNumber() bool { return strings.HasPrefix(k.text, wsPrefix) }
 
-// secret is the way back from spell.
+// secret is the inverse of KeyFormat.encode.
 func (k Key) secret() (s keySecret, err error) {
-	malformed := errors.New("the key is malformed") // without the cause: it could quote the key
+	malformed := errors.New("the key is malformed") // omits the cause, which could quote the key
 	switch k.Format() {
 	case KeyNative:
 		raw, err := base64.RawURLEncoding.DecodeString(k.text[len(KeyPrefix):])
@@ -148,16 +146,16 @@ func (k Key) secret() (s keySecret, err error) {
 			return s, malformed
 		}
 	case KeyAlnum25:
-		readBase62(k.text).FillBytes(s[:])
+		decodeBase62(k.text).FillBytes(s[:])
 	case KeyWS:
-		readBase62(splitWS(k.text).auth).FillBytes(s[:])
+		decodeBase62(splitWS(k.text).auth).FillBytes(s[:])
 	default:
 		return s, malformed
 	}
 	return s, nil
 }
 
-func spellNative(secret keySecret) string {
+func encodeNative(secret keySecret) string {
 	var raw [KeySecretBytes + keyChecksumBytes]byte
 	copy(raw[:], secret[:])
 	binary.BigEndian.PutUint32(raw[KeySecretBytes:], keyChecksum(secret[:]))
@@ -169,7 +167,7 @@ func wellFormedNative(text string) bool {
 		return false
 	}
 	var raw [KeySecretBytes + keyChecksumBytes]byte
-	var encoded [keyTextBytes - len(KeyPrefix)]byte // spares the heap a copy
+	var encoded [keyTextBytes - len(KeyPrefix)]byte // avoids a heap allocation
 	copy(encoded[:], text[len(KeyPrefix):])
 	if _, err := keyEncoding.Decode(raw[:], encoded[:]); err != nil {
 		return false
@@ -177,12 +175,12 @@ func wellFormedNative(text string) bool {
 	return binary.BigEndian.Uint32(raw[KeySecretBytes:]) == keyChecksum(raw[:KeySecretBytes])
 }
 
-// wsParts are what stands between the colons of a key of format ws.
+// wsParts are the colon-separated fields of a KeyWS key.
 type wsParts struct{ user, number, auth string }
 
 func (p wsParts) text() string { return wsPrefix + p.user + ":" + p.number + ":" + p.auth }
 
-// splitWS takes a key of format ws apart that is known to be well formed, or to want a number only.
+// splitWS splits a KeyWS key that is known to be well formed, except possibly for its number.
 func splitWS(text string) (p wsParts) {
 	rest := text[len(wsPrefix):]
 	p.user, rest, _ = strings.Cut(rest, ":")
@@ -190,7 +188,7 @@ func splitWS(text string) (p wsParts) {
 	return p
 }
 
-// parseWS accepts one spelling of each key.
+// parseWS accepts only the canonical encoding of a KeyWS key.
 func parseWS(text string) (wsParts, bool) {
 	if len(text) > MaxKeyBytes {
 		return wsParts{}, false
@@ -221,9 +219,9 @@ func isBase62(text string) bool {
 	return true
 }
 
-// spellBase62 writes so many digits of the secret as a number. All texts are as likely, to one part in 2^107: it has
-// 256 bits and they have at most 149.
-func spellBase62(secret keySecret, digits int) string {
+// encodeBase62 returns the lowest base-62 digits of the secret. The result is uniform to one part in 2^107, because the
+// secret has 256 bits and the result at most 149.
+func encodeBase62(secret keySecret, digits int) string {
 	n, base, digit := new(big.Int).SetBytes(secret[:]), big.NewInt(int64(len(base62))), new(big.Int)
 	text := make([]byte, digits)
 	for i := digits - 1; i >= 0; i-- {
@@ -233,8 +231,8 @@ func spellBase62(secret keySecret, digits int) string {
 	return string(text)
 }
 
-// readBase62 reads what spellBase62 wrote.
-func readBase62(text string) *big.Int {
+// decodeBase62 is the inverse of encodeBase62.
+func decodeBase62(text string) *big.Int {
 	n, base := new(big.Int), big.NewInt(int64(len(base62)))
 	for i := range len(text) {
 		n.Mul(n, base)

@@ -11,7 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// shapes are the formats as other systems' documents show them.
+// shapes are the key formats as the other systems document them.
 var shapes = map[session.KeyFormat]*regexp.Regexp{
 	session.KeyNative:  regexp.MustCompile(`^hs_[A-Za-z0-9_-]{48}$`),
 	session.KeyHex32:   regexp.MustCompile(`^[0-9a-f]{32}$`),
@@ -20,7 +20,7 @@ var shapes = map[session.KeyFormat]*regexp.Regexp{
 	session.KeyWS:      regexp.MustCompile(`^ws:ann:7:[A-Za-z0-9]{22}$`),
 }
 
-// keyIn draws ann's key in a format, complete with her session's number.
+// keyIn generates a key for ann in a format, including the session number.
 func keyIn(t testing.TB, format session.KeyFormat) session.Key {
 	t.Helper()
 	k, err := session.NewKeyFor("ann", format, rand.Reader)
@@ -30,7 +30,7 @@ func keyIn(t testing.TB, format session.KeyFormat) session.Key {
 	return k.WithNumber(7)
 }
 
-func TestKeysHaveTheirFormatsShape(t *testing.T) {
+func TestKeyFormat_Shapes(t *testing.T) {
 	t.Parallel()
 	if len(shapes) != len(session.KeyFormats()) {
 		t.Fatalf("%d shapes of %d formats", len(shapes), len(session.KeyFormats()))
@@ -57,8 +57,8 @@ func TestKeysHaveTheirFormatsShape(t *testing.T) {
 	}
 }
 
-// TestKeysAreSpelledOnceAndForAll: a sealed successor is spelled anew from its secret, on nodes of any version.
-func TestKeysAreSpelledOnceAndForAll(t *testing.T) {
+// Nodes of any version re-encode a sealed successor from its secret, so the encoding must never change.
+func TestKeyFormat_EncodingIsStable(t *testing.T) {
 	t.Parallel()
 	counting := make([]byte, 32)
 	for i := range counting {
@@ -83,8 +83,8 @@ func TestKeysAreSpelledOnceAndForAll(t *testing.T) {
 	}
 }
 
-// TestAChangedCharacterIsAnotherKeyOrNone: no two texts are one key, apart from the number, which Names judges.
-func TestAChangedCharacterIsAnotherKeyOrNone(t *testing.T) {
+// No two strings are the same key, apart from the session number, which MatchesNumber checks.
+func TestKeyFormat_ChangedCharacterChangesKey(t *testing.T) {
 	t.Parallel()
 	for _, format := range session.KeyFormats() {
 		k := keyIn(t, format)
@@ -97,7 +97,7 @@ func TestAChangedCharacterIsAnotherKeyOrNone(t *testing.T) {
 				case changed == text:
 				case err != nil && session.CodeOf(err) != session.CodeUnauthenticated:
 					t.Fatalf("%s: %v", format, err)
-				case err == nil && other.Hash() == k.Hash() && other.Names(7):
+				case err == nil && other.Hash() == k.Hash() && other.MatchesNumber(7):
 					t.Fatalf("%q and %q are one key", text, changed)
 				}
 			}
@@ -114,7 +114,7 @@ func TestAChangedCharacterIsAnotherKeyOrNone(t *testing.T) {
 	}
 }
 
-func TestKeysThatNameASessionAreSpelledOneWay(t *testing.T) {
+func TestKeyWS_RequiresCanonicalEncoding(t *testing.T) {
 	t.Parallel()
 	const auth = "zfFG136kSzzfFG136kSz12"
 	for text, want := range map[string]bool{
@@ -151,7 +151,7 @@ func TestKeysThatNameASessionAreSpelledOneWay(t *testing.T) {
 	}
 }
 
-func TestTheLongestKey(t *testing.T) {
+func TestKey_MaxLength(t *testing.T) {
 	t.Parallel()
 	k, err := session.NewKeyFor(strings.Repeat("ß", session.MaxUserNameBytes/2), session.KeyWS, rand.Reader)
 	if err != nil {
@@ -163,33 +163,35 @@ func TestTheLongestKey(t *testing.T) {
 	}
 }
 
-// TestAKeysNumber: it is no part of the hash, and judged apart.
-func TestAKeysNumber(t *testing.T) {
+// The session number is not part of the hash and is checked separately.
+func TestKey_SessionNumber(t *testing.T) {
 	t.Parallel()
 	k, err := session.NewKeyFor("ann", session.KeyWS, rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := session.ParseKey(k.Reveal()); err == nil || !k.NamesSession() || k.Names(0) || k.Names(7) ||
+	if _, err := session.ParseKey(k.Reveal()); err == nil || !k.HasSessionNumber() || k.MatchesNumber(0) ||
+		k.MatchesNumber(7) ||
 		k.Format() != session.KeyWS {
 		t.Error("a key without number is a key")
 	}
 	seventh, eighth := k.WithNumber(7), k.WithNumber(8)
-	if seventh.Hash() != k.Hash() || seventh.Hash() != eighth.Hash() || !seventh.Names(7) || seventh.Names(8) ||
-		eighth.Names(7) {
-		t.Error("the number is judged wrongly")
+	if seventh.Hash() != k.Hash() || seventh.Hash() != eighth.Hash() || !seventh.MatchesNumber(7) ||
+		seventh.MatchesNumber(8) ||
+		eighth.MatchesNumber(7) {
+		t.Error("MatchesNumber returned the wrong result")
 	}
 	bob, err := session.ParseKey(strings.Replace(seventh.Reveal(), "ann", "bob", 1))
 	if err != nil || bob.Hash() == seventh.Hash() {
 		t.Error("another user's key has the same hash")
 	}
-	if native := newKey(t); native.NamesSession() || !native.Names(3) || native.WithNumber(3) != native {
+	if native := newKey(t); native.HasSessionNumber() || !native.MatchesNumber(3) || native.WithNumber(3) != native {
 		t.Error("a native key has a number")
 	}
 }
 
-// TestASuccessorHasTheFormatOfItsPredecessor, and opens under it alone, whatever number the predecessor is given.
-func TestASuccessorHasTheFormatOfItsPredecessor(t *testing.T) {
+// A successor has its predecessor's format and decrypts only under that key, whatever its session number.
+func TestSuccessor_KeepsFormat(t *testing.T) {
 	t.Parallel()
 	for _, format := range session.KeyFormats() {
 		old := keyIn(t, format)
@@ -226,7 +228,7 @@ func TestASuccessorHasTheFormatOfItsPredecessor(t *testing.T) {
 	}
 }
 
-func TestNoFormatPrintsItsKey(t *testing.T) {
+func TestKeyFormat_AllAreRedacted(t *testing.T) {
 	t.Parallel()
 	for _, format := range session.KeyFormats() {
 		k := keyIn(t, format)
@@ -238,7 +240,7 @@ func TestNoFormatPrintsItsKey(t *testing.T) {
 	}
 }
 
-func TestKeyFormatRules(t *testing.T) {
+func TestKeyFormat_Validate(t *testing.T) {
 	t.Parallel()
 	for _, preset := range session.Presets() {
 		want := map[string]session.KeyFormat{

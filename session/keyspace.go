@@ -13,7 +13,7 @@ import (
 type Keyspace interface {
 	// Application returns the settings and usage that this node knows, without a read index.
 	Application() Application
-	// Authorized reports whether the key still opens the application, as far as this node knows.
+	// Authorized reports whether the key is still valid for the application, as far as this node knows.
 	Authorized() bool
 	// Clone returns an independent Keyspace with the same key.
 	Clone() Keyspace

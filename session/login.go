@@ -11,13 +11,13 @@ import (
 	"strings"
 )
 
-// Normal validates l and returns it in its canonical form.
-func (l Login) Normal(limits AttributeLimits) (Login, error) {
+// Normalize validates l and returns it in canonical form.
+func (l Login) Normalize(limits AttributeLimits) (Login, error) {
 	var err error
 	switch {
-	case l.Visitor && (l.User != "" || !l.Vouched || l.Permanent):
-		return l, Invalid("anonymous", "is for a session without user and password, which ends by itself")
-	case !l.Visitor:
+	case l.Anonymous && (l.User != "" || !l.Trusted || l.Permanent):
+		return l, Invalid("anonymous", "requires a non-permanent session without user and password")
+	case !l.Anonymous:
 		if l.User, err = FoldUserName(l.User); err != nil {
 			return l, err
 		}
@@ -26,7 +26,7 @@ func (l Login) Normal(limits AttributeLimits) (Login, error) {
 		return l, err
 	}
 	if l.Sealed, err = l.Sealed.Canonical(limits); err != nil {
-		return l, OfSealed(err)
+		return l, WithSealedField(err)
 	}
 	if l.Reserved, err = l.Reserved.Canonical(limits); err != nil {
 		return l, err
@@ -47,19 +47,19 @@ func (l Login) Normal(limits AttributeLimits) (Login, error) {
 	if err := l.validateRelations(); err != nil {
 		return l, err
 	}
-	l.ClientAddress, l.UserAgent = l.ClientAddress.Unmap().WithZone(""), CutUserAgent(l.UserAgent)
+	l.ClientAddress, l.UserAgent = l.ClientAddress.Unmap().WithZone(""), TruncateUserAgent(l.UserAgent)
 	return l, l.validateSizes()
 }
 
-// validateTimers judges what a session asks for beside its policy.
+// validateTimers validates the per-session overrides of the policy's timers.
 func (l Login) validateTimers() error {
 	switch {
 	case l.IdleTimeout == nil:
 		return nil
 	case l.Permanent:
-		return Invalid("idle_timeout_s", "a permanent session has no idle timeout: leave out one of the two")
+		return Invalid("idle_timeout_s", "a permanent session has no idle timeout: omit one of the two")
 	}
-	return ValidateOwnIdleTimeout(*l.IdleTimeout)
+	return ValidateSessionIdleTimeout(*l.IdleTimeout)
 }
 
 func (l Login) validateRelations() error {
@@ -79,8 +79,8 @@ func (l Login) validateSizes() error {
 	return nil
 }
 
-// OfSealed gives an error about attributes the field that requests call sealed ones.
-func OfSealed(err error) error {
+// WithSealedField prefixes the Field of an attribute error with "sealed_", as requests name sealed attributes.
+func WithSealedField(err error) error {
 	var e *Error
 	if errors.As(err, &e) {
 		named := *e
@@ -90,21 +90,23 @@ func OfSealed(err error) error {
 	return err
 }
 
-// CutUserAgent cuts what a client says of itself to what is kept, and leaves out what is not UTF-8. It is a hint for
-// people, and no reason to refuse anything.
-func CutUserAgent(text string) string {
+// TruncateUserAgent truncates a user agent to MaxUserAgentBytes and drops invalid UTF-8. The value is informational, so
+// it never causes a rejection.
+func TruncateUserAgent(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), MaxUserAgentBytes)], "")
 }
 
-// RequestHash tells requests apart that come with an Idempotency-Key.
+// RequestHash identifies a request that carries an Idempotency-Key.
 type RequestHash struct {
-	Scope [sha256.Size]byte // who asks, with which Idempotency-Key
-	Body  [sha256.Size]byte // for what
+	Scope [sha256.Size]byte // the caller and the Idempotency-Key
+	Body  [sha256.Size]byte // the request's content
 }
 
-// RequestHash hashes what makes two creates the same; false without an IdempotencyKey. subject is who asks. Sealed
-// values are left out, and credentials that may come to be sealed: a hash would tell who guesses them. So is the
-// password: it is verified each time, and a hash of it beside known text would be a gift to whoever steals a disk.
+// RequestHash hashes the fields that make two logins identical. It returns false without an IdempotencyKey. subject
+// identifies the caller.
+//
+// Sealed values, and credentials that may be sealed, are excluded because the hash would confirm a guess. The password
+// is excluded too: it is verified on every attempt, and a fast hash of it could be cracked from a stolen disk.
 func (l Login) RequestHash(subject string) (h RequestHash, ok bool) {
 	if l.IdempotencyKey == "" {
 		return h, false
@@ -115,7 +117,7 @@ func (l Login) RequestHash(subject string) (h RequestHash, ok bool) {
 	if l.Permanent {
 		WriteParts(body, "permanent")
 	}
-	if l.Visitor {
+	if l.Anonymous {
 		WriteParts(body, "visitor")
 	}
 	if l.BindAddress {
@@ -130,11 +132,11 @@ func (l Login) RequestHash(subject string) (h RequestHash, ok bool) {
 	if i := l.Identity; i != nil {
 		WriteParts(body, "identity", i.Issuer, i.Subject, i.SID)
 	}
-	if !l.Ends.IsZero() {
-		WriteParts(body, "ends", l.Ends.String())
+	if !l.Revokes.IsZero() {
+		WriteParts(body, "ends", l.Revokes.String())
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.Attributes)) {
-		if name == CredentialsAttribute && !l.Vouched {
+		if name == CredentialsAttribute && !l.Trusted {
 			WriteParts(body, "credentials", name)
 			continue
 		}
@@ -151,7 +153,7 @@ func (l Login) RequestHash(subject string) (h RequestHash, ok bool) {
 	return h, true
 }
 
-// WriteParts writes each part with its length before it, so that no two lists of parts give the same bytes.
+// WriteParts writes each part with a length prefix, so that different lists never produce the same bytes.
 func WriteParts(w hash.Hash, parts ...string) {
 	for _, p := range parts {
 		var length [4]byte

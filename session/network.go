@@ -3,24 +3,24 @@ package session
 import "net/netip"
 
 const (
-	// callerPrefixBits are those of an IPv6 address that tell one caller from another: a subscriber is given a /64 at
-	// least (RFC 6177), and draws the rest itself.
+	// callerPrefixBits is the IPv6 prefix length that identifies a caller: a subscriber gets at least a /64 (RFC 6177) and
+	// chooses the remaining bits.
 	callerPrefixBits = 64
-	// sitePrefixBits and sitePrefixBits4 are what one customer of a provider can have: a /48 of IPv6 (RFC 6177), and a /24
-	// of IPv4, the smallest network that the internet routes.
-	sitePrefixBits  = 48
-	sitePrefixBits4 = 24
+	// subnetPrefixBits6 and subnetPrefixBits4 cover what one customer of an ISP may control: an IPv6 /48 (RFC 6177), or an
+	// IPv4 /24, the smallest prefix routed on the internet.
+	subnetPrefixBits6 = 48
+	subnetPrefixBits4 = 24
 )
 
-// Network is what one caller can be expected to have of an address: all of IPv4, the first 64 bits of IPv6. An invalid
-// address stays invalid.
-func Network(a netip.Addr) netip.Addr { return firstBits(a, callerPrefixBits, 32) }
-
-// Site is the network that one customer can have all addresses of: the first 24 bits of IPv4, the first 48 of IPv6. An
+// Network returns the part of an address that identifies one caller: the whole IPv4 address, or the IPv6 /64. An
 // invalid address stays invalid.
-func Site(a netip.Addr) netip.Addr { return firstBits(a, sitePrefixBits, sitePrefixBits4) }
+func Network(a netip.Addr) netip.Addr { return maskAddr(a, callerPrefixBits, 32) }
 
-func firstBits(a netip.Addr, of6, of4 int) netip.Addr {
+// Subnet returns the prefix that one customer may control entirely: the IPv4 /24 or the IPv6 /48. An invalid address
+// stays invalid.
+func Subnet(a netip.Addr) netip.Addr { return maskAddr(a, subnetPrefixBits6, subnetPrefixBits4) }
+
+func maskAddr(a netip.Addr, of6, of4 int) netip.Addr {
 	a = a.Unmap().WithZone("")
 	if !a.IsValid() {
 		return a
@@ -29,6 +29,6 @@ func firstBits(a netip.Addr, of6, of4 int) netip.Addr {
 	if a.Is4() {
 		bits = of4
 	}
-	p, _ := a.Prefix(bits) // never more than it has
+	p, _ := a.Prefix(bits) // bits never exceeds the address length
 	return p.Addr()
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestNetworksOfCallers(t *testing.T) {
+func TestNetwork(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]string{
 		"192.0.2.7": "192.0.2.7", "::ffff:192.0.2.7": "192.0.2.7",
@@ -24,18 +24,18 @@ func TestNetworksOfCallers(t *testing.T) {
 	}
 }
 
-func TestSitesOfCallers(t *testing.T) {
+func TestSubnet(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]string{
 		"192.0.2.7": "192.0.2.0", "::ffff:192.0.2.7": "192.0.2.0", "192.0.3.7": "192.0.3.0",
 		"2001:db8::1": "2001:db8::", "2001:db8:0:ffff::1": "2001:db8::", "2001:db8:1::1": "2001:db8:1::",
 		"fe80::1%eth0": "fe80::",
 	} {
-		if got := session.Site(netip.MustParseAddr(address)); got != netip.MustParseAddr(want) {
+		if got := session.Subnet(netip.MustParseAddr(address)); got != netip.MustParseAddr(want) {
 			t.Errorf("the site of %s: got %s, want %s", address, got, want)
 		}
 	}
-	if got := session.Site(netip.Addr{}); got.IsValid() {
+	if got := session.Subnet(netip.Addr{}); got.IsValid() {
 		t.Errorf("the site of no address: got %s", got)
 	}
 }

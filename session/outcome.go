@@ -6,56 +6,58 @@ import (
 	"time"
 )
 
-// ElectionPause is what clients are told to wait when there is no leader: about as long as an election takes.
-const ElectionPause = time.Second
+// ElectionRetryAfter is the retry delay suggested to clients when there is no leader: about the length of an election.
+const ElectionRetryAfter = time.Second
 
-// ErrNoQuorum is a write or a read that no majority took part in. It was certainly not done.
+// ErrNoQuorum reports that a read or write reached no quorum. It was not applied.
 func ErrNoQuorum() *Error {
 	return &Error{
-		Code: CodeNoQuorum, RetryAfter: ElectionPause,
+		Code: CodeNoQuorum, RetryAfter: ElectionRetryAfter,
 		Message: "no majority of the cluster's nodes could be reached in time; nothing was changed",
 	}
 }
 
-// ErrOutcomeUnknown is a write of which nobody could say in time whether it was done.
+// ErrOutcomeUnknown reports a write whose outcome could not be determined in time.
 func ErrOutcomeUnknown() *Error {
 	return &Error{
 		Code:    CodeOutcomeUnknown,
-		Message: "the change was sent, but its outcome did not become known in time: it may have been made or not",
+		Message: "the change was sent, but its outcome did not become known in time: it may or may not have been applied",
 	}
 }
 
-// ErrStopping is the answer of a node that takes no more requests.
+// ErrStopping is returned by a node that is shutting down.
 func ErrStopping() *Error {
-	return &Error{Code: CodeUnavailable, Message: "this node is stopping; ask another one", RetryAfter: ElectionPause}
+	return &Error{
+		Code: CodeUnavailable, Message: "this node is stopping; retry on another node", RetryAfter: ElectionRetryAfter,
+	}
 }
 
-// ErrStarting is the answer of a node that takes no requests yet, and why.
+// ErrStarting is returned by a node that is not ready yet, with the reason.
 func ErrStarting(why string) *Error {
-	return &Error{Code: CodeUnavailable, Message: "this node is starting: " + why, RetryAfter: ElectionPause}
+	return &Error{Code: CodeUnavailable, Message: "this node is starting: " + why, RetryAfter: ElectionRetryAfter}
 }
 
-// ErrInternal is a defect. what names the work that failed; only the log shows it and the cause.
-func ErrInternal(what string, err error) *Error {
+// ErrInternal reports a bug. op names the failed operation; it and the cause appear only in the log.
+func ErrInternal(op string, err error) *Error {
 	return &Error{
 		Code:    CodeInternal,
-		Message: "an internal error; the node's log tells more under the request id",
-		Err:     wrapped{what, err},
+		Message: "internal error; search the node's log for the request id",
+		Err:     opError{op, err},
 	}
 }
 
-// wrapped says what failed without formatting the cause until somebody asks.
-type wrapped struct {
-	what string
-	err  error
+// opError names a failed operation and formats its cause lazily.
+type opError struct {
+	op  string
+	err error
 }
 
-func (w wrapped) Error() string { return w.what + ": " + w.err.Error() }
-func (w wrapped) Unwrap() error { return w.err }
+func (w opError) Error() string { return w.op + ": " + w.err.Error() }
+func (w opError) Unwrap() error { return w.err }
 
-// AsError makes any error of a read fit to leave a Service. A write whose outcome is unknown has ErrOutcomeUnknown
-// before it comes here.
-func AsError(what string, err error) error {
+// AsError converts any error from a read to an *Error. Callers must map a write with an unknown outcome to
+// ErrOutcomeUnknown first.
+func AsError(op string, err error) error {
 	var e *Error
 	switch {
 	case err == nil:
@@ -65,11 +67,11 @@ func AsError(what string, err error) error {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return &Error{
 			Code:       CodeUnavailable,
-			Message:    "the request took too long and was given up; nothing was changed",
-			RetryAfter: ElectionPause,
+			Message:    "the request took too long and was canceled; nothing was changed",
+			RetryAfter: ElectionRetryAfter,
 			Err:        err,
 		}
 	default:
-		return ErrInternal(what, err)
+		return ErrInternal(op, err)
 	}
 }

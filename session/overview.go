@@ -6,62 +6,62 @@ import (
 	"time"
 )
 
-// Overview is what admins look at.
+// Overview provides reports for admins.
 type Overview interface {
-	// Activity tells what happened in the last day.
+	// Activity returns statistics for the last day.
 	Activity(ctx context.Context, c Call) (Activity, error)
-	// History tells what happened to a user or a session, the newest first, from the audit trail of the asked node.
+	// History returns the events of a user or session, newest first, from this node's audit log.
 	History(ctx context.Context, c Call, q HistoryQuery) (History, error)
-	// PreviewPolicy tells what PatchPolicy would do, and changes nothing. Its errors are those of PatchPolicy.
+	// PreviewPolicy reports the effect of a PatchPolicy without applying it. It returns the same errors.
 	PreviewPolicy(ctx context.Context, c Call, name string, ch PolicyChange) (PolicyPreview, error)
 }
 
-// An Activity has at most so many steps of such a length: a day.
+// The length and maximum number of an Activity's steps, which together cover one day.
 const (
 	ActivityStepLength = 10 * time.Minute
 	ActivitySteps      = 144
 )
 
-// Activity is what happened in the whole cluster in the last day, or since the cluster began or was restored.
+// Activity holds cluster-wide statistics for the last day, or since the cluster was created or restored.
 type Activity struct {
 	Step  time.Duration  // the length of one step: ActivityStepLength
-	Steps []ActivityStep // one after the other, the oldest first; the last one is not over
+	Steps []ActivityStep // consecutive, oldest first; the last one is still in progress
 	Meta
 }
 
-// ActivityStep is what happened in a part of a day.
+// ActivityStep holds the statistics of one interval.
 type ActivityStep struct {
 	Begin    time.Time
-	Logins   int            // sessions that users, and programs that act for them, have begun
-	Refused  int            // wrong passwords
-	Ends     map[string]int // sessions that ended, by Event.Cause; those that are not there are 0
-	Sessions int            // that the cluster had at the end of the step
+	Logins   int            // sessions created, including delegated ones
+	Rejected int            // wrong passwords
+	Ends     map[string]int // ended sessions by Event.Cause; absent causes are 0
+	Sessions int            // session count at the end of the step
 }
 
-// HistoryQuery says whose history is wanted: a user's, a session's, or with both what concerns the two.
+// HistoryQuery selects the history of a user, of a session, or of both together.
 type HistoryQuery struct {
 	User    string
 	Session ID
-	Before  string // History.Next of an earlier answer; "" = from now
+	Before  string // History.Next of an earlier response; "" = start with the newest
 	Limit   int    // 0 = DefaultPageSize
 }
 
-// History is a part of what happened to a user or a session.
+// History is one page of the events of a user or session.
 type History struct {
-	Off    bool // the asked node keeps no audit trail that it can read
+	Off    bool // this node has no readable audit log
 	Events []HistoryEvent
-	// Next goes on with older events, as HistoryQuery.Before; "" = the trail has no more. There may be more though Events
-	// is short or empty: one call reads a part of the trail.
+	// Next is the HistoryQuery.Before for older events; "" = there are none. It can be set even if Events is short or
+	// empty, because one call reads only part of the audit log.
 	Next string
-	// Back is how far the trail was read: whatever happened later is told. Zero = to its beginning.
-	Back time.Time
+	// ReadBackTo is how far back the audit log was read; all later events are reported. Zero = to its beginning.
+	ReadBackTo time.Time
 }
 
-// HistoryEvent is one event as the audit trail tells it: docs/audit.md. Zero = not said.
+// HistoryEvent is one event of the audit log; see docs/audit.md. Zero fields were not recorded.
 type HistoryEvent struct {
-	Time  time.Time
-	Kind  EventKind // the trail knows more kinds than Events does
-	Words string    // what happened, as a sentence without its subject
+	Time        time.Time
+	Kind        EventKind // the audit log has more kinds than event streams
+	Description string    // a sentence without its subject
 
 	User          string
 	Session       ID
@@ -69,18 +69,18 @@ type HistoryEvent struct {
 	Policy        string
 	ClientAddress netip.Addr
 	UserAgent     string
-	Method        string // how a log-in was proved
+	Method        string // how the user authenticated
 	Cause         string // why a session ended
-	Reason        string // why a log-in was refused
+	Reason        string // why a login was rejected
 
-	Actor        string // who did it; "" = the user's session, the cluster or time
+	Actor        string // "" = the user's own session, the cluster, or a timeout
 	ActorAddress netip.Addr
 }
 
-// PolicyPreview is what a change of a policy would do.
+// PolicyPreview is the predicted effect of a policy change.
 type PolicyPreview struct {
-	Policy    PolicyResult // as it would be; its Version is the present one
+	Policy    PolicyResult // after the change, but with the current Version
 	Sessions  int          // live sessions of the policy
-	EndNow    int          // of them, those that would end at once
-	EndSooner int          // of them, those that would end earlier than today, but not at once
+	EndNow    int          // those that would expire immediately
+	EndSooner int          // those that would expire earlier, but not immediately
 }

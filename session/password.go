@@ -6,9 +6,8 @@ import (
 	"golang.org/x/text/secure/precis"
 )
 
-// PreparePassword gives the form in which a password is hashed and compared: that of RFC 8265 (OpaqueString). So it
-// does not matter whether a keyboard sends composed or decomposed letters. false: the password has characters that RFC
-// 8265 leaves out. Then it is given back as it was typed.
+// PreparePassword returns the form in which a password is hashed and compared (RFC 8265 OpaqueString), so composed and
+// decomposed letters are equal. If the password has characters that RFC 8265 disallows, it returns the input and false.
 func PreparePassword(typed string) (prepared string, ok bool) {
 	prepared, err := precis.OpaqueString.String(typed)
 	if err != nil {
@@ -17,8 +16,7 @@ func PreparePassword(typed string) (prepared string, ok bool) {
 	return prepared, true
 }
 
-// ValidateNewPassword tells what is wrong with the new password of a user. The password itself is never part of the
-// error.
+// ValidateNewPassword is ValidatePassword that also rejects the user's name. The error never contains the password.
 func ValidateNewPassword(user, password string) error {
 	if err := ValidatePassword(password); err != nil {
 		return err
@@ -28,13 +26,13 @@ func ValidateNewPassword(user, password string) error {
 		return err
 	}
 	if same, err := FoldUserName(password); err == nil && same == name {
-		return Invalid("password", "the user's own name is the first guess: choose another password")
+		return Invalid("password", "the password must differ from the user's own name: choose another password")
 	}
 	return nil
 }
 
-// ValidatePassword tells what is wrong with a new password, whoever's it is. The password itself is never part of the
-// error.
+// ValidatePassword checks a new password against the rules that do not depend on the user. The error never contains the
+// password.
 func ValidatePassword(password string) error {
 	prepared, ok := PreparePassword(password)
 	switch {
@@ -45,8 +43,8 @@ func ValidatePassword(password string) error {
 	case utf8.RuneCountInString(prepared) < MinPasswordRunes:
 		return Invalid("password", "a password has at least %d characters", MinPasswordRunes)
 	case !ok:
-		return Invalid("password", "a password must not hold control characters or invisible ones, which some emoji "+
-			"have: not every keyboard sends them alike")
+		return Invalid("password", "a password must not contain control characters or invisible ones, which some emoji "+
+			"have: keyboards encode them differently")
 	case isCommon(prepared):
 		return Invalid("password", "this is one of the %d most common passwords, which are guessed first: choose another one",
 			commonPasswordCount)

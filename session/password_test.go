@@ -6,7 +6,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestPasswordsThatAreGuessedFirstAreRefused(t *testing.T) {
+func TestValidatePassword_RejectsGuessable(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		user, password string
@@ -32,7 +32,7 @@ func TestPasswordsThatAreGuessedFirstAreRefused(t *testing.T) {
 }
 
 // RFC 8265, section 4.2: keyboards send composed or decomposed letters, and spaces of several kinds.
-func TestPasswordsArePreparedBeforeTheyAreJudged(t *testing.T) {
+func TestValidatePassword_PreparesFirst(t *testing.T) {
 	t.Parallel()
 	for typed, want := range map[string]string{
 		"contrase\u006e\u0303a": "contrase\u00f1a", "zwei\u00a0worte": "zwei worte", "Upper and lower": "Upper and lower",
@@ -42,12 +42,12 @@ func TestPasswordsArePreparedBeforeTheyAreJudged(t *testing.T) {
 			t.Errorf("PreparePassword(%+q) = %+q, %v; want %+q", typed, got, ok, want)
 		}
 	}
-	for _, refused := range []string{
+	for _, rejected := range []string{
 		"siebe\u0301nx", // 7 letters: the last one is composed
 		"with\ttabulator", "with\u200binvisible", "with\u0378unassigned",
 	} {
-		if err := session.ValidatePassword(refused); session.CodeOf(err) != session.CodeInvalid {
-			t.Errorf("ValidatePassword(%+q) = %v, want it to be refused", refused, err)
+		if err := session.ValidatePassword(rejected); session.CodeOf(err) != session.CodeInvalid {
+			t.Errorf("ValidatePassword(%+q) = %v, want an error", rejected, err)
 		}
 	}
 }

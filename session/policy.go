@@ -6,74 +6,74 @@ import (
 )
 
 const (
-	// DefaultPolicyName is the policy of a user for whom none is named.
+	// DefaultPolicyName is the policy of users who have no other.
 	DefaultPolicyName = "default"
-	// DefaultIdleTimeout and DefaultAbsoluteLifetime are the first values of the policy "default".
+	// DefaultIdleTimeout and DefaultAbsoluteLifetime are the initial values of the policy "default".
 	DefaultIdleTimeout      = 30 * time.Minute
 	DefaultAbsoluteLifetime = 12 * time.Hour
-	// MaxTouchWindow and TouchWindowFraction give a policy's touch window when it names none: idle/32, at most a minute.
+	// MaxTouchWindow and TouchWindowFraction define the default touch window: idle/32, at most a minute.
 	MaxTouchWindow      = time.Minute
 	TouchWindowFraction = 32
-	// TouchWindowAuto in Policy.TouchWindow asks for that default.
+	// TouchWindowAuto in Policy.TouchWindow selects that default.
 	TouchWindowAuto time.Duration = -1
-	// PromptPeriod is the last part of a session's life that ends through inactivity: its user is asked to stay, and any
-	// activity is the answer.
+	// PromptPeriod is the time before an inactivity timeout during which the user is prompted to stay. Any activity
+	// confirms the prompt.
 	PromptPeriod = time.Minute
-	// DefaultRotateGrace is how long a rotated key works on when a policy does not say: time enough for the requests that
-	// a client has under way, and for a repetition of one whose answer was lost.
+	// DefaultRotateGrace is how long a rotated key stays valid by default: long enough for requests in flight, and for a
+	// retry after a lost response.
 	DefaultRotateGrace = 30 * time.Second
 )
 
-// AttributesWriter says who may change a session's attributes.
+// AttributesWriter specifies who may change a session's attributes.
 type AttributesWriter string
 
 const (
 	WriteByService AttributesWriter = "service" // the default: the application, not the browser that holds the key
-	WriteByBearer  AttributesWriter = "bearer"  // also whoever presents the session's own key
+	WriteByBearer  AttributesWriter = "bearer"  // also any client that presents the session's key
 )
 
-// AttributesPlace says where a session's attributes are.
+// AttributesPlace specifies where a session's attributes are stored.
 type AttributesPlace string
 
 const (
-	AttributesShared AttributesPlace = "shared" // the default: in the log, and at every node
-	// AttributesLocal are in the memory of the node that wrote them, and of no other. They go with it, or with the
-	// session.
+	AttributesShared AttributesPlace = "shared" // the default: replicated to every node
+	// AttributesLocal keeps attributes only in the memory of the node that wrote them. They are lost when that node stops
+	// or the session ends.
 	AttributesLocal AttributesPlace = "local"
 )
 
-// AddressBinding says what the address at log-in means for a session's later use.
+// AddressBinding specifies how the login address restricts later use of a session.
 type AddressBinding string
 
 const (
-	BindOff    AddressBinding = "off"    // the default: nothing
-	BindLog    AddressBinding = "log"    // uses by another Network are counted and logged
-	BindStrict AddressBinding = "strict" // there the key is unknown, and nothing keeps it alive
+	BindOff    AddressBinding = "off"    // the default: no restriction
+	BindLog    AddressBinding = "log"    // uses from another Network are counted and logged
+	BindStrict AddressBinding = "strict" // uses from another Network are rejected and extend nothing
 )
 
 // Policy is a named, replicated set of timers and rules. All durations are whole milliseconds.
 type Policy struct {
 	Name             string
 	IdleTimeout      time.Duration // 0 = none
-	AbsoluteLifetime time.Duration // since log-in; 0 = none
+	AbsoluteLifetime time.Duration // since login; 0 = none
 	TouchWindow      time.Duration // TouchWindowAuto = idle/32, at most one minute; 0 = every use is written
 	Attributes       AttributesPlace
 	AttributesWrite  AttributesWriter
-	// InactivityTimeout ends a session that nothing but tickles has used, a PromptPeriod after it has passed; 0 = none.
+	// InactivityTimeout expires a session that has received only tickles for this long, plus a PromptPeriod; 0 = none.
 	InactivityTimeout time.Duration
-	NoTickle          bool // tickles are accepted and move no timer
+	NoTickle          bool // tickles are accepted but extend no timer
 	BindAddress       AddressBinding
-	PermanentAllowed  bool          // sessions without timers may be made
-	LongerIdleAllowed bool          // users may ask for a longer idle timeout than the policy's, or none
-	RotateGrace       time.Duration // how long a key works after its rotation; 0 = not at all
-	// of keys that log-ins are given from now on; a rotated key's successor has the format of that key
+	PermanentAllowed  bool          // sessions without timers may be created
+	LongerIdleAllowed bool          // users may request a longer idle timeout, or none
+	RotateGrace       time.Duration // how long a key stays valid after rotation; 0 = not at all
+	// KeyFormat applies to future logins. A rotation keeps the format of the old key.
 	KeyFormat   KeyFormat
-	DeviceBound DeviceBinding // of sessions made from now on
+	DeviceBound DeviceBinding // applies to future sessions
 	PolicyLimits
 	Version uint64 // log index of its last change; 0 before it is stored
 }
 
-// DefaultPolicy returns the first values of the policy "default".
+// DefaultPolicy returns the initial values of the policy "default".
 func DefaultPolicy() Policy {
 	return Policy{
 		Name: DefaultPolicyName, IdleTimeout: DefaultIdleTimeout, AbsoluteLifetime: DefaultAbsoluteLifetime,
@@ -81,11 +81,11 @@ func DefaultPolicy() Policy {
 		RotateGrace:  DefaultRotateGrace,
 		KeyFormat:    KeyNative,
 		DeviceBound:  DeviceOff,
-		PolicyLimits: PolicyLimits{OnLimit: OnLimitRefuse},
+		PolicyLimits: PolicyLimits{OnLimit: OnLimitReject},
 	}
 }
 
-// EffectiveTouchWindow resolves TouchWindowAuto: a share of the shorter one of the timers that use moves.
+// EffectiveTouchWindow returns the touch window, resolving TouchWindowAuto to a fraction of the shorter sliding timer.
 func (p Policy) EffectiveTouchWindow() time.Duration {
 	if p.TouchWindow != TouchWindowAuto {
 		return p.TouchWindow
@@ -105,16 +105,16 @@ func (p Policy) shortestTimer() time.Duration {
 	return p.IdleTimeout
 }
 
-// OwnTouchWindow is the touch window of a session with an idle timeout of its own.
-func (p Policy) OwnTouchWindow(idle time.Duration) time.Duration {
+// SessionTouchWindow returns the touch window of a session with a per-session idle timeout.
+func (p Policy) SessionTouchWindow(idle time.Duration) time.Duration {
 	if p.TouchWindow == TouchWindowAuto {
 		return autoWindow(idle)
 	}
 	return min(p.TouchWindow, idle)
 }
 
-// ValidateOwnIdleTimeout tells what is wrong with a session's own idle timeout; 0 = none.
-func ValidateOwnIdleTimeout(idle time.Duration) error {
+// ValidateSessionIdleTimeout validates a per-session idle timeout; 0 = none.
+func ValidateSessionIdleTimeout(idle time.Duration) error {
 	if idle < 0 || idle > MaxTimeout || idle != 0 && idle < MinIdleTimeout {
 		return Invalid(
 			"idle_timeout_s", "must be 0 (none) or between %.0f and %.0f seconds", MinIdleTimeout.Seconds(),
@@ -124,14 +124,14 @@ func ValidateOwnIdleTimeout(idle time.Duration) error {
 	return nil
 }
 
-// isPolicyName is by hand, because every log-in asks, and a regular expression takes longer than all other checks.
+// isPolicyName avoids a regular expression, which would cost more than all other checks of a login together.
 func isPolicyName(name string) bool {
-	const ends = "abcdefghijklmnopqrstuvwxyz0123456789"
-	return name != "" && strings.Trim(name, ends+"._-") == "" &&
-		strings.IndexByte(ends, name[0]) >= 0 && strings.IndexByte(ends, name[len(name)-1]) >= 0
+	const alnum = "abcdefghijklmnopqrstuvwxyz0123456789"
+	return name != "" && strings.Trim(name, alnum+"._-") == "" &&
+		strings.IndexByte(alnum, name[0]) >= 0 && strings.IndexByte(alnum, name[len(name)-1]) >= 0
 }
 
-// Validate tells the first rule that p breaks.
+// Validate returns the first rule that p violates.
 func (p Policy) Validate() error {
 	if err := ValidatePolicyName(p.Name); err != nil {
 		return err
@@ -179,7 +179,7 @@ func (p Policy) Validate() error {
 	return p.PolicyLimits.validate()
 }
 
-// ValidatePolicyName tells what is wrong with a policy's name.
+// ValidatePolicyName returns CodeInvalid or CodeTooLarge if name is not a valid policy name.
 func ValidatePolicyName(name string) error {
 	if name == "" {
 		return Invalid("policy", "a policy needs a name")
@@ -193,7 +193,7 @@ func ValidatePolicyName(name string) error {
 			"a policy's name has lower-case letters, digits, '.', '_' and '-', and begins and ends with a letter or digit",
 		)
 	}
-	if formatOf(name) != "" { // names go to logs, and a key may stand where one belongs
+	if formatOf(name) != "" { // names are logged, and a client may send a key by mistake
 		return Invalid("policy", "a policy's name must not have the form of a session key")
 	}
 	return nil

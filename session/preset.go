@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// The presets whose names other rooms use: blocks of the configuration file give first values to policies of these
-// names.
+// Preset names that other packages use. Sections of the configuration file set the initial values of these policies.
 const (
 	PresetNetX             = "netx"
 	PresetFlowTraq         = "flowtraq"
@@ -15,76 +14,76 @@ const (
 	PresetTokenizer        = "tokenizer"
 	PresetLiveJournalShort = "livejournal-short"
 	PresetLiveJournalLong  = "livejournal-long"
-	// PresetApplication is for the sessions that applications keep in a form of their own.
+	// PresetApplication is for sessions that applications store over the Redis protocol.
 	PresetApplication = "application"
 )
 
-// Presets returns sets of rules to begin a policy with, in the order of their names. Those that mirror another system
-// have its defaults; their windows are a second, or nothing, because their users count in whole seconds
-// (docs/adr/0011).
+// Presets returns the policy templates, sorted by name. Those that mirror another system use its defaults. Their touch
+// windows are at most a second, because their clients count in whole seconds (docs/adr/0011).
 func Presets() []Policy {
 	presets := []Policy{
-		mirror(PresetNetX, Policy{
+		compatPreset(PresetNetX, Policy{
 			IdleTimeout:       30 * time.Minute,
 			InactivityTimeout: time.Hour,
 			TouchWindow:       time.Second,
 			KeyFormat:         KeyAlnum25,
 			Attributes:        AttributesLocal,
 		}),
-		mirror(PresetFlowTraq, Policy{
+		compatPreset(PresetFlowTraq, Policy{
 			IdleTimeout: 2 * time.Minute, TouchWindow: time.Second, BindAddress: BindStrict, KeyFormat: KeyHex32,
 		}),
-		mirror(PresetFairCom, Policy{IdleTimeout: time.Hour, LongerIdleAllowed: true, KeyFormat: KeyHex64,
+		compatPreset(PresetFairCom, Policy{IdleTimeout: time.Hour, LongerIdleAllowed: true, KeyFormat: KeyHex64,
 			PolicyLimits: PolicyLimits{
 				MaxSessions:           1024,
 				MaxSessionsPerAddress: 50,
 				MaxSessionsPerUser:    50,
 				PermanentCounted:      true,
 			}}),
-		mirror(PresetTokenizer, Policy{
+		compatPreset(PresetTokenizer, Policy{
 			IdleTimeout:  20 * time.Minute,
 			TouchWindow:  time.Second,
 			KeyFormat:    KeyHex64,
 			PolicyLimits: PolicyLimits{SingleSession: true},
 		}),
-		mirror(PresetLiveJournalShort, Policy{IdleTimeout: 24 * time.Hour, TouchWindow: time.Second, KeyFormat: KeyWS}),
-		mirror(PresetLiveJournalLong, Policy{IdleTimeout: 30 * 24 * time.Hour, TouchWindow: time.Second, KeyFormat: KeyWS}),
-		application(),
+		compatPreset(PresetLiveJournalShort, Policy{IdleTimeout: 24 * time.Hour, TouchWindow: time.Second, KeyFormat: KeyWS}),
+		compatPreset(PresetLiveJournalLong,
+			Policy{IdleTimeout: 30 * 24 * time.Hour, TouchWindow: time.Second, KeyFormat: KeyWS}),
+		applicationPreset(),
 		// OWASP's session management cheat sheet: 2 to 5 minutes for applications of high value, 15 to 30 for those of low
 		// risk; 4 to 8 hours for a working day.
-		owasp("high-value", 5*time.Minute, 4*time.Hour, BindLog),
-		owasp("low-risk", 30*time.Minute, 8*time.Hour, BindOff),
+		owaspPreset("high-value", 5*time.Minute, 4*time.Hour, BindLog),
+		owaspPreset("low-risk", 30*time.Minute, 8*time.Hour, BindOff),
 	}
 	slices.SortFunc(presets, func(a, b Policy) int { return strings.Compare(a.Name, b.Name) })
 	return presets
 }
 
-// mirror completes the preset of another system: no absolute lifetime, no touch window beside the one that p has.
-func mirror(name string, p Policy) Policy {
-	whole := DefaultPolicy()
-	whole.Name, whole.IdleTimeout, whole.InactivityTimeout, whole.AbsoluteLifetime, whole.TouchWindow = name,
+// compatPreset completes the preset of another system: no absolute lifetime, and only the touch window set in p.
+func compatPreset(name string, p Policy) Policy {
+	preset := DefaultPolicy()
+	preset.Name, preset.IdleTimeout, preset.InactivityTimeout, preset.AbsoluteLifetime, preset.TouchWindow = name,
 		p.IdleTimeout, p.InactivityTimeout, 0, p.TouchWindow
-	whole.KeyFormat = p.KeyFormat
-	whole.PolicyLimits = p.PolicyLimits
-	whole.OnLimit = OnLimitRefuse
-	whole.LongerIdleAllowed = p.LongerIdleAllowed
+	preset.KeyFormat = p.KeyFormat
+	preset.PolicyLimits = p.PolicyLimits
+	preset.OnLimit = OnLimitReject
+	preset.LongerIdleAllowed = p.LongerIdleAllowed
 	if p.Attributes != "" {
-		whole.Attributes = p.Attributes
+		preset.Attributes = p.Attributes
 	}
 	if p.BindAddress != "" {
-		whole.BindAddress = p.BindAddress
+		preset.BindAddress = p.BindAddress
 	}
-	return whole
+	return preset
 }
 
-// application refuses nothing: a session library that is refused loses what it saves, and says so to nobody.
-func application() Policy {
+// applicationPreset evicts instead of rejecting, because session libraries silently lose a rejected write.
+func applicationPreset() Policy {
 	p := DefaultPolicy()
 	p.Name, p.AbsoluteLifetime, p.OnLimit = PresetApplication, 0, OnLimitOldest
 	return p
 }
 
-func owasp(name string, idle, absolute time.Duration, bind AddressBinding) Policy {
+func owaspPreset(name string, idle, absolute time.Duration, bind AddressBinding) Policy {
 	p := DefaultPolicy()
 	p.Name, p.IdleTimeout, p.AbsoluteLifetime, p.BindAddress = name, idle, absolute, bind
 	return p
@@ -100,8 +99,8 @@ func Preset(name string) (Policy, bool) {
 	return Policy{}, false
 }
 
-// IsOpenPolicy reports whether users may log in under the policy whose record names no policies: under the default, and
-// under those of protocols. So turning a protocol on is enough for its users.
+// IsOpenPolicy reports whether users without a policy list may log in under the policy. This holds for the default and
+// the protocol policies, so enabling a protocol is enough for its users.
 func IsOpenPolicy(name string) bool {
 	switch name {
 	case DefaultPolicyName,
@@ -140,7 +139,7 @@ func (p Policy) AsChange() PolicyChange {
 	}
 }
 
-// SameRules tells whether p and q treat sessions alike, whatever their names and versions.
+// SameRules reports whether p and q are equal apart from name and version.
 func (p Policy) SameRules(q Policy) bool {
 	p.Name, p.Version = q.Name, q.Version
 	return p == q

@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestPresetsAreGoodPolicies(t *testing.T) {
+func TestPresets_AreValid(t *testing.T) {
 	t.Parallel()
 	names := session.PresetNames()
 	if len(names) != 9 || !slices.IsSorted(names) {
@@ -25,8 +25,8 @@ func TestPresetsAreGoodPolicies(t *testing.T) {
 	}
 }
 
-// TestAsChangeNamesEveryRule: a rule that AsChange forgot would survive the application of a preset or a file.
-func TestAsChangeNamesEveryRule(t *testing.T) {
+// A rule that AsChange omits would keep its old value when a preset or a file is applied.
+func TestAsChange_SetsEveryField(t *testing.T) {
 	t.Parallel()
 	change := reflect.ValueOf(session.DefaultPolicy().AsChange())
 	for _, field := range reflect.VisibleFields(change.Type()) {

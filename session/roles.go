@@ -2,8 +2,8 @@ package session
 
 import "slices"
 
-// covered lists the roles whose rights some roles include: a service may do what a user may, an admin everything.
-func covered(roles []Role) []Role {
+// impliedRoles returns the roles whose rights are included in roles: service includes user, and admin includes all.
+func impliedRoles(roles []Role) []Role {
 	switch {
 	case slices.Contains(roles, RoleAdmin):
 		return []Role{RoleAdmin, RoleService, RoleUser}
@@ -13,20 +13,20 @@ func covered(roles []Role) []Role {
 	return []Role{RoleUser}
 }
 
-// RolesInForce gives the roles in force for a session that was given some, and whose user's account has some now. So a
-// loss counts at once, and a gain from the session's rotation. Sorted.
-func RolesInForce(given, account []Role) []Role {
+// EffectiveRoles returns the sorted roles of a session, from the roles it was given and the account's current roles. A
+// lost role takes effect immediately, a gained one at the session's next rotation.
+func EffectiveRoles(given, account []Role) []Role {
 	var out []Role
 	for _, r := range []Role{RoleAdmin, RoleService, RoleUser} {
 		named := slices.Contains(given, r) || slices.Contains(account, r)
-		if named && slices.Contains(covered(given), r) && slices.Contains(covered(account), r) {
+		if named && slices.Contains(impliedRoles(given), r) && slices.Contains(impliedRoles(account), r) {
 			out = append(out, r)
 		}
 	}
 	return out
 }
 
-// GainsRights tells whether roles allow what others do not.
+// GainsRights reports whether after allows anything that before does not.
 func GainsRights(before, after []Role) bool {
-	return slices.ContainsFunc(covered(after), func(r Role) bool { return !slices.Contains(covered(before), r) })
+	return slices.ContainsFunc(impliedRoles(after), func(r Role) bool { return !slices.Contains(impliedRoles(before), r) })
 }

@@ -2,17 +2,17 @@ package session
 
 import "slices"
 
-// CredentialsAttribute names the attribute in which QueryCommander keeps what its user logs in to databases with.
+// CredentialsAttribute is the attribute in which QueryCommander stores its user's database credentials.
 const CredentialsAttribute = "credentials"
 
-// SealsCredentials tells whether a session under a policy, whose user proved itself by methods, keeps its
-// CredentialsAttribute sealed whoever writes it: under PresetTokenizer, with a password that is kept here. A
-// directory's users and those of a service have none here that could be in it.
+// SealsCredentials reports whether a session always seals its CredentialsAttribute: under PresetTokenizer, after a
+// login with a locally stored password. Directory and trusted logins have no local password that the attribute could
+// contain.
 func SealsCredentials(policy string, methods []Method) bool {
 	return policy == PresetTokenizer && slices.Contains(methods, MethodPassword)
 }
 
-// CheckCredentials judges the value of a CredentialsAttribute that is to be sealed.
+// CheckCredentials validates the size of a CredentialsAttribute that is to be sealed.
 func CheckCredentials(value []byte, l AttributeLimits) error {
 	if len(value) > l.SealedBytes() {
 		return TooLarge(
@@ -24,13 +24,13 @@ func CheckCredentials(value []byte, l AttributeLimits) error {
 	return nil
 }
 
-// ErrCredentialsUnsealed refuses a CredentialsAttribute where nothing can be sealed.
+// ErrCredentialsUnsealed rejects a CredentialsAttribute when the cluster has no seal key.
 func ErrCredentialsUnsealed() *Error {
 	return &Error{Code: CodeConflict, Field: "attributes",
 		Message: `"credentials" is kept sealed under the policy "tokenizer", and there is no seal key: set encryption.passphrase, to the same on all nodes; or, to keep it in the clear, encryption.seal_credentials: false`}
 }
 
-// ErrCredentialsLocal refuses a CredentialsAttribute where attributes are in the memory of nodes.
+// ErrCredentialsLocal rejects a CredentialsAttribute under a policy with node-local attributes.
 func ErrCredentialsLocal() *Error {
 	return Invalid(
 		"attributes",

@@ -6,157 +6,155 @@ import (
 	"time"
 )
 
-// Consistency of a read.
+// Consistency is the consistency level of a read.
 type Consistency string
 
 const (
 	// Linearizable reads see every write acknowledged anywhere before the read began. The default.
 	Linearizable Consistency = ""
-	// Local reads see this node's memory without asking anybody; they extend nothing.
+	// Local reads use this node's memory without contacting other nodes. They extend no timer.
 	Local Consistency = "local"
 )
 
-// IndexToken names a point of a history: "<history>:<index>". "" means none. Restoring a backup begins a new history.
+// IndexToken identifies a log position: "<history>:<index>". "" means none. Restoring a backup starts a new history.
 type IndexToken string
 
-// Call says who asks, from where, and how fresh the answer must be. Every method of Service takes one and
-// authenticates it by itself, so that no protocol can forget to.
+// Call holds the caller's credentials and address, and the required consistency. Every service method takes a Call and
+// authenticates it, so no protocol can skip authentication.
 type Call struct {
 	Key       Key        // the caller's own key; zero = none
 	Address   netip.Addr // the caller's address, behind trusted proxies only
 	UserAgent string
-	// Credentials prove who asks in place of Key, for this call alone; nil = none. Not for what is about a session of the
-	// caller's own.
+	// Credentials authenticate this call instead of Key; nil = none. They do not work for requests about the caller's own
+	// session.
 	Credentials *Credentials
-	// Subject is the session that a service or an admin acts on in place of its own; nil = its own.
+	// Subject is the session that a service or admin acts on; nil = the caller's own.
 	Subject *Presented
 	// Operator marks a call over the node's own Unix socket: it acts as an admin without a key.
 	Operator    bool
 	Consistency Consistency
-	MinIndex    IndexToken // with it a read is local but waits until that index is applied
-	// MaxAuthAge makes a Check fail with CodeReauthenticate when the user proved who it is longer ago than that; 0 = any
-	// time will do.
+	MinIndex    IndexToken // makes a read local, after waiting until this index is applied
+	// MaxAuthAge makes a Check fail with CodeReauthenticate if the user's last authentication is older; 0 = no limit.
 	MaxAuthAge time.Duration
 }
 
 // Presented is a user's key as a service presents it.
 type Presented struct {
 	Key       Key
-	Address   netip.Addr // invalid = not told
+	Address   netip.Addr // invalid = not provided
 	UserAgent string
 }
 
-// Meta comes with every answer.
+// Meta is part of every response.
 type Meta struct {
-	Index IndexToken    // of the write, or the index that the read saw at least
+	Index IndexToken    // of the write, or a lower bound of what the read saw
 	Age   time.Duration // of local reads: the time since this node's data was known to be current; -1 otherwise
-	// Node names the node whose sessions alone the answer speaks of, in lists and counts too; "" = all of the cluster's.
+	// Node is set if the response, including lists and counts, covers only that node's sessions; "" = the whole cluster.
 	Node string
 }
 
-// Login asks for a new session. It takes the place of the session whose key comes with the call, as Subject or, for a
-// log-in by password, as the caller's own: that one ends in the same moment, and if it is the same user's or a
-// visitor's, its attributes are carried over. A key with role service or admin of another user is no such key: it says
-// who asks.
+// Login requests a new session. It replaces the session whose key comes with the call, as Subject or, for a password
+// login, as the caller's own key. That session ends atomically, and its attributes are carried over if it is anonymous
+// or belongs to the same user. Another user's key with role service or admin only authenticates the caller and is not
+// replaced.
 type Login struct {
 	User     string
-	Password string  // ignored when Vouched, and with a Digest
-	Digest   *Digest // in place of the password; nil = none
-	// Vouched: no password; the caller has role service or admin and answers for the user.
-	Vouched bool
-	// Visitor: nobody has logged in yet. The caller, who must have an account, makes a session without a User. A log-in
-	// that takes its place takes its attributes along, whoever the user is.
-	Visitor   bool
+	Password string  // ignored if Trusted or Digest is set
+	Digest   *Digest // instead of the password; nil = none
+	// Trusted skips the password check: the caller has role service or admin and has authenticated the user itself.
+	Trusted bool
+	// Anonymous creates a session without a User. The caller must have an account. Any login that replaces the session
+	// inherits its attributes.
+	Anonymous bool
 	Policy    string // "" = the user's first policy
-	Permanent bool   // no timer ends the session; its policy must allow that
-	// BindAddress binds the session to its client's address, whatever its policy says.
+	Permanent bool   // the session never expires; the policy must allow this
+	// BindAddress binds the session to its client's address, regardless of the policy.
 	BindAddress bool
-	// IdleTimeout of this session alone, 0 = none; nil = the policy's. A longer one than the policy's is for services and
-	// admins.
+	// IdleTimeout overrides the policy's; 0 = none, nil = no override. Only services and admins may exceed the policy's.
 	IdleTimeout *time.Duration
 	Attributes  Attributes
 	Sealed      Attributes // further attributes, kept encrypted
-	Reserved    Attributes // what a protocol keeps of the session, see Session
-	// Ends is another session of the user's that ends in the same moment, if the log-in is taken: so a limit has room. The
-	// zero ID = none. One that has ended already, or is not the user's, is passed over.
-	Ends ID
-	// services and admins only; invalid = Call.Address for password log-ins, unknown for vouched ones
+	Reserved    Attributes // protocol-specific data; see Session.Reserved
+	// Revokes is another session of the user that is revoked atomically if the login succeeds, to free a slot under a
+	// limit; zero = none. It is ignored if it has already ended or belongs to another user.
+	Revokes ID
+	// Services and admins only. An invalid ClientAddress means Call.Address for password logins, and unknown for trusted
+	// logins.
 	ClientAddress  netip.Addr
 	UserAgent      string
 	IdempotencyKey string // "" = none
-	Label          string // what its user calls the session in lists, such as "phone"; see ValidateLabel
-	// Identity is whom an identity provider knows the user as, so that the provider can end the session; nil = none.
+	Label          string // shown in session lists, such as "phone"; see ValidateLabel
+	// Identity is the user's identity at an identity provider, which lets the provider revoke the session; nil = none.
 	// Services and admins only.
 	Identity *Identity
 }
 
-// Alteration changes what a session has of its own. It is not for users to ask for: protocols do, in whose terms it is.
+// Alteration changes per-session settings. Only protocol handlers use it; users cannot request it directly.
 type Alteration struct {
-	IdleTimeout *time.Duration // from now on, 0 = none; nil stays
-	Reserved    AttributePatch // nil stays
+	IdleTimeout *time.Duration // 0 = none; nil = unchanged
+	Reserved    AttributePatch // nil = unchanged
 }
 
-// Issued answers a Login, a Rotate, a Reauthenticate and what a device asks for: the only places where a key is
-// revealed.
+// Issued is the result of Login, Rotate, Reauthenticate and device requests, the only calls that reveal a key.
 type Issued struct {
 	Key Key
 	Session
 	// Registration is the challenge with which a browser binds the session to its device; "" = the policy has
 	// device_bound: off, or the session is bound already or permanent.
 	Registration string
-	// CookieLife is how long the cookie of a bound session is to live; 0 = as long as the browser keeps it.
-	CookieLife time.Duration
-	Attributes Attributes
-	Sealed     Attributes // nil = none
+	// CookieLifetime is the cookie lifetime of a bound session; 0 = a browser session cookie.
+	CookieLifetime time.Duration
+	Attributes     Attributes
+	Sealed         Attributes // may be nil
 	Meta
 }
 
-// Checked answers whether a key is good.
+// Checked is the result of checking a valid key.
 type Checked struct {
 	Session
-	Roles []Role // in force: those that the session was given, as far as its user still has them
-	// Rotate: there are other roles for the session, or another key than the one that was presented, to be had by Rotate.
+	Roles []Role // effective roles: those given to the session that its user still has
+	// Rotate reports that a rotation would yield different roles, or a newer key than the one presented.
 	Rotate     bool
 	Attributes Attributes
-	Sealed     Attributes // in the clear, for the session's own bearer and services; nil = none, or not for this caller
-	At         time.Time  // of the replicated clock, as the answering node knows it
+	Sealed     Attributes // decrypted, for the bearer and services; nil = none, or not visible
+	At         time.Time  // replicated time, as known to the responding node
 	Meta
 }
 
-// Proof is how the user of a session proves anew who it is.
+// Proof holds the credentials for a reauthentication.
 type Proof struct {
-	Password string // ignored when Vouched
-	Vouched  bool   // the service that presents the key answers for the user
+	Password string // ignored if Trusted
+	Trusted  bool   // the service that presents the key has authenticated the user
 }
 
 // Filter selects sessions; the zero Filter selects all that are not permanent. Fields combine with "and".
 type Filter struct {
 	User           string
-	UserPrefix     string // users whose names begin with it: a search
+	UserPrefix     string // matches users whose names start with it
 	ClientAddress  netip.Addr
 	Policy         string
 	IdleLongerThan time.Duration // 0 = any
-	Permanent      bool          // permanent sessions, which are listed apart, instead of the others
-	Application    string        // those that it keeps in a form of its own
+	Permanent      bool          // selects permanent sessions instead of the others
+	Application    string        // selects this application's sessions
 }
 
-// IsZero tells that the filter narrows nothing.
+// IsZero reports whether no field of the filter is set.
 func (f Filter) IsZero() bool { return f == Filter{} }
 
-// UserSessions says which of a user's sessions are meant; the zero value: all that are not permanent.
+// UserSessions selects sessions of one user. The zero value selects all that are not permanent.
 type UserSessions struct {
 	Permanent     bool // the permanent ones instead
 	ExceptCurrent bool // not the caller's own
-	// Numbers names them, permanent or not, at most MaxSessionNumbers; those that do not live are passed over. nil = all.
-	// It goes with neither of the above.
+	// Numbers selects at most MaxSessionNumbers sessions, permanent or not; nil = all. Numbers without an active session
+	// are ignored. It cannot be combined with the other fields.
 	Numbers []uint64
 }
 
-// Named gives the numbers that are named, or what is wrong with naming them.
-func (w UserSessions) Named() (map[uint64]bool, error) {
+// NumberSet validates the selection and returns Numbers as a set.
+func (w UserSessions) NumberSet() (map[uint64]bool, error) {
 	switch {
 	case w.Permanent || w.ExceptCurrent:
-		return nil, Invalid("numbers", "name the sessions: nothing else can be chosen beside them")
+		return nil, Invalid("numbers", "cannot be combined with other selections")
 	case len(w.Numbers) > MaxSessionNumbers:
 		return nil, TooLarge("numbers", "at most %d sessions can be named at once", MaxSessionNumbers)
 	}
@@ -173,27 +171,27 @@ type Preferences struct {
 	Meta
 }
 
-// Page asks for a part of a list. Cursor "" = from the start; Limit 0 = DefaultPageSize.
+// Page requests one page of a list. Cursor "" = from the start; Limit 0 = DefaultPageSize.
 type Page struct {
 	Limit  int
 	Cursor string
-	Newest bool // sessions alone: the newest first, where the others begin with the oldest. It is equal for all pages.
+	Newest bool // sessions only: newest first instead of oldest; must be the same for all pages
 }
 
-// SessionList is one page, in order of creation or the other way round. NextCursor "" = that was the last one.
+// SessionList is one page of sessions, in creation order or reversed. NextCursor is empty on the last page.
 type SessionList struct {
 	Items      []Session
 	NextCursor string
 	Meta
 }
 
-// Revoked answers a revocation of many.
+// Revoked is the result of a bulk revocation.
 type Revoked struct {
-	Count int // sessions that were alive and are ended now
+	Count int // active sessions that were revoked
 	Meta
 }
 
-// NewUser describes a user to create. Password "" = none: only vouched log-ins.
+// NewUser describes a user to create. An empty Password allows only trusted logins.
 type NewUser struct {
 	Name     string
 	Password string
@@ -203,36 +201,35 @@ type NewUser struct {
 	MD5Login bool // see UserChange
 }
 
-// UserChange is a merge patch of a user; nil fields stay. A new password ends the user's sessions other than the
-// caller's, and lets the user try again at once where it was throttled.
+// UserChange is a merge patch of a user; nil fields are unchanged. A new password revokes the user's sessions except
+// the caller's, and resets the user's login throttle.
 type UserChange struct {
-	// Name is another one for the user, whose sessions go on. CodeExists: somebody has it.
+	// Name renames the user, whose sessions stay valid. CodeExists: the name is taken.
 	Name     *string
 	Password *string
-	// CurrentPassword goes with the caller's own new password and with no other.
+	// CurrentPassword is given only when callers change their own password.
 	CurrentPassword *string
 	Roles           *[]Role
 	Policies        *[]string
 	Disabled        *bool
-	// MD5Login lets the user log in by the MD5 of its password, or by a challenge, which some protocols need. Then the
-	// cluster keeps that MD5, sealed, from the user's next log-in or change of password on. CodeConflict: the cluster has
-	// no seal key.
+	// MD5Login allows logins by password MD5 or challenge-response, which some protocols need. The cluster then stores the
+	// sealed MD5 from the user's next login or password change. CodeConflict: the cluster has no seal key.
 	MD5Login *bool
 	IfMatch  *uint64 // version that must be current
-	// EndPermanent lets a new password end the user's permanent sessions too.
-	EndPermanent bool
+	// RevokePermanent makes a new password also revoke the user's permanent sessions.
+	RevokePermanent bool
 }
 
-// WrongPasswords says which are to be forgotten: those for a user, from everywhere, or those from an address and its
-// networks, for all users. One of the two is needed.
+// WrongPasswords selects the failed-login counters to reset: a user's at all addresses, or those of an address and its
+// networks for all users. One of the two fields is required.
 type WrongPasswords struct {
-	User          string // need not exist: it may be known to a directory only
+	User          string // need not have an account, such as a directory user
 	ClientAddress netip.Addr
 }
 
-// Unlocked answers an Unlock.
+// Unlocked is the result of Unlock.
 type Unlocked struct {
-	Count int // counters that were forgotten, of addresses and networks; 0 = nothing was counted
+	Count int // address and network counters that were reset
 	Meta
 }
 
@@ -255,7 +252,7 @@ type PolicyResult struct {
 	Meta
 }
 
-// PolicyChange is a merge patch of a policy; nil fields stay, or take the default when the policy is new.
+// PolicyChange is a merge patch of a policy. Nil fields are unchanged, or take the default in a new policy.
 type PolicyChange struct {
 	IdleTimeout       *time.Duration
 	AbsoluteLifetime  *time.Duration
@@ -292,8 +289,8 @@ type Sessions interface {
 	Login(ctx context.Context, c Call, l Login) (Issued, error)
 	// Check answers for the called session (own or Subject) and counts as a use, unless the read is local.
 	Check(context.Context, Call) (Checked, error)
-	// Look answers as Check does, and is no use.
-	Look(context.Context, Call) (Checked, error)
+	// Peek answers as Check does, and is no use.
+	Peek(context.Context, Call) (Checked, error)
 	// Touch keeps the called session alive and is no activity: a tickle.
 	Touch(ctx context.Context, c Call) (Checked, error)
 	// Rotate gives the called session another key. The present one works for the policy's RotateGrace and leads to the
@@ -306,11 +303,11 @@ type Sessions interface {
 	Reauthenticate(ctx context.Context, c Call, p Proof) (Issued, error)
 	// Delegate makes a session for a program that acts for the called session's user. It ends with the called session, its
 	// parent, has no role that the parent lacks, and makes none itself. It has attributes of its own. Limits do not count
-	// it. Errors: CodeForbidden, CodeSessionLimit (the parent has MaxPrograms).
+	// it. Errors: CodeForbidden, CodeSessionLimit (the parent has MaxDelegatedSessions).
 	Delegate(ctx context.Context, c Call, d Delegation) (Issued, error)
-	// EndIdentity ends the sessions of somebody whom an identity provider has logged out. It is for services and admins.
-	// CodeExists: the token has done that before, and nothing ends.
-	EndIdentity(ctx context.Context, c Call, e IdentityEnd) (Revoked, error)
+	// RevokeIdentity ends the sessions of somebody whom an identity provider has logged out. It is for services and
+	// admins. CodeExists: the token has done that before, and nothing ends.
+	RevokeIdentity(ctx context.Context, c Call, e IdentityLogout) (Revoked, error)
 	// PatchAttributes changes attributes and counts as a use. ifMatch nil = unconditionally.
 	PatchAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (Checked, error)
 	// SealAttributes is PatchAttributes for values that are kept encrypted: only the session's own bearer and services see
@@ -335,12 +332,12 @@ type Sessions interface {
 // asks needs no key: the device's signature proves more.
 type Devices interface {
 	// BindDevice binds the session that the proof's challenge names, which was Issued.Registration, and issues its next
-	// key. Errors: CodeUnauthenticated, CodeConflict (ErrDeviceRefused).
+	// key. Errors: CodeUnauthenticated, CodeConflict (ErrDeviceNotBindable).
 	BindDevice(ctx context.Context, c Call, p DeviceProof) (Issued, error)
 	// RefreshDevice issues the next key of a bound session, or a challenge where the proof answers none that is good. The
 	// present key works on until its own end. CodeUnauthenticated: the session has ended, is not bound, or it is another
 	// device's proof.
-	RefreshDevice(ctx context.Context, c Call, p DeviceProof) (DeviceAnswer, error)
+	RefreshDevice(ctx context.Context, c Call, p DeviceProof) (DeviceResponse, error)
 }
 
 // Proofs are other ways to prove who one is than a key or a password.
@@ -389,14 +386,14 @@ type Cluster interface {
 	TransferLeadership(ctx context.Context, c Call, nodeID string) (Meta, error)
 }
 
-// LeftUnknown stands for a number of values where nobody counts them: then nothing is left after a whole Reseal that
-// found none, once all servers have the present safe password.
+// LeftUnknown in Resealed.Left means that the count is not tracked. Resealing is then complete after a full pass that
+// finds nothing, once all servers have the current passphrase.
 const LeftUnknown = -1
 
-// Resealed answers a Reseal. NextCursor "" = that was the last page.
+// Resealed is the result of Reseal. NextCursor is empty on the last page.
 type Resealed struct {
-	Count      int // values sealed anew
-	Left       int // values that earlier safe passwords still seal, in the whole cluster; LeftUnknown: nobody counts them
+	Count      int // values resealed
+	Left       int // values still sealed under earlier passphrases, cluster-wide, or LeftUnknown
 	NextCursor string
 	Meta
 }
@@ -404,18 +401,18 @@ type Resealed struct {
 // ClusterStatus is one node's view of the cluster.
 type ClusterStatus struct {
 	ClusterID   string
-	NodeID      string // the answering node
+	NodeID      string // the responding node
 	LeaderID    string // "" = none known
 	Term        uint64
 	CommitIndex uint64
-	Applied     uint64 // by the answering node
+	Applied     uint64 // by the responding node
 	FormatLevel uint32
 	Time        time.Time // the replicated clock
 	Sessions    int
 	SessionsOf  string // the node whose Sessions are counted; "" = all of the cluster
 	Healthy     bool
-	Failures    int // servers that may still be lost while a majority stays
-	// Phase says whether the cluster serves; PhaseSince is when the phase began, zero while it is open.
+	Failures    int // servers that can fail without losing quorum
+	// Phase specifies whether the cluster is serving. PhaseSince is when the phase began; zero while open.
 	Phase      MovePhase
 	PhaseSince time.Time
 	Members    []Member
@@ -423,13 +420,13 @@ type ClusterStatus struct {
 	MemoryBytes, MemoryBudgetBytes int64
 }
 
-// NonVoter is the Role of a Member that has no vote: losing it costs no majority.
+// NonVoter is the Role of a Member without a vote, whose loss does not affect quorum.
 const NonVoter = "non-voter"
 
-// Peer is the Role of a Member where no server leads, because all share a store.
+// Peer is the Role of every Member when the servers share a store and there is no leader.
 const Peer = "peer"
 
-// Alive is the State of a Member that answers.
+// Alive is the State of a reachable Member.
 const Alive = "alive"
 
 // Member is one server of the cluster.
@@ -441,11 +438,11 @@ type Member struct {
 	GossipAddress string
 	Role          string // leader, follower, NonVoter or Peer
 	Healthy       bool
-	State         string        // Alive: it answers the leader, or this node where there is none; otherwise unreachable
+	State         string        // Alive if it responds to the leader (without one, to this node); otherwise unreachable
 	Applied       uint64        // last known; 0 = unknown
 	Lag           uint64        // entries behind the commit index; 0 when Applied is unknown
-	LastContact   time.Duration // since the member last answered the leader; -1 = unknown or the leader itself
-	DiskFree      *uint64       // bytes that it may still write to its data folder's disk; nil = unknown, or it has none
+	LastContact   time.Duration // since its last response to the leader; -1 = unknown or the leader itself
+	DiskFree      *uint64       // free bytes on the disk of its data directory; nil = unknown or no disk
 	Version       string
 	FormatLevel   uint32
 }

@@ -13,27 +13,27 @@ type Session struct {
 	User        string
 	Policy      string
 	CreatedAt   time.Time
-	LastUsedAt  time.Time     // last recorded use: exact to the touch window
-	ExpiresAt   time.Time     // earliest promised end; the zero time = never by itself
-	IdleTimeout time.Duration // its own, or its policy's; 0 = none
-	Permanent   bool          // no timer ends it
-	// the user should be asked to stay: in less than PromptPeriod it ends through inactivity
+	LastUsedAt  time.Time     // last recorded use, accurate to the touch window
+	ExpiresAt   time.Time     // guaranteed valid until then; zero = never expires
+	IdleTimeout time.Duration // per-session or the policy's; 0 = none
+	Permanent   bool          // never expires
+	// Prompt reports that the inactivity timeout is less than PromptPeriod away, so the user should be prompted.
 	Prompt            bool
 	ClientAddress     netip.Addr // invalid = unknown
 	UserAgent         string
 	AttributesVersion uint64    // log index of the last change of the attributes
-	AuthTime          time.Time // when its user last proved who it is
-	Methods           []Method  // how, sorted
-	// Application keeps the session in a form of its own, which nothing else shows; "" = none does.
+	AuthTime          time.Time // when the user last authenticated
+	Methods           []Method  // authentication methods, sorted
+	// Application is the application that stores the session in its own, otherwise hidden format; "" = none.
 	Application string
-	Visitor     bool // nobody has logged in yet: User is empty
-	// Label is what its user calls the session; "" = nothing.
+	Anonymous   bool // no user has logged in yet; User is empty
+	// Label is the user's name for the session; "" = none.
 	Label string
-	// Parent is the session that this one, a program's, acts for and ends with; zero = none.
+	// Parent is the session that this delegated session acts for and ends with; zero = none.
 	Parent      ID
-	DeviceBound bool // its keys end soon, and only its user's device gets the next one
-	// Reserved is what a protocol keeps of the session: attributes whose names begin with ReservedAttributePrefix, here
-	// without it. Only protocols set and show them. They count toward the limits of attributes.
+	DeviceBound bool // its keys are short-lived, and only the user's device can renew them
+	// Reserved holds protocol-specific attributes, with ReservedAttributePrefix stripped from their names. Only protocol
+	// handlers read and write them. They count toward the attribute limits.
 	Reserved Attributes
 }
 

@@ -1,46 +1,46 @@
 package session
 
-// OnLimit says what a log-in does that would exceed a limit on sessions.
+// OnLimit specifies what happens when a login would exceed a session limit.
 type OnLimit string
 
 const (
-	OnLimitRefuse OnLimit = "reject"       // the default: CodeSessionLimit
-	OnLimitOldest OnLimit = "evict_oldest" // end the session that was created first
-	OnLimitIdle   OnLimit = "evict_idle"   // end the session that was used longest ago, exact to the touch window
+	OnLimitReject OnLimit = "reject"       // the default: CodeSessionLimit
+	OnLimitOldest OnLimit = "evict_oldest" // evict the oldest session
+	OnLimitIdle   OnLimit = "evict_idle"   // evict the least recently used session, accurate to the touch window
 )
 
-// Evicts tells whether a log-in makes room for itself.
+// Evicts reports whether a login at the limit evicts another session.
 func (o OnLimit) Evicts() bool { return o == OnLimitOldest || o == OnLimitIdle }
 
 func (o OnLimit) validate() error {
-	if o != OnLimitRefuse && !o.Evicts() {
-		return Invalid("on_limit", "must be %q, %q or %q", OnLimitRefuse, OnLimitOldest, OnLimitIdle)
+	if o != OnLimitReject && !o.Evicts() {
+		return Invalid("on_limit", "must be %q, %q or %q", OnLimitReject, OnLimitOldest, OnLimitIdle)
 	}
 	return nil
 }
 
-// PolicyLimits say how many sessions may live under a policy; they count this policy's sessions only. 0 = no such
-// limit. Limits are judged when somebody logs in: a lowered one ends nobody by itself.
+// PolicyLimits bound the active sessions of one policy; 0 = no limit. Limits are enforced at login, so lowering one
+// does not revoke sessions.
 type PolicyLimits struct {
 	MaxSessionsPerUser    int // at most MaxSessionsPerOwner
 	MaxSessionsPerAddress int // likewise, by Network; sessions without a client address are not counted
 	MaxSessions           int // at most MaxSessions
 	OnLimit               OnLimit
-	SingleSession         bool // a log-in ends the user's other sessions under this policy
-	PermanentCounted      bool // permanent sessions count, and meet these limits when they are made; nothing evicts them
+	SingleSession         bool // a login revokes the user's other sessions under this policy
+	PermanentCounted      bool // permanent sessions count toward these limits, but are never evicted
 }
 
 func (l PolicyLimits) validate() error {
 	for _, limit := range []struct {
-		field       string
-		value, most int
+		field          string
+		value, maxSize int
 	}{
 		{"max_sessions_per_user", l.MaxSessionsPerUser, MaxSessionsPerOwner},
 		{"max_sessions_per_address", l.MaxSessionsPerAddress, MaxSessionsPerOwner},
 		{"max_sessions", l.MaxSessions, MaxSessions},
 	} {
-		if limit.value < 0 || limit.value > limit.most {
-			return Invalid(limit.field, "must be between 0 (no limit) and %d", limit.most)
+		if limit.value < 0 || limit.value > limit.maxSize {
+			return Invalid(limit.field, "must be between 0 (no limit) and %d", limit.maxSize)
 		}
 	}
 	return l.OnLimit.validate()
@@ -54,7 +54,7 @@ func (l PolicyLimits) asChange() LimitsChange {
 	}
 }
 
-// LimitsChange is the part of a PolicyChange that is about limits; nil fields stay.
+// LimitsChange is the limits part of a PolicyChange; nil fields are unchanged.
 type LimitsChange struct {
 	MaxSessionsPerUser    *int
 	MaxSessionsPerAddress *int
@@ -64,8 +64,8 @@ type LimitsChange struct {
 	PermanentCounted      *bool
 }
 
-// Over lays a change over l.
-func (ch LimitsChange) Over(l PolicyLimits) PolicyLimits {
+// ApplyTo returns l with the change applied.
+func (ch LimitsChange) ApplyTo(l PolicyLimits) PolicyLimits {
 	set(&l.MaxSessionsPerUser, ch.MaxSessionsPerUser)
 	set(&l.MaxSessionsPerAddress, ch.MaxSessionsPerAddress)
 	set(&l.MaxSessions, ch.MaxSessions)
@@ -81,33 +81,33 @@ func set[T any](field *T, value *T) {
 	}
 }
 
-// ClusterLimits cap the whole cluster, whatever the policies say.
+// ClusterLimits apply to the whole cluster, regardless of policy.
 type ClusterLimits struct {
-	MaxSessions int // 0 = no limit, up to the hard one of the same name
+	MaxSessions int // 0 = only the constant MaxSessions applies
 	OnLimit     OnLimit
 	Version     uint64 // log index of the last change; 0 = never changed
 }
 
-// Validate tells the first rule that l breaks.
+// Validate returns the first rule that l violates.
 func (l ClusterLimits) Validate() error {
 	return PolicyLimits{MaxSessions: l.MaxSessions, OnLimit: l.OnLimit}.validate()
 }
 
-// ClusterLimitsChange is a merge patch of the cluster's limits; nil fields stay.
+// ClusterLimitsChange is a merge patch of the cluster's limits; nil fields are unchanged.
 type ClusterLimitsChange struct {
 	MaxSessions *int
 	OnLimit     *OnLimit
 	IfMatch     *uint64
 }
 
-// Over lays a change over l.
-func (ch ClusterLimitsChange) Over(l ClusterLimits) ClusterLimits {
+// ApplyTo returns l with the change applied.
+func (ch ClusterLimitsChange) ApplyTo(l ClusterLimits) ClusterLimits {
 	set(&l.MaxSessions, ch.MaxSessions)
 	set(&l.OnLimit, ch.OnLimit)
 	return l
 }
 
-// ClusterLimitsResult answers with the cluster's limits.
+// ClusterLimitsResult is the response that carries the cluster's limits.
 type ClusterLimitsResult struct {
 	ClusterLimits
 	Meta

@@ -12,17 +12,16 @@ import (
 // SealedKeyBytes is the size of a sealed key: its secret and the tag of AES-GCM.
 const SealedKeyBytes = KeySecretBytes + 16
 
-// successorUse separates keys derived here from all others.
-const successorUse = "hydrastore session key successor v1"
+// successorLabel is the HKDF label for domain separation.
+const successorLabel = "hydrastore session key successor v1"
 
 var errNotSealed = errors.New("open successor: it was not sealed under this key")
 
-// SealSuccessor encrypts the key that follows k, so that whoever holds k can open it and nobody else: not with a disk,
-// not with the log.
+// SealSuccessor encrypts the successor of k so that only the holder of k can decrypt it; the disk and the log are not
+// enough.
 //
-// The cipher's key is HKDF-SHA256(k) with the successor's hash as salt. So it serves for one plaintext only, and its
-// nonce can be zero. What is sealed is the successor's secret: it is spelled again in the format of k, which must be
-// the successor's.
+// The cipher key is HKDF-SHA256(k) salted with the successor's hash. It encrypts a single plaintext, so the nonce can
+// be zero. Only the successor's secret is sealed, so the successor must have the same format as k.
 func (k Key) SealSuccessor(successor Key) ([]byte, error) {
 	secret, err := successor.secret()
 	if err != nil {
@@ -45,7 +44,7 @@ func (k Key) OpenSuccessor(sealed []byte, hash KeyHash) (Key, error) {
 	if err != nil || len(secret) != KeySecretBytes {
 		return Key{}, errNotSealed
 	}
-	successor, err := k.Format().spell(k.user(), keySecret(secret))
+	successor, err := k.Format().encode(k.user(), keySecret(secret))
 	if err != nil || !successor.Hash().Equal(hash) {
 		return Key{}, errNotSealed
 	}
@@ -53,7 +52,7 @@ func (k Key) OpenSuccessor(sealed []byte, hash KeyHash) (Key, error) {
 }
 
 func (k Key) successorCipher(successor KeyHash) (cipher.AEAD, error) {
-	derived, err := hkdf.Key(sha256.New, []byte(k.identity()), successor[:], successorUse, sha256.Size)
+	derived, err := hkdf.Key(sha256.New, []byte(k.identity()), successor[:], successorLabel, sha256.Size)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestASuccessorOpensUnderItsPredecessorAlone(t *testing.T) {
+func TestSuccessor_OpensOnlyUnderPredecessor(t *testing.T) {
 	t.Parallel()
 	old, next, other := newKey(t), newKey(t), newKey(t)
 	sealed, err := old.SealSuccessor(next)
@@ -42,8 +42,8 @@ func TestASuccessorOpensUnderItsPredecessorAlone(t *testing.T) {
 	}
 }
 
-// Two successors of one key, of which the log keeps the sealed form, have no bytes in common: none tells of the other.
-func TestSuccessorsOfOneKeyAreSealedApart(t *testing.T) {
+// The log stores sealed successors. Two successors of one key must not reveal anything about each other.
+func TestSuccessor_UsesDistinctKeyStreams(t *testing.T) {
 	t.Parallel()
 	old, a, b := newKey(t), newKey(t), newKey(t)
 	one, err := old.SealSuccessor(a)
@@ -76,7 +76,7 @@ func TestSuccessorsOfOneKeyAreSealedApart(t *testing.T) {
 	}
 }
 
-func TestRotateGraceRules(t *testing.T) {
+func TestPolicy_ValidatesRotateGrace(t *testing.T) {
 	t.Parallel()
 	for grace, want := range map[time.Duration]bool{
 		0: true, time.Millisecond: true, session.MaxRotateGrace: true, session.MaxRotateGrace + time.Millisecond: false,

@@ -9,22 +9,21 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// FoldUserName trims, validates and folds a log-in name; two spellings that fold to the same text are one user.
-// Composed and decomposed letters are one spelling (NFKC), and so are upper and lower case. No name has a slash: names
-// with one are those of applications' users, see FoldOwner.
+// FoldUserName trims, validates and folds a login name. Names that fold to the same string are one user: folding
+// applies NFKC and ignores case. A slash is not allowed, because it marks application users; see FoldOwner.
 //
-// It runs before the log, with the tables of this release (fold_table.go), so that nodes on different versions of Go
-// agree: Unicode never changes how characters that it knows are composed. So names have no others.
+// Folding happens before the log, with pinned tables (fold_table.go), so that nodes built with different Go versions
+// agree. Unicode never changes the composition of assigned characters, so unassigned ones are rejected.
 func FoldUserName(name string) (string, error) {
 	if !utf8.ValidString(name) {
 		return "", Invalid("user", "a user name must be valid UTF-8")
 	}
 	for _, r := range name {
 		if r == utf8.RuneError {
-			return "", Invalid("user", "a user name must not hold U+FFFD, which stands for text that was not valid UTF-8")
+			return "", Invalid("user", "a user name must not contain U+FFFD, which replaces invalid UTF-8")
 		}
 		if !isAssigned(r) {
-			return "", Invalid("user", "a user name must not hold %U, which this release does not know", r)
+			return "", Invalid("user", "a user name must not contain %U, which this release does not know", r)
 		}
 	}
 	name = strings.TrimSpace(norm.NFKC.String(name))
@@ -32,11 +31,11 @@ func FoldUserName(name string) (string, error) {
 	case name == "":
 		return "", Invalid("user", "a user name is needed")
 	case strings.ContainsFunc(name, unicode.IsControl):
-		return "", Invalid("user", "a user name must not hold control characters")
-	case strings.Contains(name, PeopleMark):
-		return "", Invalid("user", "a user name must not hold a slash: what is before it names an application's users")
+		return "", Invalid("user", "a user name must not contain control characters")
+	case strings.Contains(name, RealmSeparator):
+		return "", Invalid("user", "a user name must not contain a slash, which is reserved for an application's users")
 	}
-	// Again, because a small letter may have a composed form where the capital one has none, such as J with a caron.
+	// Normalize again: a lower-case letter may have a composed form that its capital lacks, such as J with caron.
 	folded := norm.NFKC.String(strings.Map(foldRune, name))
 	if len(folded) > MaxUserNameBytes {
 		return "", TooLarge("user", "a user name has at most %d bytes, this has %d", MaxUserNameBytes, len(folded))
@@ -57,13 +56,13 @@ func foldRune(r rune) rune {
 	return r
 }
 
-// isAssigned reports whether the pinned version of Unicode says what r is.
+// isAssigned reports whether r is assigned in the pinned Unicode version.
 func isAssigned(r rune) bool {
 	i, found := searchRune(assignedTable, r)
 	return found || i > 0 && r <= assignedTable[i-1][1]
 }
 
-// searchRune finds r among the first runes of a table's rows, or the place where it would be.
+// searchRune returns the index of the row that starts with r, or its insertion index.
 func searchRune(table [][2]rune, r rune) (int, bool) {
 	return slices.BinarySearchFunc(table, r, func(row [2]rune, r rune) int { return int(row[0]) - int(r) })
 }

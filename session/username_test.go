@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestSpellingsOfOneNameAreOneUser(t *testing.T) {
+func TestFoldUserName_EquivalentSpellings(t *testing.T) {
 	t.Parallel()
 	for _, spellings := range [][]string{
 		{"jos\u00e9", "jose\u0301", "JOS\u00c9", "JOSE\u0301"},
@@ -28,18 +28,18 @@ func TestSpellingsOfOneNameAreOneUser(t *testing.T) {
 	}
 }
 
-// A later version of Unicode may say how such a character is composed. Then two nodes would read two names.
-func TestCharactersThatUnicodeDoesNotKnowYetAreNoNames(t *testing.T) {
+// A later Unicode version may define a composition for such a character, and nodes would then disagree on the name.
+func TestFoldUserName_RejectsUnassigned(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"ada\u0378", "\U0001c000", "\uffff"} {
 		if got, err := session.FoldUserName(name); session.CodeOf(err) != session.CodeInvalid {
-			t.Errorf("FoldUserName(%+q) = %+q, %v; want it to be refused", name, got, err)
+			t.Errorf("FoldUserName(%+q) = %+q, %v; want an error", name, got, err)
 		}
 	}
 }
 
-// Names go through FoldUserName again and again on their way: into the log, out of lists, back from clients.
-func TestFoldingFoldedNamesChangesNothing(t *testing.T) {
+// Names are folded repeatedly: on the way into the log, out of lists and back from clients.
+func TestFoldUserName_IsIdempotent(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))

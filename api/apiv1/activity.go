@@ -10,7 +10,7 @@ import (
 func FromActivity(a session.Activity) Activity {
 	return Activity{StepS: CeilSeconds(a.Step), Items: mapSlice(a.Steps, func(s session.ActivityStep) ActivityStep {
 		return ActivityStep{
-			Begin: Timestamp(s.Begin), Logins: s.Logins, FailedLogins: s.Refused, Ended: s.Ends, Sessions: s.Sessions,
+			Begin: Timestamp(s.Begin), Logins: s.Logins, FailedLogins: s.Rejected, Ended: s.Ends, Sessions: s.Sessions,
 		}
 	})}
 }
@@ -19,7 +19,7 @@ func FromActivity(a session.Activity) Activity {
 func (m Activity) ToDomain(meta session.Meta) session.Activity {
 	steps := mapSlice(m.Items, func(s ActivityStep) session.ActivityStep {
 		return session.ActivityStep{
-			Begin: time.Time(s.Begin), Logins: s.Logins, Refused: s.FailedLogins, Ends: s.Ended, Sessions: s.Sessions,
+			Begin: time.Time(s.Begin), Logins: s.Logins, Rejected: s.FailedLogins, Ends: s.Ended, Sessions: s.Sessions,
 		}
 	})
 	return session.Activity{Step: time.Duration(m.StepS) * time.Second, Steps: steps, Meta: meta}
@@ -29,22 +29,24 @@ func (m Activity) ToDomain(meta session.Meta) session.Activity {
 func FromHistory(h session.History) History {
 	items := mapSlice(h.Events, func(e session.HistoryEvent) HistoryEvent {
 		return HistoryEvent{
-			Time: Timestamp(e.Time), Event: e.Kind, Message: e.Words, User: e.User, SessionID: e.Session, Number: e.Number,
+			Time: Timestamp(e.Time), Event: e.Kind, Message: e.Description, User: e.User, SessionID: e.Session, Number: e.Number,
 			Policy: e.Policy, ClientIP: e.ClientAddress, UserAgent: e.UserAgent, Method: e.Method, Cause: e.Cause,
 			Reason: e.Reason, Actor: e.Actor, ActorIP: e.ActorAddress,
 		}
 	})
-	return History{Items: items, NextCursor: nullable(h.Next), ReadBackTo: Timestamp(h.Back), Audited: !h.Off}
+	return History{Items: items, NextCursor: nullable(h.Next), ReadBackTo: Timestamp(h.ReadBackTo), Audited: !h.Off}
 }
 
 // ToDomain is the inverse of FromHistory.
 func (m History) ToDomain() session.History {
 	events := mapSlice(m.Items, func(e HistoryEvent) session.HistoryEvent {
 		return session.HistoryEvent{
-			Time: time.Time(e.Time), Kind: e.Event, Words: e.Message, User: e.User, Session: e.SessionID, Number: e.Number,
+			Time: time.Time(e.Time), Kind: e.Event, Description: e.Message, User: e.User, Session: e.SessionID, Number: e.Number,
 			Policy: e.Policy, ClientAddress: e.ClientIP, UserAgent: e.UserAgent, Method: e.Method, Cause: e.Cause,
 			Reason: e.Reason, Actor: e.Actor, ActorAddress: e.ActorIP,
 		}
 	})
-	return session.History{Events: events, Next: valueOr(m.NextCursor, ""), Back: time.Time(m.ReadBackTo), Off: !m.Audited}
+	return session.History{
+		Events: events, Next: valueOr(m.NextCursor, ""), ReadBackTo: time.Time(m.ReadBackTo), Off: !m.Audited,
+	}
 }

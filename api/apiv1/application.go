@@ -11,7 +11,7 @@ import (
 func FromApplication(a session.Application) Application {
 	u := a.Usage
 	return Application{
-		Name: a.Name, Policy: a.Policy, UserField: a.UserField, Realm: a.People, Framework: a.Framework, Profile: a.Profile,
+		Name: a.Name, Policy: a.Policy, UserField: a.UserField, Realm: a.Realm, Framework: a.Framework, Profile: a.Profile,
 		SessionPatterns: nonNil(a.SessionPatterns), MaxMemoryBytes: a.MaxMemoryBytes, Scripts: !a.ScriptsDisabled,
 		Eviction: cmp.Or(a.Eviction, session.EvictAnonymous), Warnings: nonNil(a.Warnings), Sessions: a.Sessions,
 		CreatedAt: Timestamp(a.CreatedAt),
@@ -29,7 +29,7 @@ func FromApplication(a session.Application) Application {
 func (m Application) ToDomain() session.Application {
 	u := m.Usage
 	return session.Application{
-		Name: m.Name, Policy: m.Policy, UserField: m.UserField, People: m.Realm, Framework: m.Framework, Profile: m.Profile,
+		Name: m.Name, Policy: m.Policy, UserField: m.UserField, Realm: m.Realm, Framework: m.Framework, Profile: m.Profile,
 		SessionPatterns: m.SessionPatterns, MaxMemoryBytes: m.MaxMemoryBytes, ScriptsDisabled: !m.Scripts,
 		Eviction: m.Eviction, Warnings: m.Warnings, Sessions: m.Sessions, CreatedAt: time.Time(m.CreatedAt),
 		Usage: session.ApplicationUsage{
@@ -76,7 +76,7 @@ func FromApplicationSettings(a session.Application) ApplicationChange {
 func (m ApplicationChange) Apply(a session.Application) session.Application {
 	a.Policy = valueOr(m.Policy, a.Policy)
 	a.UserField = valueOr(m.UserField, a.UserField)
-	a.People = valueOr(m.Realm, a.People)
+	a.Realm = valueOr(m.Realm, a.Realm)
 	a.Framework = valueOr(m.Framework, a.Framework)
 	a.Profile = valueOr(m.Profile, a.Profile)
 	a.SessionPatterns = valueOr(m.SessionPatterns, a.SessionPatterns)

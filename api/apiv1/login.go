@@ -9,9 +9,9 @@ import (
 // FromLogin returns the request body of a login. The idempotency key travels in a header.
 func FromLogin(l session.Login) LoginRequest {
 	m := LoginRequest{
-		User: l.User, Password: FromProof(session.Proof{Password: l.Password, Vouched: l.Vouched}).Password,
-		Anonymous: l.Visitor, Policy: l.Policy, Permanent: l.Permanent, IdleTimeoutS: (*Seconds)(l.IdleTimeout),
-		RevokeSessionID: l.Ends, Attributes: l.Attributes, SealedAttributes: l.Sealed,
+		User: l.User, Password: FromProof(session.Proof{Password: l.Password, Trusted: l.Trusted}).Password,
+		Anonymous: l.Anonymous, Policy: l.Policy, Permanent: l.Permanent, IdleTimeoutS: (*Seconds)(l.IdleTimeout),
+		RevokeSessionID: l.Revokes, Attributes: l.Attributes, SealedAttributes: l.Sealed,
 		ClientIP: l.ClientAddress, UserAgent: l.UserAgent, Label: l.Label,
 	}
 	if i := l.Identity; i != nil {
@@ -23,9 +23,9 @@ func FromLogin(l session.Login) LoginRequest {
 // ToDomain is the inverse of FromLogin. A request without a password is a trusted login.
 func (m LoginRequest) ToDomain() session.Login {
 	l := session.Login{
-		User: m.User, Password: valueOr(m.Password, ""), Vouched: m.Password == nil,
-		Visitor: m.Anonymous, Policy: m.Policy, Permanent: m.Permanent, IdleTimeout: (*time.Duration)(m.IdleTimeoutS),
-		Ends: m.RevokeSessionID, Attributes: m.Attributes, Sealed: m.SealedAttributes,
+		User: m.User, Password: valueOr(m.Password, ""), Trusted: m.Password == nil,
+		Anonymous: m.Anonymous, Policy: m.Policy, Permanent: m.Permanent, IdleTimeout: (*time.Duration)(m.IdleTimeoutS),
+		Revokes: m.RevokeSessionID, Attributes: m.Attributes, Sealed: m.SealedAttributes,
 		ClientAddress: m.ClientIP, UserAgent: m.UserAgent, Label: m.Label,
 	}
 	if m.Identity != nil {
@@ -36,7 +36,7 @@ func (m LoginRequest) ToDomain() session.Login {
 
 // FromProof returns the request body of a reauthentication.
 func FromProof(p session.Proof) Credentials {
-	if p.Vouched {
+	if p.Trusted {
 		return Credentials{}
 	}
 	return Credentials{Password: &p.Password}
@@ -44,7 +44,7 @@ func FromProof(p session.Proof) Credentials {
 
 // ToDomain is the inverse of FromProof.
 func (m Credentials) ToDomain() session.Proof {
-	return session.Proof{Password: valueOr(m.Password, ""), Vouched: m.Password == nil}
+	return session.Proof{Password: valueOr(m.Password, ""), Trusted: m.Password == nil}
 }
 
 // FromDelegation returns the request body that creates a delegated session.

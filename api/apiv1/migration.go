@@ -7,7 +7,7 @@ import (
 )
 
 // FromMigration returns the model of a migration's state.
-func FromMigration(s session.Moving) Migration {
+func FromMigration(s session.MigrationStatus) Migration {
 	return Migration{
 		Phase: s.Phase, Origin: nullable(s.Origin), Target: nullable(s.Target), Number: nullable(s.Number),
 		At: Timestamp(s.At), Users: s.Users, Sessions: s.Sessions,
@@ -15,15 +15,15 @@ func FromMigration(s session.Moving) Migration {
 }
 
 // ToDomain is the inverse of FromMigration.
-func (m Migration) ToDomain(meta session.Meta) session.Moving {
-	return session.Moving{
+func (m Migration) ToDomain(meta session.Meta) session.MigrationStatus {
+	return session.MigrationStatus{
 		Phase: m.Phase, Origin: valueOr(m.Origin, ""), Target: valueOr(m.Target, ""), Number: valueOr(m.Number, 0),
 		At: time.Time(m.At), Users: m.Users, Sessions: m.Sessions, Meta: meta,
 	}
 }
 
 // FromMigrationStep returns the request body of a migration step.
-func FromMigrationStep(s session.MoveStep) MigrationStep {
+func FromMigrationStep(s session.MigrationStep) MigrationStep {
 	return MigrationStep{
 		Step: s.Kind, Number: s.Number, Force: s.Force, Target: s.Target, Origin: s.Origin, Users: s.Users,
 		Sessions: s.Sessions,
@@ -31,8 +31,8 @@ func FromMigrationStep(s session.MoveStep) MigrationStep {
 }
 
 // ToDomain is the inverse of FromMigrationStep.
-func (m MigrationStep) ToDomain() session.MoveStep {
-	return session.MoveStep{
+func (m MigrationStep) ToDomain() session.MigrationStep {
+	return session.MigrationStep{
 		Kind: m.Step, Number: m.Number, Force: m.Force, Target: m.Target, Origin: m.Origin, Users: m.Users,
 		Sessions: m.Sessions,
 	}
@@ -42,7 +42,7 @@ func (m MigrationStep) ToDomain() session.MoveStep {
 func FromRestored(r session.Restored) Restored {
 	return Restored{
 		Time: Timestamp(r.Time), Users: r.Users, Sessions: r.Sessions, TimedOut: r.TimedOut, Origin: r.Origin,
-		Number: r.Filling, RegainedTotal: r.RegainedTotal,
+		Number: r.RestoreNumber, RegainedTotal: r.RegainedTotal,
 		Regained: mapSlice(r.Regained, func(a session.RegainedAccess) RegainedAccess {
 			return RegainedAccess{User: a.User, SessionID: a.SessionID, Reasons: a.Reasons}
 		}),
@@ -53,7 +53,7 @@ func FromRestored(r session.Restored) Restored {
 func (m Restored) ToDomain(meta session.Meta) session.Restored {
 	return session.Restored{
 		Time: time.Time(m.Time), Users: m.Users, Sessions: m.Sessions, TimedOut: m.TimedOut, Origin: m.Origin,
-		Filling: m.Number, RegainedTotal: m.RegainedTotal, Meta: meta,
+		RestoreNumber: m.Number, RegainedTotal: m.RegainedTotal, Meta: meta,
 		Regained: mapSlice(m.Regained, func(a RegainedAccess) session.RegainedAccess {
 			return session.RegainedAccess{User: a.User, SessionID: a.SessionID, Reasons: a.Reasons}
 		}),

@@ -13,7 +13,7 @@ func FromSession(s session.Session) Session {
 		CreatedAt: Timestamp(s.CreatedAt), LastUsedAt: Timestamp(s.LastUsedAt), ExpiresAt: Timestamp(s.ExpiresAt),
 		AuthTime: Timestamp(s.AuthTime), IdleTimeoutS: IdleTimeoutOf(&s), Permanent: s.Permanent, Prompt: s.Prompt,
 		ClientIP: s.ClientAddress, UserAgent: s.UserAgent, AttributesVersion: s.AttributesVersion,
-		Application: s.Application, Anonymous: s.Visitor, Label: s.Label, ParentID: s.Parent, DeviceBound: s.DeviceBound,
+		Application: s.Application, Anonymous: s.Anonymous, Label: s.Label, ParentID: s.Parent, DeviceBound: s.DeviceBound,
 	}
 }
 
@@ -31,7 +31,7 @@ func (m Session) toDomain() session.Session {
 		CreatedAt: time.Time(m.CreatedAt), LastUsedAt: time.Time(m.LastUsedAt), ExpiresAt: time.Time(m.ExpiresAt),
 		AuthTime: time.Time(m.AuthTime), IdleTimeout: max(0, time.Duration(m.IdleTimeoutS)), Permanent: m.Permanent,
 		Prompt: m.Prompt, ClientAddress: m.ClientIP, UserAgent: m.UserAgent, AttributesVersion: m.AttributesVersion,
-		Application: m.Application, Visitor: m.Anonymous, Label: m.Label, Parent: m.ParentID, DeviceBound: m.DeviceBound,
+		Application: m.Application, Anonymous: m.Anonymous, Label: m.Label, Parent: m.ParentID, DeviceBound: m.DeviceBound,
 	}
 }
 
@@ -55,7 +55,7 @@ func (m CheckedSession) ToDomain(meta session.Meta) session.Checked {
 func FromIssued(i session.Issued) IssuedSession {
 	return IssuedSession{
 		Session: FromSession(i.Session), Key: i.Key.Reveal(), DeviceRegistration: i.Registration,
-		CookieMaxAgeS: CeilSeconds(i.CookieLife), Attributes: nonNilMap(i.Attributes), SealedAttributes: i.Sealed,
+		CookieMaxAgeS: CeilSeconds(i.CookieLifetime), Attributes: nonNilMap(i.Attributes), SealedAttributes: i.Sealed,
 	}
 }
 
@@ -64,7 +64,7 @@ func (m IssuedSession) ToDomain(meta session.Meta) session.Issued {
 	key, _ := session.ParseKey(m.Key)
 	return session.Issued{
 		Session: m.toDomain(), Key: key, Registration: m.DeviceRegistration, Meta: meta,
-		CookieLife: time.Duration(m.CookieMaxAgeS) * time.Second, Attributes: m.Attributes, Sealed: m.SealedAttributes,
+		CookieLifetime: time.Duration(m.CookieMaxAgeS) * time.Second, Attributes: m.Attributes, Sealed: m.SealedAttributes,
 	}
 }
 

@@ -62,7 +62,7 @@ func (m NewUser) ToDomain() session.NewUser {
 func FromUserChange(c session.UserChange) UserChange {
 	m := UserChange{
 		User: c.Name, Password: c.Password, CurrentPassword: c.CurrentPassword, Policies: c.Policies,
-		Disabled: c.Disabled, MD5Login: c.MD5Login, RevokePermanent: nullable(c.EndPermanent),
+		Disabled: c.Disabled, MD5Login: c.MD5Login, RevokePermanent: nullable(c.RevokePermanent),
 	}
 	if c.Roles != nil {
 		m.Roles = new(nonNil(*c.Roles))
@@ -74,7 +74,7 @@ func FromUserChange(c session.UserChange) UserChange {
 func (m UserChange) ToDomain() session.UserChange {
 	return session.UserChange{
 		Name: m.User, Password: m.Password, CurrentPassword: m.CurrentPassword, Roles: m.Roles, Policies: m.Policies,
-		Disabled: m.Disabled, MD5Login: m.MD5Login, EndPermanent: valueOr(m.RevokePermanent, false),
+		Disabled: m.Disabled, MD5Login: m.MD5Login, RevokePermanent: valueOr(m.RevokePermanent, false),
 	}
 }
 

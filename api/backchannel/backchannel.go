@@ -1,9 +1,9 @@
-// Package backchannel ends people's sessions when their identity provider has logged them out: it is the receiving side
-// of OpenID Connect Back-Channel Logout 1.0, as a protocol of the API's server.
+// Package backchannel revokes sessions when an identity provider logs their user out. It implements the receiving side
+// of OpenID Connect Back-Channel Logout 1.0 as a protocol of the API server.
 //
-// The provider sends a signed token. Its signature proves who asks, so there is no key. go-oidc verifies the signature
-// and most claims; this package adds what that leaves out (token.go). Sessions are found, and tokens counted, by the
-// state machine. No part of a token but its issuer reaches a log.
+// The provider sends a signed token; the signature authenticates it, so no key is needed. go-oidc verifies the
+// signature and most claims, and this package verifies the rest. The state machine finds the sessions and detects
+// replayed tokens. Only a token's issuer is ever logged.
 package backchannel
 
 import (
@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// Name of the protocol, as metrics and the log have it.
+	// Name is the protocol name in metrics and logs.
 	Name = "backchannel"
-	// Path is what an identity provider is given as the client's back-channel log-out URI, behind the cluster's address.
+	// Path, appended to the cluster's address, is the back-channel logout URI to register with an identity provider.
 	Path = "/backchannel-logout"
 
 	operationLogout = "logout"
@@ -32,17 +32,17 @@ const (
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	EndIdentity(context.Context, session.Call, session.IdentityEnd) (session.Revoked, error)
+	RevokeIdentity(context.Context, session.Call, session.IdentityLogout) (session.Revoked, error)
 }
 
-// handler answers for one node.
+// handler serves one node.
 type handler struct {
 	service   Service
 	providers []*provider
 	logger    *slog.Logger
 }
 
-// New returns the protocol before service. c is valid.
+// New returns the protocol backed by service. c must be valid.
 func New(c Config, service Service) protocol.Protocol {
 	h := &handler{service: service, providers: newProviders(c), logger: c.Logger}
 	if h.logger == nil {
@@ -55,7 +55,7 @@ func New(c Config, service Service) protocol.Protocol {
 }
 
 func (h *handler) serve(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
-	text, err := tokenIn(r)
+	text, err := formToken(r)
 	if err != nil {
 		return protocol.Response{}, err
 	}
@@ -65,42 +65,43 @@ func (h *handler) serve(ctx context.Context, r *protocol.Request) (protocol.Resp
 	}
 	at := slices.IndexFunc(h.providers, func(p *provider) bool { return p.issuer == issuer })
 	if at < 0 {
-		return protocol.Response{}, refuse("the token's issuer is not among oidc.issuers")
+		return protocol.Response{}, invalidToken("the token's issuer is not among oidc.issuers")
 	}
 	p := h.providers[at]
 	end, err := p.verify(ctx, text)
 	if err != nil {
 		if session.CodeOf(err) == session.CodeUnavailable {
-			h.logger.Warn("an identity provider has logged somebody out, and its keys cannot be read to verify that",
+			h.logger.Warn("cannot verify a back-channel logout: the identity provider's keys are unavailable",
 				slog.String("issuer", p.issuer), slog.Any("error", errors.Unwrap(err)))
 		}
 		return protocol.Response{}, err
 	}
-	// The provider has proved itself by its signature, so no key is asked for.
+	// The signature has authenticated the provider, so no key is required.
 	call := session.Call{Operator: true, Address: r.Call.Address}
-	if _, err := h.service.EndIdentity(ctx, call, *end); err != nil {
+	if _, err := h.service.RevokeIdentity(ctx, call, *end); err != nil {
 		return protocol.Response{}, err
 	}
-	return answer(http.StatusOK, struct{}{}), nil
+	return jsonResponse(http.StatusOK, struct{}{}), nil
 }
 
-// tokenIn finds the token in a request's form.
-func tokenIn(r *protocol.Request) (string, error) {
+// formToken extracts the logout token from a request's form.
+func formToken(r *protocol.Request) (string, error) {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil ||
 		kind != "application/x-www-form-urlencoded" {
-		return "", refuse("send a form (application/x-www-form-urlencoded) with the field logout_token")
+		return "", invalidToken("send a form (application/x-www-form-urlencoded) with the field logout_token")
 	}
 	form, err := url.ParseQuery(string(r.Body))
 	if err != nil || len(form["logout_token"]) != 1 {
-		return "", refuse("the form needs the field logout_token, once")
+		return "", invalidToken("the form needs the field logout_token, once")
 	}
 	return form.Get("logout_token"), nil
 }
 
-// refuse says what is wrong with a request. No text has anything of the token in it.
-func refuse(text string) error { return session.Invalid("logout_token", "%s", text) }
+// invalidToken returns a validation error. The message must not contain any part of the token.
+func invalidToken(text string) error { return session.Invalid("logout_token", "%s", text) }
 
-// fail answers as section 2.8 of the specification says: 400 whatever has failed, unless HTTP itself has a word for it.
+// fail responds as section 2.8 of the specification requires: 400 for every failure, unless HTTP prescribes another
+// status.
 func fail(f protocol.Failure) protocol.Response {
 	status := http.StatusBadRequest
 	switch f.Status {
@@ -111,13 +112,13 @@ func fail(f protocol.Failure) protocol.Response {
 	if f.Status >= http.StatusInternalServerError {
 		code = "temporarily_unavailable"
 	}
-	return answer(status, struct {
+	return jsonResponse(status, struct {
 		Error       string `json:"error"`
 		Description string `json:"error_description"`
-	}{code, f.Shown.Message})
+	}{code, f.Public.Message})
 }
 
-func answer(status int, body any) protocol.Response {
+func jsonResponse(status int, body any) protocol.Response {
 	text, _ := json.Marshal(body) // strings always encode
 	return protocol.Response{
 		Status: status, ContentType: contentJSON, Body: text, Operation: operationLogout,

@@ -22,14 +22,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// provider is an identity provider whose keys the test changes.
+// provider is a fake identity provider with rotatable keys.
 type provider struct {
-	t      *testing.T
-	server *httptest.Server
-	key    atomic.Pointer[ecdsa.PrivateKey]
-	id     atomic.Value // the present key's
-	asked  atomic.Int64 // for its keys
-	broken atomic.Bool
+	t           *testing.T
+	server      *httptest.Server
+	key         atomic.Pointer[ecdsa.PrivateKey]
+	id          atomic.Value // ID of the current key
+	keyRequests atomic.Int64
+	broken      atomic.Bool
 }
 
 func newProvider(t *testing.T) *provider {
@@ -37,14 +37,14 @@ func newProvider(t *testing.T) *provider {
 	p := &provider{t: t}
 	p.rotate("first")
 	p.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var answer any = map[string]any{
+		var resp any = map[string]any{
 			"issuer": p.server.URL, "jwks_uri": p.server.URL + "/keys",
 			"id_token_signing_alg_values_supported": []string{"ES256"},
 		}
 		if r.URL.Path == "/keys" {
-			p.asked.Add(1)
+			p.keyRequests.Add(1)
 			public, _ := p.key.Load().PublicKey.Bytes()
-			answer = map[string]any{"keys": []any{map[string]any{
+			resp = map[string]any{"keys": []any{map[string]any{
 				"kty": "EC", "crv": "P-256", "kid": p.id.Load(), "x": encoded(public[1:33]), "y": encoded(public[33:]),
 			}}}
 		}
@@ -53,7 +53,7 @@ func newProvider(t *testing.T) *provider {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(answer)
+		_ = json.NewEncoder(w).Encode(resp)
 	}))
 	t.Cleanup(p.server.Close)
 	return p
@@ -94,25 +94,25 @@ func (p *provider) token(now time.Time, header, claims map[string]any) string {
 	return signed + "." + encoded(append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...))
 }
 
-// service notes what it is told.
+// service records the logouts that it receives.
 type service struct {
 	session.Sessions
-	ended []session.IdentityEnd
+	ended []session.IdentityLogout
 }
 
-func (s *service) EndIdentity(_ context.Context, c session.Call, e session.IdentityEnd) (session.Revoked, error) {
+func (s *service) RevokeIdentity(_ context.Context, c session.Call, e session.IdentityLogout) (session.Revoked, error) {
 	if !c.Operator {
-		return session.Revoked{}, errors.New("nobody asks")
+		return session.Revoked{}, errors.New("the call has no caller")
 	}
 	s.ended = append(s.ended, e)
 	return session.Revoked{}, nil
 }
 
-// speak sends a token as the API's server hands it over.
-func speak(t *testing.T, p protocol.Protocol, token string) (status int, body string) {
+// postToken passes a token to the protocol as the API server would.
+func postToken(t *testing.T, p protocol.Protocol, token string) (status int, body string) {
 	t.Helper()
 	route := p.Routes[0]
-	answer, err := route.Serve(t.Context(), &protocol.Request{
+	resp, err := route.Serve(t.Context(), &protocol.Request{
 		Method: http.MethodPost, Body: []byte(url.Values{"logout_token": {token}}.Encode()),
 		Header: http.Header{"Content-Type": {"application/x-www-form-urlencoded; charset=utf-8"}},
 	})
@@ -125,25 +125,25 @@ func speak(t *testing.T, p protocol.Protocol, token string) (status int, body st
 		if shown.Code == session.CodeUnavailable {
 			status = http.StatusServiceUnavailable
 		}
-		answer = route.Fail(protocol.Failure{Err: err, Shown: shown, Status: status})
+		resp = route.Fail(protocol.Failure{Err: err, Public: shown, Status: status})
 	}
-	return answer.Status, string(answer.Body)
+	return resp.Status, string(resp.Body)
 }
 
-// A provider changes its keys, goes away and comes back. It is asked seldom, whatever tokens come.
-func TestKeysOfAProvider(t *testing.T) {
+// A provider rotates its keys, fails and recovers. Requests to it are rate-limited, whatever tokens arrive.
+func TestProvider_KeyRotationAndOutage(t *testing.T) {
 	t.Parallel()
 	p, s, now := newProvider(t), &service{}, time.Now()
 	on := backchannel.New(backchannel.Config{
 		Issuers: []backchannel.Issuer{
-			{URL: p.server.URL, ClientID: "web", People: "customers"},
-			{URL: p.server.URL, ClientID: "mobile", People: "drivers"},
+			{URL: p.server.URL, ClientID: "web", Realm: "customers"},
+			{URL: p.server.URL, ClientID: "mobile", Realm: "drivers"},
 		},
 		Now: func() time.Time { return now },
 	}, s)
 	want := func(what, token string, status int, text string) {
 		t.Helper()
-		if got, body := speak(t, on, token); got != status || !strings.Contains(body, text) {
+		if got, body := postToken(t, on, token); got != status || !strings.Contains(body, text) {
 			t.Errorf("%s: %d %s; want %d and %q", what, got, body, status, text)
 		}
 	}
@@ -155,15 +155,15 @@ func TestKeysOfAProvider(t *testing.T) {
 	for range 20 {
 		want("an unknown key", p.token(now, map[string]any{"kid": "?"}, nil), http.StatusBadRequest, `"invalid_request"`)
 	}
-	if n := p.asked.Load(); n != 1 {
-		t.Errorf("it was asked %d times for its keys, want once", n)
+	if n := p.keyRequests.Load(); n != 1 {
+		t.Errorf("its keys were fetched %d times, want once", n)
 	}
 	p.rotate("second")
 	now = now.Add(time.Minute)
 	both := map[string]any{"aud": []string{"web", "mobile"}, "sid": "7"}
-	// For a moment go-oidc hands on what it has just read for the token before, whose keys are the old ones.
+	// go-oidc briefly reuses the fetch for the previous token, which has the old keys.
 	for tries := 0; ; tries++ {
-		status, body := speak(t, on, p.token(now, nil, both))
+		status, body := postToken(t, on, p.token(now, nil, both))
 		if status == http.StatusOK {
 			break
 		}
@@ -178,14 +178,14 @@ func TestKeysOfAProvider(t *testing.T) {
 		t.Fatalf("ended %+v", s.ended)
 	}
 	last := s.ended[1]
-	if last.SID != "7" || last.Subject != "ada" || strings.Join(last.People, " ") != "customers drivers" ||
-		last.Token != s.ended[0].Token || !last.TokenEnd.Equal(now.Add(2*time.Minute).Truncate(time.Second)) {
+	if last.SID != "7" || last.Subject != "ada" || strings.Join(last.Realms, " ") != "customers drivers" ||
+		last.Token != s.ended[0].Token || !last.TokenExpiry.Equal(now.Add(2*time.Minute).Truncate(time.Second)) {
 		t.Errorf("ended %+v", last)
 	}
 }
 
-// What a provider says of itself counts only when nobody can have changed it on its way.
-func TestProvidersNeedTLS(t *testing.T) {
+// A discovery document is trusted only if it cannot have been altered in transit.
+func TestProvider_RequiresTLS(t *testing.T) {
 	t.Parallel()
 	for at, safe := range map[string]bool{
 		"https://id.example.org": true, "https://id.example.org/realms/a": true, "http://127.0.0.1:80": true,
@@ -196,12 +196,12 @@ func TestProvidersNeedTLS(t *testing.T) {
 			t.Errorf("%q: %v", at, err)
 		}
 	}
-	for people, good := range map[string]bool{
+	for realm, good := range map[string]bool{
 		"": true, "customers": true, "cluster": false, "Customers": false, "a/b": false,
 	} {
-		i := backchannel.Issuer{URL: "https://id.example.org", ClientID: "web", People: people}
+		i := backchannel.Issuer{URL: "https://id.example.org", ClientID: "web", Realm: realm}
 		if err := i.Validate(); (err == nil) != good {
-			t.Errorf("people %q: %v", people, err)
+			t.Errorf("realm %q: %v", realm, err)
 		}
 	}
 }

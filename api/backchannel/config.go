@@ -12,20 +12,20 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Issuer is an identity provider that may log people out.
+// Issuer is an identity provider that may log users out.
 type Issuer struct {
-	URL      string // as it stands in the provider's tokens
-	ClientID string // that the provider knows the applications by
-	// People is the name under which applications that keep sessions over the Redis protocol know the provider's users:
-	// session.Application.People. "" = there are none.
-	People string
+	URL      string // the iss claim of the provider's tokens
+	ClientID string // the applications' client ID at the provider
+	// Realm is the realm of the provider's users in applications that use the Redis protocol: see
+	// session.Application.Realm. "" = none.
+	Realm string
 }
 
 // Config is copied by New and not changed afterwards.
 type Config struct {
 	Issuers []Issuer
-	TLS     *tls.Config      // towards providers; nil = the system's authorities
-	Timeout time.Duration    // of one answer of a provider. Default 3 s: below the request timeout
+	TLS     *tls.Config      // for connections to providers; nil = system roots
+	Timeout time.Duration    // per request to a provider. Default 3 s, below the request timeout
 	Now     func() time.Time // Default time.Now
 	Logger  *slog.Logger     // Default slog.Default()
 }
@@ -33,35 +33,35 @@ type Config struct {
 // DefaultTimeout is the default of Config.Timeout.
 const DefaultTimeout = 3 * time.Second
 
-// MaxIssuers bounds how many providers there are.
+// MaxIssuers is the maximum number of providers.
 const MaxIssuers = 64
 
-// Validate reports the first thing that is wrong.
+// Validate returns the first configuration error.
 func (i Issuer) Validate() error {
 	at, err := url.Parse(i.URL)
 	switch {
 	case i.URL == "" || err != nil || at.Host == "" || at.RawQuery != "" || at.Fragment != "" || at.User != nil ||
 		len(i.URL) > session.MaxIdentityBytes:
 		return errors.New("issuer: an address such as https://id.example.org is needed, as in the provider's tokens")
-	case !isSafe(at):
-		return errors.New("issuer: the address begins with https://; only a provider on this machine may do without")
+	case !isSecureURL(at):
+		return errors.New("issuer: the address must begin with https://, unless the provider is on a loopback address")
 	case i.ClientID == "":
-		return errors.New("client_id: needed, as the provider knows the application")
+		return errors.New("client_id: required; use the application's client ID at the provider")
 	}
-	if i.People == "" {
+	if i.Realm == "" {
 		return nil
 	}
-	if folded, err := session.FoldUserName(i.People); err != nil || folded != i.People || session.IsPerson(folded) {
-		return fmt.Errorf("realm: %q is no name that `hydrastore app add --realm` takes", i.People)
+	if folded, err := session.FoldUserName(i.Realm); err != nil || folded != i.Realm || session.IsAppUser(folded) {
+		return fmt.Errorf("realm: %q is no name that `hydrastore app add --realm` takes", i.Realm)
 	}
-	if i.People == session.PeopleOfCluster {
+	if i.Realm == session.ClusterRealm {
 		return errors.New("realm: the cluster's own users are no provider's; leave it out")
 	}
 	return nil
 }
 
-// isSafe reports whether what is read from an address is what its owner says: with TLS, or on this machine.
-func isSafe(at *url.URL) bool {
+// isSecureURL reports whether the URL uses HTTPS or a loopback host.
+func isSecureURL(at *url.URL) bool {
 	if at.Scheme == "https" {
 		return true
 	}

@@ -10,25 +10,26 @@ import (
 )
 
 const (
-	// maxAnswerBytes bounds what a provider answers with: its description, or its keys.
-	maxAnswerBytes = 1 << 20
-	// pause is how long an answer stands for the next ones. Anybody can send tokens that name unknown keys, and each would
-	// make the node ask the provider.
-	pause = 5 * time.Second
+	// maxResponseBytes limits a provider's discovery document or key set.
+	maxResponseBytes = 1 << 20
+	// responseTTL is how long a response is cached. Any client can send tokens with unknown key IDs, and each would
+	// otherwise cause a request to the provider.
+	responseTTL = 5 * time.Second
 )
 
-// web reads from a provider: over TLS or on this machine only, seldom, and with a bound on time and size.
-type web struct {
+// fetcher is the HTTP transport for a provider. It requires TLS or loopback, caches responses, and limits their time
+// and size.
+type fetcher struct {
 	transport http.RoundTripper
 	timeout   time.Duration
 	now       func() time.Time
 
 	mu      sync.Mutex
-	answers map[string]webAnswer // by address: two, unless the provider moves
-	failed  error                // the last read; nil = it went well
+	cache   map[string]cachedResponse // by URL; two entries unless the provider changes its URLs
+	lastErr error                     // of the last fetch
 }
 
-type webAnswer struct {
+type cachedResponse struct {
 	at     time.Time
 	status int
 	header http.Header
@@ -36,41 +37,41 @@ type webAnswer struct {
 	err    error
 }
 
-func newWeb(c Config) *web {
+func newFetcher(c Config) *fetcher {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = c.TLS
-	w := &web{transport: transport, timeout: c.Timeout, now: c.Now, answers: map[string]webAnswer{}}
+	w := &fetcher{transport: transport, timeout: c.Timeout, now: c.Now, cache: map[string]cachedResponse{}}
 	if w.timeout == 0 {
 		w.timeout = DefaultTimeout
 	}
 	return w
 }
 
-func (w *web) client() *http.Client { return &http.Client{Transport: w, Timeout: w.timeout} }
+func (w *fetcher) client() *http.Client { return &http.Client{Transport: w, Timeout: w.timeout} }
 
-// failure is why the provider could not be read the last time.
-func (w *web) failure() error {
+// lastError returns the error of the last fetch, or nil.
+func (w *fetcher) lastError() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.failed
+	return w.lastErr
 }
 
 // RoundTrip implements http.RoundTripper.
-func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
-	if !isSafe(r.URL) {
-		return nil, fmt.Errorf("%s is not read, because it is not protected by TLS", r.URL.Redacted())
+func (w *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !isSecureURL(r.URL) {
+		return nil, fmt.Errorf("%s was not fetched, because it is not protected by TLS", r.URL.Redacted())
 	}
 	at := r.URL.String()
 	w.mu.Lock()
-	a, known := w.answers[at]
+	a, known := w.cache[at]
 	w.mu.Unlock()
-	if !known || w.now().Sub(a.at) >= pause {
-		a = w.ask(r)
+	if !known || w.now().Sub(a.at) >= responseTTL {
+		a = w.fetch(r)
 		w.mu.Lock()
-		if len(w.answers) > 8 { // it has moved often
-			clear(w.answers)
+		if len(w.cache) > 8 { // the URLs have changed often
+			clear(w.cache)
 		}
-		w.answers[at], w.failed = a, a.err
+		w.cache[at], w.lastErr = a, a.err
 		w.mu.Unlock()
 	}
 	if a.err != nil {
@@ -82,8 +83,8 @@ func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-func (w *web) ask(r *http.Request) webAnswer {
-	a := webAnswer{at: w.now()}
+func (w *fetcher) fetch(r *http.Request) cachedResponse {
+	a := cachedResponse{at: w.now()}
 	response, err := w.transport.RoundTrip(r)
 	if err != nil {
 		a.err = err
@@ -91,12 +92,12 @@ func (w *web) ask(r *http.Request) webAnswer {
 	}
 	defer response.Body.Close()
 	a.status, a.header = response.StatusCode, response.Header
-	a.body, a.err = io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
-	if a.err == nil && len(a.body) > maxAnswerBytes {
-		a.err = fmt.Errorf("%s answers with more than %d bytes", r.URL.Redacted(), maxAnswerBytes)
+	a.body, a.err = io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
+	if a.err == nil && len(a.body) > maxResponseBytes {
+		a.err = fmt.Errorf("%s returned more than %d bytes", r.URL.Redacted(), maxResponseBytes)
 	}
 	if a.err == nil && a.status >= http.StatusInternalServerError {
-		a.err = fmt.Errorf("%s answers with status %d", r.URL.Redacted(), a.status)
+		a.err = fmt.Errorf("%s returned status %d", r.URL.Redacted(), a.status)
 	}
 	return a
 }

@@ -10,20 +10,20 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// discoveryLife is how long the provider's description of itself is believed. Its keys are read anew whenever a token
-// names one that is not known.
-const discoveryLife = time.Hour
+// discoveryTTL is how long a provider's discovery document is cached. Its keys are fetched again whenever a token names
+// an unknown key.
+const discoveryTTL = time.Hour
 
-// provider is one identity provider, with all clients that it knows.
+// provider is one identity provider and its configured clients.
 type provider struct {
 	issuer  string
 	clients []Issuer
-	web     *web
+	fetcher *fetcher
 	now     func() time.Time
 
-	mu       sync.Mutex // held while the description is read, which web bounds
-	verifier *oidc.IDTokenVerifier
-	read     time.Time
+	mu           sync.Mutex // held during discovery, which the fetcher's timeout bounds
+	verifier     *oidc.IDTokenVerifier
+	discoveredAt time.Time
 }
 
 func newProviders(c Config) (all []*provider) {
@@ -34,7 +34,7 @@ func newProviders(c Config) (all []*provider) {
 	for _, i := range c.Issuers {
 		p := known[i.URL]
 		if p == nil {
-			p = &provider{issuer: i.URL, web: newWeb(c), now: c.Now}
+			p = &provider{issuer: i.URL, fetcher: newFetcher(c), now: c.Now}
 			known[i.URL], all = p, append(all, p)
 		}
 		p.clients = append(p.clients, i)
@@ -42,23 +42,24 @@ func newProviders(c Config) (all []*provider) {
 	return all
 }
 
-// verifierNow reads the provider's description when that is due. An old one is better than none.
-func (p *provider) verifierNow(ctx context.Context) (*oidc.IDTokenVerifier, error) {
+// currentVerifier returns the verifier, repeating discovery when the cache has expired. If that fails, it keeps the
+// stale one.
+func (p *provider) currentVerifier(ctx context.Context) (*oidc.IDTokenVerifier, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.verifier != nil && p.now().Sub(p.read) < discoveryLife {
+	if p.verifier != nil && p.now().Sub(p.discoveredAt) < discoveryTTL {
 		return p.verifier, nil
 	}
-	description, err := oidc.NewProvider(oidc.ClientContext(ctx, p.web.client()), p.issuer)
+	description, err := oidc.NewProvider(oidc.ClientContext(ctx, p.fetcher.client()), p.issuer)
 	if err != nil {
 		if p.verifier != nil {
 			return p.verifier, nil
 		}
 		return nil, p.unreachable(err)
 	}
-	// Audiences are judged here, because a provider may know several clients.
+	// verify checks the audience, because a provider may have several clients.
 	p.verifier = description.Verifier(&oidc.Config{SkipClientIDCheck: true, Now: p.now})
-	p.read = p.now()
+	p.discoveredAt = p.now()
 	return p.verifier, nil
 }
 

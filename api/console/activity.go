@@ -8,24 +8,24 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// activityView is what happened in the last day.
+// activityView is the template data for the last day's activity.
 type activityView struct {
-	Sessions int // now
+	Sessions int // current count
 	Logins   int
-	Refused  int
+	Rejected int
 	Ended    int
-	Reasons  []reason // why sessions ended, the most frequent first
+	Reasons  []reason // why sessions ended, most frequent first
 	Charts   struct{ Sessions, Logins, Ends chart }
 }
 
-// reason is one way in which sessions end.
+// reason is one cause of session ends, with its count.
 type reason struct {
-	Kind  int // which color the chart has for it, from 1
+	Kind  int // chart color, from 1
 	Text  string
 	Count int
 }
 
-// reasons are the causes of ends, as Event.Cause names them, in words. Causes of one kind have one color.
+// reasons maps each Event.Cause to its display text. Causes of the same kind share a color.
 func reasons() []struct {
 	cause string
 	kind  int
@@ -38,56 +38,56 @@ func reasons() []struct {
 	}{
 		{"logout", kindLogout, "logged out"},
 		{"identity_provider", kindLogout, "logged out at their identity provider"},
-		{"parent", kindLogout, "programs whose user's session ended"},
-		{"idle", kindTime, "not used for the idle timeout"},
-		{"inactive", kindTime, "nobody was there for the inactivity timeout"},
-		{"absolute", kindTime, "absolute lifetime was over"},
-		{"unbound", kindTime, "no device was bound in time"},
-		{"revoked", kindOthers, "ended by hand"},
-		{"user", kindOthers, "account disabled, deleted or changed"},
-		{"replaced", kindOthers, "replaced by a new log-in"},
-		{"evicted", kindOthers, "made room for a new log-in"},
-		{"reused_key", kindAlarm, "an old key was used: it may be stolen"},
+		{"parent", kindLogout, "delegated sessions whose parent ended"},
+		{"idle", kindTimeout, "idle timeout"},
+		{"inactive", kindTimeout, "inactivity timeout"},
+		{"absolute", kindTimeout, "absolute lifetime expired"},
+		{"unbound", kindTimeout, "no device was bound in time"},
+		{"revoked", kindRevoked, "revoked"},
+		{"user", kindRevoked, "account disabled, deleted or changed"},
+		{"replaced", kindRevoked, "replaced by a new login"},
+		{"evicted", kindRevoked, "evicted by a new login"},
+		{"reused_key", kindAlarm, "a superseded key was used: it may be stolen"},
 	}
 }
 
-// Kinds of ends, as the chart stacks and colors them.
+// Kinds of session ends, in the order in which the chart stacks and colors them.
 const (
 	kindLogout = iota + 1
-	kindTime
-	kindOthers
+	kindTimeout
+	kindRevoked
 	kindAlarm
-	kinds = kindAlarm
+	numKinds = kindAlarm
 )
 
-func (c *console) showActivity(ctx context.Context, v *visit) (any, error) {
+func (c *console) showActivity(ctx context.Context, v *adminRequest) (any, error) {
 	activity, err := c.service.Activity(ctx, v.Call)
 	if err != nil {
 		return nil, err
 	}
-	shown := activityView{Sessions: sessionsNow(activity)}
-	steps := wholeDay(activity.Steps)
+	view := activityView{Sessions: sessionsNow(activity)}
+	steps := padToDay(activity.Steps)
 	for _, s := range steps {
-		shown.Logins += s.Logins
-		shown.Refused += s.Refused
+		view.Logins += s.Logins
+		view.Rejected += s.Rejected
 	}
 	for _, r := range reasons() {
 		count := 0
 		for _, s := range steps {
 			count += s.Ends[r.cause]
 		}
-		if shown.Ended += count; count > 0 {
-			shown.Reasons = append(shown.Reasons, reason{r.kind, r.text, count})
+		if view.Ended += count; count > 0 {
+			view.Reasons = append(view.Reasons, reason{r.kind, r.text, count})
 		}
 	}
-	slices.SortStableFunc(shown.Reasons, func(a, b reason) int { return b.Count - a.Count })
-	shown.Charts.Sessions = sessionsChart(steps)
-	shown.Charts.Logins = barChart(steps, []string{"log-ins", "wrong passwords"}, func(s session.ActivityStep) []int {
-		return []int{s.Logins, s.Refused}
+	slices.SortStableFunc(view.Reasons, func(a, b reason) int { return b.Count - a.Count })
+	view.Charts.Sessions = sessionsChart(steps)
+	view.Charts.Logins = barChart(steps, []string{"logins", "wrong passwords"}, func(s session.ActivityStep) []int {
+		return []int{s.Logins, s.Rejected}
 	})
-	kinds := []string{"logged out", "timed out", "ended by others", "with a stolen key"}
-	shown.Charts.Ends = barChart(steps, kinds, endsByKind)
-	return shown, nil
+	kinds := []string{"logged out", "timed out", "revoked or evicted", "with a stolen key"}
+	view.Charts.Ends = barChart(steps, kinds, endsByKind)
+	return view, nil
 }
 
 func sessionsNow(a session.Activity) int {
@@ -98,15 +98,15 @@ func sessionsNow(a session.Activity) int {
 }
 
 func endsByKind(s session.ActivityStep) []int {
-	counts := make([]int, kinds)
+	counts := make([]int, numKinds)
 	for _, r := range reasons() {
 		counts[r.kind-1] += s.Ends[r.cause]
 	}
 	return counts
 }
 
-// wholeDay puts empty steps before those of a cluster that is younger than a day, so that charts have their scale.
-func wholeDay(steps []session.ActivityStep) []session.ActivityStep {
+// padToDay prepends empty steps if the cluster is younger than a day, so that charts keep their scale.
+func padToDay(steps []session.ActivityStep) []session.ActivityStep {
 	if len(steps) == 0 {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// applicationsView lists the programs that keep their users' sessions here.
+// applicationsView is the template data for the list of applications.
 type applicationsView struct {
 	Rows      []applicationRow
 	Incidents []incidentRow
@@ -15,25 +15,25 @@ type applicationsView struct {
 type incidentRow struct {
 	Application, Kind, Detail string
 	Count                     uint64
-	Last                      moment
+	Last                      displayTime
 }
 
 type applicationRow struct {
 	session.Application
-	Created moment
+	Created displayTime
 }
 
-func (c *console) showApplications(ctx context.Context, v *visit) (any, error) {
+func (c *console) showApplications(ctx context.Context, v *adminRequest) (any, error) {
 	all, _, err := c.service.ListApplications(ctx, v.Call)
-	shown := applicationsView{}
+	view := applicationsView{}
 	for _, a := range all {
-		shown.Rows = append(shown.Rows, applicationRow{a, moment{a.CreatedAt, v.admin.At}})
+		view.Rows = append(view.Rows, applicationRow{a, displayTime{a.CreatedAt, v.admin.At}})
 		for _, in := range a.Usage.Incidents {
-			shown.Incidents = append(shown.Incidents, incidentRow{
+			view.Incidents = append(view.Incidents, incidentRow{
 				Application: a.Name, Kind: string(in.Kind), Detail: in.Detail, Count: uint64(in.Count),
-				Last: moment{in.LastAt, v.admin.At},
+				Last: displayTime{in.LastAt, v.admin.At},
 			})
 		}
 	}
-	return shown, err
+	return view, err
 }

@@ -13,24 +13,24 @@ import (
 	"github.com/hydrastore/hydrastore/node/nodetest"
 )
 
-var many = flag.Int("sessions", 1_000_000, "how many sessions there are in BenchmarkViews")
+var benchSessions = flag.Int("sessions", 1_000_000, "how many sessions there are in BenchmarkViews")
 
-// BenchmarkViews measures how long the console takes for each view where a million people are logged in. ns/op is what
-// an admin waits for, without the network; cpu-ms/view does not depend on what else the machine does:
+// BenchmarkViews measures each view with a million active sessions. ns/op is the latency without the network;
+// cpu-ms/view is independent of other load on the machine:
 //
 //	go test ./api/console -run '^$' -bench Views -benchtime 20x
 func BenchmarkViews(b *testing.B) {
-	h := newHouse(b, nodetest.Options{})
-	h.service.Crowd(b, *many)
+	h := newFixture(b, nodetest.Options{})
+	h.service.Populate(b, *benchSessions)
 	runtime.GC()
 	admin := h.admin()
 	for _, view := range []struct{ name, address string }{
 		{"first", ""},
 		{"search one letter", "?q=p"},
-		{"search a name", "?q=person-99999"},
-		{"search nobody", "?q=nobody"},
+		{"search a name", "?q=user-99999"},
+		{"search without match", "?q=unknown"},
 		{"search an address", "?q=10.1.2.3"},
-		{"person", "/user?name=person-4711"},
+		{"user", "/user?name=user-4711"},
 		{"activity", "/activity"},
 		{"policy", "/policy?name=default&preview=&idle_timeout=10+min"},
 		{"cluster", "/cluster"},
@@ -47,7 +47,7 @@ func BenchmarkViews(b *testing.B) {
 	}
 }
 
-// cpuTime is what the process has spent, whatever else the machine does.
+// cpuTime returns the CPU time used by this process.
 func cpuTime(b *testing.B) time.Duration {
 	b.Helper()
 	var usage syscall.Rusage

@@ -12,42 +12,42 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// clusterView is how the servers are.
+// clusterView is the template data for the cluster page.
 type clusterView struct {
 	session.ClusterStatus
-	Servers []server // the leader first
+	Servers []server // leader first
 	Picture picture
-	Clock   moment
-	Away    []string // names of the servers that do not answer
+	Clock   displayTime
+	Away    []string // names of unreachable servers
 }
 
-// server is a member in words.
+// server is a cluster member formatted for display.
 type server struct {
 	session.Member
-	Condition string // how it is
-	Level     string // levelWarn or levelBad; "" = all is well
-	Contact   string // how long ago it answered; "" = unknown, or the leader's own
-	Disk      string // what is free on its disk; "" = unknown
-	Full      bool   // its disk is nearly so
-	Here      bool   // it shows the page
+	Condition string // health, as display text
+	Level     string // levelWarn or levelBad; "" = healthy
+	Contact   string // time since last contact; "" = unknown, or the leader
+	Disk      string // free disk space; "" = unknown
+	Full      bool   // the disk is nearly full
+	Here      bool   // this server rendered the page
 }
 
-// Levels, as the style has colors for them.
+// Severity levels, used as CSS classes.
 const (
 	levelWarn = "warn"
 	levelBad  = "bad"
 )
 
-// diskAlarm is how little free space is shown as a warning: a log and two snapshots of a small cluster.
-const diskAlarm = 1 << 30
+// lowDiskBytes is the free space below which a warning appears: a log and two snapshots of a small cluster.
+const lowDiskBytes = 1 << 30
 
-// Alive reports whether the server answers.
+// Alive reports whether the server is reachable.
 func (s server) Alive() bool { return s.State == session.Alive }
 
-// Leads reports whether the others follow the server.
+// Leads reports whether the server is the leader.
 func (s server) Leads() bool { return s.Role == roleLeader }
 
-// Voters is how many servers a majority is counted of.
+// Voters returns the number of voting servers.
 func (v clusterView) Voters() (n int) {
 	for _, s := range v.Servers {
 		if s.Role != session.NonVoter {
@@ -57,37 +57,39 @@ func (v clusterView) Voters() (n int) {
 	return n
 }
 
-// Shared reports whether the servers share a store, so that none leads.
+// Shared reports whether the servers share a store, in which case there is no leader.
 func (v clusterView) Shared() bool { return sharesStore(v.ClusterStatus) }
 
 func sharesStore(status session.ClusterStatus) bool {
 	return slices.ContainsFunc(status.Members, func(m session.Member) bool { return m.Role == session.Peer })
 }
 
-// verdict is what matters first: whether people can log in, and what may still fail.
+// verdict is the page's headline: whether users can log in, and how many failures the cluster tolerates.
 type verdict struct{ Level, Text, More string }
 
-// Verdict judges the cluster.
+// Verdict summarizes the cluster's health.
 func (v clusterView) Verdict() verdict {
-	if why := v.closed(); why != "" {
-		return verdict{levelBad, "The cluster is closed, and nobody can log in.", why}
+	if why := v.closedReason(); why != "" {
+		return verdict{levelBad, "The cluster is closed, and users cannot log in.", why}
 	}
 	switch {
 	case v.Shared() && !v.Healthy:
-		return verdict{levelBad, "The store that the servers share does not serve this one.",
-			"Nobody can log in here until it does. The server's log says why."}
+		return verdict{levelBad, "This server cannot reach the shared store.",
+			"Users cannot log in here until it can. See the server log for the cause."}
 	case v.Shared():
-		return verdict{"", "The servers share a store.", "While that serves, one server is enough."}
+		return verdict{"", "The servers share a store.", "While the store is available, one server is enough."}
 	case v.LeaderID == "":
-		return verdict{levelBad, "No server leads.", "Nobody can log in until a majority of the servers answers."}
+		return verdict{
+			levelBad, "The cluster has no leader.", "Users cannot log in until a majority of the servers is reachable.",
+		}
 	case v.Failures == 1:
 		return verdict{v.level(), "The cluster keeps working if 1 more server fails.", ""}
 	case v.Failures > 1:
 		return verdict{v.level(), fmt.Sprintf("The cluster keeps working if %d more servers fail.", v.Failures), ""}
 	case v.Voters() == 1:
-		return verdict{v.level(), "This is the only server.", "Nobody can log in while it is down."}
+		return verdict{v.level(), "This is the only server.", "Users cannot log in while it is down."}
 	}
-	return verdict{levelWarn, "If one more server fails, nobody can log in.", ""}
+	return verdict{levelWarn, "If one more server fails, users cannot log in.", ""}
 }
 
 func (v clusterView) level() string {
@@ -97,29 +99,29 @@ func (v clusterView) level() string {
 	return ""
 }
 
-// closed says why the cluster serves nobody although its servers are well; "" = it is open.
-func (v clusterView) closed() string {
+// closedReason explains why a healthy cluster serves no requests. It returns "" if the cluster is open.
+func (v clusterView) closedReason() string {
 	switch v.Phase {
-	case session.MoveFilling:
-		return "A backup, or another cluster's sessions, are being brought into it. If that does not go on, repeat the " +
-			"command."
-	case session.MoveClosed:
-		return "Its sessions are being moved to another cluster. To give that up: `hydrastore cluster open --socket PATH`"
-	case session.MoveMoved:
-		return "Its sessions were moved to another cluster, which serves them."
+	case session.PhaseRestoring:
+		return "A backup, or another cluster's sessions, are being restored into it. If the restore has stalled, repeat " +
+			"the command."
+	case session.PhaseClosed:
+		return "Its sessions are being migrated to another cluster. To abort the migration: `hydrastore cluster open --socket PATH`"
+	case session.PhaseMigrated:
+		return "Its sessions were migrated to another cluster, which now serves them."
 	}
 	return ""
 }
 
-// conditionOf says how a server is, and how bad that is.
+// conditionOf returns a server's health as display text, and its severity.
 func conditionOf(m session.Member, status session.ClusterStatus) (text, level string) {
 	here, shared := m.ID == status.NodeID, sharesStore(status)
 	switch {
 	case m.State != session.Alive:
-		return "does not answer", levelBad
+		return "unreachable", levelBad
 	case shared && !status.Healthy && here:
 		return "cannot use the store", levelBad
-	case shared && !status.Healthy: // the store would say so
+	case shared && !status.Healthy: // only the store could report it
 		return "unknown", levelWarn
 	case m.Healthy:
 		return "healthy", ""
@@ -131,12 +133,12 @@ func conditionOf(m session.Member, status session.ClusterStatus) (text, level st
 
 const roleLeader = "leader"
 
-func (c *console) showCluster(ctx context.Context, v *visit) (any, error) {
+func (c *console) showCluster(ctx context.Context, v *adminRequest) (any, error) {
 	status, err := c.service.ClusterStatus(ctx, v.Call)
 	if err != nil {
 		return nil, err
 	}
-	shown := clusterView{ClusterStatus: status, Clock: moment{status.Time, status.Time}}
+	view := clusterView{ClusterStatus: status, Clock: displayTime{status.Time, status.Time}}
 	for _, m := range status.Members {
 		s := server{Member: m, Here: m.ID == status.NodeID}
 		s.Name = cmp.Or(m.Name, m.ID)
@@ -145,24 +147,24 @@ func (c *console) showCluster(ctx context.Context, v *visit) (any, error) {
 			s.Contact = contactText(m.LastContact)
 		}
 		if m.DiskFree != nil {
-			s.Disk, s.Full = humanize.IBytes(*m.DiskFree), *m.DiskFree < diskAlarm
+			s.Disk, s.Full = humanize.IBytes(*m.DiskFree), *m.DiskFree < lowDiskBytes
 		}
-		shown.Servers = append(shown.Servers, s)
+		view.Servers = append(view.Servers, s)
 		if !s.Alive() {
-			shown.Away = append(shown.Away, s.Name)
+			view.Away = append(view.Away, s.Name)
 		}
 	}
-	slices.SortStableFunc(shown.Servers, func(a, b server) int {
+	slices.SortStableFunc(view.Servers, func(a, b server) int {
 		if a.Leads() != b.Leads() {
 			return map[bool]int{true: -1, false: 1}[a.Leads()]
 		}
 		return cmp.Compare(a.Name, b.Name)
 	})
-	shown.Picture = draw(shown.Servers, shown.Shared())
-	return shown, nil
+	view.Picture = layoutPicture(view.Servers, view.Shared())
+	return view, nil
 }
 
-// contactText tells short times as they are: a follower that is well answers ten times a second.
+// contactText formats short durations precisely, because a healthy follower responds ten times per second.
 func contactText(d time.Duration) string {
 	if d < time.Second {
 		return fmt.Sprintf("%d ms", d.Milliseconds())
@@ -170,5 +172,5 @@ func contactText(d time.Duration) string {
 	if d < time.Minute {
 		return fmt.Sprintf("%.1f s", d.Seconds())
 	}
-	return spanText(d)
+	return formatDuration(d)
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Path is where the console begins.
+// Path is the console's root path.
 const Path = protocol.ConsolePath
 
 const (
 	loginPath = Path + "/login"
 
-	// headerPart asks for the part of a page that changes. partRefresh says that no person has asked: the admin's session
-	// is not kept alive by it.
+	// headerPart requests only the dynamic part of a page. The value partRefresh marks an automatic refresh, which does
+	// not keep the admin's session alive.
 	headerPart  = "Console-Part"
 	partRefresh = "refresh"
 )
@@ -29,7 +29,7 @@ const (
 type Service interface {
 	Login(context.Context, session.Call, session.Login) (session.Issued, error)
 	Logout(context.Context, session.Call) (session.Meta, error)
-	Look(context.Context, session.Call) (session.Checked, error)
+	Peek(context.Context, session.Call) (session.Checked, error)
 	Identify(context.Context, session.Call) (session.Identified, error)
 	ListSessions(context.Context, session.Call, session.Filter, session.Page) (session.SessionList, error)
 	GetSession(context.Context, session.Call, session.ID) (session.Checked, error)
@@ -47,52 +47,52 @@ type Service interface {
 	Ready(local bool) error
 }
 
-// console serves one node. It is not changed after New.
+// console serves one node. It is immutable after New.
 type console struct {
 	service   Service
 	templates *templates
 }
 
-// visit is one request of an admin.
-type visit struct {
+// adminRequest is one parsed console request.
+type adminRequest struct {
 	session.Call
-	form  url.Values // of the body, or else of the query
-	part  bool       // only what changes is asked for
-	here  string     // the address of the page, for forms that lead back to it; "" = a form was sent
-	admin session.Checked
-	err   error // why a part of the page is missing, for the server's log
+	form    url.Values // from the body, or else from the query
+	partial bool       // only the dynamic part is requested
+	pageURL string     // for forms that return to this page; "" on a POST
+	admin   session.Checked
+	err     error // why part of the page is missing, for the server log
 }
 
-// page is one of the console's. Its name is that of its template, and of its operation in metrics.
+// page is a console page. Its name is also its template name and its operation in metrics.
 type page struct {
 	name, path string
-	// show returns what the template gets.
-	show func(ctx context.Context, v *visit) (any, error)
-	// do carries out a form, and returns the path that the browser shows next; nil = the page has no form.
-	do func(ctx context.Context, v *visit) (to string, err error)
-	// open: the page answers without a majority of servers, and so cannot ask first who is there. The service judges it.
-	open bool
+	// show returns the template data.
+	show func(ctx context.Context, v *adminRequest) (any, error)
+	// submit processes a form and returns the redirect path. It is nil if the page has no form.
+	submit func(ctx context.Context, v *adminRequest) (to string, err error)
+	// noQuorum pages work without a quorum, so the console cannot authenticate first. The service authorizes the request.
+	noQuorum bool
 }
 
-// New returns the console before a service.
+// New returns the console as a protocol backed by service.
 func New(service Service) (protocol.Protocol, error) {
 	c := &console{service: service}
 	pages := []page{
 		{name: "sessions", path: Path, show: c.showSessions},
 		{name: "user", path: Path + "/user", show: c.showUser},
-		{name: "end", path: Path + "/end", show: c.askEnd, do: c.end},
+		{name: "end", path: Path + "/end", show: c.confirmRevoke, submit: c.revoke},
 		{name: "applications", path: Path + "/applications", show: c.showApplications},
 		{name: "policies", path: Path + "/policies", show: c.showPolicies},
-		{name: "policy", path: Path + "/policy", show: c.showPolicy, do: c.savePolicy},
+		{name: "policy", path: Path + "/policy", show: c.showPolicy, submit: c.savePolicy},
 		{name: "activity", path: Path + "/activity", show: c.showActivity},
-		{name: "cluster", path: Path + "/cluster", show: c.showCluster, open: true},
+		{name: "cluster", path: Path + "/cluster", show: c.showCluster, noQuorum: true},
 	}
 	p := protocol.Protocol{Name: protocol.ConsoleName, Operations: []string{pageLogin, pageLogout}}
 	names := []string{pageLogin, pageProblem}
 	for _, one := range pages {
 		names = append(names, one.name)
 		p.Operations = append(p.Operations, one.name)
-		p.Routes = append(p.Routes, c.route(one.path, c.serve(one), one.do != nil))
+		p.Routes = append(p.Routes, c.route(one.path, c.serve(one), one.submit != nil))
 	}
 	p.Routes = append(p.Routes,
 		c.route(Path+"/", func(context.Context, *protocol.Request) (protocol.Response, error) {
@@ -106,9 +106,9 @@ func New(service Service) (protocol.Protocol, error) {
 	return p, err
 }
 
-type serve func(context.Context, *protocol.Request) (protocol.Response, error)
+type handlerFunc func(context.Context, *protocol.Request) (protocol.Response, error)
 
-func (c *console) route(path string, s serve, form bool) protocol.Route {
+func (c *console) route(path string, s handlerFunc, form bool) protocol.Route {
 	r := protocol.Route{Path: path, Methods: []string{http.MethodGet}, Serve: s, Fail: c.fail}
 	if form {
 		r.Methods = append(r.Methods, http.MethodPost)
@@ -116,37 +116,38 @@ func (c *console) route(path string, s serve, form bool) protocol.Route {
 	return r
 }
 
-// serve lets admins see a page, or send its form. Others log in first.
-func (c *console) serve(p page) serve {
+// serve returns the handler that renders a page or submits its form. Unauthenticated requests are sent to the login
+// page.
+func (c *console) serve(p page) handlerFunc {
 	return func(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
-		v, err := read(r)
+		v, err := parseRequest(r)
 		if r.Method != http.MethodPost {
-			v.here = p.path
-			if query := with(v.form, "", ""); query != "" {
-				v.here += "?" + query
+			v.pageURL = p.path
+			if query := queryWith(v.form, "", ""); query != "" {
+				v.pageURL += "?" + query
 			}
 		}
 		if err == nil {
-			err = c.enter(ctx, v, p.open)
+			err = c.authenticate(ctx, v, p.noQuorum)
 		}
-		var answer protocol.Response
+		var resp protocol.Response
 		if err == nil {
-			answer, err = c.answer(ctx, p, r.Method, v)
+			resp, err = c.respond(ctx, p, r.Method, v)
 		}
 		switch {
 		case err == nil:
-			return answer, nil
+			return resp, nil
 		case session.CodeOf(err) != session.CodeUnauthenticated:
-			return protocol.Response{}, &failure{visit: v, err: err}
-		case v.part:
-			return protocol.Response{}, err // the script loads the whole page, and so comes to the log-in
+			return protocol.Response{}, &failure{request: v, err: err}
+		case v.partial:
+			return protocol.Response{}, err // the script reloads the page, which leads to the login
 		}
-		return redirect(p.name, loginPath+"?"+url.Values{"return_to": {p.address(r, v)}}.Encode()), nil
+		return redirect(p.name, loginPath+"?"+url.Values{"return_to": {p.returnURL(r, v)}}.Encode()), nil
 	}
 }
 
-// address is where the browser comes back to after a log-in. A form leads to the page that it would have led to.
-func (p page) address(r *protocol.Request, v *visit) string {
+// returnURL returns the page to show after login. For a form, that is the form's return path.
+func (p page) returnURL(r *protocol.Request, v *adminRequest) string {
 	if r.Method == http.MethodPost {
 		return returnPath(v.form)
 	}
@@ -156,52 +157,52 @@ func (p page) address(r *protocol.Request, v *visit) string {
 	return p.path
 }
 
-func (c *console) answer(ctx context.Context, p page, method string, v *visit) (protocol.Response, error) {
+func (c *console) respond(ctx context.Context, p page, method string, v *adminRequest) (protocol.Response, error) {
 	if method == http.MethodPost {
-		to, err := p.do(ctx, v)
+		to, err := p.submit(ctx, v)
 		return redirect(p.name, to), err
 	}
 	data, err := p.show(ctx, v)
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	answer := c.templates.show(http.StatusOK, v.frame(p.name, data), v.part)
-	answer.Err = cmp.Or(answer.Err, v.err)
-	return answer, nil
+	resp := c.templates.render(http.StatusOK, v.frame(p.name, data), v.partial)
+	resp.Err = cmp.Or(resp.Err, v.err)
+	return resp, nil
 }
 
-// read understands a request. A form counts only if a page of this host has sent it.
-func read(r *protocol.Request) (*visit, error) {
-	v := &visit{Call: r.Call, part: r.Header.Get(headerPart) != ""}
-	v.Key = keyOf(r.Header)
+// parseRequest parses a console request. It rejects cross-origin forms.
+func parseRequest(r *protocol.Request) (*adminRequest, error) {
+	v := &adminRequest{Call: r.Call, partial: r.Header.Get(headerPart) != ""}
+	v.Key = cookieKey(r.Header)
 	if r.Header.Get(headerPart) == partRefresh {
 		v.Consistency = session.Local
 	}
 	text := r.Query
 	if r.Method == http.MethodPost {
 		if !r.SameOrigin {
-			return v, errOtherSite()
+			return v, errCrossOrigin()
 		}
 		text = string(r.Body)
 	}
 	var err error
 	if v.form, err = url.ParseQuery(text); err != nil {
-		return v, session.Invalid("", "the form cannot be read")
+		return v, session.Invalid("", "the form is malformed")
 	}
 	return v, nil
 }
 
-// enter finds out who asks. A user may see its own sessions anywhere else; the console is for admins alone.
-func (c *console) enter(ctx context.Context, v *visit, open bool) error {
+// authenticate identifies the caller and requires the admin role, although other APIs let users list their sessions.
+func (c *console) authenticate(ctx context.Context, v *adminRequest, open bool) error {
 	if v.Key.IsZero() {
 		return session.ErrUnauthenticated()
 	}
-	who := v.Call
+	caller := v.Call
 	if open {
-		who.Consistency = session.Local
+		caller.Consistency = session.Local
 	}
 	var err error
-	v.admin, err = c.service.Look(ctx, who)
+	v.admin, err = c.service.Peek(ctx, caller)
 	switch {
 	case open && err != nil && session.CodeOf(err) != session.CodeUnauthenticated:
 		return nil
@@ -213,19 +214,19 @@ func (c *console) enter(ctx context.Context, v *visit, open bool) error {
 	return nil
 }
 
-func errOtherSite() *session.Error {
+func errCrossOrigin() *session.Error {
 	return &session.Error{Code: session.CodeForbidden, Field: "origin",
-		Message: "The form was not sent by a page of this host over HTTPS. Nothing was done"}
+		Message: "The form was not sent by a page of this host over HTTPS. Nothing was changed"}
 }
 
-// redirect lets the browser show another page of the console.
+// redirect returns a redirect to another console page.
 func redirect(operation, to string) protocol.Response {
 	return protocol.Response{
 		Status: http.StatusSeeOther, Header: http.Header{"Location": {to}}, ContentType: contentType, Operation: operation,
 	}
 }
 
-// returnPath is the page of the console to which a form leads back; the first one if it names none.
+// returnPath returns the console page that a form returns to. The default is the start page.
 func returnPath(form url.Values) string {
 	to := protocol.ReturnPath(form.Get("return_to"))
 	at, err := url.Parse(to)

@@ -18,7 +18,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// views are all pages that only admins see.
+// views returns all pages that require an admin.
 func views() []string {
 	return []string{
 		"", "?q=a", "?cursor=AAAAAAAAAAE", "/user?name=ada", "/end?user=ada", "/activity", "/applications", "/policies",
@@ -26,25 +26,25 @@ func views() []string {
 	}
 }
 
-// TestConsoleIsForAdmins: others see nothing, and get no session by trying.
-func TestConsoleIsForAdmins(t *testing.T) {
+// Other users see nothing, and a login attempt gives them no session.
+func TestConsole_RequiresAdmin(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
-	nobody := &browser{house: h}
-	user := &browser{house: h, cookie: h.logIn(session.Login{User: "ada"}).Key.Reveal()}
+	h := newFixture(t, nodetest.Options{})
+	loggedOut := &browser{fixture: h}
+	user := &browser{fixture: h, cookie: h.logIn(session.Login{User: "ada"}).Key.Reveal()}
 	for _, view := range views() {
-		nobody.get(view).wantRedirect(t, loginPage+"?return_to="+url.QueryEscape(console.Path+view))
-		user.get(view).want(t, http.StatusForbidden, "this user has no role admin")
-		nobody.part(view, "refresh").want(t, http.StatusUnauthorized)
-		user.part(view, "refresh").want(t, http.StatusForbidden, "this user has no role admin")
+		loggedOut.get(view).wantRedirect(t, loginPage+"?return_to="+url.QueryEscape(console.Path+view))
+		user.get(view).want(t, http.StatusForbidden, "requires the admin role")
+		loggedOut.part(view, "refresh").want(t, http.StatusUnauthorized)
+		user.part(view, "refresh").want(t, http.StatusForbidden, "requires the admin role")
 	}
-	before := h.service.Live()
-	nobody.post(loginPage, url.Values{"user": {"ada"}, "password": {password}}).
-		want(t, http.StatusForbidden, "this user has no role admin")
-	nobody.post(loginPage, url.Values{"user": {"root"}, "password": {"wrong"}}).
-		want(t, http.StatusUnauthorized, "The name or the password is not right.", `value="root"`)
-	if h.service.Live() != before || nobody.cookie != "" {
-		t.Error("a refused log-in has made a session")
+	before := h.service.SessionCount()
+	loggedOut.post(loginPage, url.Values{"user": {"ada"}, "password": {password}}).
+		want(t, http.StatusForbidden, "requires the admin role")
+	loggedOut.post(loginPage, url.Values{"user": {"root"}, "password": {"wrong"}}).
+		want(t, http.StatusUnauthorized, "The name or password is incorrect.", `value="root"`)
+	if h.service.SessionCount() != before || loggedOut.cookie != "" {
+		t.Error("a rejected login created a session")
 	}
 	for _, path := range []string{"/end", "/policy"} {
 		user.post(console.Path+path, url.Values{"user": {"root"}, "name": {"default"}, "version": {"1"}}).
@@ -52,33 +52,33 @@ func TestConsoleIsForAdmins(t *testing.T) {
 	}
 }
 
-// TestLogin leads back to where the admin wanted to go, and nowhere else.
+// A login redirects to the requested console page, and nowhere else.
 func TestLogin(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	for to, want := range map[string]string{
 		"": "/console", "/console/user?name=ada": "/console/user?name=ada", "/console/": "/console",
 		"//192.0.2.1/console": "/console", "/consoles": "/console", "/console/../v1": "/console",
 		"https://x/console": "/console",
 	} {
-		b := &browser{house: h}
+		b := &browser{fixture: h}
 		b.post(loginPage, url.Values{"user": {"root"}, "password": {password}, "return_to": {to}}).wantRedirect(t, want)
 	}
 	b := h.admin()
 	key, _ := session.ParseKey(b.cookie)
 	b.get("").want(t, http.StatusOK, "Who is logged in", "this console")
 	b.get("/").wantRedirect(t, "/console")
-	b.get("/logout").wantRedirect(t, "/console") // a link logs nobody out
+	b.get("/logout").wantRedirect(t, "/console") // a GET does not log out
 	b.post(console.Path+"/logout", nil).wantRedirect(t, loginPage)
-	if h.service.Opens(key) || b.cookie != "" {
-		t.Error("the session has not ended by the log-out")
+	if h.service.HasSession(key) || b.cookie != "" {
+		t.Error("the session survived the logout")
 	}
 }
 
-// TestSessionEndsHereToo: an admin's session that is ended elsewhere opens the console no more.
-func TestSessionEndsHereToo(t *testing.T) {
+// An admin session that is revoked elsewhere no longer opens the console.
+func TestConsole_RejectsRevokedSession(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	b.part("", "refresh").want(t, http.StatusOK)
 	if _, err := h.service.RevokeUserSessions(t.Context(), operator, "root", session.UserSessions{}); err != nil {
@@ -88,11 +88,10 @@ func TestSessionEndsHereToo(t *testing.T) {
 	b.get("").wantRedirect(t, loginPage+"?return_to=%2Fconsole")
 }
 
-// TestRefreshKeepsNobodyLoggedIn: a page that is open in a forgotten window refreshes itself, and its admin's session
-// ends all the same.
-func TestRefreshKeepsNobodyLoggedIn(t *testing.T) {
+// An unattended page refreshes itself, but the admin's session still expires.
+func TestRefresh_DoesNotTouchSession(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	for range 4 {
 		if err := h.service.Log.Advance(10 * time.Minute); err != nil {
@@ -105,10 +104,9 @@ func TestRefreshKeepsNobodyLoggedIn(t *testing.T) {
 	b.get("").wantRedirect(t, loginPage+"?return_to=%2Fconsole")
 }
 
-// TestFormsOfOtherSites do nothing.
-func TestFormsOfOtherSites(t *testing.T) {
+func TestForms_RejectCrossOrigin(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	ada := h.logIn(session.Login{User: "ada"})
 	for _, site := range []string{"", "cross-site", "same-site", "none"} {
@@ -123,21 +121,21 @@ func TestFormsOfOtherSites(t *testing.T) {
 				r.Header.Set("Sec-Fetch-Site", site)
 			}
 			p := b.do(r)
-			if p.want(t, http.StatusForbidden, "Nothing was done"); len(p.Cookies()) > 0 {
+			if p.want(t, http.StatusForbidden, "Nothing was changed"); len(p.Cookies()) > 0 {
 				t.Errorf("%s %s: got a cookie", site, path)
 			}
 		}
 	}
-	if !h.service.Opens(ada.Key) {
+	if !h.service.HasSession(ada.Key) {
 		t.Error("another site's form has ended a session")
 	}
 }
 
-// TestWhatUsersSayIsText: nothing that comes from them becomes a part of a page.
-func TestWhatUsersSayIsText(t *testing.T) {
+// User input never becomes markup.
+func TestPages_EscapeUserInput(t *testing.T) {
 	t.Parallel()
 	const evil = `"'><script>alert(1)<img src=x onerror=alert(1)>`
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	if _, err := h.service.CreateUser(t.Context(), operator, session.NewUser{Name: evil}); err != nil {
 		t.Fatal(err)
 	}
@@ -158,26 +156,26 @@ func TestWhatUsersSayIsText(t *testing.T) {
 	}
 }
 
-// TestPagesAreForEverybody: whatever a page shows, a screen reader can tell what each part is for.
-func TestPagesAreForEverybody(t *testing.T) {
+// A screen reader can identify every element of every page.
+func TestPages_Accessible(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	h.logIn(session.Login{User: "ada"})
 	b := h.admin()
-	for _, view := range append(views(), "/login", "/user?name=nobody", "/policy?name=nobody") {
+	for _, view := range append(views(), "/login", "/user?name=unknown", "/policy?name=unknown") {
 		p := b.get(view)
 		wantSafe(t, view, p)
-		wantReadable(t, view, p)
+		wantAccessible(t, view, p)
 	}
 }
 
-// wantSafe holds a page to its own style and script: the browser runs nothing else.
+// wantSafe checks that a page's Content-Security-Policy allows only its style and script.
 func wantSafe(t *testing.T, name string, p page) {
 	t.Helper()
 	policy := strings.Split(p.Header.Get("Content-Security-Policy"), "; ")
 	for _, part := range []string{
 		"default-src 'none'", "frame-ancestors 'none'", "base-uri 'none'", "form-action 'self'",
-		"style-src " + hashOf(p, "<style>", "</style>"), "script-src " + hashOf(p, "<script>", "</script>"),
+		"style-src " + cspHash(p, "<style>", "</style>"), "script-src " + cspHash(p, "<script>", "</script>"),
 	} {
 		if !slices.Contains(policy, part) {
 			t.Errorf("%s: got the policy %q, want %q in it", name, policy, part)
@@ -195,24 +193,24 @@ func wantSafe(t *testing.T, name string, p page) {
 	}
 }
 
-func hashOf(p page, begin, end string) string {
+func cspHash(p page, begin, end string) string {
 	_, rest, _ := strings.Cut(p.text, begin)
 	text, _, _ := strings.Cut(rest, end)
 	sum := sha256.Sum256([]byte(text))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-func wantReadable(t *testing.T, name string, p page) {
+func wantAccessible(t *testing.T, name string, p page) {
 	t.Helper()
 	count := func(tag string) int {
-		return len(p.elements(t, func(n *html.Node) bool { return n.Data == tag && n.Namespace == "" && textOf(n) != "" }))
+		return len(p.elements(t, func(n *html.Node) bool { return n.Data == tag && n.Namespace == "" && errorText(n) != "" }))
 	}
 	if count("h1") != 1 || count("title") != 1 || count("main") != 1 {
 		t.Errorf("%s: got %d headings, %d titles and %d main parts, want one of each",
 			name, count("h1"), count("title"), count("main"))
 	}
 	labels, ids := map[string]bool{}, map[string]bool{}
-	for _, n := range p.elements(t, func(n *html.Node) bool { return n.Data == "label" && textOf(n) != "" }) {
+	for _, n := range p.elements(t, func(n *html.Node) bool { return n.Data == "label" && errorText(n) != "" }) {
 		labels[attribute(n, "for")] = true
 	}
 	for _, n := range p.elements(t, func(*html.Node) bool { return true }) {
@@ -221,28 +219,28 @@ func wantReadable(t *testing.T, name string, p page) {
 			t.Errorf("%s: the id %s stands there twice", name, id)
 		}
 		ids[id] = true
-		inLabel := n.Parent != nil && n.Parent.Data == "label" && textOf(n.Parent) != ""
+		inLabel := n.Parent != nil && n.Parent.Data == "label" && errorText(n.Parent) != ""
 		switch {
 		case (n.Data == "input" || n.Data == "select") && attribute(n, "type") != "hidden" && !labels[id] && !inLabel,
-			(n.Data == "button" || n.Data == "a" || n.Data == "th") && textOf(n) == "":
-			t.Errorf("%s: nothing says what <%s %v> is for", name, n.Data, n.Attr)
+			(n.Data == "button" || n.Data == "a" || n.Data == "th") && errorText(n) == "":
+			t.Errorf("%s: <%s %v> has no accessible name", name, n.Data, n.Attr)
 		}
 	}
 }
 
-// TestPolicyThatNeedsDevices: the console cannot bind its cookie, and says so instead of ending within a minute.
-func TestPolicyThatNeedsDevices(t *testing.T) {
+// The console cannot bind its cookie, and reports that instead of expiring within a minute.
+func TestLogin_RejectsDeviceBoundPolicy(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	require := session.DeviceRequire
 	if _, err := h.service.PatchPolicy(t.Context(), operator, session.DefaultPolicyName,
 		session.PolicyChange{DeviceBound: &require}); err != nil {
 		t.Fatal(err)
 	}
-	b := &browser{house: h}
+	b := &browser{fixture: h}
 	b.post(loginPage, url.Values{"user": {"root"}, "password": {password}}).
 		want(t, http.StatusForbidden, "bound to a device", "Give this admin another policy.")
-	if h.service.Live() != 0 || b.cookie != "" {
+	if h.service.SessionCount() != 0 || b.cookie != "" {
 		t.Error("a session was left over")
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// keyOf returns the key in the console's cookie; zero where there is none that a session could have.
-func keyOf(header http.Header) session.Key {
+// cookieKey returns the key in the console cookie, or the zero key if it is absent or malformed.
+func cookieKey(header http.Header) session.Key {
 	found := (&http.Request{Header: header}).CookiesNamed(protocol.ConsoleCookie)
 	if len(found) != 1 {
 		return session.Key{}
@@ -20,7 +20,7 @@ func keyOf(header http.Header) session.Key {
 	return key
 }
 
-// setCookie gives the browser a key; "" takes it back. The cookie goes when the browser is closed.
+// setCookie sets the console cookie, or deletes it if key is "". The cookie expires when the browser closes.
 func setCookie(header http.Header, key string) {
 	cookie := http.Cookie{
 		Name: protocol.ConsoleCookie, Value: key, Path: Path,

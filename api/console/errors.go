@@ -9,88 +9,87 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// pageProblem shows nothing but what went wrong.
+// pageProblem is the error page.
 const pageProblem = "problem"
 
-// failure is an error with what is known of who meets it.
+// failure is an error together with the request that caused it.
 type failure struct {
-	visit *visit
-	login *loginView // the log-in form, which shows itself again; nil = another page has failed
-	err   error
+	request *adminRequest
+	login   *loginView // the login form to render again; nil for other pages
+	err     error
 }
 
 func (f *failure) Error() string { return f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
-// problemView is what the page gets that tells of a failure.
+// problemView is the template data for the error page.
 type problemView struct {
 	Title, Text string
-	Back        string // the page to go on with
-	Again       bool   // that is the page that has failed
-	Cluster     bool   // the page of the cluster may say more
+	Back        string // the page to continue with
+	Again       bool   // Back is the page that failed
+	Cluster     bool   // link to the cluster page
 }
 
-func problemOf(f protocol.Failure, v *visit) problemView {
-	shown := problemView{
-		Title: "Not done", Text: textOf(f.Shown), Back: returnPath(v.form),
+func problemOf(f protocol.Failure, v *adminRequest) problemView {
+	view := problemView{
+		Title: "Request failed", Text: errorText(f.Public), Back: returnPath(v.form),
 		Cluster: f.Status == http.StatusServiceUnavailable,
 	}
 	switch {
-	case v.here == "":
-	case shown.Cluster:
-		shown.Title, shown.Back, shown.Again = "The cluster cannot answer now", v.here, true
+	case v.pageURL == "":
+	case view.Cluster:
+		view.Title, view.Back, view.Again = "The cluster is unavailable", v.pageURL, true
 	default:
-		shown.Title = "This page cannot be shown"
+		view.Title = "This page cannot be shown"
 	}
-	return shown
+	return view
 }
 
-// fail tells what went wrong.
+// fail renders an error.
 func (c *console) fail(f protocol.Failure) protocol.Response {
-	failed := &failure{visit: &visit{}}
+	failed := &failure{request: &adminRequest{}}
 	errors.As(f.Err, &failed)
-	var answer protocol.Response
+	var resp protocol.Response
 	if failed.login != nil {
-		failed.login.Problem = loginProblem(f.Shown)
-		answer = c.templates.show(f.Status, failed.visit.frame(pageLogin, *failed.login), false)
+		failed.login.Problem = loginProblem(f.Public)
+		resp = c.templates.render(f.Status, failed.request.frame(pageLogin, *failed.login), false)
 	} else {
-		shown := failed.visit.frame(pageProblem, problemOf(f, failed.visit))
-		answer = c.templates.show(f.Status, shown, failed.visit.part)
+		view := failed.request.frame(pageProblem, problemOf(f, failed.request))
+		resp = c.templates.render(f.Status, view, failed.request.partial)
 	}
 	if f.Status == http.StatusUnauthorized {
-		answer.Header.Set("WWW-Authenticate", `Bearer realm="hydrastore"`) // which makes no browser ask
+		resp.Header.Set("WWW-Authenticate", `Bearer realm="hydrastore"`) // does not trigger a browser prompt
 	}
-	return answer
+	return resp
 }
 
-// loginProblem is textOf for those who cannot look at the cluster's page, because they are not logged in yet.
+// loginProblem is errorText for the login page, whose reader cannot open the cluster page yet.
 func loginProblem(e *session.Error) string {
 	switch e.Code {
 	case session.CodeNoQuorum:
-		return "Nobody can log in now, because no majority of the servers answers. This shows on a server's own machine " +
-			"which ones are missing: `hydrastore cluster members --socket PATH`"
+		return "Login is unavailable, because a majority of the servers is unreachable. To see which ones, run this on a server: `hydrastore cluster members --socket PATH`"
 	case session.CodeOutcomeUnknown:
-		return "The answer did not come in time. Log in again: that makes no second session."
+		return "The request timed out. Log in again: this does not create a second session."
 	}
-	return textOf(e)
+	return errorText(e)
 }
 
-// textOf says what went wrong, and what to do.
-func textOf(e *session.Error) string {
+// errorText explains an error and what to do about it.
+func errorText(e *session.Error) string {
 	switch e.Code {
 	case session.CodeUnauthenticated:
-		return "The name or the password is not right."
+		return "The name or password is incorrect."
 	case session.CodeThrottled:
-		return "Too many wrong passwords. Try again in " + spanText(e.RetryAfter+time.Second-1) + "."
+		return "Too many wrong passwords. Try again in " + formatDuration(e.RetryAfter+time.Second-1) + "."
 	case session.CodeNoQuorum:
-		return "No majority of the servers answers."
+		return "A majority of the servers is unreachable."
 	case session.CodeOutcomeUnknown, session.CodeIndexTimeout:
-		return "The answer did not come in time. The change may have been done: look before you try again."
+		return "The request timed out. The change may have been applied: check before you try again."
 	case session.CodeInternal:
-		return "Something went wrong in this server. Its log has the reason."
+		return "Internal error. See the server log for the cause."
 	case session.CodeForbidden:
 		if e.Field == "" && e.Message == session.ErrNeedsRole(session.RoleAdmin).Message {
-			return "The console is for admins, and this user has no role admin."
+			return "The console requires the admin role, which this user does not have."
 		}
 	}
 	return sentence(e.Message)

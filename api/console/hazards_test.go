@@ -16,10 +16,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestAfterTheSessionHasEnded the browser still has its cookie: log-in and log-out work all the same.
-func TestAfterTheSessionHasEnded(t *testing.T) {
+// Login and logout work while the browser still has an expired cookie.
+func TestLogin_WithExpiredCookie(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	end := func() {
 		t.Helper()
 		if _, err := h.service.RevokeUserSessions(t.Context(), operator, "root", session.UserSessions{}); err != nil {
@@ -38,10 +38,10 @@ func TestAfterTheSessionHasEnded(t *testing.T) {
 	}
 }
 
-// TestNamesOfAllKinds: whatever a name has in it, its link leads to this user, and the form there ends this one alone.
-func TestNamesOfAllKinds(t *testing.T) {
+// For any name, the link leads to that user, and the form there revokes only that user's sessions.
+func TestUserPage_SpecialCharacters(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	names := []string{
 		"ann", "anna", "ann%41", "ann+b", "ann b", "ann&user=ada", "ann#x", "ann;x", "ann?name=ada", `ann"'<b>`, "ann\u202e",
 		"ann\u200f", "$(ann)", "192.0.2.8", "..", strings.Repeat("ä", 64), strings.Repeat("%", 128),
@@ -59,7 +59,8 @@ func TestNamesOfAllKinds(t *testing.T) {
 	for i, name := range names {
 		p := b.get(strings.TrimPrefix(links[name], console.Path))
 		wantHeading(t, p, name)
-		for _, n := range p.elements(t, func(n *html.Node) bool { return textOf(n) == "End all sessions" && n.Data == "a" }) {
+		for _, n := range p.elements(t,
+			func(n *html.Node) bool { return errorText(n) == "Revoke all sessions" && n.Data == "a" }) {
 			p = b.get(strings.TrimPrefix(attribute(n, "href"), console.Path))
 		}
 		form := url.Values{}
@@ -68,10 +69,10 @@ func TestNamesOfAllKinds(t *testing.T) {
 		}
 		back := b.post(console.Path+"/end", form).Header.Get("Location")
 		p = b.get(strings.TrimPrefix(back, console.Path))
-		p.want(t, http.StatusOK, "1 session has ended.")
+		p.want(t, http.StatusOK, "1 session revoked.")
 		wantHeading(t, p, name)
 		for j, other := range names {
-			if h.service.Opens(keys[other]) != (j > i) {
+			if h.service.HasSession(keys[other]) != (j > i) {
 				t.Errorf("%q was ended, and %q is open: %v", name, other, j <= i)
 			}
 		}
@@ -84,26 +85,26 @@ func TestNamesOfAllKinds(t *testing.T) {
 func wantHeading(t *testing.T, p page, name string) {
 	t.Helper()
 	for _, n := range p.elements(t, func(n *html.Node) bool { return n.Data == "h1" }) {
-		if got := textOf(n); got != name {
+		if got := errorText(n); got != name {
 			t.Errorf("got the page of %q, want that of %q", got, name)
 		}
 	}
 }
 
-// TestCommandsAreSafeToCopy: a page that shows a command with a user's name shows one that does just this.
-func TestCommandsAreSafeToCopy(t *testing.T) {
+// A displayed command that contains a user name is safe to paste into a shell.
+func TestRevoke_QuotesCommand(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	for name, want := range map[string]string{
 		"ada": "hydrastore user disable ada", "o'neil; reboot": `hydrastore user disable 'o'\''neil; reboot'`,
 		"$(reboot)": "hydrastore user disable '$(reboot)'", "--help": "hydrastore user disable -- '--help'",
-		"shop/42": "", // whom no account knows
+		"shop/42": "", // has no account
 	} {
 		got := ""
 		for _, n := range b.get("/end?user="+url.QueryEscape(name)).
 			elements(t, func(n *html.Node) bool { return n.Data == "code" }) {
-			got = textOf(n)
+			got = errorText(n)
 		}
 		if got != want {
 			t.Errorf("%s: got %s, want %s", name, got, want)
@@ -111,10 +112,10 @@ func TestCommandsAreSafeToCopy(t *testing.T) {
 	}
 }
 
-// TestTwoAdminsChangeAPolicy: what one has saved while the other was typing is not lost.
-func TestTwoAdminsChangeAPolicy(t *testing.T) {
+// One admin's saved change is not lost when another admin was editing.
+func TestPolicy_ConcurrentEdit(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	form := url.Values{}
 	for _, n := range b.get("/policy?name=default").elements(t, func(n *html.Node) bool {
@@ -128,11 +129,11 @@ func TestTwoAdminsChangeAPolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	form.Set("idle_timeout", "10 min")
-	for range 2 { // the page without a script has the form anew
+	for range 2 { // without the script, the form is rendered again
 		p := b.get("/policy?" + form.Encode())
 		p.want(t, http.StatusOK, "The policy has changed since you opened this page", `href="/console/policy?name=default"`)
-		if strings.Contains(p.shown(), ">Save") {
-			t.Error("the page offers to undo what somebody else has saved")
+		if strings.Contains(p.content(), ">Save") {
+			t.Error("the page offers to undo another admin's change")
 		}
 		for _, n := range p.elements(t, func(n *html.Node) bool { return attribute(n, "name") == "version" }) {
 			form.Set("version", attribute(n, "value"))
@@ -140,15 +141,15 @@ func TestTwoAdminsChangeAPolicy(t *testing.T) {
 	}
 }
 
-// TestEmptyValuesAreNoChange: who has emptied a field to type something else does not let sessions live forever.
-func TestEmptyValuesAreNoChange(t *testing.T) {
+// Clearing a field to retype it does not disable the timeout.
+func TestPolicy_RejectsEmptyFields(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	for _, field := range []string{"idle_timeout", "absolute_lifetime", "max_sessions_per_user"} {
 		p := b.get("/policy?name=default&preview=&max_sessions=5&" + field + "=+")
 		p.want(t, http.StatusOK, "&#34;none&#34;")
-		if strings.Contains(p.shown(), ">Save") {
+		if strings.Contains(p.content(), ">Save") {
 			t.Errorf("%s: an empty field can be saved", field)
 		}
 	}
@@ -156,14 +157,14 @@ func TestEmptyValuesAreNoChange(t *testing.T) {
 		want(t, http.StatusBadRequest)
 }
 
-// TestAPersonWithoutHistory: while the audit trail cannot be read, an admin can still end sessions.
-func TestAPersonWithoutHistory(t *testing.T) {
+// An admin can still revoke sessions while the audit log is unreadable.
+func TestUserPage_UnreadableAuditLog(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "trail")
+	dir := filepath.Join(t.TempDir(), "audit")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	h := newHouse(t, nodetest.Options{AuditFile: filepath.Join(dir, "audit.log")})
+	h := newFixture(t, nodetest.Options{AuditFile: filepath.Join(dir, "audit.log")})
 	h.logIn(session.Login{User: "ada"})
 	b := h.admin()
 	rename := func(from, to string) {
@@ -173,30 +174,30 @@ func TestAPersonWithoutHistory(t *testing.T) {
 		}
 	}
 	rename(dir, dir+"-away")
-	b.get("/user?name=ada").want(t, http.StatusOK, "End all sessions", "The audit trail cannot be read")
+	b.get("/user?name=ada").want(t, http.StatusOK, "Revoke all sessions", "The audit log cannot be read")
 	rename(dir+"-away", dir)
 	b.get("/user?name=ada").want(t, http.StatusOK, "logged in")
 }
 
-// TestLostRights: whoever was an admin a moment ago sees nothing any more, on no page and in no part of one.
-func TestLostRights(t *testing.T) {
+// A former admin can no longer see any page, full or partial.
+func TestConsole_RoleRemoved(t *testing.T) {
 	t.Parallel()
-	for name, lose := range map[string]func(h *house) error{
-		"role": func(h *house) error {
+	for name, lose := range map[string]func(h *fixture) error{
+		"role": func(h *fixture) error {
 			_, err := h.service.UpdateUser(h.t.Context(), operator, "root",
 				session.UserChange{Roles: &[]session.Role{session.RoleService}})
 			return err
 		},
-		"account": func(h *house) error {
+		"account": func(h *fixture) error {
 			yes := true
 			_, err := h.service.UpdateUser(h.t.Context(), operator, "root", session.UserChange{Disabled: &yes})
 			return err
 		},
-		"time": func(h *house) error { return h.service.Log.Advance(31 * time.Minute) },
+		"time": func(h *fixture) error { return h.service.Log.Advance(31 * time.Minute) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newHouse(t, nodetest.Options{})
+			h := newFixture(t, nodetest.Options{})
 			h.addUser("other", session.RoleAdmin)
 			b := h.admin()
 			if err := lose(h); err != nil {
@@ -205,7 +206,7 @@ func TestLostRights(t *testing.T) {
 			for _, view := range views() {
 				for _, p := range []page{b.get(view), b.part(view, "refresh"), b.part(view, "search")} {
 					if p.StatusCode < 300 || strings.Contains(p.text, "ada") {
-						t.Errorf("%s: got %d %s", view, p.StatusCode, p.shown())
+						t.Errorf("%s: got %d %s", view, p.StatusCode, p.content())
 					}
 				}
 			}
@@ -218,18 +219,18 @@ func TestLostRights(t *testing.T) {
 	}
 }
 
-// TestClosedCluster: while a cluster serves nobody because its sessions are moved, the console says so.
-func TestClosedCluster(t *testing.T) {
+// The console reports that a cluster is closed for migration.
+func TestCluster_Closed(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	ada := h.logIn(session.Login{User: "ada"})
 	b := h.admin()
-	if _, err := h.service.Move(t.Context(), operator, session.MoveStep{Kind: session.MoveClose}); err != nil {
+	if _, err := h.service.Move(t.Context(), operator, session.MigrationStep{Kind: session.MigrationClose}); err != nil {
 		t.Fatal(err)
 	}
 	b.get("/cluster").want(t, http.StatusOK, "The cluster is closed", "hydrastore cluster open")
 	b.get("").want(t, http.StatusServiceUnavailable, "<code>hydrastore cluster open</code>")
-	(&browser{house: h}).get("/login").want(t, http.StatusServiceUnavailable, "its sessions are being moved")
+	(&browser{fixture: h}).get("/login").want(t, http.StatusServiceUnavailable, "its sessions are being moved")
 	b.post(console.Path+"/end", url.Values{"session": {ada.ID.String()}}).want(t, http.StatusServiceUnavailable)
 	b.post(loginPage, url.Values{"user": {"root"}, "password": {password}}).want(t, http.StatusServiceUnavailable)
 }

@@ -26,28 +26,28 @@ const (
 
 var operator = session.Call{Operator: true}
 
-// house is an API that has the console before a service in memory, with the admin root and the user ada.
-type house struct {
+// fixture is an API with the console, backed by an in-memory service with the admin root and the user ada.
+type fixture struct {
 	t       testing.TB
 	service *nodetest.Server
 	handler http.Handler
 }
 
-func newHouse(t testing.TB, o nodetest.Options) *house {
+func newFixture(t testing.TB, o nodetest.Options) *fixture {
 	t.Helper()
-	return newHouseOver(t, o, func(s *nodetest.Server) nodetest.Service { return s })
+	return newWrappedFixture(t, o, func(s *nodetest.Server) nodetest.Service { return s })
 }
 
-// newHouseOver is newHouse with a service that over puts before the one in memory, for the console alone.
-func newHouseOver(t testing.TB, o nodetest.Options, over func(*nodetest.Server) nodetest.Service) *house {
+// newWrappedFixture is newFixture with the console's service wrapped by wrap.
+func newWrappedFixture(t testing.TB, o nodetest.Options, wrap func(*nodetest.Server) nodetest.Service) *fixture {
 	t.Helper()
-	h := &house{t: t, service: nodetest.New(t, o)}
-	shown, err := console.New(over(h.service))
+	h := &fixture{t: t, service: nodetest.New(t, o)}
+	view, err := console.New(wrap(h.service))
 	if err != nil {
 		t.Fatal(err)
 	}
 	config := api.DefaultConfig()
-	config.Logger, config.Protocols = slog.New(slog.DiscardHandler), []protocol.Protocol{shown}
+	config.Logger, config.Protocols = slog.New(slog.DiscardHandler), []protocol.Protocol{view}
 	server, err := api.New(config, h.service)
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +58,7 @@ func newHouseOver(t testing.TB, o nodetest.Options, over func(*nodetest.Server) 
 	return h
 }
 
-func (h *house) addUser(name string, roles ...session.Role) {
+func (h *fixture) addUser(name string, roles ...session.Role) {
 	h.t.Helper()
 	user := session.NewUser{Name: name, Password: password, Roles: roles}
 	if _, err := h.service.CreateUser(h.t.Context(), operator, user); err != nil {
@@ -66,10 +66,10 @@ func (h *house) addUser(name string, roles ...session.Role) {
 	}
 }
 
-// logIn gives a user a session that is not the console's.
-func (h *house) logIn(l session.Login) session.Issued {
+// logIn creates a session outside the console.
+func (h *fixture) logIn(l session.Login) session.Issued {
 	h.t.Helper()
-	l.Vouched = true
+	l.Trusted = true
 	if !l.ClientAddress.IsValid() {
 		l.ClientAddress = netip.MustParseAddr("192.0.2.7")
 	}
@@ -80,24 +80,24 @@ func (h *house) logIn(l session.Login) session.Issued {
 	return issued
 }
 
-// browser keeps the console's cookie as browsers do.
+// browser stores the console cookie like a browser.
 type browser struct {
-	*house
+	*fixture
 	cookie string
 }
 
-// admin is a browser in which root is logged in.
-func (h *house) admin() *browser {
+// admin returns a browser in which root is logged in.
+func (h *fixture) admin() *browser {
 	h.t.Helper()
-	b := &browser{house: h}
+	b := &browser{fixture: h}
 	p := b.post(loginPage, url.Values{"user": {"root"}, "password": {password}})
 	if p.StatusCode != http.StatusSeeOther || b.cookie == "" {
-		h.t.Fatalf("log in: got %d %s", p.StatusCode, p.shown())
+		h.t.Fatalf("log in: got %d %s", p.StatusCode, p.content())
 	}
 	return b
 }
 
-// page is an answer as its reader has it.
+// page is a response and its body.
 type page struct {
 	*http.Response
 	text string
@@ -108,7 +108,7 @@ func (b *browser) get(address string) page {
 	return b.do(httptest.NewRequest(http.MethodGet, console.Path+address, nil))
 }
 
-// part asks for what changes on a page, as the script does.
+// part requests the dynamic part of a page, like the script.
 func (b *browser) part(address, why string) page {
 	b.t.Helper()
 	r := httptest.NewRequest(http.MethodGet, console.Path+address, nil)
@@ -116,7 +116,7 @@ func (b *browser) part(address, why string) page {
 	return b.do(r)
 }
 
-// post sends a form as a page of the same host does.
+// post submits a same-origin form.
 func (b *browser) post(address string, form url.Values) page {
 	b.t.Helper()
 	r := httptest.NewRequest(http.MethodPost, address, strings.NewReader(form.Encode()))
@@ -145,18 +145,18 @@ func (b *browser) do(r *http.Request) page {
 		}
 	}
 	if p.Header.Get("Cache-Control") != "no-store" {
-		b.t.Errorf("%s %s: a cache may keep the answer", r.Method, r.URL)
+		b.t.Errorf("%s %s: the response is cacheable", r.Method, r.URL)
 	}
 	return p
 }
 
-// shown is the page without its style and script.
-func (p page) shown() string {
-	shown, _, _ := strings.Cut(p.text, "<script>")
-	if _, body, found := strings.Cut(shown, "</style>"); found {
+// content returns the page without its style and script.
+func (p page) content() string {
+	view, _, _ := strings.Cut(p.text, "<script>")
+	if _, body, found := strings.Cut(view, "</style>"); found {
 		return body
 	}
-	return shown
+	return view
 }
 
 func (p page) want(t testing.TB, status int, parts ...string) {
@@ -165,13 +165,13 @@ func (p page) want(t testing.TB, status int, parts ...string) {
 		t.Errorf("got the status %d, want %d", p.StatusCode, status)
 	}
 	for _, part := range parts {
-		if !strings.Contains(p.shown(), part) {
-			t.Errorf("got a page without %q:\n%s", part, p.shown())
+		if !strings.Contains(p.content(), part) {
+			t.Errorf("got a page without %q:\n%s", part, p.content())
 		}
 	}
 }
 
-// wantRedirect wants that the browser goes on to an address.
+// wantRedirect checks that the response redirects to the given URL.
 func (p page) wantRedirect(t testing.TB, to string) {
 	t.Helper()
 	if got := p.Header.Get("Location"); p.StatusCode != http.StatusSeeOther || got != to {
@@ -179,7 +179,7 @@ func (p page) wantRedirect(t testing.TB, to string) {
 	}
 }
 
-// elements lists those of the page that the function wants.
+// elements returns the page's elements that match want.
 func (p page) elements(t testing.TB, want func(*html.Node) bool) (found []*html.Node) {
 	t.Helper()
 	root, err := html.Parse(strings.NewReader(p.text))
@@ -203,7 +203,7 @@ func attribute(n *html.Node, name string) string {
 	return ""
 }
 
-func textOf(n *html.Node) string {
+func errorText(n *html.Node) string {
 	var b strings.Builder
 	for c := range n.Descendants() {
 		if c.Type == html.TextNode {
@@ -213,11 +213,11 @@ func textOf(n *html.Node) string {
 	return strings.Join(strings.Fields(b.String()), " ")
 }
 
-// people are those whom a list names, in its order.
-func (p page) people(t testing.TB) (names []string) {
+// userNames returns the listed user names in order.
+func (p page) userNames(t testing.TB) (names []string) {
 	t.Helper()
 	for _, n := range p.elements(t, func(n *html.Node) bool { return n.Data == "td" && attribute(n, "class") == "who" }) {
-		names = append(names, textOf(n))
+		names = append(names, errorText(n))
 	}
 	return names
 }

@@ -15,53 +15,53 @@ const (
 	pageLogin  = "login"
 	pageLogout = "logout"
 
-	// label is what an admin's session in the console is called in lists.
-	label = "Console"
+	// sessionLabel is the label of an admin's console session.
+	sessionLabel = "Console"
 )
 
-// loginView is what the log-in page gets.
+// loginView is the template data for the login page.
 type loginView struct {
 	User     string
 	ReturnTo string
 	Problem  string
-	Attempt  string // names a log-in whose outcome is unknown, so that the next one makes no second session; "" = none
+	Attempt  string // idempotency key of a login with an unknown outcome; "" = none
 }
 
-// login answers the log-in page and its form.
+// login handles the login page and its form.
 func (c *console) login(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
-	v, err := read(r)
+	v, err := parseRequest(r)
 	if err != nil {
-		return protocol.Response{}, &failure{visit: v, err: err}
+		return protocol.Response{}, &failure{request: v, err: err}
 	}
 	to := returnPath(v.form)
-	shown := loginView{User: v.form.Get("user"), ReturnTo: to}
+	view := loginView{User: v.form.Get("user"), ReturnTo: to}
 	if r.Method != http.MethodPost {
-		if err := c.service.Ready(false); err != nil { // before anybody types a password
-			return protocol.Response{}, &failure{visit: v, login: &shown, err: err}
+		if err := c.service.Ready(false); err != nil { // fail before the user types a password
+			return protocol.Response{}, &failure{request: v, login: &view, err: err}
 		}
-		return c.templates.show(http.StatusOK, v.frame(pageLogin, shown), false), nil
+		return c.templates.render(http.StatusOK, v.frame(pageLogin, view), false), nil
 	}
 	attempt := cmp.Or(v.form.Get("attempt"), rand.Text())
-	issued, err := c.admit(ctx, v, session.Credentials{User: shown.User, Password: v.form.Get("password")}, attempt)
+	issued, err := c.logInAdmin(ctx, v, session.Credentials{User: view.User, Password: v.form.Get("password")}, attempt)
 	if err != nil {
 		if session.CodeOf(err) == session.CodeOutcomeUnknown {
-			shown.Attempt = attempt
+			view.Attempt = attempt
 		}
-		return protocol.Response{}, &failure{visit: v, login: &shown, err: err}
+		return protocol.Response{}, &failure{request: v, login: &view, err: err}
 	}
-	answer := redirect(pageLogin, to)
-	setCookie(answer.Header, issued.Key.Reveal())
-	return answer, nil
+	resp := redirect(pageLogin, to)
+	setCookie(resp.Header, issued.Key.Reveal())
+	return resp, nil
 }
 
-// admit logs an admin in. Who is none gets no session, and so loses none to a limit either. The same attempt makes no
-// second session.
-func (c *console) admit(
-	ctx context.Context, v *visit, given session.Credentials, attempt string,
+// logInAdmin logs an admin in. Other users get no session, so a limit evicts none of theirs either. Repeating an
+// attempt does not create a second session.
+func (c *console) logInAdmin(
+	ctx context.Context, v *adminRequest, given session.Credentials, attempt string,
 ) (session.Issued, error) {
-	asking := v.Call
-	asking.Key, asking.Credentials = session.Key{}, &given
-	known, err := c.service.Identify(ctx, asking)
+	caller := v.Call
+	caller.Key, caller.Credentials = session.Key{}, &given
+	known, err := c.service.Identify(ctx, caller)
 	if err != nil {
 		return session.Issued{}, err
 	}
@@ -69,7 +69,7 @@ func (c *console) admit(
 		return session.Issued{}, session.ErrNeedsRole(session.RoleAdmin)
 	}
 	issued, err := c.service.Login(ctx, v.Call, session.Login{
-		User: given.User, Password: given.Password, Label: label, IdempotencyKey: attempt,
+		User: given.User, Password: given.Password, Label: sessionLabel, IdempotencyKey: attempt,
 	})
 	if err != nil {
 		return issued, err
@@ -78,36 +78,36 @@ func (c *console) admit(
 	return issued, c.checkPolicy(ctx, v, issued.Policy)
 }
 
-// checkPolicy ends the session that was just made if its policy wants what the console does not have: nothing binds its
-// cookie to a device, so the session would end within a minute.
+// checkPolicy revokes the new session if its policy requires device binding. The console does not support it, so the
+// session would expire within a minute.
 //
-// The browser gets the key whatever else fails here: without it the session would stay, and nobody could use it. So the
-// next page tells that the majority was lost after the log-in.
-func (c *console) checkPolicy(ctx context.Context, v *visit, name string) error {
-	here := v.Call
-	here.Consistency = session.Local
-	policy, err := c.service.GetPolicy(ctx, here, name)
+// Other errors are ignored so that the browser still gets the key; otherwise the session would be orphaned. If the
+// quorum was lost after the login, the next page reports that.
+func (c *console) checkPolicy(ctx context.Context, v *adminRequest, name string) error {
+	local := v.Call
+	local.Consistency = session.Local
+	policy, err := c.service.GetPolicy(ctx, local, name)
 	if err != nil || policy.DeviceBound != session.DeviceRequire {
 		return nil //nolint:nilerr // see above
 	}
-	_, _ = c.service.Logout(ctx, v.Call) // if that fails, the policy ends the session
-	return session.Errorf(session.CodeForbidden, "the policy %s needs sessions that are bound to a device, which the "+
-		"console does not have. Give this admin another policy", name)
+	_, _ = c.service.Logout(ctx, v.Call) // if this fails, the policy expires the session
+	return session.Errorf(session.CodeForbidden, "the policy %s requires sessions that are bound to a device, which the "+
+		"console does not support. Give this admin another policy", name)
 }
 
-// logOut ends the admin's session in the console.
+// logOut ends the admin's console session.
 func (c *console) logOut(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 	if r.Method != http.MethodPost {
 		return redirect(pageLogout, Path), nil
 	}
-	v, err := read(r)
+	v, err := parseRequest(r)
 	if err == nil && !v.Key.IsZero() {
 		_, err = c.service.Logout(ctx, v.Call)
 	}
 	if err != nil {
-		return protocol.Response{}, &failure{visit: v, err: err}
+		return protocol.Response{}, &failure{request: v, err: err}
 	}
-	answer := redirect(pageLogout, loginPath)
-	setCookie(answer.Header, "")
-	return answer, nil
+	resp := redirect(pageLogout, loginPath)
+	setCookie(resp.Header, "")
+	return resp, nil
 }

@@ -16,29 +16,29 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestLoginBeforeAnOutage: if the majority is lost just after the log-in has made a session, the browser has its key.
-// So the session is not left behind, and the page of the cluster can be seen.
-func TestLoginBeforeAnOutage(t *testing.T) {
+// If the quorum is lost right after the login, the browser still gets its key. The session is not orphaned, and the
+// cluster page is available.
+func TestLogin_QuorumLostAfterwards(t *testing.T) {
 	t.Parallel()
-	h := newHouseOver(t, nodetest.Options{}, func(s *nodetest.Server) nodetest.Service { return &lostAfterLogin{s} })
+	h := newWrappedFixture(t, nodetest.Options{}, func(s *nodetest.Server) nodetest.Service { return &lostAfterLogin{s} })
 	b := h.admin()
-	if h.service.Live() != 1 {
-		t.Errorf("got %d sessions, want 1", h.service.Live())
+	if h.service.SessionCount() != 1 {
+		t.Errorf("got %d sessions, want 1", h.service.SessionCount())
 	}
-	b.get("").want(t, http.StatusServiceUnavailable, "The cluster cannot answer now", "No majority of the servers",
+	b.get("").want(t, http.StatusServiceUnavailable, "The cluster is unavailable", "A majority of the servers",
 		`href="/console">Try again`, `href="/console/cluster"`)
 	b.get("/policy?name=default").want(t, http.StatusServiceUnavailable, `href="/console/policy?name=default">Try again`)
-	b.post(console.Path+"/end", url.Values{"user": {"ada"}}).want(t, http.StatusServiceUnavailable, "Not done")
+	b.post(console.Path+"/end", url.Values{"user": {"ada"}}).want(t, http.StatusServiceUnavailable, "Request failed")
 	b.get("/cluster").want(t, http.StatusOK, "one")
 }
 
-// lostAfterLogin is a service whose majority is gone as soon as somebody has logged in.
+// lostAfterLogin is a service that loses its quorum after the first login.
 type lostAfterLogin struct{ *nodetest.Server }
 
 func (s *lostAfterLogin) Login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
 	issued, err := s.Server.Login(ctx, c, l)
 	s.SetHook(func(_ context.Context, method string, c session.Call) error {
-		if c.Consistency == session.Local || method == "ClusterStatus" { // both need no majority
+		if c.Consistency == session.Local || method == "ClusterStatus" { // neither needs a quorum
 			return nil
 		}
 		return session.ErrNoQuorum()
@@ -50,31 +50,32 @@ func (s *lostAfterLogin) GetPolicy(ctx context.Context, c session.Call, name str
 	return session.PolicyResult{}, session.ErrNoQuorum()
 }
 
-// TestLoginWithoutAnAnswer: who logs in again after an answer that did not come has one session, and not two.
-func TestLoginWithoutAnAnswer(t *testing.T) {
+// Retrying a login that timed out results in one session, not two.
+func TestLogin_RetryAfterTimeout(t *testing.T) {
 	t.Parallel()
-	h := newHouseOver(t, nodetest.Options{}, func(s *nodetest.Server) nodetest.Service { return &lateOnce{Server: s} })
-	b := &browser{house: h}
+	h := newWrappedFixture(t, nodetest.Options{},
+		func(s *nodetest.Server) nodetest.Service { return &timeoutOnce{Server: s} })
+	b := &browser{fixture: h}
 	form := url.Values{"user": {"root"}, "password": {password}}
 	p := b.post(loginPage, form)
-	p.want(t, http.StatusGatewayTimeout, "Log in again: that makes no second session.")
+	p.want(t, http.StatusGatewayTimeout, "Log in again: this does not create a second session.")
 	for _, n := range p.elements(t, func(n *html.Node) bool { return attribute(n, "name") == "attempt" }) {
 		form.Set("attempt", attribute(n, "value"))
 	}
 	b.post(loginPage, form).wantRedirect(t, console.Path)
 	b.get("").want(t, http.StatusOK, "this console")
-	if h.service.Live() != 1 {
-		t.Errorf("got %d sessions, want 1", h.service.Live())
+	if h.service.SessionCount() != 1 {
+		t.Errorf("got %d sessions, want 1", h.service.SessionCount())
 	}
 }
 
-// lateOnce is a service whose first log-in is done, and nobody hears of it in time.
-type lateOnce struct {
+// timeoutOnce is a service whose first login succeeds but reports a timeout.
+type timeoutOnce struct {
 	*nodetest.Server
 	was bool
 }
 
-func (s *lateOnce) Login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
+func (s *timeoutOnce) Login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
 	issued, err := s.Server.Login(ctx, c, l)
 	if !s.was && err == nil {
 		s.was = true
@@ -83,22 +84,23 @@ func (s *lateOnce) Login(ctx context.Context, c session.Call, l session.Login) (
 	return issued, err
 }
 
-// TestLoginPageDuringAnOutage says what is wrong before anybody types a password, and which command tells more.
-func TestLoginPageDuringAnOutage(t *testing.T) {
+// The page reports the outage before the user types a password, and names a diagnostic command.
+func TestLoginPage_NoQuorum(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	h.service.SetReady(session.ErrNoQuorum())
-	b := &browser{house: h}
-	b.get("/login").want(t, http.StatusServiceUnavailable, "no majority of the servers answers",
+	b := &browser{fixture: h}
+	b.get("/login").want(t, http.StatusServiceUnavailable, "a majority of the servers is unreachable",
 		"<code>hydrastore cluster members --socket PATH</code>", `name="password"`)
 }
 
-// TestWhileSessionsAreBroughtIn: a cluster that is being filled knows nobody yet, so all pages say what is under way.
-func TestWhileSessionsAreBroughtIn(t *testing.T) {
+// A restoring cluster has no users yet, so all pages report the restore.
+func TestConsole_DuringRestore(t *testing.T) {
 	t.Parallel()
-	from, to := newHouse(t, nodetest.Options{}), newHouse(t, nodetest.Options{})
+	from, to := newFixture(t, nodetest.Options{}), newFixture(t, nodetest.Options{})
 	b, file := to.admin(), &bytes.Buffer{}
-	if _, err := from.service.Move(t.Context(), operator, session.MoveStep{Kind: session.MoveClose}); err != nil {
+	if _, err := from.service.Move(t.Context(), operator,
+		session.MigrationStep{Kind: session.MigrationClose}); err != nil {
 		t.Fatal(err)
 	}
 	backup, err := from.service.Backup(t.Context(), operator)
@@ -109,7 +111,7 @@ func TestWhileSessionsAreBroughtIn(t *testing.T) {
 	if err := backup.Save(file); err != nil {
 		t.Fatal(err)
 	}
-	options := session.RestoreOptions{Sessions: session.KeepSessions, Move: session.FillForMove, Replace: true}
+	options := session.RestoreOptions{Sessions: session.KeepSessions, Migration: session.MigrationRestore, Replace: true}
 	if _, err := to.service.Restore(t.Context(), operator, file, options); err != nil {
 		t.Fatal(err)
 	}
@@ -118,22 +120,22 @@ func TestWhileSessionsAreBroughtIn(t *testing.T) {
 	}
 }
 
-// TestServersWithSessionsOfTheirOwn: with storage.shared_sessions false the pages say whose sessions they show, and a
+// TestConsole_NodeLocalSessions: with storage.shared_sessions false the pages say whose sessions they show, and a
 // person who is logged in elsewhere can still be logged out.
-func TestServersWithSessionsOfTheirOwn(t *testing.T) {
+func TestConsole_NodeLocalSessions(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{OwnSessions: true})
+	h := newFixture(t, nodetest.Options{NodeLocalSessions: true})
 	b := h.admin()
-	b.get("").want(t, http.StatusOK, "Each server has sessions of its own. These are those of one,")
-	b.get("/user?name=ada").want(t, http.StatusOK, "Not logged in at one.", "End all sessions")
-	b.get("/end?user=ada").want(t, http.StatusOK, "at every server: 0 at one, and those that other servers have.")
+	b.get("").want(t, http.StatusOK, "Sessions are local to each server. This list is from one,")
+	b.get("/user?name=ada").want(t, http.StatusOK, "Not logged in at one.", "Revoke all sessions")
+	b.get("/end?user=ada").want(t, http.StatusOK, "revoked immediately: 0 on one, and any on other servers.")
 	b.get("/cluster").want(t, http.StatusOK, "Sessions of this server")
 	h.logIn(session.Login{User: "ada"})
 	b.post(console.Path+"/end", url.Values{"user": {"ada"}}).wantRedirect(t, "/console?ended=1")
 }
 
-// TestVerdictOnCluster: the page begins with whether people can log in, and what may still fail.
-func TestVerdictOnCluster(t *testing.T) {
+// The page starts with whether users can log in and how many failures are tolerated.
+func TestCluster_Verdict(t *testing.T) {
 	t.Parallel()
 	peer := session.Member{ID: "n1", Name: "one", Role: session.Peer, State: session.Alive, Applied: 7, LastContact: -1}
 	other := session.Member{ID: "n2", Name: "two", Role: session.Peer, State: session.Alive, Healthy: true,
@@ -146,34 +148,35 @@ func TestVerdictOnCluster(t *testing.T) {
 		not    string
 	}{
 		"store": {session.ClusterStatus{NodeID: "n1", Healthy: true, Members: []session.Member{peer, other}},
-			[]string{"The servers share a store.", "While that serves, one server is enough."}, "nobody can log in"},
+			[]string{"The servers share a store.", "While the store is available, one server is enough."}, "cannot log in"},
 		"store away": {session.ClusterStatus{NodeID: "n1", Members: []session.Member{peer, other}},
-			[]string{"The store that the servers share does not serve this one.", "cannot use the store", "unknown"}, "healthy"},
+			[]string{"This server cannot reach the shared store.", "cannot use the store", "unknown"}, "healthy"},
 		"no majority": {session.ClusterStatus{NodeID: "n1", Members: []session.Member{voter, lost}},
-			[]string{"No server leads.", "two does not answer.", "waits for a leader"}, "up to date"},
-		"restore": {session.ClusterStatus{NodeID: "n1", LeaderID: "n1", Phase: session.MoveFilling,
+			[]string{"The cluster has no leader.", "two is unreachable.", "waits for a leader"}, "up to date"},
+		"restore": {session.ClusterStatus{NodeID: "n1", LeaderID: "n1", Phase: session.PhaseRestoring,
 			Members: []session.Member{voter}}, []string{"The cluster is closed", "A backup,"}, "keeps working"},
-		"move": {session.ClusterStatus{NodeID: "n1", LeaderID: "n1", Phase: session.MoveClosed,
+		"move": {session.ClusterStatus{NodeID: "n1", LeaderID: "n1", Phase: session.PhaseClosed,
 			Members: []session.Member{voter}}, []string{"<code>hydrastore cluster open --socket PATH</code>"}, "keeps working"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newHouseOver(t, nodetest.Options{}, func(s *nodetest.Server) nodetest.Service { return &says{s, test.status} })
+			h := newWrappedFixture(t, nodetest.Options{},
+				func(s *nodetest.Server) nodetest.Service { return &fixedStatus{s, test.status} })
 			p := h.admin().get("/cluster")
 			p.want(t, http.StatusOK, test.want...)
-			if strings.Contains(p.shown(), test.not) {
-				t.Errorf("the page says %q:\n%s", test.not, p.shown())
+			if strings.Contains(p.content(), test.not) {
+				t.Errorf("the page contains %q:\n%s", test.not, p.content())
 			}
 		})
 	}
 }
 
-// says is a service whose cluster is as it is said to be.
-type says struct {
+// fixedStatus is a service that reports a fixed cluster status.
+type fixedStatus struct {
 	*nodetest.Server
 	status session.ClusterStatus
 }
 
-func (s *says) ClusterStatus(context.Context, session.Call) (session.ClusterStatus, error) {
+func (s *fixedStatus) ClusterStatus(context.Context, session.Call) (session.ClusterStatus, error) {
 	return s.status, nil
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// policiesView lists the policies.
+// policiesView is the template data for the list of policies.
 type policiesView struct{ Policies []session.Policy }
 
-func (c *console) showPolicies(ctx context.Context, v *visit) (any, error) {
+func (c *console) showPolicies(ctx context.Context, v *adminRequest) (any, error) {
 	list, err := c.service.ListPolicies(ctx, v.Call)
 	return policiesView{list.Items}, err
 }

@@ -14,20 +14,20 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// policyView is a policy, with what a change would do.
+// policyView is the template data for a policy and the preview of a change.
 type policyView struct {
 	session.Policy
 	Fields  []field
 	OnLimit []choice
 	Single  bool
 	Saved   bool
-	Change  url.Values             // what the form changes, to be sent if that is wanted; empty = nothing
-	Preview *session.PolicyPreview // of the change; nil = there is none, or it is not possible
-	Problem string                 // why it is not
-	Seen    string                 // the version that the form was filled from
+	Change  url.Values             // the changed fields, to submit on Save; empty = no change
+	Preview *session.PolicyPreview // nil if there is no change or it is invalid
+	Problem string                 // why the change is invalid
+	Seen    string                 // the version that the form is based on
 }
 
-// field is a value of the policy that can be typed.
+// field is a text input of the policy form.
 type field struct{ Name, Label, Value, Hint string }
 
 type choice struct {
@@ -35,45 +35,45 @@ type choice struct {
 	Chosen bool
 }
 
-func (c *console) showPolicy(ctx context.Context, v *visit) (any, error) {
+func (c *console) showPolicy(ctx context.Context, v *adminRequest) (any, error) {
 	current, err := c.service.GetPolicy(ctx, v.Call, v.form.Get("name"))
 	if err != nil {
 		return nil, err
 	}
-	shown := policyView{Policy: current.Policy, Saved: v.form.Has("saved"), Change: url.Values{}}
+	view := policyView{Policy: current.Policy, Saved: v.form.Has("saved"), Change: url.Values{}}
 	version := strconv.FormatUint(current.Version, 10)
-	shown.Seen = cmp.Or(v.form.Get("version"), version)
+	view.Seen = cmp.Or(v.form.Get("version"), version)
 	wanted := formOf(current.Policy)
 	for name := range wanted {
-		given := v.form.Has(name) || name == fieldSingle // browsers leave out a box that is not checked
+		given := v.form.Has(name) || name == fieldSingle // browsers omit unchecked checkboxes
 		if v.form.Has("preview") && given && v.form.Get(name) != wanted.Get(name) {
 			wanted.Set(name, strings.TrimSpace(v.form.Get(name)))
-			shown.Change.Set(name, wanted.Get(name))
+			view.Change.Set(name, wanted.Get(name))
 		}
 	}
-	shown.fill(wanted)
-	if shown.Seen != version { // the form's other fields would undo what has been saved meanwhile
-		shown.Problem = "The policy has changed since you opened this page. Reset shows it as it is now."
-		return shown, nil
+	view.fill(wanted)
+	if view.Seen != version { // the form's other fields would undo a concurrent change
+		view.Problem = "The policy has changed since you opened this page. Select Reset to load the current values."
+		return view, nil
 	}
-	if len(shown.Change) == 0 {
-		return shown, nil
+	if len(view.Change) == 0 {
+		return view, nil
 	}
-	change, err := changeOf(shown.Change)
+	change, err := changeOf(view.Change)
 	if err == nil {
 		var preview session.PolicyPreview
 		preview, err = c.service.PreviewPolicy(ctx, v.Call, current.Name, change)
-		shown.Preview = &preview
+		view.Preview = &preview
 	}
 	if code := session.CodeOf(err); code == session.CodeInvalid || code == session.CodeTooLarge {
-		shown.Preview, shown.Problem, err = nil, fieldProblem(err), nil
+		view.Preview, view.Problem, err = nil, fieldProblem(err), nil
 	}
-	shown.Change.Set("name", current.Name)
-	shown.Change.Set("version", version)
-	return shown, err
+	view.Change.Set("name", current.Name)
+	view.Change.Set("version", version)
+	return view, err
 }
 
-// Names of the form's fields, which are those of the API without their units.
+// Form field names: the API's names without units.
 const (
 	fieldIdle       = "idle_timeout"
 	fieldAbsolute   = "absolute_lifetime"
@@ -85,17 +85,17 @@ const (
 	fieldSingle     = "single_session"
 )
 
-// formOf is a policy as the form has it.
+// formOf converts a policy to form values.
 func formOf(p session.Policy) url.Values {
 	limit := func(n int) string {
 		if n == 0 {
-			return none
+			return noLimit
 		}
 		return strconv.Itoa(n)
 	}
 	form := url.Values{
-		fieldIdle: {exactly(p.IdleTimeout)}, fieldAbsolute: {exactly(p.AbsoluteLifetime)},
-		fieldInactivity: {exactly(p.InactivityTimeout)}, fieldPerUser: {limit(p.MaxSessionsPerUser)},
+		fieldIdle: {formatTimeout(p.IdleTimeout)}, fieldAbsolute: {formatTimeout(p.AbsoluteLifetime)},
+		fieldInactivity: {formatTimeout(p.InactivityTimeout)}, fieldPerUser: {limit(p.MaxSessionsPerUser)},
 		fieldPerAddress: {limit(p.MaxSessionsPerAddress)}, fieldAll: {limit(p.MaxSessions)},
 		fieldOnLimit: {string(p.OnLimit)}, fieldSingle: {""},
 	}
@@ -105,13 +105,15 @@ func formOf(p session.Policy) url.Values {
 	return form
 }
 
-// fill shows the form's values.
+// fill sets the view's fields from the form values.
 func (p *policyView) fill(form url.Values) {
 	for _, f := range []field{
-		{Name: fieldIdle, Label: "Idle timeout", Hint: "A session ends after this time without use."},
-		{Name: fieldAbsolute, Label: "Absolute lifetime", Hint: "It ends this long after the log-in, used or not."},
+		{Name: fieldIdle, Label: "Idle timeout", Hint: "A session expires after this time without use."},
+		{
+			Name: fieldAbsolute, Label: "Absolute lifetime", Hint: "A session expires this long after login, regardless of use.",
+		},
 		{Name: fieldInactivity, Label: "Inactivity timeout",
-			Hint: "It ends when only programs, and no person, used it for this long."},
+			Hint: "A session expires after this time without user activity. Automatic requests do not count."},
 		{Name: fieldPerUser, Label: "Sessions per user"},
 		{Name: fieldPerAddress, Label: "Sessions per address"},
 		{Name: fieldAll, Label: "Sessions in total"},
@@ -119,21 +121,21 @@ func (p *policyView) fill(form url.Values) {
 		f.Value = form.Get(f.Name)
 		p.Fields = append(p.Fields, f)
 	}
-	for _, value := range []session.OnLimit{session.OnLimitRefuse, session.OnLimitOldest, session.OnLimitIdle} {
+	for _, value := range []session.OnLimit{session.OnLimitReject, session.OnLimitOldest, session.OnLimitIdle} {
 		p.OnLimit = append(p.OnLimit, choice{value, form.Get(fieldOnLimit) == string(value)})
 	}
 	p.Single = form.Get(fieldSingle) != ""
 }
 
-// savePolicy answers POST policy.
-func (c *console) savePolicy(ctx context.Context, v *visit) (to string, err error) {
+// savePolicy handles POST policy.
+func (c *console) savePolicy(ctx context.Context, v *adminRequest) (to string, err error) {
 	change, err := changeOf(v.form)
 	if err != nil {
 		return "", err
 	}
 	version, err := strconv.ParseUint(v.form.Get("version"), 10, 64)
 	if err != nil {
-		return "", session.Invalid("version", "must be the policy's version that the change was made for")
+		return "", session.Invalid("version", "must be the policy version that the change is based on")
 	}
 	change.IfMatch = &version
 	name := v.form.Get("name")
@@ -141,7 +143,7 @@ func (c *console) savePolicy(ctx context.Context, v *visit) (to string, err erro
 	return Path + "/policy?" + url.Values{"name": {name}, "saved": {""}}.Encode(), err
 }
 
-// changeOf reads the fields that a form has.
+// changeOf parses the fields present in a form.
 func changeOf(form url.Values) (ch session.PolicyChange, err error) {
 	for name, to := range map[string]**time.Duration{
 		fieldIdle: &ch.IdleTimeout, fieldAbsolute: &ch.AbsoluteLifetime, fieldInactivity: &ch.InactivityTimeout,
@@ -170,31 +172,31 @@ func changeOf(form url.Values) (ch session.PolicyChange, err error) {
 	return ch, err
 }
 
-// none is how people write that there is no timeout and no limit.
-const none = "none"
+// noLimit is the form value for no timeout or no limit.
+const noLimit = "none"
 
-var partOfTimeout = regexp.MustCompile(`^(\d{1,9})\s*(ms|min|m|s|h|d)[a-z]*\s*`)
+var timeoutPart = regexp.MustCompile(`^(\d{1,9})\s*(ms|min|m|s|h|d)[a-z]*\s*`)
 
-// parseTimeout reads what exactly writes, such as "1 h 30 min".
+// parseTimeout parses the output of formatTimeout, such as "1 h 30 min".
 func parseTimeout(name, text string) (sum time.Duration, err error) {
 	rest := strings.ToLower(strings.TrimSpace(text))
-	if rest == none || rest == "0" {
+	if rest == noLimit || rest == "0" {
 		return 0, nil
 	}
-	bad := session.Invalid(name, "write it as %q, or %q", "1 h 30 min", none)
-	if rest == "" { // who has emptied a field may be about to fill it
+	bad := session.Invalid(name, "write it as %q, or %q", "1 h 30 min", noLimit)
+	if rest == "" { // the admin may have cleared the field to retype it
 		return 0, bad
 	}
 	units := map[string]time.Duration{"ms": time.Millisecond, "s": time.Second, "m": time.Minute, "min": time.Minute,
 		"h": time.Hour, "d": 24 * time.Hour}
 	for rest != "" {
-		part := partOfTimeout.FindStringSubmatch(rest)
+		part := timeoutPart.FindStringSubmatch(rest)
 		if part == nil {
 			return 0, bad
 		}
 		n, _ := strconv.ParseInt(part[1], 10, 64) // at most nine digits
 		if sum += time.Duration(n) * units[part[2]]; sum > 2*session.MaxTimeout || sum < 0 {
-			return 0, session.Invalid(name, "must be at most %s", exactly(session.MaxTimeout))
+			return 0, session.Invalid(name, "must be at most %s", formatTimeout(session.MaxTimeout))
 		}
 		rest = rest[len(part[0]):]
 	}
@@ -203,17 +205,17 @@ func parseTimeout(name, text string) (sum time.Duration, err error) {
 
 func parseLimit(name, text string) (int, error) {
 	text = strings.ReplaceAll(strings.TrimSpace(text), ",", "")
-	if strings.EqualFold(text, none) {
+	if strings.EqualFold(text, noLimit) {
 		return 0, nil
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return 0, session.Invalid(name, "write a number, or %q", none)
+		return 0, session.Invalid(name, "write a number, or %q", noLimit)
 	}
 	return n, nil
 }
 
-// fieldProblem says which field of the form is wrong, and why.
+// fieldProblem describes which form field is invalid, and why.
 func fieldProblem(err error) string {
 	var coded *session.Error
 	if !errors.As(err, &coded) {

@@ -10,30 +10,30 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// endView says what will end, before it does.
-type endView struct {
-	Session  *row   // the one that ends; nil = all of User
-	User     string // "" = a visitor
-	Sessions int    // of User
-	More     bool   // there are more than Sessions
-	Keys     int    // permanent sessions of User, which end only if that is wanted
-	Node     string // the only server whose sessions are counted; "" = all are
-	Self     bool   // User is the admin who asks, whose session in the console goes on
+// revokeView is the template data for the revocation confirmation.
+type revokeView struct {
+	Session  *row   // the session to revoke; nil = all of User's
+	User     string // "" = anonymous
+	Sessions int    // number of User's sessions
+	More     bool   // the count is truncated
+	Keys     int    // User's permanent sessions, revoked only on request
+	Node     string // the only server whose sessions are counted; "" = all
+	Self     bool   // User is the calling admin, whose console session is kept
 	ReturnTo string
 }
 
-// Disable is the command that keeps the user out; "" = no account of the cluster is meant.
-func (e endView) Disable() string {
-	if session.IsPerson(e.User) {
+// Disable returns the command that disables the user, or "" for an application user.
+func (e revokeView) Disable() string {
+	if session.IsAppUser(e.User) {
 		return ""
 	}
-	return "hydrastore user disable " + argument(e.User)
+	return "hydrastore user disable " + shellQuote(e.User)
 }
 
 var plainArgument = regexp.MustCompile(`^[\pL\pN_.@][\pL\pN_.@-]*$`)
 
-// argument writes a name so that a shell takes it for nothing else, whoever has chosen it.
-func argument(name string) string {
+// shellQuote quotes an untrusted name as a single shell argument.
+func shellQuote(name string) string {
 	if plainArgument.MatchString(name) {
 		return name
 	}
@@ -44,9 +44,9 @@ func argument(name string) string {
 	return quoted
 }
 
-// askEnd answers GET end.
-func (c *console) askEnd(ctx context.Context, v *visit) (any, error) {
-	shown := endView{ReturnTo: returnPath(v.form)}
+// confirmRevoke handles GET end.
+func (c *console) confirmRevoke(ctx context.Context, v *adminRequest) (any, error) {
+	view := revokeView{ReturnTo: returnPath(v.form)}
 	if text := v.form.Get("session"); text != "" {
 		id, err := session.ParseID(text)
 		if err != nil {
@@ -57,23 +57,23 @@ func (c *console) askEnd(ctx context.Context, v *visit) (any, error) {
 			return nil, err
 		}
 		one := rowOf(found.Session, v, v.admin.At)
-		shown.Session, shown.User = &one, one.User
-		return shown, nil
+		view.Session, view.User = &one, one.User
+		return view, nil
 	}
 	name, err := session.FoldOwner(v.form.Get("user"))
 	if err != nil {
 		return nil, err
 	}
 	all, err := c.sessionsOf(ctx, v, name)
-	shown.User, shown.Self, shown.More, shown.Node = name, name == v.admin.User, all.More, all.Node
-	if shown.Sessions, shown.Keys = len(all.Sessions), len(all.Keys); shown.Self {
-		shown.Sessions--
+	view.User, view.Self, view.More, view.Node = name, name == v.admin.User, all.More, all.Node
+	if view.Sessions, view.Keys = len(all.Sessions), len(all.Keys); view.Self {
+		view.Sessions--
 	}
-	return shown, err
+	return view, err
 }
 
-// end answers POST end: it ends one session, or all of a person.
-func (c *console) end(ctx context.Context, v *visit) (to string, err error) {
+// revoke handles POST end. It revokes one session, or all of a user's.
+func (c *console) revoke(ctx context.Context, v *adminRequest) (to string, err error) {
 	count := 0
 	if text := v.form.Get("session"); text != "" {
 		var id session.ID
@@ -82,15 +82,15 @@ func (c *console) end(ctx context.Context, v *visit) (to string, err error) {
 			count = 1
 		}
 		if session.CodeOf(err) == session.CodeNotFound {
-			err = nil // it has ended by itself
+			err = nil // it has already expired
 		}
 	} else {
-		count, err = c.endUser(ctx, v)
+		count, err = c.revokeUser(ctx, v)
 	}
-	return ended(returnPath(v.form), count), err
+	return withRevokedCount(returnPath(v.form), count), err
 }
 
-func (c *console) endUser(ctx context.Context, v *visit) (count int, err error) {
+func (c *console) revokeUser(ctx context.Context, v *adminRequest) (count int, err error) {
 	name, err := session.FoldOwner(v.form.Get("user"))
 	if err != nil {
 		return 0, err
@@ -104,12 +104,12 @@ func (c *console) endUser(ctx context.Context, v *visit) (count int, err error) 
 	return count + revoked.Count, err
 }
 
-// ended lets the page to which a form leads back say how many sessions have ended.
-func ended(to string, count int) string {
+// withRevokedCount adds the number of revoked sessions to a return path, so that the page can report it.
+func withRevokedCount(to string, count int) string {
 	path, query, _ := strings.Cut(to, "?")
 	form, err := url.ParseQuery(query)
 	if err != nil {
 		return path
 	}
-	return path + "?" + with(form, "ended", strconv.Itoa(count))
+	return path + "?" + queryWith(form, "ended", strconv.Itoa(count))
 }

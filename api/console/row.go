@@ -12,29 +12,29 @@ import (
 // row is a session in a list.
 type row struct {
 	ID   string
-	User string // "" = a visitor's
-	// Client is what it was made with, such as "Firefox on Linux"; "" = unknown. Label is what its user calls it.
+	User string // "" = anonymous
+	// Client describes the user agent, such as "Firefox on Linux"; "" = unknown. Label is the user's name for the session.
 	Client, Label       string
 	Application, Policy string
 	Address             string // "" = unknown
-	Created, Used       moment
+	Created, Used       displayTime
 	Permanent           bool
-	Program             bool   // it acts for another session, and ends with that
-	Current             bool   // the one that shows the page
-	Back                string // the address of the page that lists it
+	Program             bool   // a delegated session, which ends with its parent
+	Current             bool   // the session viewing the page
+	Back                string // URL of the page that lists it
 	userAgent           string
 }
 
-// UserAgent is the client's own word, for those who want it whole.
+// UserAgent returns the full User-Agent string.
 func (r row) UserAgent() string { return r.userAgent }
 
-func rowOf(s session.Session, v *visit, now time.Time) row {
+func rowOf(s session.Session, v *adminRequest, now time.Time) row {
 	r := row{
 		ID: s.ID.String(), User: s.User, Label: s.Label, Application: s.Application, Policy: s.Policy,
-		Created: moment{s.CreatedAt, now}, Used: moment{s.LastUsedAt, now}, Permanent: s.Permanent,
-		Program: !s.Parent.IsZero(), Current: s.ID == v.admin.ID, userAgent: s.UserAgent, Back: v.here,
+		Created: displayTime{s.CreatedAt, now}, Used: displayTime{s.LastUsedAt, now}, Permanent: s.Permanent,
+		Program: !s.Parent.IsZero(), Current: s.ID == v.admin.ID, userAgent: s.UserAgent, Back: v.pageURL,
 	}
-	if s.Visitor {
+	if s.Anonymous {
 		r.User = ""
 	}
 	r.Client = clientOf(s.UserAgent)
@@ -52,8 +52,8 @@ func clientOf(userAgent string) string {
 	return cmp.Or(browser, program)
 }
 
-// rowsOf lists sessions, the one that was used last first.
-func rowsOf(all []session.Session, v *visit, now time.Time) []row {
+// rowsOf converts sessions to rows.
+func rowsOf(all []session.Session, v *adminRequest, now time.Time) []row {
 	rows := make([]row, len(all))
 	for i, s := range all {
 		rows[i] = rowOf(s, v, now)
@@ -61,9 +61,9 @@ func rowsOf(all []session.Session, v *visit, now time.Time) []row {
 	return rows
 }
 
-func byUse(a, b row) int { return b.Used.Compare(a.Used.Time) }
+func byLastUse(a, b row) int { return b.Used.Compare(a.Used.Time) }
 
-func sortByUse(rows []row) []row {
-	slices.SortStableFunc(rows, byUse)
+func sortByLastUse(rows []row) []row {
+	slices.SortStableFunc(rows, byLastUse)
 	return rows
 }

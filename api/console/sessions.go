@@ -10,49 +10,49 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// pageSize is how many sessions a list shows at once.
+// pageSize is the number of sessions per page.
 const pageSize = 50
 
-// sessionsView is who is logged in.
+// sessionsView is the template data for the session list.
 type sessionsView struct {
 	Search, Application, Policy string
 	Permanent                   bool
 
-	Applications, Policies []string // to choose from
+	Applications, Policies []string // filter options
 	Rows                   []row
-	Next                   string // the address of the next page; "" = this is the last one
-	Later                  bool   // the list begins after earlier pages
+	Next                   string // URL of the next page; "" on the last page
+	Later                  bool   // this is not the first page
 	Filtered               bool
-	Node                   string // whose sessions alone are listed; "" = all of the cluster
-	Total                  int    // sessions of the cluster
-	Ended                  int    // how many sessions a form has just ended
+	Node                   string // the only server whose sessions are listed; "" = all
+	Total                  int    // sessions in the cluster
+	Ended                  int    // sessions that a form has just revoked
 }
 
-func (c *console) showSessions(ctx context.Context, v *visit) (any, error) {
-	shown := sessionsView{
+func (c *console) showSessions(ctx context.Context, v *adminRequest) (any, error) {
+	view := sessionsView{
 		Search: strings.TrimSpace(v.form.Get("q")), Application: v.form.Get("application"), Policy: v.form.Get("policy"),
 		Permanent: v.form.Has("permanent"), Later: v.form.Has("cursor"),
 	}
-	shown.Ended, _ = strconv.Atoi(v.form.Get("ended"))
-	filter := session.Filter{Application: shown.Application, Policy: shown.Policy, Permanent: shown.Permanent}
-	shown.Filtered = shown.Search != "" || filter != session.Filter{}
-	list, err := c.find(ctx, v, shown.Search, filter)
+	view.Ended, _ = strconv.Atoi(v.form.Get("ended"))
+	filter := session.Filter{Application: view.Application, Policy: view.Policy, Permanent: view.Permanent}
+	view.Filtered = view.Search != "" || filter != session.Filter{}
+	list, err := c.find(ctx, v, view.Search, filter)
 	if err != nil {
 		return nil, err
 	}
-	shown.Rows, shown.Node = rowsOf(list.Items, v, v.admin.At), c.serverName(ctx, v, list.Node)
+	view.Rows, view.Node = rowsOf(list.Items, v, v.admin.At), c.serverName(ctx, v, list.Node)
 	if list.NextCursor != "" {
-		shown.Next = Path + "?" + with(v.form, "cursor", list.NextCursor)
+		view.Next = Path + "?" + queryWith(v.form, "cursor", list.NextCursor)
 	}
-	if !v.part { // the form stays as it is while what it finds changes
-		err = c.choices(ctx, v, &shown)
+	if !v.partial { // partial requests do not render the form
+		err = c.loadFilterOptions(ctx, v, &view)
 	}
-	return shown, err
+	return view, err
 }
 
-// find looks for an address, for a session by its id as logs have it, or for people by how their names begin.
+// find searches by session ID, client address or user name prefix.
 func (c *console) find(
-	ctx context.Context, v *visit, text string, filter session.Filter,
+	ctx context.Context, v *adminRequest, text string, filter session.Filter,
 ) (list session.SessionList, err error) {
 	if id, err := session.ParseID(text); err == nil {
 		found, err := c.service.GetSession(ctx, v.Call, id)
@@ -70,13 +70,13 @@ func (c *console) find(
 		Limit: pageSize, Cursor: v.form.Get("cursor"), Newest: true,
 	})
 	if code := session.CodeOf(err); code == session.CodeInvalid && !v.form.Has("cursor") {
-		return list, nil // nobody can have such a name
+		return list, nil // not a valid name, so there is no match
 	}
 	return list, err
 }
 
-// serverName is what people call the server whose sessions alone are listed; "" = all of the cluster's are.
-func (c *console) serverName(ctx context.Context, v *visit, id string) string {
+// serverName returns the display name of the node with the given ID, or "" if the ID is "".
+func (c *console) serverName(ctx context.Context, v *adminRequest, id string) string {
 	if id == "" {
 		return ""
 	}
@@ -92,23 +92,23 @@ func (c *console) serverName(ctx context.Context, v *visit, id string) string {
 	return id
 }
 
-// choices are the applications and policies by which the list can be narrowed, and how many sessions there are.
-func (c *console) choices(ctx context.Context, v *visit, shown *sessionsView) error {
+// loadFilterOptions loads the applications and policies to filter by, and the total session count.
+func (c *console) loadFilterOptions(ctx context.Context, v *adminRequest, view *sessionsView) error {
 	applications, _, err := c.service.ListApplications(ctx, v.Call)
 	if err != nil {
 		return err
 	}
 	for _, a := range applications {
-		shown.Applications = append(shown.Applications, a.Name)
+		view.Applications = append(view.Applications, a.Name)
 	}
 	policies, err := c.service.ListPolicies(ctx, v.Call)
 	if err != nil {
 		return err
 	}
 	for _, p := range policies.Items {
-		shown.Policies = append(shown.Policies, p.Name)
+		view.Policies = append(view.Policies, p.Name)
 	}
 	activity, err := c.service.Activity(ctx, v.Call)
-	shown.Total = sessionsNow(activity)
+	view.Total = sessionsNow(activity)
 	return err
 }

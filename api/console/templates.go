@@ -19,10 +19,10 @@ var files embed.FS
 
 const contentType = "text/html; charset=utf-8"
 
-// templates are all pages, ready to be shown.
+// templates holds the parsed templates of all pages.
 type templates struct {
-	pages    map[string]*template.Template
-	security string // the Content-Security-Policy: the console's own style and script, and no other host
+	pages map[string]*template.Template
+	csp   string // Content-Security-Policy: only the console's style and script
 }
 
 func parseTemplates(names []string) (*templates, error) {
@@ -37,14 +37,15 @@ func parseTemplates(names []string) (*templates, error) {
 	common, err := template.New("").Funcs(template.FuncMap{
 		"style":  func() template.CSS { return template.CSS(style) },
 		"script": func() template.JS { return template.JS(script) },
-		"count":  number[int], "number": number[uint64], "timeout": exactly, "span": spanText, "pieces": pieces,
-		"size": func(bytes int64) string { return humanize.IBytes(uint64(bytes)) },
+		"count":  formatNumber[int], "number": formatNumber[uint64], "timeout": formatTimeout, "span": formatDuration,
+		"pieces": splitMessage,
+		"size":   func(bytes int64) string { return humanize.IBytes(uint64(bytes)) },
 	}).ParseFS(files, "templates/frame.html", "templates/parts.html")
 	if err != nil {
 		return nil, err
 	}
-	t := &templates{pages: map[string]*template.Template{}, security: "default-src 'none'; style-src " + hashOf(style) +
-		"; script-src " + hashOf(script) + "; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; " +
+	t := &templates{pages: map[string]*template.Template{}, csp: "default-src 'none'; style-src " + cspHash(style) +
+		"; script-src " + cspHash(script) + "; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; " +
 		"frame-ancestors 'none'"}
 	for _, name := range names {
 		one, err := common.Clone()
@@ -58,28 +59,28 @@ func parseTemplates(names []string) (*templates, error) {
 	return t, nil
 }
 
-// hashOf names the one text that a browser may use.
-func hashOf(text []byte) string {
+// cspHash returns the Content-Security-Policy hash source for an inline style or script.
+func cspHash(text []byte) string {
 	sum := sha256.Sum256(text)
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-// show makes the answer that shows a page, or the part of it that changes.
-func (t *templates) show(status int, f frame, part bool) protocol.Response {
+// render returns a response with a full page or only its dynamic part.
+func (t *templates) render(status int, f frame, part bool) protocol.Response {
 	name := "frame"
 	if part {
 		name = "live"
 	}
-	var shown bytes.Buffer
-	err := t.pages[f.Page].ExecuteTemplate(&shown, name, f)
+	var view bytes.Buffer
+	err := t.pages[f.Page].ExecuteTemplate(&view, name, f)
 	if err != nil {
-		status, err = http.StatusInternalServerError, session.ErrInternal("show the console", err)
-		shown.Reset()
+		status, err = http.StatusInternalServerError, session.ErrInternal("render the console", err)
+		view.Reset()
 	}
 	return protocol.Response{
-		Status: status, ContentType: contentType, Body: shown.Bytes(), Operation: f.Page, Err: err,
+		Status: status, ContentType: contentType, Body: view.Bytes(), Operation: f.Page, Err: err,
 		Header: http.Header{
-			"Content-Security-Policy": {t.security}, "Referrer-Policy": {"same-origin"}, "X-Frame-Options": {"DENY"},
+			"Content-Security-Policy": {t.csp}, "Referrer-Policy": {"same-origin"}, "X-Frame-Options": {"DENY"},
 		},
 	}
 }

@@ -1,26 +1,26 @@
 package console
 
-// picture is the cluster drawn: what the servers follow stands above, they stand below, and lines join them.
+// picture is the cluster diagram: the leader or shared store on top, connected by lines to the servers below.
 type picture struct {
 	Width, Height, Middle int
-	Hub                   *server // the leader; nil = there is none, or the servers share a store
+	Hub                   *server // the leader; nil without a leader or with a shared store
 	Spokes                []spoke
 }
 
-// spoke is a server that follows, with its place.
+// spoke is a non-leader server and its position.
 type spoke struct {
 	server
 	X int
 }
 
-// Measures of the picture, in its own units: CSS pixels on a phone.
+// Diagram dimensions in SVG units, which equal CSS pixels on a phone.
 const (
 	pictureWidth  = 340
 	pictureHeight = 256
-	spokeWidth    = 100 // room for a name
+	spokeWidth    = 100 // fits a name
 )
 
-func draw(servers []server, shared bool) picture {
+func layoutPicture(servers []server, shared bool) picture {
 	p := picture{Height: pictureHeight}
 	for i := range servers {
 		if servers[i].Leads() && !shared && p.Hub == nil {

@@ -7,99 +7,99 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// userView is a person's page.
+// userView is the template data for a user's page.
 type userView struct {
 	Name    string
-	Account *session.User // nil = the person is known to an application or a directory alone
-	Created moment
+	Account *session.User // nil for application and directory users
+	Created displayTime
 	Ended   int
-	owned
+	userSessions
 
 	History session.History
-	Unread  bool // the trail cannot be read
+	Unread  bool // the audit log cannot be read
 	Events  []event
-	Older   string // the address of the page with earlier events; "" = there are none
-	Back    moment // how far the trail was read
+	Older   string      // URL of the page with earlier events; "" = none
+	Back    displayTime // how far back the audit log was read
 }
 
-// owned are a person's sessions.
-type owned struct {
+// userSessions holds one user's sessions.
+type userSessions struct {
 	Sessions []row
 	Keys     []row  // permanent sessions
-	More     bool   // there are more than are shown
-	Node     string // whose sessions alone are shown, while the person may have others elsewhere; "" = all are
+	More     bool   // the list is truncated
+	Node     string // the only server whose sessions are listed; "" = all
 }
 
-// event is something that happened to the person.
+// event is an entry in the user's history.
 type event struct {
 	session.HistoryEvent
-	At     moment
+	At     displayTime
 	Client string
 }
 
-// historySize is how many events a page shows.
+// historySize is the number of events per page.
 const historySize = 50
 
-func (c *console) showUser(ctx context.Context, v *visit) (any, error) {
+func (c *console) showUser(ctx context.Context, v *adminRequest) (any, error) {
 	name, err := session.FoldOwner(v.form.Get("name"))
 	if err != nil {
 		return nil, err
 	}
-	shown := userView{Name: name}
-	shown.Ended, _ = strconv.Atoi(v.form.Get("ended"))
-	if shown.owned, err = c.sessionsOf(ctx, v, name); err != nil {
+	view := userView{Name: name}
+	view.Ended, _ = strconv.Atoi(v.form.Get("ended"))
+	if view.userSessions, err = c.sessionsOf(ctx, v, name); err != nil {
 		return nil, err
 	}
-	if !v.part { // the past stays as it is
-		if err := c.remember(ctx, v, &shown); err != nil {
+	if !v.partial { // the history is not refreshed
+		if err := c.loadHistory(ctx, v, &view); err != nil {
 			return nil, err
 		}
 	}
-	if session.IsPerson(name) {
-		return shown, nil
+	if session.IsAppUser(name) {
+		return view, nil
 	}
 	account, err := c.service.GetUser(ctx, v.Call, name)
 	if session.CodeOf(err) == session.CodeNotFound {
-		return shown, nil
+		return view, nil
 	}
-	shown.Account, shown.Created = &account.User, moment{account.CreatedAt, v.admin.At}
-	return shown, err
+	view.Account, view.Created = &account.User, displayTime{account.CreatedAt, v.admin.At}
+	return view, err
 }
 
-// remember fills in what happened to the person.
-func (c *console) remember(ctx context.Context, v *visit, shown *userView) error {
-	query := session.HistoryQuery{User: shown.Name, Before: v.form.Get("before"), Limit: historySize}
+// loadHistory loads the user's history into the view.
+func (c *console) loadHistory(ctx context.Context, v *adminRequest, view *userView) error {
+	query := session.HistoryQuery{User: view.Name, Before: v.form.Get("before"), Limit: historySize}
 	history, err := c.service.History(ctx, v.Call, query)
-	if session.CodeOf(err) == session.CodeInternal { // sessions can be ended all the same
-		shown.Unread, v.err = true, err
+	if session.CodeOf(err) == session.CodeInternal { // sessions can still be revoked
+		view.Unread, v.err = true, err
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	shown.History, shown.Back = history, moment{history.Back, v.admin.At}
+	view.History, view.Back = history, displayTime{history.ReadBackTo, v.admin.At}
 	for _, e := range history.Events {
-		shown.Events = append(shown.Events, event{e, moment{e.Time, v.admin.At}, clientOf(e.UserAgent)})
+		view.Events = append(view.Events, event{e, displayTime{e.Time, v.admin.At}, clientOf(e.UserAgent)})
 	}
 	if history.Next != "" {
-		shown.Older = Path + "/user?" + with(v.form, "before", history.Next) + "#history"
+		view.Older = Path + "/user?" + queryWith(v.form, "before", history.Next) + "#history"
 	}
 	return nil
 }
 
-// sessionsOf lists a person's sessions, and apart from them its permanent ones.
-func (c *console) sessionsOf(ctx context.Context, v *visit, name string) (all owned, err error) {
-	for _, forever := range []bool{false, true} {
-		list, err := c.service.ListSessions(ctx, v.Call, session.Filter{User: name, Permanent: forever},
+// sessionsOf lists a user's regular and permanent sessions separately.
+func (c *console) sessionsOf(ctx context.Context, v *adminRequest, name string) (all userSessions, err error) {
+	for _, permanent := range []bool{false, true} {
+		list, err := c.service.ListSessions(ctx, v.Call, session.Filter{User: name, Permanent: permanent},
 			session.Page{Limit: session.MaxPageSize, Newest: true})
 		if err != nil {
-			return owned{}, err
+			return userSessions{}, err
 		}
 		if list.Node != "" && all.Node == "" {
 			all.Node = c.serverName(ctx, v, list.Node)
 		}
-		rows := sortByUse(rowsOf(list.Items, v, v.admin.At))
-		if all.More = all.More || list.NextCursor != ""; forever {
+		rows := sortByLastUse(rowsOf(list.Items, v, v.admin.At))
+		if all.More = all.More || list.NextCursor != ""; permanent {
 			all.Keys = rows
 		} else {
 			all.Sessions = rows

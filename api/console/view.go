@@ -10,49 +10,49 @@ import (
 	"unicode/utf8"
 )
 
-// frame is what every template gets.
+// frame is the data passed to every template.
 type frame struct {
 	Page  string
-	Admin string // who is logged in; "" = nobody, or the node could not ask
-	Here  string // the address of the page, for forms that lead back to it
+	Admin string // the logged-in admin; "" = none or unknown
+	Here  string // URL of the page, for forms that return to it
 	Data  any
 }
 
-func (v *visit) frame(page string, data any) frame {
-	return frame{Page: page, Admin: v.admin.User, Here: v.here, Data: data}
+func (v *adminRequest) frame(page string, data any) frame {
+	return frame{Page: page, Admin: v.admin.User, Here: v.pageURL, Data: data}
 }
 
-// moment is a time as people read it: how long ago, or in how long. The script adds the reader's own clock.
-type moment struct {
+// displayTime formats a time for display, mainly relative to now. The script converts it to the browser's time zone.
+type displayTime struct {
 	time.Time
 	now time.Time
 }
 
-// ISO is for machines, and for the script.
-func (m moment) ISO() string { return m.UTC().Format(time.RFC3339) }
+// ISO returns the time in RFC 3339 format, for the script.
+func (m displayTime) ISO() string { return m.UTC().Format(time.RFC3339) }
 
-// Full is the whole time.
-func (m moment) Full() string { return m.UTC().Format("2 January 2006, 15:04:05 UTC") }
+// Full returns the date and time in UTC.
+func (m displayTime) Full() string { return m.UTC().Format("2 January 2006, 15:04:05 UTC") }
 
-// Clock is the time of day.
-func (m moment) Clock() string { return m.UTC().Format("15:04") }
+// Clock returns the time of day in UTC.
+func (m displayTime) Clock() string { return m.UTC().Format("15:04") }
 
-// Day is date and time, without the year.
-func (m moment) Day() string { return m.UTC().Format("2 Jan 15:04") }
+// Day returns the date and time in UTC, without the year.
+func (m displayTime) Day() string { return m.UTC().Format("2 Jan 15:04") }
 
-// Text tells the distance from now.
-func (m moment) Text() string {
+// Text returns the time relative to now.
+func (m displayTime) Text() string {
 	if d := m.now.Sub(m.Time); d >= time.Minute {
-		return spanText(d) + " ago"
+		return formatDuration(d) + " ago"
 	}
 	if d := m.Sub(m.now); d >= time.Minute {
-		return "in " + spanText(d)
+		return "in " + formatDuration(d)
 	}
 	return "just now"
 }
 
-// spanText tells a duration in its largest unit.
-func spanText(d time.Duration) string {
+// formatDuration formats a duration in its largest unit.
+func formatDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	unit := func(n time.Duration, name string) string {
 		if n != 1 {
@@ -71,10 +71,10 @@ func spanText(d time.Duration) string {
 	return unit(max(1, d/time.Second), "second")
 }
 
-// exactly tells a timeout without rounding it, as people write it: 1 h 30 min.
-func exactly(d time.Duration) string {
+// formatTimeout formats a timeout without rounding, such as "1 h 30 min".
+func formatTimeout(d time.Duration) string {
 	if d == 0 {
-		return none
+		return noLimit
 	}
 	const day = 24 * time.Hour
 	var parts []string
@@ -90,8 +90,8 @@ func exactly(d time.Duration) string {
 	return strings.Join(parts, " ")
 }
 
-// number puts commas between thousands.
-func number[T int | uint64](n T) string {
+// formatNumber adds thousands separators.
+func formatNumber[T int | uint64](n T) string {
 	text := strconv.FormatUint(uint64(n), 10)
 	const group = 3
 	for i := len(text) - group; i > 0; i -= group {
@@ -100,7 +100,7 @@ func number[T int | uint64](n T) string {
 	return text
 }
 
-// sentence makes one of an error's message.
+// sentence capitalizes an error message and adds a period.
 func sentence(text string) string {
 	first, size := utf8.DecodeRuneInString(text)
 	text = string(unicode.ToUpper(first)) + text[size:]
@@ -110,21 +110,21 @@ func sentence(text string) string {
 	return text
 }
 
-// piece is a part of a message: words, or a command that stood between two backticks.
-type piece struct {
+// messagePart is a part of a message: plain text, or a command that was enclosed in backticks.
+type messagePart struct {
 	Text    string
 	Command bool
 }
 
-func pieces(text string) (all []piece) {
+func splitMessage(text string) (all []messagePart) {
 	for i, part := range strings.Split(text, "`") {
-		all = append(all, piece{part, i%2 == 1})
+		all = append(all, messagePart{part, i%2 == 1})
 	}
 	return all
 }
 
-// with returns the values of a form with one of them changed; "" takes it away.
-func with(form url.Values, name, value string) string {
+// queryWith encodes the form values with one of them replaced; "" removes it.
+func queryWith(form url.Values, name, value string) string {
 	changed := url.Values{}
 	for n, values := range form {
 		if n != name && n != "ended" {

@@ -19,13 +19,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestSearch finds people by the beginning of their names, by their address, and by a session's id.
+// Search matches a name prefix, a client address or a session ID.
 func TestSearch(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{Policies: []session.Policy{{
+	h := newFixture(t, nodetest.Options{Policies: []session.Policy{{
 		Name: "kiosk", IdleTimeout: time.Minute, TouchWindow: session.TouchWindowAuto, Attributes: session.AttributesShared,
 		AttributesWrite: session.WriteByService, BindAddress: session.BindOff, KeyFormat: session.KeyNative,
-		DeviceBound: session.DeviceOff, PolicyLimits: session.PolicyLimits{OnLimit: session.OnLimitRefuse},
+		DeviceBound: session.DeviceOff, PolicyLimits: session.PolicyLimits{OnLimit: session.OnLimitReject},
 	}}})
 	h.addUser("adele")
 	h.logIn(session.Login{User: "ada"})
@@ -47,7 +47,7 @@ func TestSearch(t *testing.T) {
 		"?q=" + session.ID{}.String(): nil,
 	} {
 		for name, p := range map[string]page{"page": b.get(query), "part": b.part(query, "search")} {
-			got := p.people(t)
+			got := p.userNames(t)
 			if slices.Sort(got); !slices.Equal(got, want) || p.StatusCode != http.StatusOK {
 				t.Errorf("%s %q: got %d with %q, want %q", name, query, p.StatusCode, got, want)
 			}
@@ -58,29 +58,29 @@ func TestSearch(t *testing.T) {
 	}
 }
 
-// TestPagesOfSessions: long lists go on behind a link, with the same search.
-func TestPagesOfSessions(t *testing.T) {
+// The link to the next page keeps the search.
+func TestSessions_Pagination(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	for range 70 {
 		h.logIn(session.Login{User: "ada"})
 	}
 	b := h.admin()
 	first := b.get("?q=a")
 	first.want(t, http.StatusOK, "Next page")
-	_, rest, _ := strings.Cut(first.shown(), `href="/console?cursor=`)
+	_, rest, _ := strings.Cut(first.content(), `href="/console?cursor=`)
 	next, _, _ := strings.Cut(rest, `"`)
 	second := b.get("?cursor=" + strings.ReplaceAll(next, "&amp;", "&"))
-	if a, b := len(first.people(t)), len(second.people(t)); a != 50 || b != 20 {
+	if a, b := len(first.userNames(t)), len(second.userNames(t)); a != 50 || b != 20 {
 		t.Errorf("got %d and %d sessions, want 50 and 20", a, b)
 	}
 	second.want(t, http.StatusOK, "First page")
 }
 
-// TestNewestFirst: whoever looks who is logged in sees those who came last, a search included.
-func TestNewestFirst(t *testing.T) {
+// The newest sessions are listed first, also in search results.
+func TestSessions_NewestFirst(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	for _, name := range []string{"ann", "bob", "anna"} {
 		h.logIn(session.Login{User: name})
 	}
@@ -88,34 +88,34 @@ func TestNewestFirst(t *testing.T) {
 	for query, want := range map[string]string{
 		"": "root anna bob ann", "?q=an": "anna ann", "?q=192.0.2.7": "anna bob ann",
 	} {
-		if got := strings.Join(b.get(query).people(t), " "); got != want {
+		if got := strings.Join(b.get(query).userNames(t), " "); got != want {
 			t.Errorf("%q: got %s, want %s", query, got, want)
 		}
 	}
 }
 
-// TestEndOne asks first, and then ends this session alone.
-func TestEndOne(t *testing.T) {
+// The console asks for confirmation and then revokes only this session.
+func TestRevoke_OneSession(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	one, other := h.logIn(session.Login{User: "ada"}), h.logIn(session.Login{User: "ada"})
 	b := h.admin()
 	b.get("/end?session="+one.ID.String()+"&return_to=/console?q=ada").
 		want(t, http.StatusOK, "<b>ada</b> is logged in", "192.0.2.7", `value="/console?q=ada"`)
 	form := url.Values{"session": {one.ID.String()}, "return_to": {"/console?q=ada&ended=7"}}
 	b.post(console.Path+"/end", form).wantRedirect(t, "/console?ended=1&q=ada")
-	if h.service.Opens(one.Key) || !h.service.Opens(other.Key) {
+	if h.service.HasSession(one.Key) || !h.service.HasSession(other.Key) {
 		t.Error("another session was ended than the one that was chosen")
 	}
-	b.get("?ended=1&q=ada").want(t, http.StatusOK, "1 session has ended.")
-	b.post(console.Path+"/end", form).wantRedirect(t, "/console?ended=1&q=ada") // it has ended already
+	b.get("?ended=1&q=ada").want(t, http.StatusOK, "1 session revoked.")
+	b.post(console.Path+"/end", form).wantRedirect(t, "/console?ended=1&q=ada") // already revoked
 	b.get("/end?session="+one.ID.String()).want(t, http.StatusNotFound)
 }
 
-// TestEndAll ends all sessions of a person, and permanent ones only if that is wanted.
-func TestEndAll(t *testing.T) {
+// Permanent sessions are revoked only on request.
+func TestRevoke_AllOfUser(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	allowed := true
 	if _, err := h.service.PatchPolicy(t.Context(), operator, session.DefaultPolicyName,
 		session.PolicyChange{PermanentAllowed: &allowed}); err != nil {
@@ -125,35 +125,35 @@ func TestEndAll(t *testing.T) {
 	h.logIn(session.Login{User: "ada"})
 	backup := h.logIn(session.Login{User: "ada", Permanent: true, Label: "backup"})
 	b := h.admin()
-	b.get("/user?name=ada").want(t, http.StatusOK, "End all sessions", "backup", "permanent")
-	b.get("/end?user=ada").want(t, http.StatusOK, "2 sessions end at once", "Also end 1 permanent session")
+	b.get("/user?name=ada").want(t, http.StatusOK, "Revoke all sessions", "backup", "permanent")
+	b.get("/end?user=ada").want(t, http.StatusOK, "2 sessions are revoked immediately", "Also revoke 1 permanent session")
 	b.post(console.Path+"/end", url.Values{"user": {"ada"}}).wantRedirect(t, "/console?ended=2")
-	if !h.service.Opens(backup.Key) {
+	if !h.service.HasSession(backup.Key) {
 		t.Error("the permanent session has ended, too")
 	}
 	b.post(console.Path+"/end", url.Values{"user": {"ada"}, "permanent": {"on"}}).wantRedirect(t, "/console?ended=1")
-	if h.service.Opens(backup.Key) {
+	if h.service.HasSession(backup.Key) {
 		t.Error("the permanent session goes on")
 	}
 	b.get("/user?name=ada").want(t, http.StatusOK, "Not logged in.")
 }
 
-// TestAdminsEndTheirOwn sessions elsewhere, and go on with the console.
-func TestAdminsEndTheirOwn(t *testing.T) {
+// Admins can revoke their other sessions and stay logged in to the console.
+func TestRevoke_KeepsConsoleSession(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	other := h.admin()
-	b.get("/end?user=root").want(t, http.StatusOK, "1 session ends at once. Yours in this console goes on.")
+	b.get("/end?user=root").want(t, http.StatusOK, "1 session is revoked immediately. Your console session is kept.")
 	b.post(console.Path+"/end", url.Values{"user": {"root"}}).wantRedirect(t, "/console?ended=1")
 	b.get("").want(t, http.StatusOK)
 	other.get("").wantRedirect(t, loginPage+"?return_to=%2Fconsole")
 }
 
-// TestPolicyIsTriedFirst: a change is shown before it is made, and made only for the version that was shown.
-func TestPolicyIsTriedFirst(t *testing.T) {
+// A change is previewed first, and applies only to the previewed version.
+func TestPolicy_PreviewBeforeSave(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	b.get("/policies").want(t, http.StatusOK, "30 min", "12 h")
 	const tried = "/policy?name=default&preview=&idle_timeout=1+h+30+min&absolute_lifetime=none&max_sessions_per_user=5"
@@ -170,8 +170,8 @@ func TestPolicyIsTriedFirst(t *testing.T) {
 		t.Fatalf("looking has changed the policy: %+v", got)
 	}
 	form := url.Values{}
-	_, shown, _ := strings.Cut(p.shown(), `<form method="post" action="/console/policy">`)
-	for _, input := range strings.Split(shown, `<input type="hidden" name="`)[1:] {
+	_, view, _ := strings.Cut(p.content(), `<form method="post" action="/console/policy">`)
+	for _, input := range strings.Split(view, `<input type="hidden" name="`)[1:] {
 		name, rest, _ := strings.Cut(input, `" value="`)
 		value, _, _ := strings.Cut(rest, `"`)
 		form.Set(name, value)
@@ -181,7 +181,7 @@ func TestPolicyIsTriedFirst(t *testing.T) {
 	if got.IdleTimeout != 90*time.Minute || got.AbsoluteLifetime != 0 || got.MaxSessionsPerUser != 5 || got.SingleSession {
 		t.Errorf("got %+v", got)
 	}
-	b.post(console.Path+"/policy", form).want(t, http.StatusPreconditionFailed, "Not done")
+	b.post(console.Path+"/policy", form).want(t, http.StatusPreconditionFailed, "Request failed")
 	for value, want := range map[string]string{
 		"soon": "idle timeout: write it as", "1 ms": "idle timeout: must be", "99999 d": "idle timeout: must be at most",
 	} {
@@ -190,10 +190,10 @@ func TestPolicyIsTriedFirst(t *testing.T) {
 	}
 }
 
-// TestApplications are listed with what lives of them, or the page says how to add one.
+// Applications are listed with their session counts, or the page explains how to add one.
 func TestApplications(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	b.get("/applications").want(t, http.StatusOK, "No applications yet.", "hydrastore app add shop")
 	made, err := h.service.CreateApplication(t.Context(), operator, session.Application{Name: "shop"})
@@ -205,40 +205,40 @@ func TestApplications(t *testing.T) {
 	b.get("/applications").want(
 		t, http.StatusOK, `<a href="/console?application=shop">shop</a>`, `<td class="figure">2</td>`,
 	)
-	got := b.get("?application=shop").people(t)
-	if slices.Sort(got); !slices.Equal(got, []string{"Visitor", "shop/42"}) {
+	got := b.get("?application=shop").userNames(t)
+	if slices.Sort(got); !slices.Equal(got, []string{"Anonymous", "shop/42"}) {
 		t.Errorf("got %q", got)
 	}
-	b.get("/user?name=shop/42").want(t, http.StatusOK, "<h1>shop/42</h1>", "End all sessions")
+	b.get("/user?name=shop/42").want(t, http.StatusOK, "<h1>shop/42</h1>", "Revoke all sessions")
 }
 
-// TestCluster says what may still fail, and who does not answer.
+// The page reports the failure tolerance and unreachable servers.
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	free := uint64(900 << 20)
-	h := newHouse(t, nodetest.Options{Others: []session.Member{
+	h := newFixture(t, nodetest.Options{Others: []session.Member{
 		{ID: "n2", Name: "two", Role: "follower", State: session.Alive, Healthy: true, LastContact: 40 * time.Millisecond,
 			Applied: 7, Lag: 1234, DiskFree: &free},
 		{ID: "n3", Role: "follower", State: "unreachable", LastContact: time.Hour},
 	}})
 	b := h.admin()
-	b.get("/cluster").want(t, http.StatusOK, "n3 does not answer.", "one</b>", "1,234 behind", "40 ms", "900 MiB",
+	b.get("/cluster").want(t, http.StatusOK, "n3 is unreachable.", "one</b>", "1,234 behind", "40 ms", "900 MiB",
 		"one leads 2 other servers.")
-	// It is the page that is needed when nothing else answers.
+	// This page must work when the others are unavailable.
 	h.service.SetHook(func(_ context.Context, method string, _ session.Call) error {
-		if method == "Look" {
+		if method == "Peek" {
 			return session.ErrNoQuorum()
 		}
 		return nil
 	})
-	b.get("/cluster").want(t, http.StatusOK, "n3 does not answer.")
-	b.get("").want(t, http.StatusServiceUnavailable, "The cluster cannot answer now")
+	b.get("/cluster").want(t, http.StatusOK, "n3 is unreachable.")
+	b.get("").want(t, http.StatusServiceUnavailable, "The cluster is unavailable")
 }
 
-// TestHistory tells why somebody was logged out, and by whom.
+// The history shows why a session ended and who ended it.
 func TestHistory(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{AuditFile: filepath.Join(t.TempDir(), "audit.log")})
+	h := newFixture(t, nodetest.Options{AuditFile: filepath.Join(t.TempDir(), "audit.log")})
 	b := h.admin()
 	b.get("/user?name=ada").want(t, http.StatusOK, "user created")
 	const firefox = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"
@@ -254,19 +254,19 @@ func TestHistory(t *testing.T) {
 		h.logIn(session.Login{User: "ada"})
 	}
 	first := b.get("/user?name=ada")
-	older := first.elements(t, func(n *html.Node) bool { return n.Data == "a" && textOf(n) == "Earlier" })
+	older := first.elements(t, func(n *html.Node) bool { return n.Data == "a" && errorText(n) == "Earlier" })
 	if len(older) != 1 {
 		t.Fatalf("got %d links to earlier events, want one", len(older))
 	}
 	address, _, _ := strings.Cut(attribute(older[0], "href"), "#")
 	b.get(strings.TrimPrefix(address, console.Path)).want(t, http.StatusOK, "idle timeout")
-	newHouse(t, nodetest.Options{}).admin().get("/user?name=ada").want(t, http.StatusOK, "keeps no audit trail")
+	newFixture(t, nodetest.Options{}).admin().get("/user?name=ada").want(t, http.StatusOK, "keeps no audit log")
 }
 
-// TestActivity adds a day up, and says so in words where a chart shows it.
+// The page totals the day's activity and has a text equivalent for each chart.
 func TestActivity(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	ada := h.logIn(session.Login{User: "ada"})
 	h.logIn(session.Login{User: "ada"})
@@ -274,14 +274,14 @@ func TestActivity(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _ = h.service.Login(t.Context(), session.Call{}, session.Login{User: "ada", Password: "wrong"})
-	b.get("/activity").want(t, http.StatusOK, "<b>3</b> log-ins", "1 wrong password<", "<b>2</b> sessions now",
-		"<b>1</b> session ended", "</span> logged out", "03:00 UTC, log-ins: 3, wrong passwords: 1", `viewBox="0 0 144 100"`)
+	b.get("/activity").want(t, http.StatusOK, "<b>3</b> logins", "1 wrong password<", "<b>2</b> sessions now",
+		"<b>1</b> session ended", "</span> logged out", "03:00 UTC, logins: 3, wrong passwords: 1", `viewBox="0 0 144 100"`)
 	b.get("").want(t, http.StatusOK, "<b>2</b> sessions</p>")
 }
 
 func TestApplications_ShowMemoryAndIncidents(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nodetest.Options{})
+	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	made, err := h.service.CreateApplication(t.Context(), session.Call{Operator: true},
 		session.Application{Name: "shop", MaxMemoryBytes: 64 << 10})

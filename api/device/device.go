@@ -1,8 +1,8 @@
-// Package device speaks Device Bound Session Credentials with browsers: two routes below the prefix of the pages. The
-// browser binds the session of its cookie to a private key, and later gets the next cookie by that key.
+// Package device implements Device Bound Session Credentials for browsers, on two routes below the pages' prefix. The
+// browser binds its cookie's session to a private key, and later uses that key to obtain each new cookie.
 //
-// Browsers take most answers for the end: a 429 or a redirect logs a user out. So there are four: 200, 403 with a
-// challenge, 401 (the session has ended), and 503 for everything that passes.
+// Browsers treat most responses as the end of the session: a 429 or a redirect logs the user out. The package therefore
+// uses four: 200, 403 with a challenge, 401 (the session has ended), and 503 for every transient failure.
 package device
 
 import (
@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	// Name of the protocol, as metrics and the log have it.
+	// Name is the protocol name in metrics and logs.
 	Name = "device"
 
-	// HeaderRegistration asks a browser to bind the session of the cookie that comes with it.
+	// HeaderRegistration asks a browser to bind the session whose cookie is set in the same response.
 	HeaderRegistration = "Secure-Session-Registration"
-	// HeaderChallenge has what a browser is to sign.
+	// HeaderChallenge carries the challenge that the browser must sign.
 	HeaderChallenge = "Secure-Session-Challenge"
 
 	headerProof = "Secure-Session-Response"
@@ -33,18 +33,19 @@ const (
 	operationRefresh  = "refresh"
 )
 
-// DefaultPrefix of Paths. Proxies of protected sites pass all that is below it on.
+// DefaultPrefix is the default prefix of Paths. Proxies of protected sites forward everything below it.
 const DefaultPrefix = protocol.BrowsersPrefix
 
-// Paths are where browsers bind a session, and get its next cookie.
+// Paths are the endpoints at which browsers bind a session and refresh its cookie.
 type Paths struct{ Register, Refresh string }
 
-// PathsBelow returns the paths below the prefix of the pages, which ends in a slash.
+// PathsBelow returns the paths below prefix, which must end in a slash.
 func PathsBelow(prefix string) Paths {
 	return Paths{Register: prefix + "device/register", Refresh: prefix + "device/refresh"}
 }
 
-// Registration is the value of HeaderRegistration for a challenge. Browsers take the first algorithm that they can.
+// Registration returns the value of HeaderRegistration for a challenge. Browsers pick the first algorithm that they
+// support.
 func (p Paths) Registration(challenge string) string {
 	return `(ES256 RS256);path="` + p.Register + `";challenge="` + challenge + `"`
 }
@@ -52,17 +53,17 @@ func (p Paths) Registration(challenge string) string {
 // Service is the part of the session service that the protocol uses.
 type Service interface {
 	BindDevice(context.Context, session.Call, session.DeviceProof) (session.Issued, error)
-	RefreshDevice(context.Context, session.Call, session.DeviceProof) (session.DeviceAnswer, error)
+	RefreshDevice(context.Context, session.Call, session.DeviceProof) (session.DeviceResponse, error)
 }
 
-// handler answers for one node. It holds no state of its own.
+// handler serves one node. It is stateless.
 type handler struct {
 	paths   Paths
 	service Service
 	cookie  func(value string, maxAge int) *http.Cookie
 }
 
-// New returns the protocol before service. cookie makes the session cookie.
+// New returns the protocol backed by service. cookie builds the session cookie.
 func New(p Paths, cookie func(value string, maxAge int) *http.Cookie, service Service) protocol.Protocol {
 	h := &handler{paths: p, service: service, cookie: cookie}
 	post := []string{http.MethodPost}
@@ -80,11 +81,11 @@ func (h *handler) register(ctx context.Context, r *protocol.Request) (protocol.R
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	return h.bound(&issued, nameOf(r.Header.Get("Origin")), operationRegister)
+	return h.cookieResponse(&issued, bindingName(r.Header.Get("Origin")), operationRegister)
 }
 
-// refresh knows the session from the address that the browser was given: the cookie may be gone, and the name of the
-// binding is the same for all sessions of an origin.
+// refresh takes the session ID from the refresh URL: the cookie may have expired, and all sessions of an origin share
+// one binding name.
 func (h *handler) refresh(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 	query, err := url.ParseQuery(r.Query)
 	if err != nil {
@@ -94,29 +95,29 @@ func (h *handler) refresh(ctx context.Context, r *protocol.Request) (protocol.Re
 	if err != nil {
 		return protocol.Response{}, session.ErrUnauthenticated()
 	}
-	name := nameOf(r.Header.Get("Origin"))
-	answer, err := h.service.RefreshDevice(ctx, r.Call, session.DeviceProof{Session: id, Token: r.Header.Get(headerProof)})
+	name := bindingName(r.Header.Get("Origin"))
+	result, err := h.service.RefreshDevice(ctx, r.Call, session.DeviceProof{Session: id, Token: r.Header.Get(headerProof)})
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	if answer.Challenge != "" {
+	if result.Challenge != "" {
 		return protocol.Response{
 			Status: http.StatusForbidden, ContentType: "text/plain", Operation: operationRefresh,
-			Header: http.Header{HeaderChallenge: {`"` + answer.Challenge + `";id="` + name + `"`}},
+			Header: http.Header{HeaderChallenge: {`"` + result.Challenge + `";id="` + name + `"`}},
 		}, nil
 	}
-	return h.bound(&answer.Issued, name, operationRefresh)
+	return h.cookieResponse(&result.Issued, name, operationRefresh)
 }
 
-// nameOf is what a browser calls the binding. It has one name for each origin, so that a later log-in takes the place
-// of an earlier one: else the browser would keep both, and could bring the earlier user's cookie back. A browser keeps
-// the bindings of all hosts of a site together, so no two origins may have the same.
-func nameOf(origin string) string {
+// bindingName returns the browser's name for the binding. There is one per origin, so that a new login replaces the
+// previous binding; otherwise the browser could restore the previous user's cookie. Origins need distinct names,
+// because a browser stores the bindings of all hosts of a site together.
+func bindingName(origin string) string {
 	sum := sha256.Sum256([]byte(strings.ToLower(origin)))
 	return "hydrastore-" + hex.EncodeToString(sum[:8])
 }
 
-// instructions tell the browser which cookie it keeps alive, and how.
+// instructions tell the browser which cookie to refresh, and how.
 type instructions struct {
 	Name        string       `json:"session_identifier"`
 	RefreshURL  string       `json:"refresh_url"`
@@ -134,15 +135,15 @@ type credential struct {
 	Attributes string `json:"attributes"`
 }
 
-// bound answers with the next cookie.
-func (h *handler) bound(issued *session.Issued, name, operation string) (protocol.Response, error) {
-	cookie := h.cookie(issued.Key.Reveal(), int(issued.CookieLife.Seconds()))
+// cookieResponse returns the new cookie and the binding instructions.
+func (h *handler) cookieResponse(issued *session.Issued, name, operation string) (protocol.Response, error) {
+	cookie := h.cookie(issued.Key.Reveal(), int(issued.CookieLifetime.Seconds()))
 	body, err := json.Marshal(instructions{
 		Name: name, RefreshURL: h.paths.Refresh + "?session=" + issued.ID.String(),
-		Credentials: []credential{{Type: "cookie", Name: cookie.Name, Attributes: attributes(*cookie)}},
+		Credentials: []credential{{Type: "cookie", Name: cookie.Name, Attributes: cookieAttributes(*cookie)}},
 	})
 	if err != nil {
-		return protocol.Response{}, session.ErrInternal("answer device", err)
+		return protocol.Response{}, session.ErrInternal("encode device instructions", err)
 	}
 	return protocol.Response{
 		Status: http.StatusOK, ContentType: "application/json", Body: body, Operation: operation,
@@ -150,22 +151,22 @@ func (h *handler) bound(issued *session.Issued, name, operation string) (protoco
 	}, nil
 }
 
-// attributes are those of the cookie without its lifetime. A browser asks for a new cookie before every request where
-// they are others than the cookie's.
-func attributes(cookie http.Cookie) string {
+// cookieAttributes returns the cookie's attributes without its lifetime. If they differ from the actual cookie's, the
+// browser refreshes before every request.
+func cookieAttributes(cookie http.Cookie) string {
 	cookie.Value, cookie.MaxAge = "", 0
 	_, attributes, _ := strings.Cut(cookie.String(), "; ")
 	return attributes
 }
 
-// fail tells a browser that its binding is over only where that is so.
+// fail renders an error. It returns 401 only if the binding has really ended.
 func fail(f protocol.Failure) protocol.Response {
 	status := http.StatusServiceUnavailable
-	switch f.Shown.Code {
+	switch f.Public.Code {
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeConflict, session.CodeNotFound:
 		status = http.StatusUnauthorized
 	case session.CodeInvalid, session.CodeTooLarge:
-		status = f.Status // what no browser sends
+		status = f.Status // browsers never send such requests
 	}
-	return protocol.Response{Status: status, ContentType: "text/plain", Body: []byte(f.Shown.Message + "\n")}
+	return protocol.Response{Status: status, ContentType: "text/plain", Body: []byte(f.Public.Message + "\n")}
 }

@@ -41,8 +41,8 @@ type Service interface {
 // Handler serves the route. Its fields must not change after the first request.
 type Handler struct {
 	Service   Service
-	Addresses httpx.Addresses
-	Cookies   httpx.Cookies
+	Addresses httpx.AddressResolver
+	Cookies   httpx.CookieManager
 	LoginPage string // default of the parameter login; "" = none
 }
 
@@ -55,7 +55,7 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	call := h.forwardedCall(c.Request())
 	call.MaxAuthAge = time.Duration(p.MaxAuthAge)
 	checked, err := h.Service.Check(c.Request().Context(), call)
-	if err == nil && checked.Visitor {
+	if err == nil && checked.Anonymous {
 		err = session.ErrUnauthenticated()
 	}
 	if err != nil {
@@ -67,7 +67,7 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	}
 	if p.Role != "" && session.GainsRights(checked.Roles, []session.Role{session.Role(p.Role)}) ||
 		p.Policy != "" && checked.Policy != p.Policy {
-		return session.Errorf(session.CodeForbidden, "the page is not for this user")
+		return session.Errorf(session.CodeForbidden, "this user may not access the page")
 	}
 	header := c.Response().Header()
 	header.Set(headerRemoteUser, url.PathEscape(checked.User))
@@ -89,26 +89,27 @@ func validate(r *http.Request, p apiv1.ForwardAuthParams) error {
 	}
 	switch {
 	case p.Redirect && p.Login == "":
-		return session.Invalid("login", "is needed with redirect=true: the path of the log-in page. "+
-			"Hydrastore's own pages are off: they need api.cookie.name and api.pages.prefix")
-	case p.Login != "" && (!protocol.IsPathOfHost(p.Login) || strings.ContainsAny(p.Login, "?#")):
+		return session.Invalid("login", "is needed with redirect=true: the path of the login page. Hydrastore's built-in "+
+			"pages are off: they need api.cookie.name and api.pages.prefix")
+	case p.Login != "" && (!protocol.IsLocalPath(p.Login) || strings.ContainsAny(p.Login, "?#")):
 		return session.Invalid("login", "must be a path of the protected site, such as /login")
 	case p.Redirect && isPage(r.Header.Get("X-Forwarded-Uri"), p.Login):
-		return session.Invalid("login", "the log-in page itself is protected: the proxy must let everybody see %s", p.Login)
+		return session.Invalid("login",
+			"the login page itself is protected: the proxy must allow unauthenticated access to %s", p.Login)
 	}
 	return nil
 }
 
-// isPage reports whether an address, which may have a query, leads to the page.
+// isPage reports whether a URI, ignoring its query, refers to the page.
 func isPage(address, page string) bool {
 	path, _, _ := strings.Cut(address, "?")
 	return path == page
 }
 
-// forwardedCall finds the session's key among the headers of a request to somebody else. Authorization may hold what is
-// meant for the site: only a session key counts. A cookie needs no proof of its origin, because nothing changes here.
+// forwardedCall extracts the session key from the headers of a proxied request. Authorization may hold credentials for
+// the protected site, so only a session key counts. Cookies need no origin check, because the request changes nothing.
 func (h *Handler) forwardedCall(r *http.Request) session.Call {
-	call := session.Call{Address: h.Addresses.Client(r), UserAgent: session.CutUserAgent(r.UserAgent())}
+	call := session.Call{Address: h.Addresses.Client(r), UserAgent: session.TruncateUserAgent(r.UserAgent())}
 	if text, presented, err := httpx.Bearer(r.Header); presented && err == nil {
 		if key, err := session.ParseKey(text); err == nil {
 			call.Key = key
@@ -119,19 +120,19 @@ func (h *Handler) forwardedCall(r *http.Request) session.Call {
 	return call
 }
 
-// loginLocation is where a browser goes that wants to show a page for which its user must log in.
+// loginLocation returns the redirect target for a browser navigation that requires a login.
 func (h *Handler) loginLocation(r *http.Request, p apiv1.ForwardAuthParams, code session.Code) (string, bool) {
 	if !p.Redirect || code != session.CodeUnauthenticated && code != session.CodeReauthenticate {
 		return "", false
 	}
 	if mode := r.Header.Get("Sec-Fetch-Mode"); mode != "" && mode != "navigate" {
-		return "", false // a script would take the page for its data
+		return "", false // a script would mistake the login page for its data
 	}
 	query := url.Values{}
 	if code == session.CodeReauthenticate {
 		query.Set("max_auth_age", p.MaxAuthAge.String())
 	}
-	if back := protocol.ReturnPath(r.Header.Get("X-Forwarded-Uri")); back != "" && readsOnly(r) {
+	if back := protocol.ReturnPath(r.Header.Get("X-Forwarded-Uri")); back != "" && isSafeMethod(r) {
 		query.Set("return_to", back)
 	}
 	location := h.forwardedOrigin(r) + (&url.URL{Path: p.Login}).EscapedPath()
@@ -141,8 +142,8 @@ func (h *Handler) loginLocation(r *http.Request, p apiv1.ForwardAuthParams, code
 	return location, true
 }
 
-// readsOnly reports whether the request that the proxy holds back can be repeated after the log-in.
-func readsOnly(r *http.Request) bool {
+// isSafeMethod reports whether the proxied request is a GET or HEAD and can be repeated after login.
+func isSafeMethod(r *http.Request) bool {
 	method := r.Header.Get("X-Forwarded-Method")
 	if method == "" {
 		method = r.Method
@@ -150,11 +151,11 @@ func readsOnly(r *http.Request) bool {
 	return method == http.MethodGet || method == http.MethodHead
 }
 
-// forwardedOrigin is the protected site's scheme and host, where a trusted proxy tells both. Traefik needs them: it
-// would take a path for one of ours. "" = unknown, and then a path alone does.
+// forwardedOrigin returns the protected site's scheme and host as reported by a trusted proxy. Traefik needs them, or
+// it resolves the path against our address. It returns "" if unknown; the redirect is then relative.
 func (h *Handler) forwardedOrigin(r *http.Request) string {
 	host, scheme := r.Header.Get("X-Forwarded-Host"), r.Header.Get("X-Forwarded-Proto")
-	if !h.Addresses.IsTrusted(httpx.Peer(r.RemoteAddr)) || scheme != "http" && scheme != "https" {
+	if !h.Addresses.IsTrusted(httpx.PeerAddr(r.RemoteAddr)) || scheme != "http" && scheme != "https" {
 		return ""
 	}
 	origin, err := url.Parse(scheme + "://" + host)
@@ -183,17 +184,17 @@ func SkipBody(c echo.Context) {
 
 // WriteError responds to a proxy, which reads only the status. What is neither yes nor no is 503, so that it can
 // ask another node, and takes no user for logged out.
-func WriteError(c echo.Context, status int, shown *session.Error) error {
+func WriteError(c echo.Context, status int, public *session.Error) error {
 	header := c.Response().Header()
 	switch status {
 	case http.StatusUnauthorized:
-		header.Set(echo.HeaderWWWAuthenticate, httpx.Challenge(shown.Code))
+		header.Set(echo.HeaderWWWAuthenticate, httpx.AuthChallenge(public.Code))
 	case http.StatusBadRequest:
-		header.Set(headerProblem, url.PathEscape(httpx.Redact(shown.Field))+": "+httpx.Redact(shown.Message))
+		header.Set(headerProblem, url.PathEscape(httpx.Redact(public.Field))+": "+httpx.Redact(public.Message))
 	case http.StatusForbidden, http.StatusInternalServerError:
 	default:
 		status = http.StatusServiceUnavailable
-		header.Set(echo.HeaderRetryAfter, strconv.Itoa(apiv1.CeilSeconds(max(shown.RetryAfter, time.Second))))
+		header.Set(echo.HeaderRetryAfter, strconv.Itoa(apiv1.CeilSeconds(max(public.RetryAfter, time.Second))))
 	}
 	return c.NoContent(status)
 }

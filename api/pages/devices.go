@@ -13,44 +13,44 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxShown bounds how many sessions a page lists of each kind: the first ones.
-const maxShown = 200
+// maxListed limits how many sessions of each kind a page lists.
+const maxListed = 200
 
-// forMember lets a page be for those who are logged in. Others log in first, and come back.
-func (p *pages) forMember(
+// requireLogin wraps a page that needs a session. Other requests are redirected to the login page and back.
+func (p *pages) requireLogin(
 	show func(ctx context.Context, c session.Call, current session.Checked, form url.Values) (protocol.Response, error),
-) serve {
+) formHandler {
 	return func(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
-		current, found, err := p.current(ctx, r)
-		var answer protocol.Response
+		current, found, err := p.currentSession(ctx, r)
+		var resp protocol.Response
 		if found {
-			answer, err = show(ctx, call(r), current, form)
+			resp, err = show(ctx, cookieCall(r), current, form)
 		}
 		if session.CodeOf(err) == session.CodeUnauthenticated || err == nil && !found {
 			to := p.paths.Login + "?" + url.Values{"return_to": {p.paths.Devices}}.Encode()
 			return redirect(pageDevices, to), nil
 		}
-		return answer, err
+		return resp, err
 	}
 }
 
-// showDevices answers GET devices.
+// showDevices handles GET devices.
 func (p *pages) showDevices(
 	ctx context.Context, c session.Call, current session.Checked, query url.Values,
 ) (protocol.Response, error) {
 	v := p.view(pageDevices)
 	v.User, v.Ended = current.User, query.Has("ended")
-	if err := p.list(ctx, c, current, &v); err != nil {
+	if err := p.loadSessions(ctx, c, current, &v); err != nil {
 		return protocol.Response{}, err
 	}
-	return p.templates.show(http.StatusOK, v), nil
+	return p.templates.render(http.StatusOK, v), nil
 }
 
-// list fills in the sessions of the caller's user.
-func (p *pages) list(ctx context.Context, c session.Call, current session.Checked, v *view) error {
+// loadSessions adds the sessions of the caller's user to the view.
+func (p *pages) loadSessions(ctx context.Context, c session.Call, current session.Checked, v *view) error {
 	for _, permanent := range []bool{false, true} {
 		list, err := p.service.ListSessions(
-			ctx, c, session.Filter{User: current.User, Permanent: permanent}, session.Page{Limit: maxShown},
+			ctx, c, session.Filter{User: current.User, Permanent: permanent}, session.Page{Limit: maxListed},
 		)
 		if err != nil {
 			return err
@@ -70,7 +70,7 @@ func (p *pages) list(ctx context.Context, c session.Call, current session.Checke
 	return nil
 }
 
-// sortDevices puts the present one first, then those that were used last.
+// sortDevices puts the current session first, then the most recently used.
 func sortDevices(all []device) {
 	slices.SortStableFunc(all, func(a, b device) int {
 		if a.Current != b.Current {
@@ -80,8 +80,8 @@ func sortDevices(all []device) {
 	})
 }
 
-// endDevices answers POST devices: it ends one session of the user's, or all but the present one.
-func (p *pages) endDevices(
+// revokeDevices handles POST devices. It revokes one of the user's sessions, or all but the current one.
+func (p *pages) revokeDevices(
 	ctx context.Context, c session.Call, current session.Checked, form url.Values,
 ) (protocol.Response, error) {
 	var err error
@@ -93,23 +93,23 @@ func (p *pages) endDevices(
 			_, err = p.service.RevokeSession(ctx, c, id)
 		}
 	}
-	if err != nil && session.CodeOf(err) != session.CodeNotFound { // it has ended by itself
+	if err != nil && session.CodeOf(err) != session.CodeNotFound { // not found = already expired
 		return protocol.Response{}, err
 	}
 	return redirect(pageDevices, p.paths.Devices+"?ended"), nil
 }
 
-// device is a session in the words of the person whose it is.
+// device is a session as displayed to its user.
 type device struct {
 	ID      string
-	Current bool   // the one that shows the page
-	Program bool   // a program uses it, and nobody at a screen
-	Label   string // what its user calls it; "" = nothing
-	// Browser and System, such as Firefox and Linux; "" = unknown. Agent is the name of a client that is no browser.
+	Current bool   // the session viewing the page
+	Program bool   // a permanent or delegated session
+	Label   string // the user's name for it; "" = none
+	// Browser and System are names such as Firefox and Linux; "" = unknown. Agent names a non-browser client.
 	Browser, System, Agent string
-	Application            string // that keeps it in a form of its own; "" = none
+	Application            string // the application that owns it; "" = none
 	Address                string // "" = unknown
-	Used                   span   // how long ago
+	Used                   span   // time since last use
 	usedAt                 time.Time
 }
 

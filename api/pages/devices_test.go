@@ -13,7 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// listed are the sessions as a page names them, and the values of their buttons.
+// listed returns the session names on a page and the values of their buttons.
 func listed(t *testing.T, p page) (names, ids []string) {
 	t.Helper()
 	for _, n := range p.elements(t, func(n *html.Node) bool { return n.Data == "h3" }) {
@@ -25,11 +25,11 @@ func listed(t *testing.T, p page) (names, ids []string) {
 	return names, ids
 }
 
-// inShop gives a user a session of an application that keeps its sessions over the Redis protocol.
-func (h *house) inShop(user string) {
+// addShopSession gives a user a session of an application that uses the Redis protocol.
+func (h *fixture) addShopSession(user string) {
 	h.t.Helper()
 	made, err := h.service.CreateApplication(h.t.Context(), operator,
-		session.Application{Name: "shop", People: session.PeopleOfCluster})
+		session.Application{Name: "shop", Realm: session.ClusterRealm})
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -38,13 +38,13 @@ func (h *house) inShop(user string) {
 
 func TestDevices(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
+	h := newFixture(t, "")
 	h.addUser("bob")
 	desk, phone, bob := h.browser(), h.browser(), h.browser()
 	phone.agent = iphone
 	bob.logIn("bob")
 	phone.logIn("ada")
-	h.inShop("ada")
+	h.addShopSession("ada")
 	if err := h.service.Log.Advance(5 * time.Minute); err != nil {
 		t.Fatal(err)
 	}
@@ -58,11 +58,11 @@ func TestDevices(t *testing.T) {
 	}
 
 	bob.post(devicesPage, url.Values{"end": ids[:1]}).wantRedirect(t, devicesPage+"?ended")
-	if !h.service.Opens(phone.key()) {
+	if !h.service.HasSession(phone.key()) {
 		t.Error("bob has ended a session of ada's")
 	}
 	desk.post(devicesPage, url.Values{"end": ids[:1]}).wantRedirect(t, devicesPage+"?ended")
-	if h.service.Opens(phone.key()) || !h.service.Opens(desk.key()) {
+	if h.service.HasSession(phone.key()) || !h.service.HasSession(desk.key()) {
 		t.Error("another session was ended than the one that was chosen")
 	}
 	phone.logIn("ada")
@@ -72,15 +72,15 @@ func TestDevices(t *testing.T) {
 	if names, _ = listed(t, p); !slices.Equal(names, []string{"Firefox on Linux"}) {
 		t.Errorf("after ending all others: got %q", names)
 	}
-	if !h.service.Opens(bob.key()) {
+	if !h.service.HasSession(bob.key()) {
 		t.Error("bob was logged out, too")
 	}
 }
 
-// TestDevicesNamesClients: what a client says of itself is put into words, or left out.
-func TestDevicesNamesClients(t *testing.T) {
+// A User-Agent is summarized or omitted, never shown verbatim.
+func TestDevices_DescribesUserAgents(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
+	h := newFixture(t, "")
 	const chrome = "Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) " +
 		"Chrome/140.0.0.0 Safari/537.36"
 	for agent, want := range map[string]string{
@@ -102,10 +102,9 @@ func TestDevicesNamesClients(t *testing.T) {
 	}
 }
 
-// TestPrograms are listed apart from people's devices.
-func TestPrograms(t *testing.T) {
+func TestDevices_ListsProgramsSeparately(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
+	h := newFixture(t, "")
 	allowed := true
 	if _, err := h.service.PatchPolicy(t.Context(), operator, session.DefaultPolicyName,
 		session.PolicyChange{PermanentAllowed: &allowed}); err != nil {
@@ -124,7 +123,7 @@ func TestPrograms(t *testing.T) {
 		t.Errorf("got %q, want %q", names, want)
 	}
 	b.post(devicesPage, url.Values{"others": {""}})
-	b.get(devicesPage).want(t, http.StatusOK, "backup") // a program's key is ended by itself alone
+	b.get(devicesPage).want(t, http.StatusOK, "backup") // a program's key must be revoked individually
 	b.post(devicesPage, url.Values{"end": ids})
 	if names, _ := listed(t, b.get(devicesPage)); len(names) != 1 {
 		t.Errorf("got %q after ending the program's", names)

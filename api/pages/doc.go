@@ -1,9 +1,8 @@
-// Package pages shows people who use browsers the pages that a protected site needs: log in, log out, my devices.
+// Package pages serves the browser pages that a protected site needs: login, logout and "My devices".
 //
-// The pages are plain HTML forms: they work without JavaScript and ask no other host for anything. Each change is a
-// POST that a page of the same host must have caused. The cookie is the server's to make (protocol.Response.Cookie),
-// and what a session may do is the service's to say.
+// The pages are plain HTML forms that work without JavaScript and load nothing from other hosts. Every change is a
+// same-origin POST. The API server sets the cookie (protocol.Response.Cookie), and the service authorizes each
+// operation.
 //
-// All that people read stands in templates/. An operator's folder may replace each of those files, so the pages can
-// speak any language.
+// All visible text is in templates/. An operator can override each file from a directory, for example to translate it.
 package pages

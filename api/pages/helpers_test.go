@@ -31,17 +31,17 @@ const (
 
 var operator = session.Call{Operator: true}
 
-// house is an API that shows the pages before a service in memory, with the user ada.
-type house struct {
+// fixture is an API with the pages, backed by an in-memory service with the user ada.
+type fixture struct {
 	t       *testing.T
 	service *nodetest.Server
 	handler http.Handler
 }
 
-func newHouse(t *testing.T, folder string) *house {
+func newFixture(t *testing.T, dir string) *fixture {
 	t.Helper()
-	h := &house{t: t, service: nodetest.New(t, nodetest.Options{})}
-	shown, err := pages.New(pages.Config{Prefix: pages.DefaultPrefix, Folder: folder}, h.service)
+	h := &fixture{t: t, service: nodetest.New(t, nodetest.Options{})}
+	shown, err := pages.New(pages.Config{Prefix: pages.DefaultPrefix, Dir: dir}, h.service)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func newHouse(t *testing.T, folder string) *house {
 	return h
 }
 
-func (h *house) addUser(name string, roles ...session.Role) {
+func (h *fixture) addUser(name string, roles ...session.Role) {
 	h.t.Helper()
 	user := session.NewUser{Name: name, Password: password, Roles: roles}
 	if _, err := h.service.CreateUser(h.t.Context(), operator, user); err != nil {
@@ -65,16 +65,16 @@ func (h *house) addUser(name string, roles ...session.Role) {
 	}
 }
 
-// browser keeps its session cookie as browsers do.
+// browser stores the session cookie like a browser.
 type browser struct {
-	*house
+	*fixture
 	agent  string
 	cookie string
 }
 
-func (h *house) browser() *browser { return &browser{house: h, agent: firefox} }
+func (h *fixture) browser() *browser { return &browser{fixture: h, agent: firefox} }
 
-// page is an answer as its reader has it.
+// page is a response and its body.
 type page struct {
 	*http.Response
 	text string
@@ -85,7 +85,7 @@ func (b *browser) get(address string) page {
 	return b.do(httptest.NewRequest(http.MethodGet, address, nil))
 }
 
-// post sends a form as a page of the same host does.
+// post submits a same-origin form.
 func (b *browser) post(address string, form url.Values) page {
 	b.t.Helper()
 	r := httptest.NewRequest(http.MethodPost, address, strings.NewReader(form.Encode()))
@@ -111,7 +111,7 @@ func (b *browser) do(r *http.Request) page {
 		}
 	}
 	if p.Header.Get("Cache-Control") != "no-store" {
-		b.t.Errorf("%s %s: a cache may keep the answer", r.Method, r.URL)
+		b.t.Errorf("%s %s: the response is cacheable", r.Method, r.URL)
 	}
 	return p
 }
@@ -127,7 +127,7 @@ func (b *browser) logIn(name string) {
 	}
 }
 
-// key is that of the cookie; zero without one.
+// key returns the key in the cookie, or the zero key.
 func (b *browser) key() session.Key {
 	key, err := session.ParseKey(b.cookie)
 	if err != nil {
@@ -149,7 +149,7 @@ func (p page) want(t *testing.T, status int, parts ...string) {
 	}
 }
 
-// wantRedirect wants that the browser goes on to an address.
+// wantRedirect checks that the response redirects to the given URL.
 func (p page) wantRedirect(t *testing.T, to string) {
 	t.Helper()
 	if got := p.Header.Get("Location"); p.StatusCode != http.StatusSeeOther || got != to {
@@ -157,7 +157,7 @@ func (p page) wantRedirect(t *testing.T, to string) {
 	}
 }
 
-// elements lists those of the page that the function wants.
+// elements returns the page's elements that match want.
 func (p page) elements(t *testing.T, want func(*html.Node) bool) (found []*html.Node) {
 	t.Helper()
 	root, err := html.Parse(strings.NewReader(p.text))

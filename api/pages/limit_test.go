@@ -10,13 +10,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestALimitLetsTheUserChoose: where a policy refuses, the user says which session makes room, and is logged in.
-func TestALimitLetsTheUserChoose(t *testing.T) {
+// If the policy rejects a login at its limit, the user picks a session to revoke and is logged in.
+func TestLogin_ChooseSessionAtLimit(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
-	most := 2
+	h := newFixture(t, "")
+	limit := 2
 	if _, err := h.service.PatchPolicy(t.Context(), operator, session.DefaultPolicyName,
-		session.PolicyChange{LimitsChange: session.LimitsChange{MaxSessionsPerUser: &most}}); err != nil {
+		session.PolicyChange{LimitsChange: session.LimitsChange{MaxSessionsPerUser: &limit}}); err != nil {
 		t.Fatal(err)
 	}
 	h.addUser("bob")
@@ -26,16 +26,16 @@ func TestALimitLetsTheUserChoose(t *testing.T) {
 	desk.logIn("ada")
 	bob.logIn("bob")
 	if _, err := h.service.Delegate(t.Context(), session.Call{Key: phone.key()},
-		session.Delegation{Label: "backup script"}); err != nil { // no limit counts it, so its end makes no room
+		session.Delegation{Label: "backup script"}); err != nil { // not counted by limits, so revoking it does not help
 		t.Fatal(err)
 	}
 
-	next.post(loginPage, login("ada", "wrong")).want(t, http.StatusUnauthorized, "not right")
+	next.post(loginPage, login("ada", "wrong")).want(t, http.StatusUnauthorized, "is incorrect")
 	form := login("ada", password)
 	form.Set("return_to", "/x")
 	p := next.post(loginPage, form)
-	p.want(t, http.StatusConflict, "as many places as allowed", "Safari on iPhone", "Firefox on Linux", `value="/x"`)
-	wantReadable(t, "choice", p)
+	p.want(t, http.StatusConflict, "maximum number of devices", "Safari on iPhone", "Firefox on Linux", `value="/x"`)
+	wantAccessible(t, "choice", p)
 	choices := map[string]string{}
 	for _, n := range p.elements(t, func(n *html.Node) bool { return attribute(n, "type") == "radio" }) {
 		of := attribute(n, "id")
@@ -46,28 +46,28 @@ func TestALimitLetsTheUserChoose(t *testing.T) {
 		t.Fatalf("got the choices %v, want the two sessions", choices)
 	}
 
-	for _, choice := range []string{"", "nonsense", h.idOf(bob)} { // none of these makes room
+	for _, choice := range []string{"", "nonsense", h.idOf(bob)} { // none of these frees a slot
 		form.Set("end", choice)
-		next.post(loginPage, form).want(t, http.StatusConflict, "as many places as allowed")
+		next.post(loginPage, form).want(t, http.StatusConflict, "maximum number of devices")
 	}
 	form.Set("end", choices["Safari"])
 	form.Set("password", "wrong")
-	next.post(loginPage, form).want(t, http.StatusUnauthorized, "not right")
-	if !h.service.Opens(phone.key()) || !h.service.Opens(bob.key()) {
-		t.Error("a refused log-in has ended a session")
+	next.post(loginPage, form).want(t, http.StatusUnauthorized, "is incorrect")
+	if !h.service.HasSession(phone.key()) || !h.service.HasSession(bob.key()) {
+		t.Error("a rejected login revoked a session")
 	}
 	form.Set("password", password)
 	next.post(loginPage, form).wantRedirect(t, "/x")
-	got := []bool{h.service.Opens(phone.key()), h.service.Opens(desk.key()), h.service.Opens(next.key())}
+	got := []bool{h.service.HasSession(phone.key()), h.service.HasSession(desk.key()), h.service.HasSession(next.key())}
 	if !slices.Equal(got, []bool{false, true, true}) {
 		t.Errorf("phone, desk and the new session live: %v, want the phone alone to be logged out", got)
 	}
 }
 
-// idOf is the session of a browser.
-func (h *house) idOf(b *browser) string {
+// idOf returns the ID of a browser's session.
+func (h *fixture) idOf(b *browser) string {
 	h.t.Helper()
-	checked, err := h.service.Look(h.t.Context(), session.Call{Key: b.key()})
+	checked, err := h.service.Peek(h.t.Context(), session.Call{Key: b.key()})
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -12,23 +12,23 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// showLogin answers GET login. Who is logged in already need not log in again, unless a page asks for a newer proof.
+// showLogin handles GET login. A logged-in user need not log in again unless the page requires recent authentication.
 func (p *pages) showLogin(ctx context.Context, r *protocol.Request, query url.Values) (protocol.Response, error) {
 	v, err := p.loginView(ctx, r, query)
 	if err != nil {
 		v.Page = pageMessage
 		return protocol.Response{}, &failure{view: v, err: err}
 	}
-	return p.templates.show(http.StatusOK, v), nil
+	return p.templates.render(http.StatusOK, v), nil
 }
 
 func (p *pages) loginView(ctx context.Context, r *protocol.Request, form url.Values) (view, error) {
 	v := p.view(pageLogin)
 	v.ReturnTo, v.Again = returnTo(form), form.Has("max_auth_age")
 	if err := p.service.Ready(false); err != nil {
-		return v, err // before anybody types a password
+		return v, err // fail before the user types a password
 	}
-	checked, found, err := p.current(ctx, r)
+	checked, found, err := p.currentSession(ctx, r)
 	if v.Again = v.Again && found; found {
 		v.User = checked.User
 	}
@@ -36,44 +36,44 @@ func (p *pages) loginView(ctx context.Context, r *protocol.Request, form url.Val
 	return v, err
 }
 
-// logIn answers POST login.
+// logIn handles POST login.
 func (p *pages) logIn(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
 	if !form.Has("return_to") {
-		form.Set("return_to", p.shownAt(r))
+		form.Set("return_to", p.refererPath(r))
 	}
 	if form.Has("max_auth_age") {
-		return p.proveAgain(ctx, r, form)
+		return p.reauthenticate(ctx, r, form)
 	}
 	given := session.Credentials{User: form.Get("user"), Password: form.Get("password")}
 	login := session.Login{User: given.User, Password: given.Password}
 	if id, err := session.ParseID(form.Get("end")); err == nil {
-		login.Ends = id
+		login.Revokes = id
 	}
-	issued, err := p.service.Login(ctx, call(r), login)
+	issued, err := p.service.Login(ctx, cookieCall(r), login)
 	if err != nil {
 		v := p.view(pageLogin)
 		v.ReturnTo, v.User = returnTo(form), given.User
 		if session.CodeOf(err) == session.CodeSessionLimit {
-			v.Devices = p.choices(ctx, r, given)
+			v.Devices = p.revocableSessions(ctx, r, given)
 		}
 		return protocol.Response{}, &failure{view: v, err: err}
 	}
-	p.endOther(ctx, r)
-	return p.welcome(&issued, form), nil
+	p.revokeReplaced(ctx, r)
+	return p.completeLogin(&issued, form), nil
 }
 
-// choices are the sessions of which the user can end one, so that a limit lets the log-in pass. The password was right,
-// and proves once more who asks. The page cannot keep it, so the user gives it again with the choice.
-func (p *pages) choices(ctx context.Context, r *protocol.Request, given session.Credentials) []device {
+// revocableSessions lists the sessions that the user can revoke to get below a session limit. It authenticates with the
+// password that was just verified. The page cannot store it, so the user enters it again with the choice.
+func (p *pages) revocableSessions(ctx context.Context, r *protocol.Request, given session.Credentials) []device {
 	c := r.Call
 	c.Credentials = &given
-	list, err := p.service.ListSessions(ctx, c, session.Filter{User: given.User}, session.Page{Limit: maxShown})
+	list, err := p.service.ListSessions(ctx, c, session.Filter{User: given.User}, session.Page{Limit: maxListed})
 	if err != nil {
-		return nil // the page says what to do without them
+		return nil // the page has a fallback message
 	}
 	var devices []device
 	for _, s := range list.Items {
-		if s.Parent.IsZero() { // limits do not count the others, which end with their parents
+		if s.Parent.IsZero() { // delegated sessions do not count towards limits
 			devices = append(devices, deviceOf(s, time.Now()))
 		}
 	}
@@ -81,25 +81,25 @@ func (p *pages) choices(ctx context.Context, r *protocol.Request, given session.
 	return devices
 }
 
-// endOther ends the session whose cookie the log-in has just taken the place of. Most have ended by the log-in itself;
-// an admin's has not, because an admin's key may also say who asks. If that fails, the session's own timers end it.
-func (p *pages) endOther(ctx context.Context, r *protocol.Request) {
-	before := call(r)
+// revokeReplaced revokes the session whose cookie the login has just replaced. The login usually does that itself, but
+// not for an admin, whose key may also identify the caller. If this fails, the session expires normally.
+func (p *pages) revokeReplaced(ctx context.Context, r *protocol.Request) {
+	before := cookieCall(r)
 	before.Consistency = session.Local
 	if before.Key.IsZero() {
 		return
 	}
-	if _, err := p.service.Look(ctx, before); err == nil {
-		_, _ = p.service.Logout(ctx, call(r))
+	if _, err := p.service.Peek(ctx, before); err == nil {
+		_, _ = p.service.Logout(ctx, cookieCall(r))
 	}
 }
 
-// proveAgain lets the user of the present session give the password once more. The session goes on.
-func (p *pages) proveAgain(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
+// reauthenticate verifies the password of the current session's user again. The session is kept.
+func (p *pages) reauthenticate(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
 	proof := session.Proof{Password: form.Get("password")}
-	c := call(r)
+	c := cookieCall(r)
 	issued, err := p.service.Reauthenticate(ctx, c, proof)
-	if errors.Is(err, session.ErrKeyRotated()) { // the site has rotated it, and the browser's next cookie is under way
+	if errors.Is(err, session.ErrKeyRotated()) { // the site rotated the key, and the new cookie is in flight
 		var next session.Issued
 		if next, err = p.service.Rotate(ctx, c); err == nil {
 			c.Key = next.Key
@@ -107,32 +107,32 @@ func (p *pages) proveAgain(ctx context.Context, r *protocol.Request, form url.Va
 		}
 	}
 	if err == nil {
-		return p.welcome(&issued, form), nil
+		return p.completeLogin(&issued, form), nil
 	}
-	v, unknown := p.loginView(ctx, r, form)
+	v, viewErr := p.loginView(ctx, r, form)
 	switch {
-	case unknown != nil:
-		return protocol.Response{}, unknown
-	case !v.Again: // the session has ended meanwhile, and no password was wrong
-		return p.templates.show(http.StatusOK, v), nil
+	case viewErr != nil:
+		return protocol.Response{}, viewErr
+	case !v.Again: // the session ended meanwhile; the password was not wrong
+		return p.templates.render(http.StatusOK, v), nil
 	}
 	return protocol.Response{}, &failure{view: v, err: err}
 }
 
-// welcome gives the browser its key and leads it to the page that it wanted.
-func (p *pages) welcome(issued *session.Issued, form url.Values) protocol.Response {
+// completeLogin sets the cookie and redirects to the requested page.
+func (p *pages) completeLogin(issued *session.Issued, form url.Values) protocol.Response {
 	to := returnTo(form)
 	if to == "" {
 		to = "/"
 	}
-	answer := redirect(pageLogin, to)
-	answer.Cookie = issued
-	return answer
+	resp := redirect(pageLogin, to)
+	resp.Cookie = issued
+	return resp
 }
 
-// shownAt is the page in whose place the proxy has shown the log-in page, as nginx does with error_page: its address is
-// in the browser still, and so in Referer. The form is of the same origin, so the page is too.
-func (p *pages) shownAt(r *protocol.Request) string {
+// refererPath returns the page for which the proxy substituted the login page, as nginx does with error_page. The
+// browser keeps that URL and sends it as Referer. The form is same-origin, so the page is too.
+func (p *pages) refererPath(r *protocol.Request) string {
 	from, err := url.Parse(r.Header.Get("Referer"))
 	if err != nil || strings.HasPrefix(from.Path, strings.TrimSuffix(p.paths.Login, "login")) {
 		return ""

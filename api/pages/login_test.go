@@ -12,9 +12,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestLogInLeadsBack(t *testing.T) {
+func TestLogin_RedirectsBack(t *testing.T) {
 	t.Parallel()
-	b := newHouse(t, "").browser()
+	b := newFixture(t, "").browser()
 	for returnTo, want := range map[string]string{
 		"":                                  "/",
 		"/secret?a=b&c=%20":                 "/secret?a=b&c=%20",
@@ -31,16 +31,16 @@ func TestLogInLeadsBack(t *testing.T) {
 		form := login("ada", password)
 		form.Set("return_to", returnTo)
 		b.post(loginPage, form).wantRedirect(t, want)
-		if !b.service.Opens(b.key()) {
+		if !b.service.HasSession(b.key()) {
 			t.Errorf("%q: the cookie opens nothing", returnTo)
 		}
 	}
 }
 
-// TestLogInWhereTheProxyShowsThePage: nginx shows the log-in page in place of another, whose address the browser keeps.
-func TestLogInWhereTheProxyShowsThePage(t *testing.T) {
+// nginx substitutes the login page for another page, whose URL the browser keeps.
+func TestLogin_ReturnsToReferer(t *testing.T) {
 	t.Parallel()
-	b := newHouse(t, "").browser()
+	b := newFixture(t, "").browser()
 	for referer, want := range map[string]string{
 		"https://site.example/secret?a=b":          "/secret?a=b",
 		"https://site.example":                     "/",
@@ -56,14 +56,14 @@ func TestLogInWhereTheProxyShowsThePage(t *testing.T) {
 	}
 }
 
-// TestOtherSitesCannotPost: neither a log-in as somebody else nor a log-out can be caused from elsewhere.
-func TestOtherSitesCannotPost(t *testing.T) {
+// Another site can force neither a login nor a logout.
+func TestForms_RejectCrossOrigin(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
+	h := newFixture(t, "")
 	b := h.browser()
 	b.logIn("ada")
 	h.addUser("eve")
-	key, live := b.key(), h.service.Live()
+	key, live := b.key(), h.service.SessionCount()
 	for _, headers := range []map[string]string{
 		nil,
 		{"Sec-Fetch-Site": "cross-site"},
@@ -84,17 +84,17 @@ func TestOtherSitesCannotPost(t *testing.T) {
 			b.do(r).want(t, http.StatusForbidden, `role="alert"`, "came from another site")
 		}
 	}
-	if b.key() != key || h.service.Live() != live || !h.service.Opens(key) {
+	if b.key() != key || h.service.SessionCount() != live || !h.service.HasSession(key) {
 		t.Error("another site has changed something")
 	}
 }
 
-// TestWrongLogInsAreAlike: the answer does not tell whether there is such a user.
-func TestWrongLogInsAreAlike(t *testing.T) {
+// The response does not reveal whether the user exists.
+func TestLogin_FailuresAreIndistinguishable(t *testing.T) {
 	t.Parallel()
-	b := newHouse(t, "").browser()
+	b := newFixture(t, "").browser()
 	want := b.post(loginPage, login("ada", "wrong"))
-	want.want(t, http.StatusUnauthorized, `role="alert"`, "The name or the password is not right.", `value="ada"`)
+	want.want(t, http.StatusUnauthorized, `role="alert"`, "The name or password is incorrect.", `value="ada"`)
 	for _, name := range []string{"bob", "eve@example.com", "a/b", strings.Repeat("x", 300), `"><script>`, ""} {
 		got := b.post(loginPage, login(name, "wrong"))
 		if problems := alerts(t, got); len(problems) != 1 || problems[0] != alerts(t, want)[0] {
@@ -110,9 +110,9 @@ func TestWrongLogInsAreAlike(t *testing.T) {
 	}
 }
 
-func TestThrottleTellsItsWaitingTime(t *testing.T) {
+func TestLogin_ShowsThrottleDelay(t *testing.T) {
 	t.Parallel()
-	b := newHouse(t, "").browser()
+	b := newFixture(t, "").browser()
 	for range 100 {
 		p := b.post(loginPage, login("ada", "wrong"))
 		if p.StatusCode != http.StatusTooManyRequests {
@@ -127,13 +127,13 @@ func TestThrottleTellsItsWaitingTime(t *testing.T) {
 	t.Error("100 wrong passwords were taken")
 }
 
-// TestProveAgain: the page that max_auth_age leads to asks for the password alone, and the session goes on.
-func TestProveAgain(t *testing.T) {
+// With max_auth_age, the page asks only for the password, and the session is kept.
+func TestReauthenticate(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
+	h := newFixture(t, "")
 	b := h.browser()
 	b.logIn("ada")
-	before, err := h.service.Look(t.Context(), session.Call{Key: b.key()})
+	before, err := h.service.Peek(t.Context(), session.Call{Key: b.key()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,23 +142,23 @@ func TestProveAgain(t *testing.T) {
 	}
 	b.get(loginPage+"?max_auth_age=30&return_to=/safe").want(t, http.StatusOK, "Log in again", "ada", "/safe")
 	form := url.Values{"max_auth_age": {""}, "password": {"wrong"}, "return_to": {"/safe"}}
-	b.post(loginPage, form).want(t, http.StatusUnauthorized, "Log in again", "not right", "/safe")
-	if _, err := h.service.Rotate(t.Context(), session.Call{Key: b.key()}); err != nil { // by the site meanwhile
+	b.post(loginPage, form).want(t, http.StatusUnauthorized, "Log in again", "is incorrect", "/safe")
+	if _, err := h.service.Rotate(t.Context(), session.Call{Key: b.key()}); err != nil { // meanwhile, by the site
 		t.Fatal(err)
 	}
 	form.Set("password", password)
 	b.post(loginPage, form).wantRedirect(t, "/safe")
-	after, err := h.service.Look(t.Context(), session.Call{Key: b.key()})
+	after, err := h.service.Peek(t.Context(), session.Call{Key: b.key()})
 	if err != nil || after.ID != before.ID || !after.AuthTime.After(before.AuthTime) {
 		t.Errorf("got the session %v, proved at %v, %v, want %v, proved after %v",
 			after.ID, after.AuthTime, err, before.ID, before.AuthTime)
 	}
 }
 
-// TestProveAgainWithoutSession: whoever has been logged out meanwhile gets the whole form.
-func TestProveAgainWithoutSession(t *testing.T) {
+// A user who was logged out meanwhile gets the full login form.
+func TestReauthenticate_WithoutSession(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
+	h := newFixture(t, "")
 	b := h.browser()
 	b.logIn("ada")
 	if _, err := h.service.Logout(t.Context(), session.Call{Key: b.key()}); err != nil {
@@ -170,67 +170,67 @@ func TestProveAgainWithoutSession(t *testing.T) {
 	} {
 		p.want(t, http.StatusOK, "<h1>Log in</h1>")
 		if got := alerts(t, p); len(got) != 0 || strings.Contains(p.text, "max_auth_age") {
-			t.Errorf("got %q, want a log-in like any other", got)
+			t.Errorf("got %q, want a regular login", got)
 		}
 	}
 }
 
-// TestLogInTakesThePlace: no session is left behind in the browser, whosoever it was.
-func TestLogInTakesThePlace(t *testing.T) {
+// The browser's previous session is revoked, whichever user it belonged to.
+func TestLogin_ReplacesSession(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
+	h := newFixture(t, "")
 	h.addUser("root", session.RoleAdmin)
 	h.addUser("robot", session.RoleService)
 	h.addUser("bob")
 	robot := h.browser()
 	robot.logIn("robot")
-	visitor, err := h.service.Login(
-		t.Context(), session.Call{Key: robot.key()}, session.Login{Visitor: true, Vouched: true},
+	anonymous, err := h.service.Login(
+		t.Context(), session.Call{Key: robot.key()}, session.Login{Anonymous: true, Trusted: true},
 	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b := h.browser()
-	b.cookie = visitor.Key.Reveal()
+	b.cookie = anonymous.Key.Reveal()
 	b.get(loginPage).want(t, http.StatusOK, "<h1>Log in</h1>")
 	for _, name := range []string{"root", "ada", "ada", "bob", "root"} {
 		before := b.key()
 		b.logIn(name)
-		if h.service.Opens(before) {
+		if h.service.HasSession(before) {
 			t.Errorf("the session before that of %s goes on", name)
 		}
 	}
 	b.get(loginPage+"?return_to=/x").want(t, http.StatusOK, "You are logged in", "root", `href="/x"`)
 }
 
-func TestLogOut(t *testing.T) {
+func TestLogout(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
+	h := newFixture(t, "")
 	b := h.browser()
 	b.logIn("ada")
 	key := b.key()
 	b.get(logoutPage).want(t, http.StatusOK, "Log out?", "ada")
-	if !h.service.Opens(key) {
+	if !h.service.HasSession(key) {
 		t.Error("a link logs out")
 	}
 	b.post(logoutPage, nil).want(t, http.StatusOK, "You are logged out")
-	if b.cookie != "" || h.service.Opens(key) {
+	if b.cookie != "" || h.service.HasSession(key) {
 		t.Error("the session goes on")
 	}
 	b.post(logoutPage, nil).want(t, http.StatusOK, "You are logged out")
 }
 
-// TestNoMajority: the page says so in plain words, before anybody types a password, and takes nobody for logged out.
-func TestNoMajority(t *testing.T) {
+// The page reports the outage before the user types a password, and does not treat the user as logged out.
+func TestPages_NoQuorum(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
+	h := newFixture(t, "")
 	b := h.browser()
 	b.logIn("ada")
 	lost := session.Errorf(session.CodeNoQuorum, "no majority")
 	h.service.SetReady(lost)
 	check := func(p page) {
 		t.Helper()
-		p.want(t, http.StatusServiceUnavailable, "cannot answer at the moment")
+		p.want(t, http.StatusServiceUnavailable, "temporarily unavailable")
 		if p.Header.Get("Retry-After") == "" {
 			t.Error("there is no Retry-After")
 		}

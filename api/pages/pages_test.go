@@ -10,7 +10,7 @@ import (
 	"golang.org/x/net/html"
 )
 
-// alerts are what a screen reader says at once.
+// alerts returns the texts that a screen reader announces immediately.
 func alerts(t *testing.T, p page) (texts []string) {
 	t.Helper()
 	for _, n := range p.elements(t, func(n *html.Node) bool { return attribute(n, "role") == "alert" }) {
@@ -19,10 +19,10 @@ func alerts(t *testing.T, p page) (texts []string) {
 	return texts
 }
 
-// TestPagesAreForEverybody: whatever a page shows, a screen reader can tell what each part is for.
-func TestPagesAreForEverybody(t *testing.T) {
+// A screen reader can identify every element of every page.
+func TestPages_Accessible(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "")
+	h := newFixture(t, "")
 	known, other := h.browser(), h.browser()
 	known.logIn("ada")
 	other.logIn("ada")
@@ -37,11 +37,11 @@ func TestPagesAreForEverybody(t *testing.T) {
 		"unreadable form": known.get(devicesPage + "?%zz"),
 	} {
 		wantSafe(t, name, p)
-		wantReadable(t, name, p)
+		wantAccessible(t, name, p)
 	}
 }
 
-// wantSafe holds a page to its own style: the browser runs nothing else.
+// wantSafe checks that a page's Content-Security-Policy allows only its style.
 func wantSafe(t *testing.T, name string, p page) {
 	t.Helper()
 	_, rest, _ := strings.Cut(p.text, "<style>")
@@ -65,7 +65,7 @@ func wantSafe(t *testing.T, name string, p page) {
 	}
 }
 
-func wantReadable(t *testing.T, name string, p page) {
+func wantAccessible(t *testing.T, name string, p page) {
 	t.Helper()
 	count := func(tag string) int {
 		return len(p.elements(t, func(n *html.Node) bool { return n.Data == tag && textOf(n) != "" }))
@@ -87,7 +87,7 @@ func wantReadable(t *testing.T, name string, p page) {
 		switch {
 		case n.Data == "input" && attribute(n, "type") != "hidden" && !labels[id],
 			(n.Data == "button" || n.Data == "a") && textOf(n) == "":
-			t.Errorf("%s: nothing says what <%s %v> is for", name, n.Data, n.Attr)
+			t.Errorf("%s: <%s %v> has no accessible name", name, n.Data, n.Attr)
 		}
 	}
 }

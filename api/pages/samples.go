@@ -2,14 +2,14 @@ package pages
 
 import "github.com/hydrastore/hydrastore/session"
 
-// samples are views in which every part of every page is shown.
-func samples() (all []view) {
-	someone := device{
+// sampleViews returns views that exercise every part of every template.
+func sampleViews() (all []view) {
+	browserSession := device{
 		ID: "id", Current: true, Browser: "Firefox", System: "Linux", Address: "192.0.2.7", Used: span{Days: 1},
 	}
 	program := device{ID: "id", Program: true, Agent: "curl", Application: "shop", Used: span{Minutes: 2}}
 	codes := []string{
-		"", problemWrong, problemOtherSite, problemUnavailable, problemUnknown, problemRefused,
+		"", problemWrong, problemCrossOrigin, problemUnavailable, problemUnknown, problemRejected,
 		string(session.CodeThrottled), string(session.CodeSessionLimit), string(session.CodeConflict),
 	}
 	for _, page := range []string{pageLogin, pageLogout, pageDevices, pageMessage} {
@@ -20,7 +20,7 @@ func samples() (all []view) {
 					v.Problem = &problem{Code: code, Wait: span{Seconds: 1}}
 				}
 				if loggedIn {
-					v.Devices, v.Programs = []device{someone, program}, []device{program, someone}
+					v.Devices, v.Programs = []device{browserSession, program}, []device{program, browserSession}
 				}
 				all = append(all, v)
 			}

@@ -28,21 +28,21 @@ const (
 	contentType = "text/html; charset=utf-8"
 )
 
-// templates are all pages, ready to be shown.
+// templates holds the parsed templates of all pages.
 type templates struct {
-	set      *template.Template
-	security string // the Content-Security-Policy: no script, no other host, and this style alone
+	set *template.Template
+	csp string // Content-Security-Policy: only this style, no scripts or other hosts
 }
 
-// CheckFolder tells what is wrong with a folder of templates.
-func CheckFolder(folder string) error {
-	_, err := loadTemplates(folder)
+// CheckDir validates a directory of template overrides.
+func CheckDir(dir string) error {
+	_, err := loadTemplates(dir)
 	return err
 }
 
-// loadTemplates reads the pages, those of the folder in place of the ones that come with the program, and shows each
-// of them once to nobody: so a mistake is found now, and not by a visitor.
-func loadTemplates(folder string) (*templates, error) {
+// loadTemplates parses the built-in templates with the overrides in dir. It renders each with sample data, so that
+// errors surface at startup instead of in a user's browser.
+func loadTemplates(dir string) (*templates, error) {
 	files, err := fs.Sub(builtIn, "templates")
 	if err != nil {
 		return nil, err
@@ -51,59 +51,59 @@ func loadTemplates(folder string) (*templates, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkNames(folder, names); err != nil {
+	if err := checkNames(dir, names); err != nil {
 		return nil, err
 	}
-	style, err := readTemplate(files, folder, styleFile)
+	style, err := readTemplate(files, dir, styleFile)
 	if err != nil {
 		return nil, err
 	}
-	t := &templates{security: securityOf(style)}
+	t := &templates{csp: contentSecurityPolicy(style)}
 	t.set = template.New("").Funcs(template.FuncMap{"style": func() template.CSS { return template.CSS(style) }})
 	for _, name := range names {
-		text, err := readTemplate(files, folder, name)
+		text, err := readTemplate(files, dir, name)
 		if err == nil && name != styleFile {
 			_, err = t.set.New(name).Parse(text)
 		}
 		if err != nil {
-			return nil, inFile(folder, err)
+			return nil, inFile(dir, err)
 		}
 	}
-	for _, v := range samples() {
+	for _, v := range sampleViews() {
 		if err := t.set.ExecuteTemplate(io.Discard, v.Page+".html", v); err != nil {
-			return nil, inFile(folder, err)
+			return nil, inFile(dir, err)
 		}
 	}
 	return t, nil
 }
 
-// checkNames refuses a page whose name is misspelt: nobody would ever see it.
-func checkNames(folder string, known []string) error {
-	if folder == "" {
+// checkNames rejects a file with an unknown name, because a misspelled page would be silently ignored.
+func checkNames(dir string, known []string) error {
+	if dir == "" {
 		return nil
 	}
-	files, err := os.ReadDir(folder)
+	files, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
-	own := false
+	isKnown := false
 	for _, f := range files {
 		if ext := filepath.Ext(f.Name()); ext != ".html" && ext != ".css" {
 			continue
 		}
-		if own = slices.Contains(known, f.Name()); !own {
-			return fmt.Errorf("%s: there is no such page; use %s", filepath.Join(folder, f.Name()), strings.Join(known, ", "))
+		if isKnown = slices.Contains(known, f.Name()); !isKnown {
+			return fmt.Errorf("%s: there is no such page; use %s", filepath.Join(dir, f.Name()), strings.Join(known, ", "))
 		}
 	}
-	if !own {
-		return fmt.Errorf("%s has no page; use %s", folder, strings.Join(known, ", "))
+	if !isKnown {
+		return fmt.Errorf("%s has no page; use %s", dir, strings.Join(known, ", "))
 	}
 	return nil
 }
 
-func readTemplate(files fs.FS, folder, name string) (string, error) {
-	if folder != "" {
-		text, err := os.ReadFile(filepath.Join(folder, name))
+func readTemplate(files fs.FS, dir, name string) (string, error) {
+	if dir != "" {
+		text, err := os.ReadFile(filepath.Join(dir, name))
 		if err == nil || !errors.Is(err, fs.ErrNotExist) {
 			return string(text), err
 		}
@@ -112,8 +112,8 @@ func readTemplate(files fs.FS, folder, name string) (string, error) {
 	return string(text), err
 }
 
-// inFile names the operator's file before the line and column that html/template gives.
-func inFile(folder string, err error) error {
+// inFile prefixes the operator's directory to the file, line and column that html/template reports.
+func inFile(dir string, err error) error {
 	var path *fs.PathError
 	if errors.As(err, &path) {
 		return err
@@ -122,27 +122,27 @@ func inFile(folder string, err error) error {
 	for _, prefix := range []string{"html/template:", "template: "} {
 		text = strings.TrimPrefix(text, prefix)
 	}
-	return errors.New(filepath.Join(folder, text))
+	return errors.New(filepath.Join(dir, text))
 }
 
-// securityOf is the policy of pages that have this style and no other, run no script and ask no other host. It has no
-// form-action: Chromium would apply that to the redirects after a log-in, and the site's page may lead to other hosts.
-func securityOf(style string) string {
+// contentSecurityPolicy allows only this style, no scripts and no other hosts. It omits form-action, because Chromium
+// applies that to the redirects after a login, and the site may redirect to other hosts.
+func contentSecurityPolicy(style string) string {
 	sum := sha256.Sum256([]byte(style))
 	return "default-src 'none'; style-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) +
 		"'; img-src 'self' data:; font-src 'self' data:; base-uri 'none'; frame-ancestors 'none'"
 }
 
-// show makes the answer that shows a page.
-func (t *templates) show(status int, v view) protocol.Response {
+// render returns a response with the rendered page.
+func (t *templates) render(status int, v view) protocol.Response {
 	var page bytes.Buffer
 	err := t.set.ExecuteTemplate(&page, v.Page+".html", v)
-	if err != nil { // a template that worked for all samples
-		status, err = http.StatusInternalServerError, session.ErrInternal("show a page", err)
+	if err != nil { // although the template worked for all samples
+		status, err = http.StatusInternalServerError, session.ErrInternal("render a page", err)
 		page.Reset()
 	}
 	return protocol.Response{
 		Status: status, ContentType: contentType, Body: page.Bytes(), Operation: v.Page, Err: err,
-		Header: http.Header{"Content-Security-Policy": {t.security}, "Referrer-Policy": {"same-origin"}},
+		Header: http.Header{"Content-Security-Policy": {t.csp}, "Referrer-Policy": {"same-origin"}},
 	}
 }

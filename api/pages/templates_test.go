@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/api/pages"
 )
 
-// folderOf makes a folder with these files.
-func folderOf(t *testing.T, files map[string]string) string {
+// dirWith creates a directory with the given files.
+func dirWith(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -22,9 +22,9 @@ func folderOf(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-func TestOwnPages(t *testing.T) {
+func TestTemplates_Override(t *testing.T) {
 	t.Parallel()
-	b := newHouse(t, folderOf(t, map[string]string{
+	b := newFixture(t, dirWith(t, map[string]string{
 		"style.css":   "h1 { color: red }",
 		"logout.html": `{{template "top"}}<title>Tschüs</title><main><h1>Tschüs</h1></main>{{template "bottom"}}`,
 		"README.md":   "left alone",
@@ -35,8 +35,8 @@ func TestOwnPages(t *testing.T) {
 	b.get(loginPage).want(t, http.StatusOK, "<h1>Log in</h1>", "h1 { color: red }")
 }
 
-// TestWrongPagesAreNamed: whoever writes a page learns at the start in which file, and in which line, it is wrong.
-func TestWrongPagesAreNamed(t *testing.T) {
+// An invalid template is reported at startup with its file and line.
+func TestTemplates_ErrorsNameFileAndLine(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ name, text, want string }{
 		{"login.html", "<p>\n{{if .User}}\n", "login.html:3:"},
@@ -46,13 +46,13 @@ func TestWrongPagesAreNamed(t *testing.T) {
 		{"longin.html", "", "there is no such page; use "},
 		{"notes.txt", "", "has no page; use "},
 	} {
-		dir := folderOf(t, map[string]string{test.name: test.text})
-		err := pages.CheckFolder(dir)
+		dir := dirWith(t, map[string]string{test.name: test.text})
+		err := pages.CheckDir(dir)
 		if err == nil || !strings.Contains(err.Error(), test.want) || !strings.HasPrefix(err.Error(), dir) {
 			t.Errorf("%s %q: got %v, want %q in it", test.name, test.text, err, test.want)
 		}
 	}
-	if err := pages.CheckFolder(filepath.Join(t.TempDir(), "none")); err == nil {
-		t.Error("a folder that is not there was taken")
+	if err := pages.CheckDir(filepath.Join(t.TempDir(), "none")); err == nil {
+		t.Error("a missing directory was accepted")
 	}
 }

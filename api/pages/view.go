@@ -9,53 +9,53 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The pages, by the names of their templates. Those that people ask for are also the operations in metrics.
+// Page names, which are also template names. Requestable pages are also operations in metrics.
 const (
 	pageLogin   = "login"
 	pageLogout  = "logout"
 	pageDevices = "devices"
-	pageMessage = "message" // nothing but what went wrong
+	pageMessage = "message" // the error page
 )
 
-// view is what the templates get.
+// view is the data passed to the templates.
 type view struct {
 	Page    string
 	Paths   paths
-	Problem *problem // why something was not done; nil = all is well
+	Problem *problem // why the request failed; nil = no error
 
-	User     string // who is logged in, or wants to be
+	User     string // the logged-in user, or the name entered
 	LoggedIn bool
-	Again    bool   // the user must prove anew who it is
-	ReturnTo string // where a log-in leads; "" = to the site's first page
+	Again    bool   // the user must reauthenticate
+	ReturnTo string // redirect target after login; "" = the site's home page
 
 	Devices, Programs []device
-	More              bool // there are more than are shown
-	Ended             bool // something was ended just now
+	More              bool // the lists are truncated
+	Ended             bool // a session was just revoked
 }
 
 func (p *pages) view(page string) view { return view{Page: page, Paths: p.paths} }
 
-// problem is what went wrong.
+// problem is an error as the templates see it.
 type problem struct {
 	Code string // a session.Code, or one of the kinds below
-	Wait span   // before it helps to try again
+	Wait span   // time until a retry can succeed
 }
 
-// Kinds of problems that are one to people, whatever their codes.
+// Problem kinds group error codes that users need not distinguish.
 const (
-	problemWrong       = "wrong"       // name or password; which of them is never said
-	problemOtherSite   = "other_site"  // the form may be another site's
-	problemUnavailable = "unavailable" // the node cannot tell at the moment, and has done nothing
-	problemUnknown     = "unknown"     // it may or may not have been done
-	problemRefused     = "refused"     // and nobody who reads this can change it
+	problemWrong       = "wrong"       // name or password; which one is never revealed
+	problemCrossOrigin = "other_site"  // the form may be cross-origin
+	problemUnavailable = "unavailable" // temporary failure; nothing was changed
+	problemUnknown     = "unknown"     // the outcome is unknown
+	problemRejected    = "rejected"    // the user cannot fix it
 )
 
-func problemOf(shown *session.Error) *problem {
-	p := &problem{Wait: spanOf(shown.RetryAfter)}
-	if shown.RetryAfter > time.Minute { // never too early
-		p.Wait = spanOf(shown.RetryAfter + time.Minute - 1)
+func problemOf(public *session.Error) *problem {
+	p := &problem{Wait: spanOf(public.RetryAfter)}
+	if public.RetryAfter > time.Minute { // round up
+		p.Wait = spanOf(public.RetryAfter + time.Minute - 1)
 	}
-	switch shown.Code {
+	switch public.Code {
 	case session.CodeUnauthenticated:
 		p.Code = problemWrong
 	case session.CodeNoQuorum, session.CodeUnavailable, session.CodeOverloaded, session.CodeTooStale,
@@ -64,20 +64,20 @@ func problemOf(shown *session.Error) *problem {
 	case session.CodeOutcomeUnknown, session.CodeIndexTimeout, session.CodeInternal:
 		p.Code = problemUnknown
 	case session.CodeThrottled, session.CodeSessionLimit, session.CodeConflict:
-		p.Code = string(shown.Code)
+		p.Code = string(public.Code)
 	default:
-		p.Code = problemRefused
-		if shown.Field == fieldOrigin {
-			p.Code = problemOtherSite
+		p.Code = problemRejected
+		if public.Field == fieldOrigin {
+			p.Code = problemCrossOrigin
 		}
-		if shown.Field == "user" || shown.Field == "password" { // no user could have such a one
+		if public.Field == "user" || public.Field == "password" { // not a valid name or password
 			p.Code = problemWrong
 		}
 	}
 	return p
 }
 
-// failure is an error that a page can tell of: it shows itself again.
+// failure is an error together with the page to render again.
 type failure struct {
 	view view
 	err  error
@@ -86,28 +86,28 @@ type failure struct {
 func (f *failure) Error() string { return f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
-// retryAfter is told with a 503 that names no time of its own, in seconds.
-const retryAfter = "2"
+// defaultRetryAfter is the Retry-After value, in seconds, for a 503 that specifies none.
+const defaultRetryAfter = "2"
 
-// fail shows what went wrong, on the page where it did if that is known.
+// fail renders an error, on the originating page if it is known.
 func (p *pages) fail(f protocol.Failure) protocol.Response {
 	v := p.view(pageMessage)
 	var failed *failure
 	if errors.As(f.Err, &failed) {
 		v = failed.view
 	}
-	v.Problem = problemOf(f.Shown)
-	r := p.templates.show(f.Status, v)
+	v.Problem = problemOf(f.Public)
+	r := p.templates.render(f.Status, v)
 	switch {
 	case f.Status == http.StatusUnauthorized:
-		r.Header.Set("WWW-Authenticate", `Bearer realm="hydrastore"`) // which makes no browser ask
-	case f.Status == http.StatusServiceUnavailable && f.Shown.RetryAfter == 0:
-		r.Header.Set("Retry-After", retryAfter)
+		r.Header.Set("WWW-Authenticate", `Bearer realm="hydrastore"`) // does not trigger a browser prompt
+	case f.Status == http.StatusServiceUnavailable && f.Public.RetryAfter == 0:
+		r.Header.Set("Retry-After", defaultRetryAfter)
 	}
 	return r
 }
 
-// span is a time that passes, in its largest unit alone; all 0 = none.
+// span is a duration expressed in its largest unit only. The zero value means none.
 type span struct{ Days, Hours, Minutes, Seconds int }
 
 func spanOf(d time.Duration) span {

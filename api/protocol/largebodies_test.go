@@ -11,44 +11,44 @@ import (
 	"github.com/hydrastore/hydrastore/api/protocol"
 )
 
-// largeBodyBytes is about how long a large body is.
+// largeBodyBytes is the approximate size of a large body.
 const largeBodyBytes = 1 << 20
 
-// largeBody has a begin, as many parts as there is room for, and an end.
+// largeBody returns begin, as many parts as fit, and end.
 func largeBody(begin, end string, part func(n int) string) string {
-	const room = 64 // for the last part
+	const reserve = 64 // for the last part
 	var b strings.Builder
 	b.WriteString(begin)
-	for n := 0; b.Len() < largeBodyBytes-len(end)-room; n++ {
+	for n := 0; b.Len() < largeBodyBytes-len(end)-reserve; n++ {
 		b.WriteString(part(n))
 	}
 	return b.String() + end
 }
 
-// allocated returns how many bytes f allocates, at the least of three times: the runtime and what other tests have left
-// behind allocate now and then, too.
-func allocated(f func()) (least uint64) {
+// allocated returns the bytes that f allocates. It takes the minimum of three runs, because the runtime and leftovers
+// of other tests also allocate.
+func allocated(f func()) (minBytes uint64) {
 	for try := range 3 {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		f()
 		runtime.ReadMemStats(&after)
-		if took := after.TotalAlloc - before.TotalAlloc; try == 0 || took < least {
-			least = took
+		if took := after.TotalAlloc - before.TotalAlloc; try == 0 || took < minBytes {
+			minBytes = took
 		}
 	}
-	return least
+	return minBytes
 }
 
-// TestMemoryOfLargeBodies: whatever fills a body, reading it takes a small multiple of its size. Not parallel: it
-// counts what the process allocates.
-func TestMemoryOfLargeBodies(t *testing.T) {
+// Parsing any body takes a small multiple of its size. The test is not parallel, because it counts process-wide
+// allocations.
+func TestLargeBodies_BoundedMemory(t *testing.T) {
 	member := func(n int) string { return fmt.Sprintf(`,"%d":1`, n) }
 	always := func(text string) func(int) string { return func(int) string { return text } }
 	const call = `{"jsonrpc":"2.0","id":1,"method":`
 	for _, p := range []struct {
 		protocol.Protocol
-		most   uint64 // bytes allocated for one of the body
+		limit  uint64 // bytes allocated per body byte
 		bodies map[string]string
 	}{
 		{faircom.New(faircom.DefaultConfig(), nil), 32, map[string]string{
@@ -74,7 +74,7 @@ func TestMemoryOfLargeBodies(t *testing.T) {
 					t.Errorf("%s, %s: no error", p.Name, name)
 				}
 			})
-			if took > p.most*largeBodyBytes {
+			if took > p.limit*largeBodyBytes {
 				t.Errorf("%s, %s: %d bytes were allocated for a body of %d", p.Name, name, took, len(body))
 			}
 		}

@@ -16,91 +16,88 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// BrowsersPrefix begins the paths that protected sites leave to the server, where nothing else is set: for pages, and
-// for what browsers do by themselves.
+// BrowsersPrefix is the default path prefix that protected sites forward to the server, for pages and device binding.
 const BrowsersPrefix = "/.hydrastore/"
 
-// ConsolePath is where admins look after the cluster in a browser. The protocol that has its name stands there and
-// below.
+// ConsolePath is the root of the admin console. Only the protocol named ConsoleName may be mounted at or below it.
 const (
 	ConsolePath = "/console"
 	ConsoleName = "console"
 )
 
-// Protocol is mounted on the public listener by the server's Config. It is not changed afterwards.
+// Protocol is a set of routes that the server mounts on the public listener. It must not be modified afterwards.
 type Protocol struct {
-	// Name is the value of a metric's label and of an attribute in the log: lower-case letters.
+	// Name is used as a metric label and log attribute. It consists of lower-case letters.
 	Name   string
 	Routes []Route
-	// Operations are the values that Response.Operation may have; any other is counted as "other", so that no client makes
-	// series.
+	// Operations lists the valid values of Response.Operation. Others are counted as "other", so that clients cannot
+	// create metric series.
 	Operations []string
 }
 
-// Route is one path, in all methods: the answer to a method that it does not take is the protocol's too.
+// Route is one path. The protocol also renders the error for methods that are not in Methods.
 type Route struct {
-	// Path is literal: no parameters. Below /v1/ and at the server's own paths nothing can be mounted.
+	// Path is a literal path without parameters. It must not be one of ReservedPaths.
 	Path string
-	// Below takes all paths below Path, too.
+	// Below also matches all paths below Path.
 	Below   bool
 	Methods []string
-	// Serve answers. It is called by many goroutines at once and must keep no part of Request.Body. ctx ends when the
-	// client is gone.
+	// Serve handles a request. It is called concurrently and must not retain Request.Body. ctx is canceled when the client
+	// disconnects.
 	Serve func(ctx context.Context, r *Request) (Response, error)
-	// Fail makes the answer to what Serve failed with, and to what the server refused before. It never fails itself.
+	// Fail renders an error returned by Serve, or one that the server raised before calling Serve. It cannot fail.
 	Fail func(f Failure) Response
 }
 
-// Request is what the server has read and found out.
+// Request is a request as parsed by the server.
 type Request struct {
 	Method string
 	Query  string // raw, without "?"
 	Header http.Header
-	Body   []byte // whole, within the server's limit
+	Body   []byte // complete, within the server's limit
 	ID     string // as in the log and in X-Request-Id
-	// Call has address and user agent of the client, and no key: where that stands is the protocol's to know.
+	// Call holds the client's address and user agent. It has no key: the protocol extracts that.
 	Call session.Call
-	// Cookie is the key in the browser's session cookie; zero = there is none that a session could have. Whoever uses it
-	// for a change must look at SameOrigin first.
+	// Cookie is the key in the browser's session cookie, or zero if it is absent or malformed. Check SameOrigin before
+	// using it for a write.
 	Cookie session.Key
-	// SameOrigin: a page of the same host has caused the request. False: one of another host may have.
+	// SameOrigin is true if a page of the same host sent the request. If false, the request may be cross-origin.
 	SameOrigin bool
 }
 
-// Failure is an error that is to be told.
+// Failure is an error to be rendered for the client.
 type Failure struct {
-	// Err is as Serve returned it, for errors.As. Its text may hold causes and secrets and is not for clients.
+	// Err is the original error, for errors.As. Its text may contain internals and secrets and must not reach clients.
 	Err error
-	// Shown has what may be told: its text is free of native keys, and of causes within the server.
-	Shown *session.Error
-	// Status is what REST would answer. Those that HTTP itself prescribes (405, 413, 415) are so given.
+	// Public is the client-facing error, with session keys and internal causes removed.
+	Public *session.Error
+	// Status is the status that REST would return, including those that HTTP prescribes (405, 413, 415).
 	Status int
 }
 
-// Response is one whole answer.
+// Response is a complete response.
 type Response struct {
 	Status      int
 	ContentType string
-	Header      http.Header // further ones; nil = none
+	Header      http.Header // additional headers; may be nil
 	Body        []byte
-	// Cookie has the key that the browser shall keep in its session cookie. A zero key takes the cookie back; nil changes
-	// nothing. Only a request of the same origin gets one.
+	// Cookie holds the key to set in the session cookie. A zero key deletes the cookie; nil leaves it unchanged. The
+	// cookie is set only for same-origin requests.
 	Cookie *session.Issued
-	// Operation is what was asked for, as far as it was understood, for metrics and the log.
+	// Operation is the requested operation, if known, for metrics and logs.
 	Operation string
-	// Err is the failure that this answer tells of, where the protocol has its own way to tell it; nil = none. It is
-	// counted and logged.
+	// Err is a failure that the protocol reported in this response itself, or nil. The server counts and logs it.
 	Err error
 }
 
-// OtherOperation is what a request is counted as whose operation is not known.
+// OtherOperation is the label for requests whose operation is unknown.
 const OtherOperation = "other"
 
-// Validate tells everything that is wrong.
+// Validate returns all errors in the definition, joined.
 func (p Protocol) Validate() error {
 	var errs []error
 	if p.Name == "" || strings.Trim(p.Name, "abcdefghijklmnopqrstuvwxyz") != "" {
-		errs = append(errs, fmt.Errorf("protocol %q: a name has lower-case letters", p.Name))
+		errs = append(errs, fmt.Errorf("protocol %q: the name must consist of lower-case letters", p.Name))
 	}
 	if len(p.Routes) == 0 {
 		errs = append(errs, fmt.Errorf("protocol %s has no route", p.Name))
@@ -110,7 +107,7 @@ func (p Protocol) Validate() error {
 			errs = append(errs, fmt.Errorf("protocol %s: %w", p.Name, err))
 		}
 		if len(r.Methods) == 0 || r.Serve == nil || r.Fail == nil {
-			errs = append(errs, fmt.Errorf("protocol %s: the route %s lacks something", p.Name, r.Path))
+			errs = append(errs, fmt.Errorf("protocol %s: the route %s lacks Methods, Serve or Fail", p.Name, r.Path))
 		}
 	}
 	return errors.Join(errs...)
@@ -120,18 +117,18 @@ func (p Protocol) isConsoleAt(path string) bool {
 	return p.Name == ConsoleName && (path == ConsolePath || strings.HasPrefix(path, ConsolePath+"/"))
 }
 
-// ReservedPaths belong to the server; those that end in a slash with all that is below.
+// ReservedPaths returns the server's paths. Those that end in a slash include everything below them.
 func ReservedPaths() []string {
 	return []string{"/v1", "/v1/", "/livez", "/readyz", "/metrics", "/openapi.yaml", ConsolePath, ConsolePath + "/"}
 }
 
-// ValidatePath tells whether a protocol can be mounted at path.
+// ValidatePath returns an error if a protocol cannot be mounted at path.
 func ValidatePath(path string) error {
-	const most = 128
+	const limit = 128
 	segments := strings.Split(path, "/")
 	switch {
-	case len(path) > most:
-		return fmt.Errorf("a path has at most %d bytes", most)
+	case len(path) > limit:
+		return fmt.Errorf("a path has at most %d bytes", limit)
 	case len(path) < 2 || segments[0] != "" || strings.Trim(path,
 		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~/") != "":
 		return fmt.Errorf(

@@ -2,19 +2,19 @@ package protocol
 
 import "strings"
 
-// maxReturnBytes of an address to which a browser returns after a log-in; a longer one is left out.
+// maxReturnBytes limits the redirect target after a login; a longer one is dropped.
 const maxReturnBytes = 2048
 
-// ReturnPath is the address if a browser may return there after a log-in; "" = it may not.
+// ReturnPath returns address if it is a safe redirect target after a login, and "" otherwise.
 func ReturnPath(address string) string {
-	if !IsPathOfHost(address) || len(address) > maxReturnBytes {
+	if !IsLocalPath(address) || len(address) > maxReturnBytes {
 		return ""
 	}
 	return address
 }
 
-// IsPathOfHost reports whether browsers stay on the same host when they are sent to this address.
-func IsPathOfHost(address string) bool {
+// IsLocalPath reports whether a redirect to address keeps browsers on the same host.
+func IsLocalPath(address string) bool {
 	if !strings.HasPrefix(address, "/") || strings.HasPrefix(address, "//") {
 		return false
 	}

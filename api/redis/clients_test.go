@@ -78,7 +78,7 @@ func TestGoRedis_Works(t *testing.T) {
 	}
 }
 
-// What SCAN and KEYS answer works as a name, for this application alone.
+// The results of SCAN and KEYS work as keys, but only for this application.
 func TestScan_ReturnsHandles(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -156,7 +156,7 @@ func TestRedigo_Works(t *testing.T) {
 	}
 }
 
-// Go-redis repeats what was answered with LOADING.
+// go-redis retries commands that got LOADING.
 func TestGoRedis_RetriesSafely(t *testing.T) {
 	t.Parallel()
 	h := start(t)

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// TestCommands_Reply has every form of every command that libraries were seen to send, and those of Redis' own guide
-// for sessions.
+// This test covers every form of every command that libraries were seen to send, and those in Redis' guide for
+// sessions.
 //
-// It is 2026-01-02 there (nodetest.Start).
+// The date is 2026-01-02 (nodetest.Start).
 func TestCommands_Reply(t *testing.T) {
 	t.Parallel()
 	for name, script := range map[string]string{

@@ -16,16 +16,15 @@ import (
 
 // Config is copied by New and not changed afterwards. Start from DefaultConfig.
 type Config struct {
-	// TLSCertFile and TLSKeyFile (PEM) make the server speak TLS 1.2 and 1.3. Both or none. They are read again when
-	// they change.
+	// TLSCertFile and TLSKeyFile (PEM) enable TLS 1.2 and 1.3. Set both or neither. They are reloaded when they change.
 	TLSCertFile, TLSKeyFile string
-	// TrustedProxies are load balancers: their connections have no limit for each network.
+	// TrustedProxies are load balancers, which are exempt from MaxConnectionsPerNetwork.
 	TrustedProxies []netip.Prefix
 
-	// MaxConnections open at once. A new one takes the place of the one that has waited longest without AUTH. When all
-	// have authenticated, new ones are closed. Default 16,384.
+	// MaxConnections limits open connections. A new one evicts the one that has waited longest without AUTH. If all are
+	// authenticated, the new one is closed. Default 16,384.
 	MaxConnections int
-	// MaxConnectionsPerNetwork of them may come from one IPv4 /24 or IPv6 /48. Default 4,096; 0 = no such limit.
+	// MaxConnectionsPerNetwork limits connections from one IPv4 /24 or IPv6 /48. Default 4,096; 0 = unlimited.
 	MaxConnectionsPerNetwork int
 	// MaxCommandBytes bounds one command, counting 16 more bytes for each argument. A longer one is skipped and gets the
 	// error TOOLARGE. Default 8 MiB.
@@ -35,24 +34,24 @@ type Config struct {
 	// OOM and clients that do not read are disconnected. At least twice MaxCommandBytes; default 64 MiB.
 	MaxHeldBytes int64
 
-	// LoginTimeout bounds the time from the connection to its AUTH, ReadTimeout that from a command's first byte to its
-	// last, and WriteTimeout that of a write which the client does not take. Defaults 10 s, 15 s, 30 s.
+	// LoginTimeout limits the time from connecting to AUTH, ReadTimeout the time from a command's first byte to its last,
+	// and WriteTimeout a write to a client that does not read. Defaults 10 s, 15 s, 30 s.
 	LoginTimeout, ReadTimeout, WriteTimeout time.Duration
 	// RequestTimeout bounds each call of the service, which may have a shorter one. Default 5 s.
 	RequestTimeout time.Duration
-	// IdleTimeout closes connections that ask for nothing. Default 0 = never, as with Redis: some libraries fail the first
-	// request after it.
+	// IdleTimeout closes connections that send no commands. Default 0 = never, as in Redis: some libraries fail the first
+	// request after such a close.
 	IdleTimeout time.Duration
-	// DrainDelay is how long Shutdown goes on serving, so that load balancers see first that the node stops. Default 2 s.
+	// DrainDelay is how long Shutdown keeps serving, so that load balancers notice first. Default 2 s.
 	DrainDelay time.Duration
 
-	// Logger gets what an operator has to know. Default slog.Default().
+	// Logger receives warnings and errors. Default slog.Default().
 	Logger *slog.Logger
-	// Registerer takes the metrics of this package. Default: a registry that nobody reads.
+	// Registerer receives this package's metrics. Default: a private registry.
 	Registerer prometheus.Registerer
 }
 
-// DefaultConfig returns the defaults that the fields tell of.
+// DefaultConfig returns the defaults documented on the fields.
 func DefaultConfig() Config {
 	return Config{
 		MaxConnections: 16384, MaxConnectionsPerNetwork: 4096,
@@ -62,7 +61,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate tells everything that is wrong.
+// Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
 	err := errors.Join(
 		atLeast("max connections", int64(c.MaxConnections), 1),
@@ -82,14 +81,14 @@ func (c Config) Validate() error {
 	return err
 }
 
-func atLeast(name string, value, least int64) error {
-	if value < least {
-		return fmt.Errorf("redis protocol: %s is %d, must be at least %d", name, value, least)
+func atLeast(name string, value, minimum int64) error {
+	if value < minimum {
+		return fmt.Errorf("redis protocol: %s is %d, must be at least %d", name, value, minimum)
 	}
 	return nil
 }
 
-// withDefaults fills the fields whose default is an object.
+// withDefaults fills in the default logger and registry.
 func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
@@ -100,7 +99,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// tls loads the certificate; nil without one.
+// tls loads the certificate. It returns nil if none is configured.
 func (c Config) tls() (*tls.Config, error) {
 	if c.TLSCertFile == "" {
 		return nil, nil

@@ -113,8 +113,8 @@ func (c *conn) login(user, password string) error {
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeInvalid:
 		c.failedLogins++
 		c.closing = c.failedLogins >= maxLoginAttempts
-		c.server.metrics.wrongKeys.Inc()
-		if skipped, ok := c.server.wrongKeys.allow(); ok {
+		c.server.metrics.authFailures.Inc()
+		if skipped, ok := c.server.authFailureLog.allow(); ok {
 			c.server.config.Logger.LogAttrs(c.ctx, slog.LevelWarn, "an application has a key that is not valid",
 				slog.String("client_ip", c.address.String()), slog.Uint64("others_since_last_line", skipped))
 		}

@@ -219,7 +219,7 @@ func (w *wire) do(args ...string) string {
 	return w.receive()
 }
 
-// line is a command in words.
+// line sends a space-separated command and returns its reply.
 func (w *wire) line(text string) string {
 	w.t.Helper()
 	return w.do(strings.Fields(text)...)

@@ -14,14 +14,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Who has no key is told nothing and holds little.
+// An unauthenticated client learns nothing and can use little memory.
 func TestUnauthenticated_IsLimited(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	const refused = "-NOAUTH Authentication required."
+	const rejected = "-NOAUTH Authentication required."
 	w := h.dial()
 	for _, line := range []string{"PING", "GET k", "NOPE", "SELECT 1", "CLIENT SETNAME x", "MULTI", "EXEC"} {
-		if got := w.line(line); got != refused {
+		if got := w.line(line); got != rejected {
 			t.Errorf("%s: got %s", line, got)
 		}
 	}
@@ -85,17 +85,17 @@ func TestAuth_AcceptsAllForms(t *testing.T) {
 	}
 }
 
-// A connection without AUTH ends by itself, one with AUTH does not.
+// A connection without AUTH times out; an authenticated one does not.
 func TestLoginTimeout_ClosesConnection(t *testing.T) {
 	t.Parallel()
 	h := start(t, func(c *redis.Config) { c.LoginTimeout = 50 * time.Millisecond })
 	known := h.dial()
-	for known.do("AUTH", h.secret.Reveal()) != "+OK" { // on a busy machine, this can be late, too
+	for known.do("AUTH", h.secret.Reveal()) != "+OK" { // on a busy machine, this can time out too
 		known = h.dial()
 	}
-	stranger := h.dial()
-	if got := stranger.receive(); !strings.HasPrefix(got, "(") {
-		t.Errorf("stranger: got %s, want a closed connection", got)
+	unauthenticated := h.dial()
+	if got := unauthenticated.receive(); !strings.HasPrefix(got, "(") {
+		t.Errorf("unauthenticated client: got %s, want a closed connection", got)
 	}
 	if got := known.line("PING"); got != "+PONG" {
 		t.Errorf("got %s", got)
@@ -178,7 +178,7 @@ func TestServiceErrors_HaveCodes(t *testing.T) {
 			}
 		}
 	}
-	h.fail(session.ErrStopping()) // another node may know better
+	h.fail(session.ErrStopping()) // another node may succeed
 	if got := other.pipeline("PING", "GET k", "PING"); got[0] != "+PONG" || got[1] != closed {
 		t.Errorf("stopping: got %q", got)
 	}
@@ -223,7 +223,7 @@ func TestLogAndIncidents_HaveNoSecrets(t *testing.T) {
 	}
 }
 
-// What has arrived is answered, then the connection ends.
+// Commands that have arrived get their replies before the connection closes.
 func TestShutdown_FinishesCommands(t *testing.T) {
 	t.Parallel()
 	h := start(t)

@@ -6,12 +6,12 @@ import (
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
 
-// metrics of one server. Labels have the names of supported commands only.
+// metrics holds one server's metrics. Only supported command names appear as labels.
 type metrics struct {
-	commands  *prometheus.CounterVec
-	duration  prometheus.Histogram
-	unknown   prometheus.Counter
-	wrongKeys prometheus.Counter
+	commands     *prometheus.CounterVec
+	duration     prometheus.Histogram
+	unknown      prometheus.Counter
+	authFailures prometheus.Counter
 
 	closedSubscribers *prometheus.CounterVec
 }
@@ -23,7 +23,7 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Set, b *budget) 
 		}, []string{"command", "result"}),
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "hydrastore_redis_batch_duration_seconds",
-			Help: "Time from the arrival of commands to their answers; a pipeline counts once.",
+			Help: "Time from the arrival of commands to their replies; a pipeline counts once.",
 			Buckets: []float64{
 				.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10,
 			},
@@ -31,8 +31,8 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Set, b *budget) 
 		unknown: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "hydrastore_redis_unknown_commands_total", Help: "Commands that are unknown or not supported.",
 		}),
-		wrongKeys: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "hydrastore_redis_auth_failures_total", Help: "AUTH and HELLO with a key that opens no application.",
+		authFailures: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "hydrastore_redis_auth_failures_total", Help: "AUTH and HELLO commands with an invalid application key.",
 		}),
 		closedSubscribers: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hydrastore_redis_subscribers_closed_total",
@@ -46,7 +46,7 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Set, b *budget) 
 		m.closedSubscribers.WithLabelValues(reason)
 	}
 	for _, c := range []prometheus.Collector{
-		m.commands, m.duration, m.unknown, m.wrongKeys, m.closedSubscribers,
+		m.commands, m.duration, m.unknown, m.authFailures, m.closedSubscribers,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_redis_buffer_bytes",
 			Help: "Memory that connections hold for commands, transactions, subscriptions and unsent replies.",
@@ -57,7 +57,7 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Set, b *budget) 
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hydrastore_redis_connections_rejected_total",
 			Help: "Connections that were closed, because a limit of connections was reached.",
-		}, func() float64 { s := connections.Stats(); return float64(s.Refused + s.Closed) }),
+		}, func() float64 { s := connections.Stats(); return float64(s.Rejected + s.Evicted) }),
 	} {
 		if err := r.Register(c); err != nil {
 			return nil, err

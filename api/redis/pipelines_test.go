@@ -27,7 +27,7 @@ func (w *wire) pipeline(lines ...string) []string {
 	return replies
 }
 
-// What comes together goes to the cluster together, and is answered in order.
+// A pipeline reaches the cluster as one batch, and replies keep their order.
 func TestPipeline_IsOneBatch(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -90,7 +90,7 @@ func TestPipeline_SpansBatches(t *testing.T) {
 	go func() { _, _ = io.WriteString(w, strings.Repeat(encode("GET", "k"), n)) }()
 	for i := range n {
 		if got := w.receive(); len(got) != len(big)+2 {
-			t.Fatalf("answer %d has %d bytes", i, len(got))
+			t.Fatalf("reply %d has %d bytes", i, len(got))
 		}
 	}
 	names := []string{"DEL"}

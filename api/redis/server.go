@@ -22,19 +22,19 @@ type Service interface {
 
 // Server serves the Redis protocol for one node. Its methods are safe for concurrent use.
 type Server struct {
-	config      Config
-	service     Service
-	tls         *tls.Config // nil = none
-	commands    commandTable
-	metrics     *metrics
-	connections *connlimit.Set
-	budget      budget
-	wrongKeys   logLimiter
-	startedAt   time.Time
-	lastID      atomic.Int64
+	config         Config
+	service        Service
+	tls            *tls.Config // may be nil
+	commands       commandTable
+	metrics        *metrics
+	connections    *connlimit.Set
+	budget         budget
+	authFailureLog logLimiter
+	startedAt      time.Time
+	lastID         atomic.Int64
 
-	ctx      context.Context // of all calls; it ends when Shutdown gives up
-	cut      context.CancelFunc
+	ctx      context.Context // parent of all calls; canceled when Shutdown times out
+	cancel   context.CancelFunc
 	draining atomic.Bool
 	running  sync.WaitGroup
 
@@ -44,7 +44,7 @@ type Server struct {
 	applications map[string]*application
 }
 
-// New returns a server. It neither listens nor starts anything.
+// New returns a server. It does not listen or start goroutines.
 func New(config Config, service Service) (*Server, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -53,13 +53,13 @@ func New(config Config, service Service) (*Server, error) {
 		config: config.withDefaults(), service: service, commands: newCommandTable(), startedAt: time.Now(),
 		conns: map[*conn]struct{}{}, applications: map[string]*application{}, budget: budget{max: config.MaxHeldBytes},
 	}
-	s.ctx, s.cut = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	var err error
 	if s.tls, err = s.config.tls(); err != nil {
 		return nil, err
 	}
 	s.connections = connlimit.New(connlimit.Limits{
-		Total: s.config.MaxConnections, PerSite: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrusted,
+		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrusted,
 	})
 	if s.metrics, err = newMetrics(s.config.Registerer, s.connections, &s.budget); err != nil {
 		return nil, fmt.Errorf("register the metrics of the Redis protocol: %w", err)
@@ -67,10 +67,10 @@ func New(config Config, service Service) (*Server, error) {
 	return s, nil
 }
 
-// acceptPause is how long Serve waits after a connection could not be accepted, such as for want of file descriptors.
-const acceptPause = 50 * time.Millisecond
+// acceptRetryDelay is how long Serve waits after Accept fails, for example for lack of file descriptors.
+const acceptRetryDelay = 50 * time.Millisecond
 
-// Serve answers on l until Shutdown, then returns nil. It closes l.
+// Serve accepts connections on l until Shutdown, then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener) error {
 	defer l.Close()
 	s.mu.Lock()
@@ -88,7 +88,7 @@ func (s *Server) Serve(l net.Listener) error {
 			return fmt.Errorf("serve the Redis protocol: %w", err)
 		default:
 			select {
-			case <-time.After(acceptPause):
+			case <-time.After(acceptRetryDelay):
 			case <-s.ctx.Done():
 			}
 		}
@@ -129,13 +129,13 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.running.Wait()
 		close(finished)
 	}()
-	defer s.cut()
+	defer s.cancel()
 	select {
 	case <-finished:
 		return nil
 	case <-ctx.Done():
 	}
-	s.cut()
+	s.cancel()
 	s.mu.Lock()
 	for c := range s.conns {
 		c.transport.abort()

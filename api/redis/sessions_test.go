@@ -11,7 +11,7 @@ import (
 
 const express = `{"cookie":{"originalMaxAge":1800000,"expires":"2026-01-02T03:34:05.678Z","path":"/"},"passport":{"user":42}}`
 
-// sessionsOf are a person's, as an admin sees them.
+// sessionsOf returns an application user's sessions as an admin sees them.
 func (h *fixture) sessionsOf(user string) []session.Session {
 	h.t.Helper()
 	filter := session.Filter{User: user}
@@ -22,8 +22,7 @@ func (h *fixture) sessionsOf(user string) []session.Session {
 	return page.Items
 }
 
-// A slow request that had loaded the session saves it in vain, and the next log-in under the same
-// name works.
+// A stale write from a slow request is suppressed, and the next login under the same key works.
 func TestLogout_IsFinal(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct{ key, value, field string }{
@@ -49,10 +48,10 @@ func TestLogout_IsFinal(t *testing.T) {
 			quick.do("SETEX", test.key, "1800", test.value)
 			want := `"` + test.value + `"`
 			if name != "phpredis" {
-				want = "null" // it never logs in under an old name: this is late, too
+				want = "null" // this library never reuses a key, so this write is stale too
 			}
 			if got := quick.do("GET", test.key); got != want {
-				t.Errorf("the next log-in: got %s, want %s", got, want)
+				t.Errorf("the next login: got %s, want %s", got, want)
 			}
 		})
 	}
@@ -77,8 +76,7 @@ func TestRevoke_DeletesSessionKeys(t *testing.T) {
 	}
 }
 
-// A session that is used by unchanged writes alone lives on, writes nothing, and shows the end
-// that it really has.
+// A session that only gets unchanged writes stays active, causes no log writes, and reports its real expiry.
 func TestTouch_ExtendsSession(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -152,7 +150,7 @@ func TestLocks_ArePlainKeys(t *testing.T) {
 	}
 }
 
-// Handles open what they stand for until it ends.
+// A handle works as its session's key until the session ends.
 func TestHandles_OpenSessions(t *testing.T) {
 	t.Parallel()
 	h := startWith(t, session.Application{SessionPatterns: []string{"app:{id}"}})
@@ -175,16 +173,16 @@ func TestHandles_OpenSessions(t *testing.T) {
 // meanwhile.
 func TestConnection_SeesNewSettings(t *testing.T) {
 	t.Parallel()
-	h := startWith(t, session.Application{People: session.PeopleOfCluster})
+	h := startWith(t, session.Application{Realm: session.ClusterRealm})
 	w := h.open()
 	for i, c := range []struct {
 		application session.Application
 		owner       string
 	}{
-		{session.Application{People: session.PeopleOfCluster}, "ann"},
+		{session.Application{Realm: session.ClusterRealm}, "ann"},
 		{session.Application{}, "shop/ann"},
-		{session.Application{People: "customers", UserField: "account"}, "customers/7"},
-		{session.Application{People: session.PeopleOfCluster}, "ann"},
+		{session.Application{Realm: "customers", UserField: "account"}, "customers/7"},
+		{session.Application{Realm: session.ClusterRealm}, "ann"},
 	} {
 		c.application.Name = "shop"
 		if _, _, err := h.node.UpdateApplication(t.Context(), operator, c.application); err != nil {

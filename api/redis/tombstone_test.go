@@ -14,8 +14,8 @@ const (
 	loggedOut = `{"cookie":{"originalMaxAge":1800000}}`
 )
 
-// Applications that log out by taking the user out of the session keep its
-// name, whatever their library does when a session has ended.
+// Applications that log out by removing the user from the session keep its key, regardless of how their library handles
+// an ended session.
 func TestLogin_ReusesAnonymousSession(t *testing.T) {
 	t.Parallel()
 	w := start(t).open()
@@ -23,7 +23,7 @@ func TestLogin_ReusesAnonymousSession(t *testing.T) {
 	w.play(`"{in}"`, "SET sess:a {in} EX 1800", "GET sess:a")
 }
 
-// DEL and HSET between MULTI and EXEC are one change, and no log-out.
+// DEL and HSET inside MULTI are one update, not a logout.
 func TestMulti_ReplacesSession(t *testing.T) {
 	t.Parallel()
 	w := startWith(t, session.Application{UserField: "user"}).open()
@@ -114,7 +114,7 @@ func TestTombstone_SuppressesTheRequestThatLoadedAPHPSession(t *testing.T) {
 	}
 }
 
-// Its own log-in is none that has ended meanwhile.
+// A request's own login is not mistaken for a session that has ended.
 func TestPHP_SavesTwice(t *testing.T) {
 	t.Parallel()
 	w := startWith(t, session.Application{UserField: "user_id"}).open()
@@ -133,7 +133,7 @@ func TestMGet_ObservesTombstone(t *testing.T) {
 	w.play(`"user_id|i:42;"`, "SETEX sess:a 1800 user_id|i:42;", "GET sess:a")
 }
 
-// A second more or less matters to what lives for seconds.
+// For a TTL of a few seconds, one second of error matters.
 func TestShortTTL_IsExact(t *testing.T) {
 	t.Parallel()
 	w := start(t).open()
@@ -141,7 +141,7 @@ func TestShortTTL_IsExact(t *testing.T) {
 	w.play(":100", "SET sess:a x PX 100", "PTTL sess:a")
 }
 
-// Every command behind it is refused.
+// Every later command is rejected.
 func TestPipeline_StopsAtRevokedKey(t *testing.T) {
 	t.Parallel()
 	h := start(t)

@@ -14,8 +14,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// fileType is the media type of backups.
-const fileType = "application/octet-stream"
+// backupType is the media type of backups.
+const backupType = "application/octet-stream"
 
 // backup serves GET /v1/cluster/backup. It takes as long as the client reads, but no read may take longer than any
 // other answer.
@@ -25,36 +25,36 @@ func (h *Handler) backup(c echo.Context, call session.Call) error {
 		return err
 	}
 	defer backup.Release()
-	c.Response().Header().Set(echo.HeaderContentType, fileType)
+	c.Response().Header().Set(echo.HeaderContentType, backupType)
 	if c.Request().Method == http.MethodHead {
 		c.Response().WriteHeader(http.StatusOK)
 		return nil
 	}
-	to := &patientWriter{c.Response(), http.NewResponseController(c.Response()), h.WriteTimeout}
+	to := &deadlineWriter{c.Response(), http.NewResponseController(c.Response()), h.WriteTimeout}
 	if err := backup.Save(to); err != nil {
-		panic(http.ErrAbortHandler) // half a file must not look like a whole one
+		panic(http.ErrAbortHandler) // a truncated file must not look complete
 	}
 	return nil
 }
 
-// patientWriter gives each piece of an answer as much time as another answer has as a whole.
-type patientWriter struct {
+// deadlineWriter extends the write deadline before each write.
+type deadlineWriter struct {
 	w       io.Writer
 	control *http.ResponseController
 	timeout time.Duration
 }
 
-func (p *patientWriter) Write(b []byte) (int, error) {
-	if err := extend(p.control.SetWriteDeadline, p.timeout); err != nil {
+func (p *deadlineWriter) Write(b []byte) (int, error) {
+	if err := extendDeadline(p.control.SetWriteDeadline, p.timeout); err != nil {
 		return 0, err
 	}
 	return p.w.Write(b)
 }
 
-// extend moves a deadline. What has none, as in tests without a network, needs none.
-func extend(set func(time.Time) error, by time.Duration) error {
+// extendDeadline moves a deadline to now plus by. It ignores writers without deadlines, such as those in tests.
+func extendDeadline(set func(time.Time) error, by time.Duration) error {
 	if err := set(time.Now().Add(by)); err != nil && !errors.Is(err, http.ErrNotSupported) {
-		return fmt.Errorf("extend the time of a request: %w", err)
+		return fmt.Errorf("extend request deadline: %w", err)
 	}
 	return nil
 }
@@ -67,37 +67,37 @@ func (h *Handler) restore(c echo.Context, call session.Call, p apiv1.RestorePara
 		}
 		return session.ErrOperatorOnly()
 	}
-	if given := c.Request().Header.Get(echo.HeaderContentType); given != fileType {
-		return httpx.Unsupported(echo.HeaderContentType, "must be "+fileType)
+	if given := c.Request().Header.Get(echo.HeaderContentType); given != backupType {
+		return httpx.UnsupportedMediaType(echo.HeaderContentType, "must be "+backupType)
 	}
-	options := session.RestoreOptions{Sessions: p.Sessions, Extend: p.Extend, Move: p.Migration, Replace: p.Replace}
+	options := session.RestoreOptions{Sessions: p.Sessions, Extend: p.Extend, Migration: p.Migration, Replace: p.Replace}
 	control := http.NewResponseController(c.Response())
-	file := &patientReader{c.Request().Body, control, h.ReadTimeout}
+	file := &deadlineReader{c.Request().Body, control, h.ReadTimeout}
 	restored, err := h.Service.Restore(c.Request().Context(), call, file, options)
-	if late := extend(control.SetWriteDeadline, h.WriteTimeout); late != nil {
+	if late := extendDeadline(control.SetWriteDeadline, h.WriteTimeout); late != nil {
 		return late
 	}
 	if err != nil {
-		_, _ = io.Copy(io.Discard, file) // a client that still sends would not see the answer
+		_, _ = io.Copy(io.Discard, file) // a client that is still sending would miss the response
 		return err
 	}
 	return h.respond(c, &call, restored.Meta, apiv1.FromRestored(restored))
 }
 
-// patientReader gives each piece of a body as much time as another body has as a whole.
-type patientReader struct {
+// deadlineReader extends the read deadline before each read.
+type deadlineReader struct {
 	r       io.Reader
 	control *http.ResponseController
 	timeout time.Duration
 }
 
-func (p *patientReader) Read(b []byte) (int, error) {
-	if err := extend(p.control.SetReadDeadline, p.timeout); err != nil {
+func (p *deadlineReader) Read(b []byte) (int, error) {
+	if err := extendDeadline(p.control.SetReadDeadline, p.timeout); err != nil {
 		return 0, err
 	}
 	n, err := p.r.Read(b)
 	if err != nil {
-		// From here on net/http watches the connection, and would take a deadline for its end.
+		// From here on net/http watches the connection and would treat a timeout as a disconnect.
 		_ = p.control.SetReadDeadline(time.Time{})
 	}
 	return n, err

@@ -14,7 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// binder reads the parameters of one request. The first error stays in err; what is read after it is meaningless.
+// binder parses the parameters of one request. err holds the first error; values read after it are meaningless.
 type binder struct {
 	request *http.Request
 	context echo.Context
@@ -26,16 +26,15 @@ type binder struct {
 
 type parameter struct{ name, value string }
 
-// bind refuses every query parameter that the operation does not know, that comes twice or that is empty: a filter
-// that selects nothing because it is misspelt would select everything.
+// bind rejects unknown, duplicate and empty query parameters. An ignored misspelled filter would select everything.
 func bind(c echo.Context, known ...string) binder {
 	b := binder{request: c.Request(), context: c}
 	b.readQuery(known)
 	return b
 }
 
-// bindKnown is bind for health checks. Some load balancers add parameters of their own, and a 400 would take the node
-// out of service.
+// bindKnown is bind for health checks and ignores unknown parameters. Some load balancers add their own, and a 400
+// would take the node out of service.
 func bindKnown(c echo.Context, known ...string) binder {
 	b := binder{request: c.Request(), context: c, unknownIgnored: true}
 	b.readQuery(known)
@@ -50,7 +49,7 @@ func (b *binder) readQuery(known []string) {
 	}
 }
 
-// add takes one name=value of the query. Own code, because url.ParseQuery makes a map and a slice for each.
+// add parses one name=value pair. It avoids url.ParseQuery, which allocates a map and a slice per parameter.
 func (b *binder) add(pair string, known []string) {
 	name, value, _ := strings.Cut(pair, "=")
 	name, nameErr := url.QueryUnescape(name)
@@ -78,7 +77,7 @@ func (b *binder) add(pair string, known []string) {
 func checkQueryParameter(name, value string, known []string) *session.Error {
 	switch {
 	case !slices.Contains(known, name):
-		return session.Invalid(fieldName(name), "unknown query parameter; this route takes %s", listed(known))
+		return session.Invalid(fieldName(name), "unknown query parameter; this route takes %s", joinNames(known))
 	case value == "":
 		return session.Invalid(name, "is empty: leave it out or give it a value")
 	case !utf8.ValidString(value):
@@ -89,7 +88,7 @@ func checkQueryParameter(name, value string, known []string) *session.Error {
 
 func (b *binder) path(name string) string {
 	value := b.context.Param(name)
-	if b.request.URL.RawPath != "" { // then the router matched, and cut the parameter out of, the escaped path
+	if b.request.URL.RawPath != "" { // the router matched the escaped path, so the parameter is escaped too
 		unescaped, err := url.PathUnescape(value)
 		if err != nil {
 			b.fail(session.Invalid(name, "has a wrong percent-escape"))
@@ -104,9 +103,9 @@ func (b *binder) path(name string) string {
 
 // queryString stores a string parameter in to; "" if it is absent. oneOf lists the values of an enumeration.
 func queryString[S ~string](b *binder, to *S, name string, oneOf ...string) {
-	value, given := b.lookUp(name)
+	value, given := b.lookup(name)
 	if given && len(oneOf) > 0 && !slices.Contains(oneOf, value) {
-		b.fail(session.Invalid(name, "must be %s", listed(oneOf)))
+		b.fail(session.Invalid(name, "must be %s", joinNames(oneOf)))
 	}
 	*to = S(value)
 }
@@ -121,44 +120,44 @@ func (b *binder) queryBoolean(name string) bool {
 }
 
 func (b *binder) queryOptionalBoolean(name string) *bool {
-	if _, given := b.lookUp(name); !given {
+	if _, given := b.lookup(name); !given {
 		return nil
 	}
 	return new(b.queryBoolean(name))
 }
 
-// queryInteger reads a whole number between the bounds that the API's description has.
+// queryInteger parses an integer within the bounds from openapi.yaml.
 //
 //nolint:unparam // the only such parameter today is limit
-func (b *binder) queryInteger(name string, least, most int) int {
-	value, given := b.lookUp(name)
+func (b *binder) queryInteger(name string, minimum, limit int) int {
+	value, given := b.lookup(name)
 	if !given {
 		return 0
 	}
 	number, err := strconv.ParseInt(value, 10, 64)
-	if err != nil || number < int64(least) || number > int64(most) || value[0] == '+' {
-		b.fail(session.Invalid(name, "must be a whole number between %d and %d", least, most))
+	if err != nil || number < int64(minimum) || number > int64(limit) || value[0] == '+' {
+		b.fail(session.Invalid(name, "must be a whole number between %d and %d", minimum, limit))
 	}
 	return int(number)
 }
 
-// querySeconds reads a number of seconds between the bounds that the API's description has.
+// querySeconds parses a number of seconds within the bounds from openapi.yaml.
 //
 //nolint:unparam // all parameters have the same least value today
-func (b *binder) querySeconds(name string, least, most float64) apiv1.Seconds {
-	value, given := b.lookUp(name)
+func (b *binder) querySeconds(name string, minimum, limit float64) apiv1.Seconds {
+	value, given := b.lookup(name)
 	if !given {
 		return 0
 	}
 	seconds, err := strconv.ParseFloat(value, 64)
 	plain := strings.Trim(value, "0123456789.") == "" // no hex, exponent, sign, infinity
-	if err != nil || !plain || seconds < least || seconds > most {
-		b.fail(session.Invalid(name, "must be a number of seconds between %g and %.0f", least, most))
+	if err != nil || !plain || seconds < minimum || seconds > limit {
+		b.fail(session.Invalid(name, "must be a number of seconds between %g and %.0f", minimum, limit))
 	}
 	return apiv1.RoundSeconds(seconds)
 }
 
-func (b *binder) lookUp(name string) (string, bool) {
+func (b *binder) lookup(name string) (string, bool) {
 	if b.err != nil {
 		return "", false
 	}
@@ -170,7 +169,7 @@ func (b *binder) lookUp(name string) (string, bool) {
 	return "", false
 }
 
-// canonicalHeaders spares the hot path the spelling: http.CanonicalHeaderKey allocates for names it does not intern.
+// canonicalHeaders avoids http.CanonicalHeaderKey on the hot path, which allocates for names that it does not intern.
 var canonicalHeaders = map[string]string{
 	"Hydrastore-Session":    "Hydrastore-Session",
 	"Hydrastore-Client-IP":  "Hydrastore-Client-Ip",
@@ -207,19 +206,19 @@ func (b *binder) fail(err *session.Error) {
 	}
 }
 
-func listed(names []string) string {
+func joinNames(names []string) string {
 	if len(names) == 0 {
 		return "none"
 	}
 	return strings.Join(names, ", ")
 }
 
-// fieldName makes a foreign name fit for an answer.
+// fieldName sanitizes and truncates a client-supplied name for an error response.
 func fieldName(name string) string {
-	const most = 64
+	const maxLen = 64
 	name = strings.ToValidUTF8(name, "�")
-	if len(name) > most {
-		return strings.ToValidUTF8(name[:most], "") + "…"
+	if len(name) > maxLen {
+		return strings.ToValidUTF8(name[:maxLen], "") + "…"
 	}
 	return name
 }

@@ -64,7 +64,7 @@ func (h *Handler) readBody(c echo.Context, limit int64, model any) error {
 	return decode(*buffer, model)
 }
 
-// checkMediaType wants JSON in UTF-8, uncompressed. That also keeps HTML forms of foreign pages out.
+// checkMediaType requires uncompressed JSON in UTF-8. This also blocks cross-site HTML forms.
 func checkMediaType(r *http.Request) error {
 	if err := httpx.RequireUncompressed(r); err != nil {
 		return err
@@ -74,15 +74,15 @@ func checkMediaType(r *http.Request) error {
 		return nil
 	}
 	if len(given) != 1 {
-		return httpx.Unsupported(echo.HeaderContentType, "must be given once, as "+httpx.JSONType)
+		return httpx.UnsupportedMediaType(echo.HeaderContentType, "must be given once, as "+httpx.JSONType)
 	}
 	mediaType, parameters, err := mime.ParseMediaType(given[0])
 	known := mediaType == httpx.JSONType || mediaType == "application/merge-patch+json" && r.Method == http.MethodPatch
 	if err != nil || !known {
-		return httpx.Unsupported(echo.HeaderContentType, "must be "+httpx.JSONType)
+		return httpx.UnsupportedMediaType(echo.HeaderContentType, "must be "+httpx.JSONType)
 	}
 	if charset, given := parameters["charset"]; given && !strings.EqualFold(charset, "utf-8") {
-		return httpx.Unsupported(echo.HeaderContentType, "JSON is UTF-8 here, no other charset is taken")
+		return httpx.UnsupportedMediaType(echo.HeaderContentType, "JSON must be UTF-8; no other charset is supported")
 	}
 	return nil
 }

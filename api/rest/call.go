@@ -20,31 +20,31 @@ const (
 	headerUserAgent = "Hydrastore-User-Agent"
 )
 
-// subjectHeaders as http.Header keys them.
+// subjectHeaders lists the subject headers in canonical form.
 var subjectHeaders = [...]string{"Hydrastore-Session", "Hydrastore-Client-Ip", "Hydrastore-User-Agent"}
 
-// call says who asks and from where, on the routes where a caller speaks for itself alone.
+// call returns the caller's key and address, for routes that do not accept subject headers.
 func (h *Handler) call(c echo.Context) (session.Call, error) {
 	for _, name := range subjectHeaders {
-		if err := refuseHeader(c, name); err != nil {
+		if err := rejectHeader(c, name); err != nil {
 			return session.Call{}, err
 		}
 	}
 	return h.ownCall(c)
 }
 
-// refuseHeader holds a subject header to the routes where it means something.
-func refuseHeader(c echo.Context, name string) error {
+// rejectHeader returns an error if the request carries the named subject header.
+func rejectHeader(c echo.Context, name string) error {
 	if _, given := c.Request().Header[name]; given {
-		return session.Invalid(strings.Replace(name, "-Ip", "-IP", 1), "is taken on the /v1/session routes only")
+		return session.Invalid(strings.Replace(name, "-Ip", "-IP", 1), "is accepted only on the /v1/session routes")
 	}
 	return nil
 }
 
-// subject is what the subject headers of the /v1/session routes say.
+// subject holds the subject headers of the /v1/session routes.
 type subject struct{ session, clientIP, userAgent *string }
 
-// subjectCall is call on the /v1/session routes, where a service may ask for its user.
+// subjectCall is call for the /v1/session routes, where a service may act on behalf of its user.
 func (h *Handler) subjectCall(c echo.Context, s subject) (session.Call, error) {
 	call, err := h.ownCall(c)
 	if err != nil {
@@ -54,10 +54,10 @@ func (h *Handler) subjectCall(c echo.Context, s subject) (session.Call, error) {
 	return call, err
 }
 
-// ownCall reads the caller's own key, from Authorization or else from the cookie.
+// callerCall reads the caller's key from the Authorization header or, failing that, from the cookie.
 func (h *Handler) ownCall(c echo.Context) (session.Call, error) {
 	r := c.Request()
-	call := session.Call{Operator: h.Operator, UserAgent: session.CutUserAgent(r.UserAgent())}
+	call := session.Call{Operator: h.Operator, UserAgent: session.TruncateUserAgent(r.UserAgent())}
 	call.Address = h.Addresses.Client(r)
 	text, presented, err := httpx.Bearer(r.Header)
 	if err != nil {
@@ -72,7 +72,7 @@ func (h *Handler) ownCall(c echo.Context) (session.Call, error) {
 		}
 	}
 	if call.Key, err = session.ParseKey(text); err != nil {
-		return call, garbled(echo.HeaderAuthorization)
+		return call, errMalformedKey(echo.HeaderAuthorization)
 	}
 	return call, nil
 }
@@ -88,7 +88,7 @@ func (h *Handler) AttributeAuthError(c echo.Context, err error) error {
 		call.Consistency = session.Local
 		_, failure = h.Service.Identify(c.Request().Context(), call)
 		if m := c.Request().Method; failure == nil && m != http.MethodGet && m != http.MethodHead {
-			// A write is refused by the log, of which this node may not have heard all. A read has brought it up to date.
+			// A write is rejected by the log, which this node may lag behind. A read has already caught up.
 			call.Consistency = session.Linearizable
 			_, failure = h.Service.Identify(c.Request().Context(), call)
 		}
@@ -102,29 +102,29 @@ func (h *Handler) AttributeAuthError(c echo.Context, err error) error {
 		}
 		return session.ErrCaller()
 	}
-	return failure // it is not known whose
+	return failure // cannot tell which credential failed
 }
 
-// garbledKey is a key that opens nothing by its very form. To the caller it is the 401 of every such key.
-type garbledKey struct{ coded *session.Error }
+// malformedKeyError reports a syntactically invalid key. The caller sees the same 401 as for any invalid key.
+type malformedKeyError struct{ coded *session.Error }
 
-func (e *garbledKey) Error() string { return e.coded.Error() }
-func (e *garbledKey) Unwrap() error { return e.coded }
+func (e *malformedKeyError) Error() string { return e.coded.Error() }
+func (e *malformedKeyError) Unwrap() error { return e.coded }
 
-// garbled names where the key came from, so that a service knows whether it is its own or its user's.
-func garbled(field string) error {
+// errMalformedKey names the header that held the key, so that a service can tell its key from its user's.
+func errMalformedKey(field string) error {
 	err := session.ErrUnauthenticated()
 	err.Field = field
-	return &garbledKey{err}
+	return &malformedKeyError{err}
 }
 
 func (s subject) presented() (*session.Presented, error) {
 	if s.session == nil {
 		switch {
 		case s.clientIP != nil:
-			return nil, session.Invalid(headerClientIP, "is taken together with %s only", HeaderSession)
+			return nil, session.Invalid(headerClientIP, "is accepted only together with %s", HeaderSession)
 		case s.userAgent != nil:
-			return nil, session.Invalid(headerUserAgent, "is taken together with %s only", HeaderSession)
+			return nil, session.Invalid(headerUserAgent, "is accepted only together with %s", HeaderSession)
 		}
 		return nil, nil
 	}
@@ -137,18 +137,18 @@ func (s subject) presented() (*session.Presented, error) {
 		presented.Address = address
 	}
 	if s.userAgent != nil {
-		presented.UserAgent = session.CutUserAgent(*s.userAgent)
+		presented.UserAgent = session.TruncateUserAgent(*s.userAgent)
 	}
 	key, err := session.ParseKey(*s.session)
 	if err != nil {
-		return presented, garbled(HeaderSession)
+		return presented, errMalformedKey(HeaderSession)
 	}
 	presented.Key = key
 	return presented, nil
 }
 
-// unknownKey returns a well-formed key that opens nothing, in the place of garbage, where the service must still judge
-// the caller.
+// unknownKey returns a well-formed key that matches no session. It replaces a malformed key when the service must still
+// authorize the caller.
 func unknownKey() (session.Key, error) { return session.NewKey(rand.Reader) }
 
 // optionalAddress parses a query parameter; "" gives the zero Addr.
@@ -173,15 +173,15 @@ func setConsistency(call *session.Call, consistency apiv1.Consistency, minIndex 
 		call.Consistency = session.Local
 	}
 	if minIndex != "" && !isIndexToken(minIndex) {
-		return session.Invalid("min_index", "must be what a Hydrastore-Index header said: <history>:<index>")
+		return session.Invalid("min_index", "must be the value of a Hydrastore-Index header: <history>:<index>")
 	}
 	call.MinIndex = session.IndexToken(minIndex)
 	return nil
 }
 
 func isIndexToken(text string) bool {
-	const most = 128
+	const maxLen = 128
 	history, index, found := strings.Cut(text, ":")
-	return found && len(text) <= most && history != "" && index != "" &&
+	return found && len(text) <= maxLen && history != "" && index != "" &&
 		strings.Trim(history, httpx.TokenAlphabet) == "" && strings.Trim(index, "0123456789") == ""
 }

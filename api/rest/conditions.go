@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// parseIfMatch reads the one version that a change is meant for; nil = any.
+// parseIfMatch returns the version that an update is conditional on, or nil for any version.
 func parseIfMatch(header *string) (*uint64, error) {
 	if header == nil || *header == "*" {
 		return nil, nil
@@ -25,10 +25,10 @@ func parseIfMatch(header *string) (*uint64, error) {
 }
 
 func errIfMatch() error {
-	return session.Invalid("If-Match", `must be one ETag as an answer gave it, like "4711" with the quotes, or *`)
+	return session.Invalid("If-Match", `must be one ETag from a response, like "4711" with the quotes, or *`)
 }
 
-// parseIdempotencyKey checks what will be hashed; "" = none.
+// parseIdempotencyKey validates the Idempotency-Key header. It returns "" if the header is absent.
 func parseIdempotencyKey(header *string) (string, error) {
 	if header == nil {
 		return "", nil

@@ -17,10 +17,10 @@ func (h *Handler) check(c echo.Context, call session.Call, p apiv1.CheckParams) 
 	switch {
 	case p.Touch == nil:
 	case !*p.Touch:
-		check = h.Service.Look
+		check = h.Service.Peek
 	case p.MinIndex != "":
 		return session.Invalid("touch",
-			"touch=true and min_index contradict each other: a min_index read never counts as a use")
+			"touch=true and min_index are mutually exclusive: a min_index read never touches the session")
 	default:
 		call.Consistency = session.Linearizable // a touch needs the leader
 	}
@@ -89,7 +89,7 @@ func (h *Handler) sealAttributes(c echo.Context, call session.Call, p apiv1.Seal
 	return h.patch(c, call, p.IfMatch, h.Service.SealAttributes)
 }
 
-// patchFunc is one of the two ways to change attributes.
+// patchFunc is the service's PatchAttributes or SealAttributes.
 type patchFunc func(context.Context, session.Call, session.AttributePatch, *uint64) (session.Checked, error)
 
 func (h *Handler) patch(c echo.Context, call session.Call, ifMatch *string, change patchFunc) error {
@@ -107,7 +107,7 @@ func (h *Handler) patch(c echo.Context, call session.Call, ifMatch *string, chan
 // logout returns 204 for an unknown or malformed key, too.
 func (h *Handler) logout(c echo.Context, p apiv1.LogoutParams) error {
 	call, err := h.subjectCall(c, subject{p.HydrastoreSession, p.HydrastoreClientIP, p.HydrastoreUserAgent})
-	var bad *garbledKey
+	var bad *malformedKeyError
 	switch {
 	case errors.As(err, &bad) && bad.coded.Field == HeaderSession:
 		// The service must still authorize the caller, so it gets a key that matches no session.

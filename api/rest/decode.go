@@ -73,7 +73,7 @@ func decodeValue(target reflect.Value, v *jsonbody.Value) (err error) {
 	case *bool:
 		*to, err = v.Boolean()
 	case *int:
-		*to, err = v.Whole()
+		*to, err = v.Int()
 	case *int64:
 		*to, err = v.Int64()
 	case *uint64:

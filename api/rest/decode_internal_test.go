@@ -33,7 +33,7 @@ func TestDecode_SupportsEveryField(t *testing.T) {
 	}
 }
 
-// FuzzDecoders: no body makes a decoder panic, and what one accepts keeps its form.
+// FuzzDecoders checks that no body makes a decoder panic and that accepted values are consistent.
 func FuzzDecoders(f *testing.F) {
 	for _, seed := range []string{
 		`{"user":"ada","password":"p","policy":"default","permanent":true,"idle_timeout_s":2.5,"attributes":{"a":{"b":[1]}},"sealed_attributes":{"s":1},"client_ip":"::1","user_agent":"x"}`,
@@ -44,7 +44,7 @@ func FuzzDecoders(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if m, err := decoded[apiv1.LoginRequest](body); err == nil && m.ToDomain().Vouched && m.ToDomain().Password != "" {
+		if m, err := decoded[apiv1.LoginRequest](body); err == nil && m.ToDomain().Trusted && m.ToDomain().Password != "" {
 			t.Error("a trusted login has a password")
 		}
 
@@ -59,7 +59,7 @@ func FuzzDecoders(f *testing.F) {
 		if idle := m.ToDomain().IdleTimeout; err == nil && idle != nil && *idle%time.Millisecond != 0 {
 			t.Errorf("got %v", *idle)
 		}
-		if m, err := decoded[apiv1.Credentials](body); err == nil && m.ToDomain().Vouched && m.ToDomain().Password != "" {
+		if m, err := decoded[apiv1.Credentials](body); err == nil && m.ToDomain().Trusted && m.ToDomain().Password != "" {
 			t.Error("a trusted reauthentication has a password")
 		}
 		_, _ = decoded[apiv1.NewUser](body)

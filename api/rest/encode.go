@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Sessions are written by hand: they are nearly all that a busy node answers. A test holds them to the generated
-// models.
+// Sessions use a hand-written encoder because they make up nearly all responses of a busy node. A test compares it with
+// the generated models.
 
 // appendSession appends the members of s, without braces.
 func appendSession(b []byte, s *session.Session) []byte {
@@ -21,9 +21,9 @@ func appendSession(b []byte, s *session.Session) []byte {
 	b = append(b, `","number":`...)
 	b = strconv.AppendUint(b, s.Number, 10)
 	b = append(b, `,"user":`...)
-	b = appendText(b, s.User)
+	b = appendString(b, s.User)
 	b = append(b, `,"policy":`...)
-	b = appendText(b, s.Policy)
+	b = appendString(b, s.Policy)
 	b = append(b, `,"created_at":`...)
 	b = apiv1.Timestamp(s.CreatedAt).AppendTo(b)
 	b = append(b, `,"last_used_at":`...)
@@ -43,7 +43,7 @@ func appendSession(b []byte, s *session.Session) []byte {
 	}
 	if s.UserAgent != "" {
 		b = append(b, `,"user_agent":`...)
-		b = appendText(b, s.UserAgent)
+		b = appendString(b, s.UserAgent)
 	}
 	b = append(b, `,"attributes_version":`...)
 	b = strconv.AppendUint(b, s.AttributesVersion, 10)
@@ -51,16 +51,16 @@ func appendSession(b []byte, s *session.Session) []byte {
 	b = apiv1.Timestamp(s.AuthTime).AppendTo(b)
 	b = appendStrings(append(b, `,"methods":`...), s.Methods)
 	if s.Application != "" {
-		b = appendText(append(b, `,"application":`...), s.Application)
+		b = appendString(append(b, `,"application":`...), s.Application)
 	}
-	if s.Visitor {
+	if s.Anonymous {
 		b = append(b, `,"anonymous":true`...)
 	}
 	if s.Label != "" {
-		b = appendText(append(b, `,"label":`...), s.Label)
+		b = appendString(append(b, `,"label":`...), s.Label)
 	}
 	if !s.Parent.IsZero() {
-		b = appendText(append(b, `,"parent_id":`...), s.Parent.String())
+		b = appendString(append(b, `,"parent_id":`...), s.Parent.String())
 	}
 	if s.DeviceBound {
 		b = append(b, `,"device_bound":true`...)
@@ -80,15 +80,15 @@ func appendChecked(b []byte, s *session.Checked) []byte {
 	return append(b, '}')
 }
 
-// appendIssued is the one place where a key is written.
+// appendIssued is the only encoder that writes a session key.
 func appendIssued(b []byte, s *session.Issued) []byte {
 	b = append(b, `{"key":`...)
-	b = appendText(b, s.Key.Reveal())
+	b = appendString(b, s.Key.Reveal())
 	if s.Registration != "" {
-		b = appendText(append(b, `,"device_registration":`...), s.Registration)
+		b = appendString(append(b, `,"device_registration":`...), s.Registration)
 	}
-	if s.CookieLife != 0 {
-		b = strconv.AppendInt(append(b, `,"cookie_max_age_s":`...), int64(apiv1.CeilSeconds(s.CookieLife)), 10)
+	if s.CookieLifetime != 0 {
+		b = strconv.AppendInt(append(b, `,"cookie_max_age_s":`...), int64(apiv1.CeilSeconds(s.CookieLifetime)), 10)
 	}
 	b = append(b, ',')
 	b = appendSession(b, &s.Session)
@@ -112,15 +112,15 @@ func appendSessionList(b []byte, list *session.SessionList) []byte {
 	if list.NextCursor == "" {
 		b = append(b, "null"...)
 	} else {
-		b = appendText(b, list.NextCursor)
+		b = appendString(b, list.NextCursor)
 	}
 	if list.Node != "" {
-		b = appendText(append(b, `,"sessions_node":`...), list.Node)
+		b = appendString(append(b, `,"sessions_node":`...), list.Node)
 	}
 	return append(b, '}')
 }
 
-// appendSealed appends the member with sealed attributes, if there are any to show.
+// appendSealed appends the sealed_attributes member unless it is empty.
 func appendSealed(b []byte, sealed session.Attributes) []byte {
 	if len(sealed) == 0 {
 		return b
@@ -128,7 +128,7 @@ func appendSealed(b []byte, sealed session.Attributes) []byte {
 	return appendAttributes(append(b, `,"sealed_attributes":`...), sealed)
 }
 
-// appendAttributes appends values as they are: the service holds canonical JSON.
+// appendAttributes appends the values verbatim: the service stores canonical JSON.
 func appendAttributes(b []byte, attributes session.Attributes) []byte {
 	b = append(b, '{')
 	switch len(attributes) {
@@ -149,7 +149,7 @@ func appendAttributes(b []byte, attributes session.Attributes) []byte {
 }
 
 func appendAttribute(b []byte, name string, value json.RawMessage) []byte {
-	b = appendText(b, name)
+	b = appendString(b, name)
 	b = append(b, ':')
 	return append(b, value...)
 }
@@ -160,13 +160,13 @@ func appendStrings[S ~string](b []byte, items []S) []byte {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = appendText(b, string(item))
+		b = appendString(b, string(item))
 	}
 	return append(b, ']')
 }
 
-// appendText appends a JSON string.
-func appendText(b []byte, text string) []byte {
+// appendString appends a JSON string.
+func appendString(b []byte, text string) []byte {
 	b = append(b, '"')
 	from := 0
 	for i := 0; i < len(text); {

@@ -35,19 +35,19 @@ func TestEncoder_MatchesModels(t *testing.T) {
 		checked := session.Checked{
 			Session: s, Roles: session.Roles(), Rotate: random.IntN(2) == 0, Attributes: attributes, Sealed: sealed,
 		}
-		same(t, seed, appendChecked(nil, &checked), apiv1.FromChecked(checked))
+		wantSameJSON(t, seed, appendChecked(nil, &checked), apiv1.FromChecked(checked))
 		issued := session.Issued{
 			Key: key, Session: s, Attributes: attributes, Sealed: sealed, Registration: randomText(random),
-			CookieLife: time.Duration(random.IntN(3)) * time.Minute,
+			CookieLifetime: time.Duration(random.IntN(3)) * time.Minute,
 		}
-		same(t, seed, appendIssued(nil, &issued), apiv1.FromIssued(issued))
+		wantSameJSON(t, seed, appendIssued(nil, &issued), apiv1.FromIssued(issued))
 		list := session.SessionList{Items: []session.Session{s, s}[:random.IntN(3)], NextCursor: randomText(random)}
 		list.Node = randomText(random)
-		same(t, seed, appendSessionList(nil, &list), apiv1.FromSessionList(list))
+		wantSameJSON(t, seed, appendSessionList(nil, &list), apiv1.FromSessionList(list))
 	}
 }
 
-func same(t *testing.T, seed uint64, byHand []byte, model any) {
+func wantSameJSON(t *testing.T, seed uint64, byHand []byte, model any) {
 	t.Helper()
 	byModel, err := json.Marshal(model)
 	if err != nil {
@@ -85,7 +85,7 @@ func randomSession(random *rand.Rand) session.Session {
 	}
 	if random.IntN(2) == 0 {
 		s.Application, s.Label, s.Parent = randomText(random), randomText(random), session.ID{1}
-		s.Visitor, s.DeviceBound = random.IntN(2) == 0, random.IntN(2) == 0
+		s.Anonymous, s.DeviceBound = random.IntN(2) == 0, random.IntN(2) == 0
 	}
 	if random.IntN(2) == 0 {
 		s.ExpiresAt = time.UnixMilli(random.Int64N(1 << 42))
@@ -99,7 +99,7 @@ func randomSession(random *rand.Rand) session.Session {
 	return s
 }
 
-// randomText has what needs care: quotes, controls, several bytes, wrong bytes.
+// randomText includes quotes, control characters, multi-byte characters and invalid UTF-8.
 func randomText(random *rand.Rand) string {
 	alphabet := []string{"a", "Z", `"`, `\`, "\n", "\x00", "\x1f", "\x7f", "ä", "\u2028", "🙂", "<", "&", "\xff", "\xc3"}
 	var text string

@@ -34,10 +34,10 @@ type Service interface {
 // comment are described in api.Config.
 type Handler struct {
 	Service   Service
-	Operator  bool            // the listener is the operator socket, whose callers are admins without a key
-	Addresses httpx.Addresses // resolves client addresses
-	Cookies   httpx.Cookies   // the session cookie
-	Budget    *httpx.Budget   // memory for request and response bodies
+	Operator  bool                  // the listener is the operator socket, whose callers are admins without a key
+	Addresses httpx.AddressResolver // resolves client addresses
+	Cookies   httpx.CookieManager   // the session cookie
+	Budget    *httpx.BodyBudget     // memory for request and response bodies
 
 	MaxBodyBytes, MaxKeylessBodyBytes int64
 	ReadTimeout, WriteTimeout         time.Duration

@@ -28,21 +28,21 @@ func (h *Handler) readyz(c echo.Context, p apiv1.ReadyzParams) error {
 }
 
 func (h *Handler) metrics(c echo.Context) error {
-	page := collected{header: c.Response().Header(), status: http.StatusOK}
+	page := bufferedResponse{header: c.Response().Header(), status: http.StatusOK}
 	h.Metrics.ServeHTTP(&page, c.Request())
 	return h.Budget.Send(c, page.status, page.body.Bytes())
 }
 
-// collected keeps an answer that is written bit by bit, so that no slow reader holds up what makes it.
-type collected struct {
+// bufferedResponse buffers a response, so that a slow client cannot block the handler that produces it.
+type bufferedResponse struct {
 	header http.Header
 	status int
 	body   bytes.Buffer
 }
 
-func (p *collected) Header() http.Header         { return p.header }
-func (p *collected) WriteHeader(status int)      { p.status = status }
-func (p *collected) Write(b []byte) (int, error) { return p.body.Write(b) }
+func (p *bufferedResponse) Header() http.Header         { return p.header }
+func (p *bufferedResponse) WriteHeader(status int)      { p.status = status }
+func (p *bufferedResponse) Write(b []byte) (int, error) { return p.body.Write(b) }
 
 func (h *Handler) openAPI(c echo.Context) error {
 	return httpx.WriteBlob(c, http.StatusOK, "application/yaml", h.Document)

@@ -15,7 +15,7 @@ import (
 // no page can remove, could never log in again.
 func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 	call, err := h.loginCall(c, p)
-	var bad *garbledKey
+	var bad *malformedKeyError
 	if err != nil && !errors.As(err, &bad) {
 		return err
 	}
@@ -24,7 +24,7 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 		return err
 	}
 	login := body.ToDomain()
-	if bad != nil && (login.Vouched || p.HydrastoreSession != nil) {
+	if bad != nil && (login.Trusted || p.HydrastoreSession != nil) {
 		return bad
 	}
 	if login.IdempotencyKey, err = parseIdempotencyKey(p.IdempotencyKey); err != nil {
@@ -32,12 +32,12 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 	}
 	issued, err := h.Service.Login(c.Request().Context(), call, login)
 	if err != nil {
-		if !login.Vouched && (login.ClientAddress.IsValid() || login.UserAgent != "") { // only a service may set these
+		if !login.Trusted && (login.ClientAddress.IsValid() || login.UserAgent != "") { // only a service may set these
 			err = h.AttributeAuthError(c, err)
 		}
 		return err
 	}
-	if !login.Vouched && !login.Permanent { // a permanent key is for a program: the browser keeps its own
+	if !login.Trusted && !login.Permanent { // a permanent key is for a program: the browser keeps its own
 		h.Cookies.Issue(c.Response().Header(), c.Request(), &issued)
 	}
 	return h.writeIssued(c, &call, http.StatusCreated, &issued)
@@ -47,12 +47,12 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 // nothing, like an expired one.
 func (h *Handler) loginCall(c echo.Context, p apiv1.LoginParams) (session.Call, error) {
 	for _, name := range subjectHeaders[1:] {
-		if err := refuseHeader(c, name); err != nil {
+		if err := rejectHeader(c, name); err != nil {
 			return session.Call{}, err
 		}
 	}
 	call, err := h.subjectCall(c, subject{session: p.HydrastoreSession})
-	var bad *garbledKey
+	var bad *malformedKeyError
 	if errors.As(err, &bad) && bad.coded.Field == HeaderSession {
 		call.Subject.Key, err = unknownKey()
 	}
@@ -94,10 +94,10 @@ func (h *Handler) revokeSessions(c echo.Context, call session.Call, p apiv1.Revo
 		return err
 	case filter.IsZero() && !p.All:
 		return session.Invalid("all",
-			"name a filter (user, user_prefix, client_ip, policy, idle_longer_than, permanent, application), "+
-				"or say all=true to end every session that is not permanent")
+			"specify a filter (user, user_prefix, client_ip, policy, idle_longer_than, permanent, application), or all=true "+
+				"to revoke every session that is not permanent")
 	case !filter.IsZero() && p.All:
-		return session.Invalid("all", "all=true and a filter contradict each other")
+		return session.Invalid("all", "all=true and a filter are mutually exclusive")
 	}
 	revoked, err := h.Service.RevokeSessions(c.Request().Context(), call, filter)
 	if err != nil {
@@ -126,7 +126,8 @@ func (h *Handler) logoutIdentity(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	revoked, err := h.Service.EndIdentity(c.Request().Context(), call, session.IdentityEnd{Identity: body.ToDomain()})
+	revoked, err := h.Service.RevokeIdentity(c.Request().Context(), call,
+		session.IdentityLogout{Identity: body.ToDomain()})
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-// Command echo answers Hydrastore's client with fixed bytes and does nothing else: what HTTP costs with Echo.
+// Command echo replies to Hydrastore's client with fixed bytes, to measure the cost of HTTP with Echo.
 package main
 
 import (

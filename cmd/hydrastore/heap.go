@@ -8,64 +8,64 @@ import (
 	"time"
 )
 
-// Go lets the heap double before it collects garbage, so a gigabyte of sessions would occupy two. Sessions hold no
-// pointers. That makes a collection cheap, and a node can afford more of them.
+// By default Go lets the heap double before it collects, so 1 GB of sessions would occupy 2 GB. Sessions contain no
+// pointers, so collections are cheap and a node can afford more of them.
 const (
-	smallHeap    = 32 << 20 // a heap of this size may double
-	garbageShare = 16       // a larger one grows by this size and a sixteenth of itself
-	heapLook     = time.Second
-	heapDrop     = 64 << 20 // the least fall of the live heap after which memory goes back to the system at once
+	smallHeap        = 32 << 20 // a heap up to this size may double
+	growthDivisor    = 16       // a larger one may grow by smallHeap plus 1/16
+	heapPollInterval = time.Second
+	minHeapDrop      = 64 << 20 // smallest drop of the live heap that releases memory
 )
 
-// keepHeapSmall lets Go collect garbage earlier while much of the heap is alive, until ctx ends. It gives memory back
-// to the system after many sessions have ended. It does nothing when GOGC is set.
-func keepHeapSmall(ctx context.Context) {
+// tuneGC lowers the GC percentage as the live heap grows, until ctx is done. It returns memory to the OS after many
+// sessions have ended. It does nothing if GOGC is set.
+func tuneGC(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	look := time.NewTicker(heapLook)
-	defer look.Stop()
+	ticker := time.NewTicker(heapPollInterval)
+	defer ticker.Stop()
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	var h heap
-	for present := 0; ; {
+	var h heapTracker
+	for current := 0; ; {
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return
 		}
 		metrics.Read(sample)
-		percent, fallen := h.see(sample[0].Value.Uint64())
-		if percent != present { // each change stops the program for a moment
+		percent, shrunk := h.observe(sample[0].Value.Uint64())
+		if percent != current { // each change briefly stops the world
 			debug.SetGCPercent(percent)
-			present = percent
+			current = percent
 		}
-		if fallen {
+		if shrunk {
 			debug.FreeOSMemory()
 		}
 	}
 }
 
-// limitHeap makes Go collect garbage and release free pages before the process reaches the memory of the node. The last
-// eighth is for the program's code and for socket buffers. It does nothing when GOMEMLIMIT is set.
+// limitHeap sets Go's soft memory limit to 7/8 of the node's memory. The rest is for code and socket buffers. It does
+// nothing if GOMEMLIMIT is set.
 func limitHeap(nodeBytes int64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(nodeBytes - nodeBytes/8)
 	}
 }
 
-// heap remembers the most bytes that were alive since memory was last given back.
-type heap struct{ most uint64 }
+// heapTracker records the peak live heap since memory was last released.
+type heapTracker struct{ peak uint64 }
 
-// see takes in how many bytes the last collection found alive. It returns the GOGC for them, and whether the live heap
-// has fallen by a third.
-func (h *heap) see(live uint64) (percent int, fallen bool) {
-	h.most = max(h.most, live)
-	if fallen = h.most-live > max(heapDrop, h.most/3); fallen {
-		h.most = live
+// observe takes the live bytes after the last collection. It returns the GOGC value to use, and whether the live heap
+// has shrunk by a third.
+func (h *heapTracker) observe(live uint64) (percent int, shrunk bool) {
+	h.peak = max(h.peak, live)
+	if shrunk = h.peak-live > max(minHeapDrop, h.peak/3); shrunk {
+		h.peak = live
 	}
 	const whole = 100
 	if live <= smallHeap {
-		return whole, fallen
+		return whole, shrunk
 	}
-	return int(min(whole, (smallHeap+live/garbageShare)*whole/live)), fallen
+	return int(min(whole, (smallHeap+live/growthDivisor)*whole/live)), shrunk
 }

@@ -2,25 +2,25 @@ package main
 
 import "testing"
 
-func TestTheLargerTheHeapTheLessRoomForGarbage(t *testing.T) {
+func TestHeapTracker_LowersGCPercent(t *testing.T) {
 	t.Parallel()
 	for liveMiB, want := range map[uint64]int{0: 100, 10: 100, 32: 100, 64: 56, 400: 14, 4096: 7} {
-		var h heap
-		if got, fallen := h.see(liveMiB << 20); got != want || fallen {
-			t.Errorf("%d MiB: GOGC %d, fallen %v, want %d", liveMiB, got, fallen, want)
+		var h heapTracker
+		if got, shrunk := h.observe(liveMiB << 20); got != want || shrunk {
+			t.Errorf("%d MiB: GOGC %d, fallen %v, want %d", liveMiB, got, shrunk, want)
 		}
 	}
 }
 
-func TestMemoryIsGivenBackOnceAfterEachFall(t *testing.T) {
+func TestHeapTracker_ReleasesOncePerDrop(t *testing.T) {
 	t.Parallel()
-	var h heap
-	for i, look := range []struct {
+	var h heapTracker
+	for i, ticker := range []struct {
 		liveMiB uint64
-		fallen  bool
+		shrunk  bool
 	}{{400, false}, {300, false}, {150, true}, {150, false}, {100, false}, {60, true}, {20, false}} {
-		if _, fallen := h.see(look.liveMiB << 20); fallen != look.fallen {
-			t.Errorf("look %d, at %d MiB: fallen %v", i, look.liveMiB, fallen)
+		if _, shrunk := h.observe(ticker.liveMiB << 20); shrunk != ticker.shrunk {
+			t.Errorf("look %d, at %d MiB: fallen %v", i, ticker.liveMiB, shrunk)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Command hydrastore is a node of a clustered session store, and the command line for it.
+// Command hydrastore is the server and command-line client of a clustered session store.
 package main
 
 import (
@@ -12,17 +12,17 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )
 
-// version and commit are set by the linker in release builds and for the image; others ask the build information.
+// version and commit are set by the linker for releases and the image. Other builds use the build info.
 var version, commit string
 
 func main() { os.Exit(run()) }
 
-// run ends with the first SIGINT or SIGTERM in good order; a second one ends the process at once.
+// run shuts down gracefully on the first SIGINT or SIGTERM. A second signal kills the process.
 func run() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	go keepHeapSmall(ctx)
+	go tuneGC(ctx)
 	program := cli.Program{
 		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Version: version,
 		Commit: commit, Notify: notify, LimitMemory: limitHeap,
@@ -30,5 +30,5 @@ func run() int {
 	return program.Run(ctx)
 }
 
-// notify tells systemd, if that has started this process. A message that gets lost is no reason to end.
+// notify sends a state to systemd, if systemd started this process. Errors are ignored.
 func notify(state string) { _, _ = daemon.SdNotify(false, state) }

@@ -12,50 +12,50 @@ import (
 
 // client is one session library in its framework: a row of the table.
 type client struct {
-	name   string // the libraries that keep the session, as people know them
-	folder string // of the application, below testdata
-	// variant tells apart the rows of one folder that differ in a setting.
+	name string // the session libraries' common names
+	dir  string // of the application, below testdata
+	// variant distinguishes rows that share a directory and differ in a setting.
 	variant string
-	// command makes the command that starts the application of a folder. An error says what is not installed.
-	command func(t *testing.T, folder string) (*exec.Cmd, error)
-	// userField is where the application keeps its user, if Hydrastore does not find that by itself.
+	// command returns the command that starts the application in a directory, or an error that names a missing dependency.
+	command func(t *testing.T, appDir string) (*exec.Cmd, error)
+	// userField is the path of the user ID, if Hydrastore does not detect it.
 	userField string
 	// sessionPattern matches its session keys, if no built-in pattern does.
 	sessionPattern string
-	advice         string // what else to set, for the page docs/session-libraries.md
-	// breaks has the promises that the library breaks over every store, with the reason.
-	breaks map[promise]string
-	// breaksOverRedis has those that it breaks in addition when the store is plain Redis.
-	breaksOverRedis map[promise]string
+	advice         string // further settings, for docs/session-libraries.md
+	// breaks maps the properties that the library violates with every store to the reason.
+	breaks map[property]string
+	// breaksOverRedis maps those that it also violates with plain Redis.
+	breaksOverRedis map[property]string
 }
 
-// clients are all rows. Each runtime has a file with its own.
+// clients returns all rows. Each runtime has its own file.
 func clients() []client {
 	return slices.Concat(
 		nodeClients(), pythonClients(), phpClients(), rubyClients(), perlClients(), goClients(), javaClients(),
 	)
 }
 
-// redisStoresLateSaves is why most clients break some promises over plain Redis: a request that read its session before
-// a log-out writes it again after that.
-func redisStoresLateSaves() map[promise]string {
+// redisAcceptsStaleWrites is why most clients violate some properties with plain Redis: a request that read its session
+// before a logout writes it back afterwards.
+func redisAcceptsStaleWrites() map[property]string {
 	const why = "Redis cannot know that the session was ended"
-	return map[promise]string{lateSaveIsLost: why, lateSaveAfterView: why}
+	return map[property]string{staleWriteIsDropped: why, staleWriteAfterView: why}
 }
 
-// neitherListNorClear is why many clients break two promises over every store.
-func neitherListNorClear() map[promise]string {
+// neitherListNorClear is why many clients violate two properties with every store.
+func neitherListNorClear() map[property]string {
 	const why = "the library can neither list nor clear sessions"
-	return map[promise]string{sessionsAreListed: why, allCanBeEnded: why}
+	return map[property]string{sessionsAreListed: why, allCanBeCleared: why}
 }
 
-// TestClientsOverRedis tests the applications themselves: each must work over the store that it was written for.
-func TestClientsOverRedis(t *testing.T) {
+// This is the control: each application must work with the store that it was written for.
+func TestClients_OverRedis(t *testing.T) {
 	t.Parallel()
 	for _, c := range clients() {
-		t.Run(path.Join(c.folder, c.variant), func(t *testing.T) {
+		t.Run(path.Join(c.dir, c.variant), func(t *testing.T) {
 			t.Parallel()
-			breaks := map[promise]string{}
+			breaks := map[property]string{}
 			maps.Copy(breaks, c.breaks)
 			maps.Copy(breaks, c.breaksOverRedis)
 			c.test(t, c.start(t, plainRedis(t)), breaks)
@@ -63,24 +63,24 @@ func TestClientsOverRedis(t *testing.T) {
 	}
 }
 
-// test tries every promise. The application must keep those that are not in breaks, and break the others.
-func (c client) test(t *testing.T, s *site, breaks map[promise]string) {
+// test checks every property. Exactly those in breaks must fail.
+func (c client) test(t *testing.T, s *site, breaks map[property]string) {
 	t.Helper()
-	known := map[promise]bool{}
+	known := map[property]bool{}
 	for _, check := range checks() {
-		known[check.promise] = true
-		if check.promise == usersAreKnown && s.usersOf == nil {
+		known[check.property] = true
+		if check.property == usersAreKnown && s.usersOf == nil {
 			continue
 		}
-		t.Run(string(check.promise), func(t *testing.T) {
+		t.Run(string(check.property), func(t *testing.T) {
 			err := check.run(t, s)
-			switch why, expected := breaks[check.promise]; {
+			switch why, expected := breaks[check.property]; {
 			case err != nil && !expected:
 				t.Error(err)
 			case err == nil && expected:
-				t.Errorf("%s keeps this promise. Its row says that it does not: %s", c.name, why)
+				t.Errorf("%s has this property, but its row denies it: %s", c.name, why)
 			case expected:
-				t.Logf("as its row says: %v. %s", err, why)
+				t.Logf("fails as expected: %v. %s", err, why)
 			}
 		})
 	}

@@ -18,25 +18,25 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// hydrastore is the path of the program under test, built when the first test asks.
-var hydrastore = sync.OnceValues(func() (string, error) { return testutil.BuildHydrastore(programs) })
+// hydrastore returns the path of the binary under test, building it on first use.
+var hydrastore = sync.OnceValues(func() (string, error) { return testutil.BuildHydrastore(binDir) })
 
-// cluster is nodes of Hydrastore that speak the Redis protocol. They end with the test.
+// cluster is a set of Hydrastore nodes with the Redis protocol enabled. They are killed when the test ends.
 type cluster struct {
 	t     *testing.T
 	nodes []server
-	// heartbeatTimeout is how long the leader may be silent before the others vote.
+	// heartbeatTimeout is how long the leader may be silent before an election starts.
 	heartbeatTimeout time.Duration
 }
 
 type server struct {
-	folder           string
+	dir              string
 	api, peer, redis string // addresses
 	config           string // file
 	process          *process
 }
 
-// startCluster starts n nodes and waits until all can serve. They are patient, because the machine is busy.
+// startCluster starts n nodes and waits until all are ready. Timeouts are long, because the machine is busy.
 func startCluster(t *testing.T, n int) *cluster {
 	t.Helper()
 	return startClusterWith(t, n, 2*time.Second)
@@ -48,7 +48,7 @@ func startClusterWith(t *testing.T, n int, heartbeatTimeout time.Duration) *clus
 	c := &cluster{t: t, nodes: make([]server, n), heartbeatTimeout: heartbeatTimeout}
 	var peers []string
 	for i := range c.nodes {
-		c.nodes[i] = server{folder: t.TempDir(), api: freeAddress(t), peer: freeAddress(t), redis: freeAddress(t)}
+		c.nodes[i] = server{dir: t.TempDir(), api: freeAddress(t), peer: freeAddress(t), redis: freeAddress(t)}
 		peers = append(peers, c.nodes[i].peer)
 	}
 	for i := range c.nodes {
@@ -79,13 +79,13 @@ func freeAddress(t *testing.T) string {
 	return address
 }
 
-// configure writes the configuration of a node and returns its file. JSON is YAML, too.
+// configure writes a node's configuration as JSON, which is valid YAML, and returns the file.
 func (c *cluster) configure(i int, peers []string) string {
 	c.t.Helper()
 	type fields map[string]any
 	n := c.nodes[i]
 	text, err := json.Marshal(fields{
-		"node":      fields{"name": fmt.Sprintf("n%d", i+1), "data_dir": n.folder},
+		"node":      fields{"name": fmt.Sprintf("n%d", i+1), "data_dir": n.dir},
 		"api":       fields{"listen": n.api, "cookie": fields{"name": "session"}},
 		"peer":      fields{"listen": n.peer},
 		"gossip":    fields{"listen": freeAddress(c.t), "keys": []string{"dGhlIGtleSBvZiBhbGwgdGVzdHMgb2YgZTJlISEhISE="}},
@@ -106,13 +106,13 @@ func (c *cluster) configure(i int, peers []string) string {
 
 func (n server) awaitReady(t *testing.T) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(10 * time.Millisecond) {
 		status, text, err := n.get(t, "/readyz")
 		if err == nil && status == http.StatusOK {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("the node is not ready after %v: status %d, %v\n%s", patience, status, err, text)
+			t.Fatalf("the node is not ready after %v: status %d, %v\n%s", waitTimeout, status, err, text)
 		}
 	}
 }
@@ -120,17 +120,17 @@ func (n server) awaitReady(t *testing.T) {
 func (n server) get(t *testing.T, path string) (status int, text []byte, err error) {
 	t.Helper()
 	b := (&site{addresses: []string{n.api}}).browser(t)
-	return b.ask(http.MethodGet, b.next(path))
+	return b.request(http.MethodGet, b.next(path))
 }
 
-// operate runs a command of hydrastore as somebody who may do everything, and returns what it prints.
+// operate runs a hydrastore command with full privileges and returns its output.
 func (c *cluster) operate(t *testing.T, args ...string) string {
 	t.Helper()
 	path, err := hydrastore()
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := exec.Command(path, append(args, "--socket", filepath.Join(c.nodes[0].folder, "operator.sock"))...)
+	command := exec.Command(path, append(args, "--socket", filepath.Join(c.nodes[0].dir, "operator.sock"))...)
 	var problem strings.Builder
 	command.Stderr = &problem
 	text, err := command.Output()
@@ -140,7 +140,7 @@ func (c *cluster) operate(t *testing.T, args ...string) string {
 	return string(text)
 }
 
-// add makes an application and returns its address at each node.
+// add creates an application and returns its URL for each node.
 func (c *cluster) add(t *testing.T, name string, flags ...string) (addresses []string) {
 	t.Helper()
 	address, err := url.Parse(strings.TrimSpace(c.operate(t, append([]string{"app", "add", name}, flags...)...)))

@@ -16,9 +16,9 @@ import (
 
 const annsPassword = "correct horse battery"
 
-// TestMyDevices: ann is logged in by a browser and in a shop, and a program acts for her. Her page lists all three.
-// What she ends there has ended at every node, and the program's session ends with the browser's.
-func TestMyDevices(t *testing.T) {
+// Ann has a browser session, a shop session and a delegated session. Her page lists all three. A session that she
+// revokes there is rejected on every node, and the delegated session ends with the browser's.
+func TestDevicesPage_ListsAndRevokes(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 2)
 	password := filepath.Join(t.TempDir(), "password")
@@ -39,7 +39,7 @@ func TestMyDevices(t *testing.T) {
 	}
 
 	ann.submit(nodes.nodes[0], "devices", url.Values{"end": {devices["shop"]}})
-	if err := shop.expect("the shop", nobody); err != nil {
+	if err := shop.expect("the shop", anonymous); err != nil {
 		t.Error(err)
 	}
 	for i, n := range nodes.nodes {
@@ -47,23 +47,24 @@ func TestMyDevices(t *testing.T) {
 			t.Errorf("the script at node %d: %d, want 200", i+1, status)
 		}
 	}
-	if status, text := ann.ask(nodes.nodes[1], http.MethodPost, "logout", nil); status != http.StatusOK {
-		t.Fatalf("log-out: status %d\n%s", status, text)
+	if status, text := ann.request(nodes.nodes[1], http.MethodPost, "logout", nil); status != http.StatusOK {
+		t.Fatalf("logout: status %d\n%s", status, text)
 	}
 	for i, n := range nodes.nodes {
 		if status, _ := send(t, n, http.MethodGet, "/v1/session", script, ""); status != http.StatusUnauthorized {
-			t.Errorf("the script at node %d after the log-out: %d, want 401", i+1, status)
+			t.Errorf("the script at node %d after logout: %d, want 401", i+1, status)
 		}
 	}
 }
 
-// page is a browser that shows Hydrastore's own pages. It keeps the cookie itself: Go's jar sends it over TLS alone.
+// page is a browser for Hydrastore's built-in pages. It stores the cookie itself, because Go's jar sends it only over
+// TLS.
 type page struct {
 	t      *testing.T
 	cookie *http.Cookie
 }
 
-func (p *page) ask(n server, method, name string, form url.Values) (status int, text string) {
+func (p *page) request(n server, method, name string, form url.Values) (status int, text string) {
 	p.t.Helper()
 	r, err := http.NewRequestWithContext(
 		p.t.Context(), method, "http://"+n.api+"/.hydrastore/"+name, strings.NewReader(form.Encode()),
@@ -76,35 +77,35 @@ func (p *page) ask(n server, method, name string, form url.Values) (status int, 
 	if p.cookie != nil {
 		r.AddCookie(p.cookie)
 	}
-	answer, err := http.DefaultTransport.RoundTrip(r)
+	reply, err := http.DefaultTransport.RoundTrip(r)
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	for _, c := range answer.Cookies() {
+	defer reply.Body.Close()
+	for _, c := range reply.Cookies() {
 		p.cookie = c
 	}
-	body, err := io.ReadAll(answer.Body)
+	body, err := io.ReadAll(reply.Body)
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	return answer.StatusCode, string(body)
+	return reply.StatusCode, string(body)
 }
 
-// submit sends a form. What it asks for is done when the answer leads to another page.
+// submit sends a form and expects a redirect, which indicates success.
 func (p *page) submit(n server, name string, form url.Values) {
 	p.t.Helper()
-	if status, text := p.ask(n, http.MethodPost, name, form); status != http.StatusSeeOther {
+	if status, text := p.request(n, http.MethodPost, name, form); status != http.StatusSeeOther {
 		p.t.Fatalf("%s: status %d\n%s", name, status, text)
 	}
 }
 
 var endButton = regexp.MustCompile(`name="end" value="([^"]+)" aria-label="Log out ([^",]+)`)
 
-// devices reads what the page lists beside the present session: ids by names.
+// devices returns the IDs of the other sessions on the page, by name.
 func (p *page) devices(n server) map[string]string {
 	p.t.Helper()
-	_, text := p.ask(n, http.MethodGet, "devices", nil)
+	_, text := p.request(n, http.MethodGet, "devices", nil)
 	found := map[string]string{}
 	for _, button := range endButton.FindAllStringSubmatch(text, -1) {
 		found[button[2]] = button[1]
@@ -112,7 +113,7 @@ func (p *page) devices(n server) map[string]string {
 	return found
 }
 
-// delegate makes a session for a program and returns its key.
+// delegate creates a delegated session and returns its key.
 func (p *page) delegate(n server, label string) (key string) {
 	p.t.Helper()
 	body, err := json.Marshal(map[string]string{"label": label})
@@ -127,7 +128,7 @@ func (p *page) delegate(n server, label string) (key string) {
 	return issued.Key
 }
 
-// send asks a node with a key.
+// send sends a request with a key to a node.
 func send(t *testing.T, n server, method, path, key, body string) (status int, text string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.api+path, strings.NewReader(body))
@@ -138,14 +139,14 @@ func send(t *testing.T, n server, method, path, key, body string) (status int, t
 	if body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}
-	answer, err := http.DefaultTransport.RoundTrip(r)
+	reply, err := http.DefaultTransport.RoundTrip(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	read, err := io.ReadAll(answer.Body)
+	defer reply.Body.Close()
+	read, err := io.ReadAll(reply.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer.StatusCode, string(read)
+	return reply.StatusCode, string(read)
 }

@@ -20,22 +20,22 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// TestLeaderDiesUnderAShop kills the leader, and later another node, under users of an Express shop behind HAProxy.
-// Nobody is logged out, and nobody sees another one's session.
-func TestLeaderDiesUnderAShop(t *testing.T) {
+// The leader, and later another node, is killed while users browse an Express shop behind HAProxy. No user is logged
+// out or sees another's session.
+func TestFailover_ExpressShop(t *testing.T) {
 	for _, c := range []struct {
-		folder string
-		// lost is how many requests each user may lose with each node that dies: the one that was under way.
+		appDir string
+		// lost is how many requests each user may lose per killed node: the one in flight.
 		lost int
 	}{
-		{"node/express-ioredis", 0}, // ioredis repeats what had no answer
+		{"node/express-ioredis", 0}, // ioredis retries unanswered commands
 		{"node/express", 1},         // node-redis does not
 	} {
-		t.Run(c.folder, func(t *testing.T) {
+		t.Run(c.appDir, func(t *testing.T) {
 			nodes := startClusterWith(t, 3, 500*time.Millisecond)
 			address := behindHAProxy(t, nodes, nodes.add(t, "shop")[0])
-			shop := clientOf(t, c.folder).start(t, []string{address, address})
-			crowd := startCrowd(t, shop, 200)
+			shop := clientOf(t, c.appDir).start(t, []string{address, address})
+			crowd := startUsers(t, shop, 200)
 			crowd.awaitClicks(3)
 			var kills []time.Time
 			for range 2 {
@@ -47,13 +47,13 @@ func TestLeaderDiesUnderAShop(t *testing.T) {
 				node.awaitReady(t)
 				crowd.awaitClicks(1)
 			}
-			crowd.leave()
-			crowd.judge(c.lost*len(kills), kills)
+			crowd.stop()
+			crowd.verify(c.lost*len(kills), kills)
 		})
 	}
 }
 
-// leader returns the node that leads the cluster.
+// leader returns the cluster's leader.
 func (c *cluster) leader() *server {
 	c.t.Helper()
 	var cluster struct {
@@ -75,8 +75,8 @@ func (c *cluster) leader() *server {
 	return nil
 }
 
-// behindHAProxy puts HAProxy in front of three nodes, with the configuration that people deploy. It returns the address
-// of an application there.
+// behindHAProxy starts HAProxy with the shipped configuration in front of three nodes, and returns an application's URL
+// there.
 func behindHAProxy(t *testing.T, c *cluster, application string) string {
 	t.Helper()
 	path, err := exec.LookPath("haproxy")
@@ -105,22 +105,22 @@ func behindHAProxy(t *testing.T, c *cluster, application string) string {
 	return address.String()
 }
 
-// crowd is users who click until they leave.
-type crowd struct {
+// userGroup is a set of users who click until stopped.
+type userGroup struct {
 	t       *testing.T
 	users   []*user
 	left    chan struct{}
 	working sync.WaitGroup
 }
 
-// user is somebody who is logged in to the shop and clicks about once a second.
+// user is logged in to the shop and clicks about once a second.
 type user struct {
 	*browser
 	want   session
 	clicks atomic.Int64
 	took   []click
-	lost   []string // requests without an answer, and changes that were gone
-	wrong  []string // what must never be
+	lost   []string // failed requests and lost changes
+	wrong  []string // invariant violations
 }
 
 type click struct {
@@ -128,13 +128,13 @@ type click struct {
 	took  time.Duration
 }
 
-// startCrowd logs n users in.
-func startCrowd(t *testing.T, shop *site, n int) *crowd {
+// startUsers logs n users in.
+func startUsers(t *testing.T, shop *site, n int) *userGroup {
 	t.Helper()
-	c := &crowd{t: t, left: make(chan struct{})}
+	c := &userGroup{t: t, left: make(chan struct{})}
 	for i := range n {
 		u := &user{browser: shop.browser(t), want: session{User: fmt.Sprintf("user-%d", i)}}
-		u.last = i // half of them begin at the other process
+		u.last = i // half of them start at the other process
 		u.logIn(u.want.User)
 		c.users = append(c.users, u)
 	}
@@ -150,12 +150,12 @@ func startCrowd(t *testing.T, shop *site, n int) *crowd {
 			}
 		})
 	}
-	t.Cleanup(c.leave)
+	t.Cleanup(c.stop)
 	return c
 }
 
-// leave returns when the last request has its answer.
-func (c *crowd) leave() {
+// stop returns when the last request has completed.
+func (c *userGroup) stop() {
 	select {
 	case <-c.left:
 	default:
@@ -164,10 +164,10 @@ func (c *crowd) leave() {
 	c.working.Wait()
 }
 
-// awaitClicks waits until each user has had n more answers.
-func (c *crowd) awaitClicks(n int64) {
+// awaitClicks waits until each user has received n more responses.
+func (c *userGroup) awaitClicks(n int64) {
 	c.t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	before := make([]int64, len(c.users))
 	for i, u := range c.users {
 		before[i] = u.clicks.Load()
@@ -175,14 +175,14 @@ func (c *crowd) awaitClicks(n int64) {
 	for i, u := range c.users {
 		for u.clicks.Load() < before[i]+n {
 			if time.Now().After(deadline) {
-				c.t.Fatalf("%s had fewer than %d answers within %v", u.want.User, n, patience)
+				c.t.Fatalf("%s got fewer than %d responses within %v", u.want.User, n, waitTimeout)
 			}
 			time.Sleep(5 * time.Millisecond)
 		}
 	}
 }
 
-// click looks at a page, or changes something, and compares the answer.
+// click views a page or makes a change, and checks the response.
 func (u *user) click() {
 	method, path := http.MethodGet, "/"
 	changes := u.clicks.Load()%3 == 0
@@ -190,7 +190,7 @@ func (u *user) click() {
 		method, path = http.MethodPost, "/change"
 	}
 	begun := time.Now()
-	status, body, err := u.ask(method, u.next(path))
+	status, body, err := u.request(method, u.next(path))
 	u.took = append(u.took, click{begun, time.Since(begun)})
 	defer u.clicks.Add(1)
 	if err != nil || status != http.StatusOK {
@@ -209,7 +209,7 @@ func (u *user) click() {
 	switch {
 	case got == want:
 	case got.User == want.User && got.N == want.N-1:
-		// express-session answers before it knows that a change was not saved.
+		// express-session responds before it learns that a save failed.
 		u.lost = append(u.lost, fmt.Sprintf("a change: got %v, want %v", got, want))
 	default:
 		u.wrong = append(u.wrong, fmt.Sprintf("%s %s: got %v, want %v", method, path, got, want))
@@ -217,10 +217,10 @@ func (u *user) click() {
 	u.want.N = got.N
 }
 
-// judge allows each user to lose some requests, and none to get a wrong answer. It says how long requests took.
-func (c *crowd) judge(lost int, kills []time.Time) {
+// verify allows each user some lost requests, but no wrong response. It logs the latencies.
+func (c *userGroup) verify(lost int, kills []time.Time) {
 	c.t.Helper()
-	const outage = 3 * time.Second // requests that begin so soon after a kill are counted apart
+	const outage = 3 * time.Second // requests this soon after a kill are reported separately
 	var quiet, failing []time.Duration
 	allLost := 0
 	for _, u := range c.users {

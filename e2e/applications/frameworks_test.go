@@ -31,36 +31,36 @@ func frameworks() []framework {
 	return []framework{
 		{
 			// Spring keeps a session for five minutes after its logout (anonymous) and after its timeout (bob).
-			client:    client{folder: "java/spring-indexed", command: java},
+			client:    client{dir: "java/spring-indexed", command: java},
 			processes: 2, scenario: springScenario, sessions: []string{"", "ann", "ann", "bob"},
 		},
 		{
-			client:    client{folder: "gitea", command: gitea, userField: "uname", sessionPattern: "{id:16}"},
+			client:    client{dir: "gitea", command: gitea, userField: "uname", sessionPattern: "{id:16}"},
 			processes: 1, scenario: giteaScenario, sessions: []string{"ann"},
 		},
 		{
-			client:    client{folder: "php/laravel", command: laravel},
+			client:    client{dir: "php/laravel", command: laravel},
 			processes: 2, scenario: laravelScenario, sessions: []string{"", "", "ann"},
 		},
 		{
-			client:    client{folder: "python/allauth", command: python},
+			client:    client{dir: "python/allauth", command: python},
 			processes: 2, scenario: allauthScenario, sessions: []string{"1"},
 		},
 		{
-			client:    client{folder: "ruby/rails", command: rails},
+			client:    client{dir: "ruby/rails", command: rails},
 			env:       []string{fmt.Sprint("WINDOW_END=", time.Now().Add(time.Hour).Unix())},
 			processes: 2, scenario: railsScenario, sessions: []string{"", "", "ann"},
 		},
 		{
-			client:    client{folder: "python/flask-limiter", command: python},
+			client:    client{dir: "python/flask-limiter", command: python},
 			processes: 2, scenario: flaskLimiterScenario, sessions: []string{"ann"},
 		},
 		{
-			client: client{folder: "node/better-auth", command: node}, env: []string{"NODE_ENV=production"},
+			client: client{dir: "node/better-auth", command: node}, env: []string{"NODE_ENV=production"},
 			processes: 2, scenario: betterAuthScenario, sessions: []string{"ann"},
 		},
 		{
-			client:    client{folder: "node/express-realtime", command: node},
+			client:    client{dir: "node/express-realtime", command: node},
 			processes: 2, scenario: expressScenario, sessions: []string{"ann", "bob"},
 		},
 	}
@@ -99,19 +99,19 @@ func TestFrameworks_OverHydrastore(t *testing.T) {
 
 func (f framework) run(t *testing.T, urls []string) {
 	t.Helper()
-	command, err := f.command(t, f.folder)
+	command, err := f.command(t, f.dir)
 	testutil.RequireExternal(t, err)
 	command.Env = slices.Concat(command.Environ(), f.env, []string{"TMPDIR=" + t.TempDir()})
 	f.scenario(t, startSite(t, command, urls[:f.processes]))
 }
 
-func laravel(_ *testing.T, folder string) (*exec.Cmd, error) {
-	return fromDebian(folder, []string{"php", "../serve.php", "shop.php"},
+func laravel(_ *testing.T, appDir string) (*exec.Cmd, error) {
+	return fromDebian(appDir, []string{"php", "../serve.php", "shop.php"},
 		"php", "-r", "new Redis; require 'Illuminate/autoload.php';")
 }
 
-func rails(_ *testing.T, folder string) (*exec.Cmd, error) {
-	return fromDebian(folder, []string{"ruby", "shop.rb"},
+func rails(_ *testing.T, appDir string) (*exec.Cmd, error) {
+	return fromDebian(appDir, []string{"ruby", "shop.rb"},
 		"ruby", "-e", "%w[railties puma rack-attack redis-actionpack warden].each { gem _1 }")
 }
 

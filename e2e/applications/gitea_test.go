@@ -15,14 +15,14 @@ import (
 )
 
 // gitea starts the unmodified Gitea that scripts/ci-deps has installed.
-func gitea(_ *testing.T, folder string) (*exec.Cmd, error) {
+func gitea(_ *testing.T, appDir string) (*exec.Cmd, error) {
 	bin := testutil.ToolPath("gitea", "bin")
 	for _, program := range []string{filepath.Join(bin, "gitea"), "curl"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return nil, fmt.Errorf("%w: scripts/ci-deps installs it", err)
 		}
 	}
-	command := exec.Command("sh", filepath.Join("testdata", folder, "serve.sh"))
+	command := exec.Command("sh", filepath.Join("testdata", appDir, "serve.sh"))
 	command.Env = append(command.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 	return command, nil
 }

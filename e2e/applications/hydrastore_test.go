@@ -16,16 +16,16 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// TestClientsOverHydrastore runs each application once for each node of a cluster. Every page comes from the next node.
-func TestClientsOverHydrastore(t *testing.T) {
+// Each application runs one process per cluster node, and consecutive pages use different nodes.
+func TestClients_OverHydrastore(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 2)
 	for _, c := range clients() {
-		t.Run(path.Join(c.folder, c.variant), func(t *testing.T) {
+		t.Run(path.Join(c.dir, c.variant), func(t *testing.T) {
 			t.Parallel()
 			s := c.startOver(t, nodes)
 			s.usersOf = &application{nodes, c.id()}
-			s.keepsRevokedID = path.Join(c.folder, c.variant) == "go/gin"
+			s.keepsRevokedID = path.Join(c.dir, c.variant) == "go/gin"
 			c.test(t, s, c.breaks)
 			for _, got := range s.usersOf.incidents(t, s.urls) {
 				if got.Kind != "stale_write" && got.Kind != "login_after_revoke" {
@@ -36,19 +36,19 @@ func TestClientsOverHydrastore(t *testing.T) {
 	}
 }
 
-// TestViewsOfAnUnchangedSession: page views cost no entry of the log, although each of these libraries sends a write in
-// each request. That does not hold for libraries that store a timestamp in the value, such as @fastify/session.
-func TestViewsOfAnUnchangedSession(t *testing.T) {
+// Page views of an unchanged session add no log entry, although each of these libraries sends a write per request. That
+// does not hold for libraries that store a timestamp in the value, such as @fastify/session.
+func TestClients_PageViewsWriteNoLogEntries(t *testing.T) {
 	t.Parallel()
 	const views = 40
 	nodes := startCluster(t, 1)
-	for _, folder := range []string{"node/express", "php/phpredis", "python/flask-session"} {
-		t.Run(folder, func(t *testing.T) { // one after the other: they count the same entries
-			c := clientOf(t, folder)
+	for _, appDir := range []string{"node/express", "php/phpredis", "python/flask-session"} {
+		t.Run(appDir, func(t *testing.T) { // sequential: they share the entry count
+			c := clientOf(t, appDir)
 			b := c.startOver(t, nodes).browser(t)
 			b.logIn("ann")
 			want := b.post("/change")
-			for { // a use is recorded once in a while, so a slow machine tries again
+			for { // touches are recorded periodically, so retry on a slow machine
 				start, before := time.Now(), nodes.entries()
 				for range views {
 					if err := b.expect("the browser", want); err != nil {
@@ -67,7 +67,7 @@ func TestViewsOfAnUnchangedSession(t *testing.T) {
 	}
 }
 
-// entries is how many entries the log has had.
+// entries returns the number of log entries so far.
 func (c *cluster) entries() int {
 	c.t.Helper()
 	status, text, err := c.nodes[0].get(c.t, "/metrics")
@@ -82,15 +82,15 @@ func (c *cluster) entries() int {
 	return int(n)
 }
 
-// TestOnePersonInThreeApplications logs somebody in to a shop, a forum and an admin site that have the same users. An
-// operator sees the three sessions and ends them all.
-func TestOnePersonInThreeApplications(t *testing.T) {
+// One user logs in to a shop, a forum and an admin site that share a realm. An operator lists the three sessions and
+// revokes them all.
+func TestRealm_SharedByThreeApplications(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 2)
-	folders := map[string]string{"shop": "node/express", "forum": "php/phpredis", "admin-site": "python/django"}
+	appDirs := map[string]string{"shop": "node/express", "forum": "php/phpredis", "admin-site": "python/django"}
 	browsers := map[string]*browser{}
-	for name, folder := range folders {
-		c := clientOf(t, folder)
+	for name, appDir := range appDirs {
+		c := clientOf(t, appDir)
 		s := c.start(t, nodes.add(t, name, "--realm", "staff", "--user-field", c.userField))
 		browsers[name] = s.browser(t)
 		browsers[name].logIn("ann")
@@ -102,16 +102,16 @@ func TestOnePersonInThreeApplications(t *testing.T) {
 	}
 	nodes.operate(t, "session", "revoke", "--of-user", "staff/ann")
 	for name, b := range browsers {
-		if err := b.expect(name, nobody); err != nil {
+		if err := b.expect(name, anonymous); err != nil {
 			t.Error(err)
 		}
 	}
-	if got := nodes.applicationsOf(t, "staff/bob"); len(got) != len(folders) {
+	if got := nodes.applicationsOf(t, "staff/bob"); len(got) != len(appDirs) {
 		t.Errorf("bob's sessions are of %v, want all three", got)
 	}
 }
 
-// applicationsOf lists the applications of a user's sessions, one for each session.
+// applicationsOf returns the application of each of a user's sessions.
 func (c *cluster) applicationsOf(t *testing.T, user string) []string {
 	t.Helper()
 	var list struct {
@@ -132,7 +132,7 @@ func (c *cluster) applicationsOf(t *testing.T, user string) []string {
 	return all
 }
 
-// application is one as an operator sees it.
+// application is the operator's view of an application.
 type application struct {
 	nodes *cluster
 	name  string
@@ -148,27 +148,27 @@ func (a *application) revoke(t *testing.T, user string) {
 	a.nodes.operate(t, "session", "revoke", "--of-user", a.name+"/"+user)
 }
 
-// clientOf returns the first row of a folder.
-func clientOf(t *testing.T, folder string) client {
+// clientOf returns the first row of a directory.
+func clientOf(t *testing.T, appDir string) client {
 	t.Helper()
 	all := clients()
-	i := slices.IndexFunc(all, func(c client) bool { return c.folder == folder })
+	i := slices.IndexFunc(all, func(c client) bool { return c.dir == appDir })
 	if i < 0 {
-		t.Fatalf("no row has the folder %s", folder)
+		t.Fatalf("no row has the directory %s", appDir)
 	}
 	return all[i]
 }
 
-// id names the application of a row in the cluster.
-func (c client) id() string { return strings.ReplaceAll(path.Join(c.folder, c.variant), "/", "-") }
+// id returns the row's application name in the cluster.
+func (c client) id() string { return strings.ReplaceAll(path.Join(c.dir, c.variant), "/", "-") }
 
-// startOver runs the application once for each node of a cluster.
+// startOver runs one application process per cluster node.
 func (c client) startOver(t *testing.T, nodes *cluster) *site {
 	t.Helper()
 	return c.start(t, nodes.add(t, c.id(), c.flags()...))
 }
 
-// flags are those that "app add" needs for the application.
+// flags returns the application's flags for "app add".
 func (c client) flags() (flags []string) {
 	if c.sessionPattern != "" {
 		flags = append(flags, "--session-pattern", c.sessionPattern)
@@ -179,10 +179,10 @@ func (c client) flags() (flags []string) {
 	return flags
 }
 
-// start runs the application once for each address of its store.
+// start runs one application process per store address.
 func (c client) start(t *testing.T, addresses []string) *site {
 	t.Helper()
-	command, err := c.command(t, c.folder)
+	command, err := c.command(t, c.dir)
 	testutil.RequireExternal(t, err)
 	return startSite(t, command, addresses)
 }

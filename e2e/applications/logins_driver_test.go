@@ -66,7 +66,7 @@ func (d *deployment) serve(launch launcher, env []string) *site {
 	_, port, _ := strings.Cut(address, ":")
 	command.Env = append(append(command.Environ(), env...), "PORT="+port, "TMPDIR="+d.t.TempDir())
 	p := startProgram(d.t, command)
-	for timeout := time.After(patience); ; {
+	for timeout := time.After(waitTimeout); ; {
 		if connection, err := net.Dial("tcp", address); err == nil {
 			connection.Close()
 			return &site{addresses: []string{address}, header: d.header}
@@ -75,7 +75,7 @@ func (d *deployment) serve(launch launcher, env []string) *site {
 		case <-p.ended:
 			d.t.Fatalf("%s exited before it listened", command)
 		case <-timeout:
-			d.t.Fatalf("%s does not listen after %v", command, patience)
+			d.t.Fatalf("%s does not listen after %v", command, waitTimeout)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

@@ -176,8 +176,8 @@ func otherStacks() []loginStack {
 }
 
 // shared starts an application that other tests also use.
-func shared(command func(*testing.T, string) (*exec.Cmd, error), folder string) launcher {
-	return func(t *testing.T) (*exec.Cmd, error) { return command(t, folder) }
+func shared(command func(*testing.T, string) (*exec.Cmd, error), appDir string) launcher {
+	return func(t *testing.T) (*exec.Cmd, error) { return command(t, appDir) }
 }
 
 // script starts a file of testdata/logins with the packages that scripts/test-applications has installed.

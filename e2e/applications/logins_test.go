@@ -104,13 +104,13 @@ func (a *application) profile(t *testing.T) string {
 }
 
 func (s loginStack) row(control, got loginResult) string {
-	answer := map[bool]string{true: "yes", false: "**no**"}
-	recognised := answer[got.recognised]
+	reply := map[bool]string{true: "yes", false: "**no**"}
+	recognised := reply[got.recognised]
 	if got.profile != "" {
 		recognised += ", `" + got.profile + "`"
 	}
 	cells := []string{
-		s.name, answer[control.works] + " / " + answer[got.works], recognised,
+		s.name, reply[control.works] + " / " + reply[got.works], recognised,
 		control.staleWrite, got.staleWrite, control.revoke.String(), got.revoke.String(),
 	}
 	for i := range cells {

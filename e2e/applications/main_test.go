@@ -10,14 +10,14 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// programs is the folder of programs that tests have built.
-var programs string
+// binDir holds the programs that tests have built.
+var binDir string
 
 func TestMain(m *testing.M) {
-	testutil.SetParallel(4) // an application that waits for its store leaves the processor to others
+	testutil.SetParallel(4) // applications mostly wait for their store
 	var err error
-	if programs, err = os.MkdirTemp("", "hydrastore-applications-"); err != nil {
+	if binDir, err = os.MkdirTemp("", "hydrastore-applications-"); err != nil {
 		log.Fatal(err)
 	}
-	os.Exit(testutil.VerifyNoLeaks(m, func() { _ = os.RemoveAll(programs) }))
+	os.Exit(testutil.VerifyNoLeaks(m, func() { _ = os.RemoveAll(binDir) }))
 }

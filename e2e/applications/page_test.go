@@ -13,7 +13,7 @@ import (
 
 var update = flag.Bool("update", false, "write the table of docs/session-libraries.md")
 
-// TestLibrariesPage: the page's table is what the applications are tested for.
+// TestLibrariesPage checks that the documented table matches the tested properties.
 func TestLibrariesPage(t *testing.T) {
 	t.Parallel()
 	const page, end = "../../docs/session-libraries.md", "<!-- end of libraries -->"
@@ -34,42 +34,43 @@ func TestLibrariesPage(t *testing.T) {
 		return
 	}
 	if string(text) != want {
-		t.Errorf("the table is not what is tested. Run: go test -tags integration ./e2e/applications -run TestLibrariesPage -update\n%s",
+		t.Errorf("the table is not what is tested. Run: go test -tags integration ./e2e/applications -run "+
+			"TestLibrariesPage -update\n%s",
 			librariesTable())
 	}
 }
 
 func librariesTable() string {
 	var b strings.Builder
-	b.WriteString("| library | new id at the log-in | late save | old cookie | list | clear | users | what to set |\n" +
-		"| --- | --- | --- | --- | --- | --- | --- | --- |\n")
+	b.WriteString("| library | new id at login | stale write | old cookie | list | clear | users | what to set |\n| --- " +
+		"| --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, c := range clients() {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s | %s |\n", c.name, c.shown(logInRenews), c.lateSaves(),
-			c.shown(oldCookieLogsIn), c.shown(sessionsAreListed), c.shown(allCanBeEnded), c.shown(usersAreKnown), c.settings())
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s | %s |\n", c.name, c.cell(loginRenewsID), c.staleWriteCell(),
+			c.cell(oldCookieLogsIn), c.cell(sessionsAreListed), c.cell(allCanBeCleared), c.cell(usersAreKnown), c.settings())
 	}
 	return b.String()
 }
 
-func (c client) shown(p promise) string {
+func (c client) cell(p property) string {
 	if _, broken := c.breaks[p]; broken {
 		return "no"
 	}
 	return "yes"
 }
 
-func (c client) lateSaves() string {
-	for _, p := range []promise{lateSaveIsLost, lateSaveSparesNew} {
+func (c client) staleWriteCell() string {
+	for _, p := range []property{staleWriteIsDropped, staleWriteSparesNextLogin} {
 		if _, broken := c.breaks[p]; broken {
 			return "**logs in again**"
 		}
 	}
-	if _, broken := c.breaks[lateSaveAfterView]; broken {
+	if _, broken := c.breaks[staleWriteAfterView]; broken {
 		return "dropped, until [the old cookie is used again](#when-a-late-save-logs-in-again)"
 	}
 	return "dropped"
 }
 
-// settings are those that the application needs in addition to its address.
+// settings returns what the application needs in addition to its URL.
 func (c client) settings() string {
 	var all []string
 	if c.sessionPattern != "" {

@@ -7,11 +7,11 @@ import (
 	"syscall"
 )
 
-// processGroup puts an application and the workers that it starts into a group of their own. The kernel ends the
-// application when the tests are killed, as after their timeout: no cleanup runs then.
+// processGroup puts an application and its workers into their own process group. The kernel kills the application if
+// the test binary is killed, for example on a timeout, when no cleanup runs.
 func processGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// endGroup ends the application and its workers.
-func endGroup(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGKILL) } // it may have ended
+// killGroup kills the application and its workers.
+func killGroup(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGKILL) } // it may have exited

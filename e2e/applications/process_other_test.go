@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// processGroup has no counterpart here: after a killed test run, look for processes that are left.
+// processGroup is not supported on this platform: a killed test run may leave processes behind.
 func processGroup() *syscall.SysProcAttr { return nil }
 
-func endGroup(p *os.Process) { _ = p.Kill() } // it may have ended
+func endGroup(p *os.Process) { _ = p.Kill() } // it may have exited

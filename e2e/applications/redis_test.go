@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
-// plainRedis starts a real Redis that lets in the application alone, with its name and key. The key is enough, too:
-// ioredis 4, which koa-redis brings along, does not send the name.
+// plainRedis starts a real Redis that admits only the application, by name and key. The key alone also works, because
+// ioredis 4, a dependency of koa-redis, does not send the name.
 func plainRedis(t *testing.T) []string {
 	t.Helper()
 	_, err := redistest.Path()

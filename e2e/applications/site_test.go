@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// patience bounds waits for what a good run has within seconds; a busy machine needs more.
-const patience = 3 * time.Minute
+// waitTimeout bounds waits that normally take seconds, with a margin for busy machines.
+const waitTimeout = 3 * time.Minute
 
 // site is one application, with a process for each node of its store.
 type site struct {
@@ -27,7 +27,7 @@ type site struct {
 	keepsRevokedID bool // the library stores the next login under the id of a missing session
 }
 
-// startSite starts the application once for each address of the store, side by side, and waits until all listen.
+// startSite starts one process per store address, in parallel, and waits until all listen.
 func startSite(t *testing.T, command *exec.Cmd, stores []string) *site {
 	t.Helper()
 	s := &site{urls: stores}
@@ -43,7 +43,7 @@ func startSite(t *testing.T, command *exec.Cmd, stores []string) *site {
 	return s
 }
 
-// startApplication starts a process that ends with the test. await returns when it listens.
+// startApplication starts a process that is killed when the test ends. await blocks until it listens.
 func startApplication(t *testing.T, command *exec.Cmd, store string) (address string, await func()) {
 	t.Helper()
 	address = freeAddress(t)
@@ -61,17 +61,17 @@ func startApplication(t *testing.T, command *exec.Cmd, store string) (address st
 		case <-running.ready:
 		case <-running.ended:
 			t.Fatalf("%s ended before it was ready", command)
-		case <-time.After(patience):
-			t.Fatalf("%s is not ready after %v", command, patience)
+		case <-time.After(waitTimeout):
+			t.Fatalf("%s is not ready after %v", command, waitTimeout)
 		}
 	}
 }
 
-// process ends with the test, and not before, unless the test kills it.
+// process must run until the test ends or kills it.
 type process struct {
 	*exec.Cmd
-	ready  chan struct{} // closed when the process prints that word
-	ended  chan struct{} // closed when it has ended
+	ready  chan struct{} // closed when the process prints "ready"
+	ended  chan struct{} // closed when it has exited
 	killed bool
 }
 
@@ -93,10 +93,10 @@ func startProgram(t *testing.T, command *exec.Cmd) *process {
 	p := &process{Cmd: command, ready: make(chan struct{}), ended: make(chan struct{})}
 	go func() {
 		defer close(p.ended)
-		told := false
+		announced := false
 		for lines := bufio.NewScanner(stdout); lines.Scan(); {
-			if !told && strings.TrimSpace(lines.Text()) == "ready" {
-				told = true
+			if !announced && strings.TrimSpace(lines.Text()) == "ready" {
+				announced = true
 				close(p.ready)
 			}
 			_, _ = output.WriteString(lines.Text() + "\n")
@@ -120,9 +120,9 @@ func startProgram(t *testing.T, command *exec.Cmd) *process {
 	return p
 }
 
-// kill ends the process at once, as kill -9 does.
+// kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
 	p.killed = true
-	endGroup(p.Process)
+	killGroup(p.Process)
 	<-p.ended
 }

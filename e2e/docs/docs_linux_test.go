@@ -14,17 +14,18 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// stays matches commands that run until they are stopped, and says whether they listen.
-var stays = regexp.MustCompile(`\b(hydrastore (?:server|dev)|node \S+\.m?js|redis-server|prometheus)(?:\s|$)` +
+// longRunning matches commands that run until stopped, and captures whether they listen.
+var longRunning = regexp.MustCompile(`\b(hydrastore (?:server|dev)|node \S+\.m?js|redis-server|prometheus)(?:\s|$)` +
 	`|\b(?:hydrastore (?:events|backup --every)|curl -N)\b`)
 
-// password is what the reader types where one is asked for, unless hydrastore dev has printed another.
+// password is entered at password prompts, unless hydrastore dev has printed another.
 const password = "Orbit-4-cobalt-lantern"
 
-// leftOut is how many blocks of commands no test runs. Their pages say why. Add no others that a test could run.
-var leftOut = map[string]int{
+// notRunBlocks is the number of command blocks per page that no test runs. The pages give the reasons. Do not add
+// blocks that a test could run.
+var notRunBlocks = map[string]int{
 	"README.md":           1, // the tests themselves
-	"docs/performance.md": 1, // an hour of measuring
+	"docs/performance.md": 1, // an hour of benchmarks
 }
 
 // TestPages runs every command of each page.
@@ -54,10 +55,10 @@ func TestPages(t *testing.T) {
 		name := strings.TrimPrefix(path, "../../")
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &reader{t: t, path: path, binary: binary, seen: seen{got: map[string]string{}}}
+			r := &reader{t: t, path: path, binary: binary, seen: outputMatcher{got: map[string]string{}}}
 			r.read()
-			if r.left != leftOut[name] {
-				t.Errorf("%d blocks are marked as not run, and leftOut says %d", r.left, leftOut[name])
+			if r.left != notRunBlocks[name] {
+				t.Errorf("%d blocks are marked as not run, but notRunBlocks has %d", r.left, notRunBlocks[name])
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -66,20 +67,20 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// reader does what a page says.
+// reader executes a page.
 type reader struct {
 	t            *testing.T
 	path, binary string
 	shell        *shell // nil until it is needed
-	seen         seen
+	seen         outputMatcher
 	servers      []server
-	started      bool     // one of them, since all were ready
-	awaited      []func() // output of servers that the page shows; some of it comes only after later commands
+	started      bool     // a server was started since all were last ready
+	awaited      []func() // checks of server output, which may appear only after later commands
 
-	ran, elsewhere, left int // blocks
+	ran, elsewhere, left int // block counts
 }
 
-// server is a command that runs on.
+// server is a long-running command.
 type server struct {
 	job     string // its process group
 	listens bool
@@ -100,7 +101,7 @@ func (r *reader) read() {
 			r.t.Logf("line %d is not run: %s", b.line, b.notRun)
 			r.left++
 		case b.language == "":
-			r.t.Errorf("line %d: say what the block is, such as ```sh, ```console or ```text", b.line)
+			r.t.Errorf("line %d: declare the block's kind, such as ```sh, ```console or ```text", b.line)
 		case b.file != "":
 			r.must(b, "cat > "+b.file+" <<'END OF FILE'\n"+b.text+"END OF FILE")
 		case b.language == "sh", b.language == "console":
@@ -109,16 +110,16 @@ func (r *reader) read() {
 			}
 			for _, s := range b.steps() {
 				if !r.do(b, s) {
-					return // what follows builds on it
+					return // later blocks depend on it
 				}
 			}
 		}
 	}
-	r.judgeServers(b)
+	r.checkServerOutput(b)
 }
 
-// asks matches the lines in which another test asks for the first block of a page that contains a text.
-var asks = regexp.MustCompile(`(?m)^[^#/\n]*\b(?:type_in|from_page|fromPage)\b.*?["'](.+?)["']`)
+// blockReference matches the lines in which another test selects a page's first block that contains a text.
+var blockReference = regexp.MustCompile(`(?m)^[^#/\n]*\b(?:type_in|from_page|fromPage)\b.*?["'](.+?)["']`)
 
 // checkOther reports an error unless another test reads this block from the page.
 func (r *reader) checkOther(b block, blocks []block) {
@@ -128,7 +129,7 @@ func (r *reader) checkOther(b block, blocks []block) {
 		r.t.Errorf("line %d: %v", b.line, err)
 		return
 	}
-	for _, m := range asks.FindAllStringSubmatch(string(test), -1) {
+	for _, m := range blockReference.FindAllStringSubmatch(string(test), -1) {
 		found := slices.IndexFunc(blocks, func(b block) bool { return !b.hidden && strings.Contains(b.text, m[1]) })
 		if found >= 0 && blocks[found].line == b.line {
 			return
@@ -137,8 +138,8 @@ func (r *reader) checkOther(b block, blocks []block) {
 	r.t.Errorf("line %d: %s does not take this block from the page", b.line, b.runBy)
 }
 
-// judgeServers compares what the servers have printed with what the page shows.
-func (r *reader) judgeServers(b block) {
+// checkServerOutput compares the servers' output with the page.
+func (r *reader) checkServerOutput(b block) {
 	r.t.Helper()
 	if r.started {
 		r.awaitServers(b)
@@ -149,18 +150,18 @@ func (r *reader) judgeServers(b block) {
 	r.awaited = nil
 }
 
-// stopServers does what a reader does with Ctrl-C.
+// stopServers stops the servers as Ctrl-C does.
 func (r *reader) stopServers(b block) {
 	r.t.Helper()
-	r.judgeServers(b)
-	r.seen.output += r.said()
+	r.checkServerOutput(b)
+	r.seen.output += r.serverOutput()
 	for _, s := range r.servers {
 		r.must(b, "kill -INT -- -"+s.job+"; wait "+s.job+"; true")
 	}
 	r.servers = nil
 }
 
-// must types what every reader manages.
+// must runs a helper command that must succeed.
 func (r *reader) must(b block, command string) string {
 	r.t.Helper()
 	if r.shell == nil {
@@ -176,17 +177,17 @@ func (r *reader) must(b block, command string) string {
 
 func (r *reader) do(b block, s step) bool {
 	r.t.Helper()
-	runsOn := stays.MatchString(s.command) && !strings.Contains(s.command, "--once")
+	runsOn := longRunning.MatchString(s.command) && !strings.Contains(s.command, "--once")
 	if !runsOn || strings.Contains(s.command, "…") { // a cluster is ready when all of its nodes run
 		r.awaitServers(b)
 	}
 	command := r.seen.fill(s.command)
 	if command == "" { // the output of a server
-		return r.same(b, s, r.said, false)
+		return r.same(b, s, r.serverOutput, false)
 	}
 	if runsOn {
 		r.start(b, command)
-		r.awaited = append(r.awaited, func() { r.same(b, s, r.said, false) })
+		r.awaited = append(r.awaited, func() { r.same(b, s, r.serverOutput, false) })
 		return true
 	}
 	r.must(b, "true")
@@ -197,14 +198,16 @@ func (r *reader) do(b block, s step) bool {
 		return r.same(b, s, func() string { return text }, true)
 	}
 	if code != 0 {
-		r.t.Errorf("line %d: %s\nexit code %d\n%s\nThe servers have printed\n%s", b.line, command, code, text, r.said())
+		r.t.Errorf("line %d: %s\nexit code %d\n%s\nThe servers have printed\n%s", b.line, command, code, text,
+			r.serverOutput())
 	}
 	return code == 0
 }
 
 func (r *reader) same(b block, s step, real func() string, whole bool) bool {
 	r.t.Helper()
-	for end := time.Now().Add(patience / 4); !r.seen.compare(s.output, real(), whole); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(commandTimeout / 4); !r.seen.compare(s.output, real(),
+		whole); time.Sleep(50 * time.Millisecond) {
 		if whole || time.Now().After(end) {
 			r.t.Errorf("line %d: %s\nprints\n%s\nand the page shows\n%s", b.line, s.command, real(), s.output)
 			return false
@@ -213,19 +216,19 @@ func (r *reader) same(b block, s step, real func() string, whole bool) bool {
 	return true
 }
 
-// start lets a server run on.
+// start starts a long-running command.
 func (r *reader) start(b block, command string) {
 	r.t.Helper()
 	r.must(b, "true")
-	s := server{output: filepath.Join(r.shell.folder, fmt.Sprintf("server-%d", len(r.servers)+1))}
+	s := server{output: filepath.Join(r.shell.dir, fmt.Sprintf("server-%d", len(r.servers)+1))}
 	r.must(b, ": >"+s.output)
 	s.job = strings.TrimSpace(r.must(b, "{\n"+command+"\n} >"+s.output+" 2>&1 &\necho $!"))
-	s.listens = stays.FindStringSubmatch(command)[1] != ""
+	s.listens = longRunning.FindStringSubmatch(command)[1] != ""
 	r.servers = append(r.servers, s)
 	r.started = true
 }
 
-// awaitServers waits, as a reader does, until the servers that were started are ready.
+// awaitServers waits until the started servers are ready.
 func (r *reader) awaitServers(b block) {
 	r.t.Helper()
 	if len(r.servers) == 0 {
@@ -237,19 +240,19 @@ func (r *reader) awaitServers(b block) {
 			listening = append(listening, s.job)
 		}
 	}
-	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(commandTimeout); ; time.Sleep(50 * time.Millisecond) {
 		code, _ := r.shell.run("servers_ready " + strings.Join(listening, " "))
 		if code == 0 && r.devIsReady() {
 			r.started = false
 			return
 		}
 		if time.Now().After(end) {
-			r.t.Fatalf("line %d: the servers are not ready after %v:\n%s", b.line, patience, r.said())
+			r.t.Fatalf("line %d: the servers are not ready after %v:\n%s", b.line, commandTimeout, r.serverOutput())
 		}
 	}
 }
 
-func (r *reader) said() (all string) {
+func (r *reader) serverOutput() (all string) {
 	for _, s := range r.servers {
 		all += r.shell.read(s.output)
 	}
@@ -258,9 +261,9 @@ func (r *reader) said() (all string) {
 
 var printedPassword = regexp.MustCompile(`user admin +password (\S+)`)
 
-// devIsReady reports whether hydrastore dev, if it runs, has printed all. The reader then knows the admin's password.
+// devIsReady reports whether hydrastore dev, if it runs, has finished printing. It also picks up the admin password.
 func (r *reader) devIsReady() bool {
-	text := r.said()
+	text := r.serverOutput()
 	r.seen.served = text
 	if !strings.Contains(text, "Three nodes in this process") {
 		return true

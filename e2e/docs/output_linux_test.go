@@ -5,27 +5,28 @@ import (
 	"strings"
 )
 
-// varying is what differs from run to run. The first group holds ids and keys, which later commands may use.
+// varying matches output that differs between runs. The first group captures IDs and keys, which later commands may
+// use.
 var varying = regexp.MustCompile(strings.Join([]string{
 	`(\bhs_[\w-]{20,}|\b[a-z0-9]{26}\b|\b[0-9a-f]{32,64}\b|\bws:\w+:\d+:\w+|\bc0:[\w:]+|\b\w{25}\b)`,
 	`\b[0-9a-f]{8}-[0-9a-f-]{27}\b|\b[0-9a-f]{16}-\w+`, // other ids
-	`\b[0-9a-f]{8}-\d+(:\d+)+`,                             // places in the stream of events
+	`\b[0-9a-f]{8}-\d+(:\d+)+`,                             // event stream positions
 	`\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?Z?)?`,    // times
 	`\b(\d+(\.\d+)?(ns|µs|ms|s|m|h))+\b`,                   // durations
 	`\b\d{5,}\b|\b(index|term) \d+`,                        // large numbers
-	`\bleader( is)? node\d|\b(leader|follower)\b|\B- {2,}`, // who leads, and what only followers have
+	`\bleader( is)? node\d|\b(leader|follower)\b|\B- {2,}`, // roles, and columns that only followers have
 	`…|\s+`,
 }, "|"))
 
-// seen is what a page has shown, and what the reader has got in its place.
-type seen struct {
+// outputMatcher maps the values that a page shows to the real ones.
+type outputMatcher struct {
 	got    map[string]string // id or key on the page → the real one
 	output string            // of all commands
-	served string            // of the servers that run
+	served string            // of the running servers
 }
 
-// compare reports whether a command has printed what the page shows, and remembers the ids and keys.
-func (s *seen) compare(shown, real string, whole bool) bool {
+// compare reports whether a command's output matches the page, and records the IDs and keys.
+func (s *outputMatcher) compare(shown, real string, whole bool) bool {
 	shown = strings.TrimSpace(s.fill(shown))
 	var pattern strings.Builder
 	var ids []string
@@ -39,7 +40,7 @@ func (s *seen) compare(shown, real string, whole bool) bool {
 			pattern.WriteString(`([\w:-]+)`)
 		case text == "…":
 			pattern.WriteString(`(?:.*?)`)
-		case text == "\n\n": // here a stream of events may tell the time
+		case text == "\n\n": // an event stream may send a heartbeat here
 			pattern.WriteString(`\s*(?:: \S+\s+id: \S+\s+)*`)
 		case strings.TrimSpace(text) == "" && strings.Contains(text, "\n"):
 			pattern.WriteString(`\s*`)
@@ -64,11 +65,11 @@ func (s *seen) compare(shown, real string, whole bool) bool {
 	return true
 }
 
-// shortened is a word of which a page shows only a part.
+// shortened matches a word that the page abbreviates with ….
 var shortened = regexp.MustCompile(`[\w:/@.-]{3,}…[\w:/@.-]*`)
 
-// fill puts what the reader has got in place of what the page shows.
-func (s *seen) fill(text string) string {
+// fill replaces the values that the page shows with the real ones.
+func (s *outputMatcher) fill(text string) string {
 	for shown, got := range s.got {
 		text = strings.ReplaceAll(text, shown, got)
 	}

@@ -11,13 +11,13 @@ import (
 // block is one code block of a page.
 type block struct {
 	line     int    // where it begins
-	language string // "" = the page does not say
+	language string // "" = not declared
 	text     string
-	file     string // under which a reader saves it; "" = he does not
+	file     string // name to save it under; "" = not saved
 	notRun   string // the reason; "" = it can run
-	runBy    string // the file of another test that runs it; "" = there is none
-	stop     bool   // the reader stops all servers
-	hidden   bool   // readers do not see it: they have done it before
+	runBy    string // the file of another test that runs it, or ""
+	stop     bool   // stop all servers
+	hidden   bool   // a setup step in a comment
 }
 
 var (
@@ -36,7 +36,7 @@ func readPage(t *testing.T, path string) (all []block) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, indent, open := "", "", false // the last line of text, and the block that is read
+	before, indent, open := "", "", false // the last prose line, and the current block
 	for i, line := range strings.Split(string(text), "\n") {
 		found := fence.FindStringSubmatch(line)
 		switch {
@@ -70,10 +70,10 @@ func readPage(t *testing.T, path string) (all []block) {
 	return all
 }
 
-// step is a command, and what the page shows of its output.
+// step is a command and its expected output.
 type step struct{ command, output string }
 
-// steps are what a reader does with a block.
+// steps splits a block into steps.
 func (b block) steps() (all []step) {
 	prompt := b.language == "console"
 	lines := strings.SplitAfter(b.text, "\n")
@@ -97,13 +97,13 @@ func (b block) steps() (all []step) {
 	return all
 }
 
-// complete reports whether a shell would run this, and not wait for another line.
+// complete reports whether a shell would run command without waiting for another line.
 func complete(command string) bool {
 	if strings.HasSuffix(command, "\\\n") {
 		return false
 	}
 	check := exec.Command("bash", "-n")
 	check.Stdin = strings.NewReader(command)
-	said, err := check.CombinedOutput()
-	return err == nil && len(said) == 0
+	output, err := check.CombinedOutput()
+	return err == nil && len(output) == 0
 }

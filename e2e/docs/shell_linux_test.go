@@ -17,34 +17,34 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// patience bounds one command; a busy machine needs more than a good run.
-const patience = 2 * time.Minute
+// commandTimeout bounds one command, with a margin for busy machines.
+const commandTimeout = 2 * time.Minute
 
 //go:embed testdata/shell
 var shellScript string
 
-// shell is a bash in which a reader types. When it ends, everything that it has started ends too.
+// shell is a bash that runs a page's commands. All its child processes exit with it.
 type shell struct {
-	t      *testing.T
-	folder string // of the steps and their output
-	typed  io.Writer
-	codes  chan int // exit codes of the steps
-	n      int
+	t     *testing.T
+	dir   string // for the steps and their output
+	stdin io.Writer
+	codes chan int // exit codes of the steps
+	n     int
 }
 
-// startShell gives a page its own view of the machine: see testdata/shell.
+// startShell starts a shell with a private view of the machine: see testdata/shell.
 func startShell(t *testing.T, binary string) *shell {
 	t.Helper()
-	s := &shell{t: t, folder: t.TempDir(), codes: make(chan int)}
+	s := &shell{t: t, dir: t.TempDir(), codes: make(chan int)}
 	repository, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	answers, codes, err := os.Pipe()
+	replies, codes, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	bash := exec.Command("bash", "--noprofile", "--norc", "-c", shellScript, "bash", repository, s.folder)
+	bash := exec.Command("bash", "--noprofile", "--norc", "-c", shellScript, "bash", repository, s.dir)
 	bash.Env = append(goEnvironment(t), "LC_ALL=C.UTF-8", "TOOLS="+testutil.ToolPath(),
 		"PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	bash.ExtraFiles = []*os.File{codes}
@@ -63,20 +63,20 @@ func startShell(t *testing.T, binary string) *shell {
 		t.Skipf("this machine allows no namespaces, so pages cannot run: %v", err)
 	}
 	codes.Close()
-	s.typed = typed
+	s.stdin = typed
 	go func() {
 		defer close(s.codes)
-		for lines := bufio.NewScanner(answers); lines.Scan(); {
+		for lines := bufio.NewScanner(replies); lines.Scan(); {
 			code, _ := strconv.Atoi(lines.Text())
 			s.codes <- code
 		}
 	}()
 	t.Cleanup(func() {
-		_ = bash.Process.Kill() // the first process of its namespace: all others end with it
+		_ = bash.Process.Kill() // PID 1 of its namespace, so all others exit too
 		for range s.codes {
 		}
 		_ = bash.Wait()
-		answers.Close()
+		replies.Close()
 	})
 	if code, _ := s.await("the shell"); code != 0 {
 		t.Fatalf("the shell cannot set itself up: exit code %d", code)
@@ -84,7 +84,7 @@ func startShell(t *testing.T, binary string) *shell {
 	return s
 }
 
-// goEnvironment lets go build from what the machine has already.
+// goEnvironment lets go build from the local caches.
 func goEnvironment(t *testing.T) []string {
 	t.Helper()
 	names := []string{"GOFLAGS", "GOCACHE", "GOMODCACHE", "GOTOOLCHAIN", "GOROOT"}
@@ -99,19 +99,19 @@ func goEnvironment(t *testing.T) []string {
 	return environ
 }
 
-// run types a command. It returns the exit code, and the file with the output.
+// run runs a command and returns its exit code and output file.
 func (s *shell) run(command string) (code int, output string) {
 	s.t.Helper()
 	s.n++
 	name := strconv.Itoa(s.n)
-	output = filepath.Join(s.folder, name+".output")
-	if err := os.WriteFile(filepath.Join(s.folder, name), []byte(command+"\n"), 0o600); err != nil {
+	output = filepath.Join(s.dir, name+".output")
+	if err := os.WriteFile(filepath.Join(s.dir, name), []byte(command+"\n"), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	fmt.Fprintln(s.typed, name)
+	fmt.Fprintln(s.stdin, name)
 	code, ended := s.await(command)
 	if !ended {
-		s.t.Fatalf("%s\nruns on after %v, having printed\n%s", command, patience, s.read(output))
+		s.t.Fatalf("%s\nruns on after %v, having printed\n%s", command, commandTimeout, s.read(output))
 	}
 	return code, output
 }
@@ -123,7 +123,7 @@ func (s *shell) await(what string) (code int, ended bool) {
 			s.t.Fatalf("the shell has ended at %s", what)
 		}
 		return code, true
-	case <-time.After(patience):
+	case <-time.After(commandTimeout):
 		return 0, false
 	}
 }

@@ -15,7 +15,7 @@ func (c *Content) RegainedAccess(current *fsm.Machine) []session.RegainedAccess 
 	}
 	all := c.regainedKeys(current)
 	for after := ""; ; {
-		page := c.from.ListUsers(after, session.MaxPageSize)
+		page := c.source.ListUsers(after, session.MaxPageSize)
 		if len(page) == 0 {
 			return all
 		}
@@ -48,10 +48,10 @@ func regainReasons(restored fsm.UserRecord, current *fsm.Machine) (reasons []str
 }
 
 func (c *Content) regainedKeys(current *fsm.Machine) (all []session.RegainedAccess) {
-	if len(c.from.Applications()) == 0 {
+	if len(c.source.Applications()) == 0 {
 		return nil
 	}
-	for s := range c.from.ExportSessions() {
+	for s := range c.source.ExportSessions() {
 		if c.isApplicationKey(s) && current.ApplicationOf(session.KeyHash(s.KeyHash)) == nil {
 			all = append(all, session.RegainedAccess{
 				User: s.User, SessionID: session.ID(s.Id).String(), Reasons: []string{session.RegainApplicationKey},
@@ -65,6 +65,6 @@ func (c *Content) isApplicationKey(s fsm.ExportedSession) bool {
 	if !s.Permanent || s.Value != nil || len(s.Parent) > 0 {
 		return false
 	}
-	_, ok := c.from.Application(s.User)
+	_, ok := c.source.Application(s.User)
 	return ok
 }

@@ -1,10 +1,10 @@
-// Package backup is the format of backup files: the whole state of a cluster at one moment.
+// Package backup implements the backup file format: the whole state of a cluster at one point in time.
 //
 // A file has three parts:
 //
-//	first line   "hydrastore backup " and an Info as JSON, so that `head -n 1 FILE` shows what the file holds
-//	state        a snapshot of fsm.Machine, compressed with gzip; with a key, an age file of the first line and that
-//	checksum     SHA-256 of everything before it, 32 bytes
+//	first line  "hydrastore backup " and an Info as JSON, so that `head -n 1 FILE` shows what the file holds
+//	state       a gzipped snapshot of fsm.Machine; with a key, an age file of the first line and the snapshot
+//	checksum    SHA-256 of everything before it, 32 bytes
 //
 // The checksum lets a client without the key verify a download. Only the age file protects against forgery.
 package backup
@@ -26,31 +26,31 @@ import (
 	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
-// Format is the version of the format that this release writes. It reads this one alone.
+// Format is the only format version that this release reads and writes.
 const Format = 1
 
 const (
-	mark         = "hydrastore backup "
+	magic        = "hydrastore backup "
 	maxLineBytes = 4 << 10
 	readAhead    = 64 << 10
 )
 
-// Info is what the first line of a backup says.
+// Info is the header in the first line of a backup.
 type Info struct {
 	Format   int       `json:"format"`
 	Cluster  string    `json:"cluster"` // the cluster's id
-	Time     time.Time `json:"time"`    // the moment of the backup, by the cluster's clock
-	Index    uint64    `json:"index"`   // of the last entry of the log that the backup holds
+	Time     time.Time `json:"time"`    // replicated time of the backup
+	Index    uint64    `json:"index"`   // of the last log entry included
 	Users    int       `json:"users"`   // with an account
 	Sessions int       `json:"sessions"`
 	Key      string    `json:"key,omitempty"` // ID of the encryption key; "" = unencrypted
 }
 
-// Errors of a file that cannot be used.
+// Errors for unusable files.
 var (
 	ErrNoBackup = errors.New("this is not a backup of Hydrastore")
 	ErrFormat   = errors.New("another release wrote the backup: use that one")
-	ErrDamaged  = errors.New("the backup is damaged or cut off: its checksum does not fit its content")
+	ErrCorrupt  = errors.New("the backup is corrupt or cut off: its checksum does not match its content")
 )
 
 // Write writes a backup of a cluster. It needs 16 bytes of memory a session. It does not release the snapshot.
@@ -68,7 +68,7 @@ func Write(w io.Writer, cluster string, state *fsm.Snapshot, keys encryption.Key
 	}
 	sum := sha256.New()
 	out := io.MultiWriter(w, sum)
-	first := mark + string(line) + "\n"
+	first := magic + string(line) + "\n"
 	if _, err := io.WriteString(out, first); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
@@ -99,35 +99,35 @@ type Reader struct {
 	body  body
 }
 
-// NewReader reads the first line. What it says is not verified before Restore or Copy has returned.
+// NewReader reads the first line. Info is unverified until Restore or Copy succeeds.
 func NewReader(r io.Reader) (*Reader, error) {
 	b := &Reader{body: body{r: bufio.NewReaderSize(r, readAhead), sum: sha256.New()}}
 	start, err := b.body.r.Peek(maxLineBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read backup: %w", err)
 	}
-	if !bytes.HasPrefix(start, []byte(mark)) {
+	if !bytes.HasPrefix(start, []byte(magic)) {
 		return nil, ErrNoBackup
 	}
 	line, _, whole := bytes.Cut(start, []byte("\n"))
-	if !whole || json.Unmarshal(line[len(mark):], &b.Info) != nil {
-		return nil, ErrDamaged
+	if !whole || json.Unmarshal(line[len(magic):], &b.Info) != nil {
+		return nil, ErrCorrupt
 	}
 	if b.Info.Format != Format {
 		return nil, fmt.Errorf("%w: its format is %d, this release reads %d", ErrFormat, b.Info.Format, Format)
 	}
 	b.first = string(line) + "\n"
 	if _, err := io.CopyN(io.Discard, &b.body, int64(len(line)+1)); err != nil {
-		return nil, ErrDamaged
+		return nil, ErrCorrupt
 	}
 	return b, nil
 }
 
-// Restore reads the rest, which must be whole and unchanged, and gives its state to m. After an error m is to be thrown
-// away. The errors of package encryption report a missing key or a forged file.
+// Restore reads and verifies the rest of the file, and loads its state into m. After an error, discard m. The errors of
+// package encryption report a missing key or a forged file.
 func (b *Reader) Restore(m *fsm.Machine, keys encryption.Keyring) error {
 	if err := b.restore(m, keys); err != nil {
-		if checked := b.finish(); checked != nil { // the cause: what was read made no sense because of it
+		if checked := b.finish(); checked != nil { // corruption is the root cause of err
 			return checked
 		}
 		return err
@@ -164,7 +164,7 @@ func (b *Reader) finish() error {
 	return b.body.check()
 }
 
-// Copy copies a backup and verifies that it is whole and unchanged. It does not look at what the state means.
+// Copy copies a backup and verifies its checksum. It does not validate the state.
 func Copy(w io.Writer, r io.Reader) (Info, error) {
 	in := bufio.NewReaderSize(r, readAhead)
 	copied, err := NewReader(io.TeeReader(in, w))
@@ -174,7 +174,7 @@ func Copy(w io.Writer, r io.Reader) (Info, error) {
 	return copied.Info, copied.finish()
 }
 
-// body reads everything but the checksum at the end, and sums it up.
+// body reads and hashes everything except the trailing checksum.
 type body struct {
 	r   *bufio.Reader
 	sum hash.Hash
@@ -195,17 +195,17 @@ func (b *body) Read(p []byte) (int, error) {
 	return 0, fmt.Errorf("read backup: %w", err)
 }
 
-// check compares the checksum, which is what is left.
+// check verifies the checksum, which is the remaining input.
 func (b *body) check() error {
 	want, err := io.ReadAll(io.LimitReader(b.r, sha256.Size))
 	if err != nil {
 		return fmt.Errorf("read backup: %w", err)
 	}
 	if len(want) < sha256.Size {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	if !bytes.Equal(want, b.sum.Sum(nil)) {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 
 const clockMS = 1_800_000_000_000
 
-// machine holds some users with random names.
+// machine returns a machine with some randomly named users.
 func machine(t *testing.T, users int) *fsm.Machine {
 	t.Helper()
 	m := fsm.New(fsm.Options{})
@@ -68,7 +68,7 @@ func fileOf(t *testing.T, m *fsm.Machine) []byte {
 	return out.Bytes()
 }
 
-// restore reads a file as a server does. onlyCopy reads it as a client does that saves it.
+// restore reads a file as a server does. onlyCopy reads it as a downloading client does.
 func restore(file io.Reader) (*fsm.Machine, backup.Info, error) {
 	m := fsm.New(fsm.Options{})
 	r, err := backup.NewReader(file)
@@ -83,7 +83,7 @@ func onlyCopy(file []byte) error {
 	return err
 }
 
-func TestWhatIsWrittenIsRead(t *testing.T) {
+func TestBackup_RoundTrip(t *testing.T) {
 	t.Parallel()
 	m := machine(t, 500)
 	file := fileOf(t, m)
@@ -102,31 +102,31 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 	}
 }
 
-// TestChangedFilesAreRefused: one bit anywhere, any length, and anything behind the end.
-func TestChangedFilesAreRefused(t *testing.T) {
+// Any flipped bit, truncation or trailing data is rejected.
+func TestBackup_RejectsModifiedFiles(t *testing.T) {
 	t.Parallel()
 	file := fileOf(t, machine(t, 500))
-	refused := func(what string, at int, changed []byte) {
+	rejected := func(what string, at int, changed []byte) {
 		t.Helper()
 		_, _, restored := restore(bytes.NewReader(changed))
 		for how, err := range map[string]error{"restored": restored, "copied": onlyCopy(changed)} {
-			if !errors.Is(err, backup.ErrDamaged) && !errors.Is(err, backup.ErrNoBackup) && !errors.Is(err, backup.ErrFormat) {
+			if !errors.Is(err, backup.ErrCorrupt) && !errors.Is(err, backup.ErrNoBackup) && !errors.Is(err, backup.ErrFormat) {
 				t.Errorf("%s at %d: %s, with %v", what, at, how, err)
 			}
 		}
 	}
-	const edge = 256 // the first line, and the checksum with the end of the state, are tried byte for byte
+	const edge = 256 // every byte is tried in the first line, and in the end of the state and the checksum
 	for at := 0; at < len(file); at++ {
 		if at > edge && at < len(file)-edge {
 			at = min(at+rand.N(200), len(file)-edge)
 		}
 		changed := bytes.Clone(file)
 		changed[at] ^= 1 << rand.N(8)
-		refused("a bit is another", at, changed)
-		refused("cut off", at, file[:at])
+		rejected("a bit is another", at, changed)
+		rejected("cut off", at, file[:at])
 	}
-	refused("something follows", len(file), append(bytes.Clone(file), 0))
-	if err := onlyCopy(file[:len(file)/2]); !errors.Is(err, backup.ErrDamaged) {
+	rejected("something follows", len(file), append(bytes.Clone(file), 0))
+	if err := onlyCopy(file[:len(file)/2]); !errors.Is(err, backup.ErrCorrupt) {
 		t.Errorf("half a file: %v", err)
 	}
 	if err := onlyCopy([]byte("PK\x03\x04")); !errors.Is(err, backup.ErrNoBackup) {

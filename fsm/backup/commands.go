@@ -10,56 +10,56 @@ import (
 )
 
 const (
-	// recordBytes is what a record of a command takes beside its own bytes: its tag and length.
+	// recordBytes is the encoding overhead of a record: its tag and length.
 	recordBytes = 4
-	// commandBytes is what a command takes beside its records: tags, lengths, the number of the filling.
+	// commandBytes is the encoding overhead of a command: tags, lengths and the restore number.
 	commandBytes = 32
 )
 
-// Options say what becomes of the sessions of a backup.
+// Options control how the sessions of a backup are restored.
 type Options struct {
 	Origin string // names the backup in the log; at most fsm.MaxOriginBytes
 	// DropSessions omits the sessions and the plain keys, which may be unrecognised sessions. Application keys stay.
 	DropSessions bool
-	// Restart lets the cluster forget what it holds. Otherwise it must be empty.
+	// Restart discards the cluster's current state. Otherwise the cluster must be empty.
 	Restart bool
-	// Extend adds the time since the backup to all instants of sessions. Otherwise it counts as time without use.
+	// Extend adds the time since the backup to all session timestamps. Otherwise it counts as idle time.
 	Extend bool
-	// Owner returns who owns a session that a node owned; nil = the same node.
+	// Owner maps the owner of a node-local session to its new node; nil = the same node.
 	Owner func(node string) string
 }
 
-// Content brings the state of a backup into a cluster, by commands of the log:
+// Content restores the state of a backup into a cluster through log commands:
 //
-//  1. Begin. The cluster forgets what it holds and serves nobody.
-//  2. Fill: policies' history, users, sessions, plain keys.
-//  3. Finish. The cluster serves again.
+//  1. Begin: the cluster discards its state and stops serving.
+//  2. Import: policy history, users, sessions, plain keys.
+//  3. Finish: the cluster serves again.
 //
-// Content is for one goroutine.
+// Content is not safe for concurrent use.
 type Content struct {
-	// What Fill has sent.
+	// The counts that Import has sent.
 	Accounts, Sessions int
-	TimedOut           int // sessions left out, because they have timed out since the backup
+	TimedOut           int // sessions skipped because they expired since the backup
 
-	from    *fsm.Machine
+	source  *fsm.Machine
 	options Options
-	into    fsm.Moving
-	laterMS int64 // is added to all instants of sessions
+	target  fsm.MigrationStatus
+	shiftMS int64 // added to all session timestamps
 }
 
-// NewContent reads from a machine that nobody changes.
+// NewContent reads from a machine that must not be modified afterwards.
 func NewContent(from *fsm.Machine, o Options) *Content {
-	return &Content{from: from, options: o}
+	return &Content{source: from, options: o}
 }
 
-// Seals gives the keys with which the values are sealed that Fill sends.
+// Seals returns the seal keys used by the values that Import sends.
 func (c *Content) Seals() []fsm.SealKey {
-	keys, _ := c.from.SealKeys()
+	keys, _ := c.source.SealKeys()
 	if !c.options.DropSessions {
 		return slices.DeleteFunc(keys, func(k fsm.SealKey) bool { return k.Uses == 0 })
 	}
 	needed := map[uint32]bool{}
-	for u := range c.from.ExportUsers() {
+	for u := range c.source.ExportUsers() {
 		if id, _, sealed := fsm.CutSealed(u.GetAccount().GetMd5Verifier()); sealed {
 			needed[id] = true
 		}
@@ -67,21 +67,20 @@ func (c *Content) Seals() []fsm.SealKey {
 	return slices.DeleteFunc(keys, func(k fsm.SealKey) bool { return !needed[k.ID] })
 }
 
-// Begin is the command that begins. It holds for the present history of the cluster alone: see fsm.Machine.History.
+// Begin returns the first command. It is valid only for the cluster's current history: see fsm.Machine.History.
 func (c *Content) Begin(history uint64) *fsmpb.Command {
-	begin := c.from.ExportCluster()
+	begin := c.source.ExportCluster()
 	begin.Origin, begin.Restart, begin.History = c.options.Origin, c.options.Restart, history
 	return &fsmpb.Command{Kind: &fsmpb.Command_BeginImport{BeginImport: begin}}
 }
 
-// Fill hands out the commands that fill the cluster, to be applied in this order. into is what the cluster says of
-// itself after Begin. No command takes more than maxBytes, unless a single record does. Fill ends with the first error
-// of send.
-func (c *Content) Fill(into fsm.Moving, maxBytes int, send func(*fsmpb.Command) error) error {
-	if c.into = into; c.options.Extend {
-		c.laterMS = max(0, into.AtMS-c.from.ClockMS())
+// Import passes the import commands to send, in the order in which they must be applied. into is the cluster's status
+// after Begin. No command exceeds maxBytes, unless a single record does. Import stops at the first error from send.
+func (c *Content) Import(into fsm.MigrationStatus, maxBytes int, send func(*fsmpb.Command) error) error {
+	if c.target = into; c.options.Extend {
+		c.shiftMS = max(0, into.AtMS-c.source.ClockMS())
 	}
-	origin, id := c.options.Origin, into.Filling
+	origin, id := c.options.Origin, into.RestoreNumber
 	out := &sender{maxBytes: maxBytes - commandBytes - len(origin), send: send}
 	sendAll(out, c.revisions, func(batch []*fsmpb.StoredRevisions) *fsmpb.Command {
 		m := &fsmpb.ImportRevisions{Origin: origin, ImportId: id, Policies: batch}
@@ -107,9 +106,9 @@ func (c *Content) Fill(into fsm.Moving, maxBytes int, send func(*fsmpb.Command) 
 }
 
 func (c *Content) revisions(yield func(*fsmpb.StoredRevisions) bool) {
-	for _, p := range c.from.ExportRevisions() {
+	for _, p := range c.source.ExportRevisions() {
 		for _, l := range p.Lifetimes {
-			l.UntilMs += c.laterMS
+			l.UntilMs += c.shiftMS
 		}
 		if !yield(p) {
 			return
@@ -118,10 +117,10 @@ func (c *Content) revisions(yield func(*fsmpb.StoredRevisions) bool) {
 }
 
 func (c *Content) users(yield func(*fsmpb.StoredUser) bool) {
-	for u := range c.from.ExportUsers() {
+	for u := range c.source.ExportUsers() {
 		if u.Account != nil {
 			c.Accounts++
-			u.Account.Md5Verifier = c.resealed(u.Account.Md5Verifier)
+			u.Account.Md5Verifier = c.remapSealKey(u.Account.Md5Verifier)
 		}
 		if !yield(u) {
 			return
@@ -130,14 +129,14 @@ func (c *Content) users(yield func(*fsmpb.StoredUser) bool) {
 }
 
 func (c *Content) sessions(yield func(*fsmpb.StoredSession) bool) {
-	for s := range c.from.ExportSessions() {
+	for s := range c.source.ExportSessions() {
 		if c.options.DropSessions {
 			if !c.isApplicationKey(s) {
 				continue
 			}
 			s.Attributes = nil // Seals does not cover them
 		}
-		if s.DeadlineMS != 0 && s.DeadlineMS+c.laterMS <= c.into.AtMS {
+		if s.DeadlineMS != 0 && s.DeadlineMS+c.shiftMS <= c.target.AtMS {
 			c.TimedOut++
 			continue
 		}
@@ -147,7 +146,7 @@ func (c *Content) sessions(yield func(*fsmpb.StoredSession) bool) {
 			s.Node = c.options.Owner(s.Node)
 		}
 		for _, a := range s.Attributes {
-			a.Value = c.resealed(a.Value)
+			a.Value = c.remapSealKey(a.Value)
 		}
 		if !yield(s.StoredSession) {
 			return
@@ -158,11 +157,11 @@ func (c *Content) sessions(yield func(*fsmpb.StoredSession) bool) {
 // keys omits what belongs to the connections of the old cluster. Scripts and the notification setting stay, because
 // applications send them only when they start.
 func (c *Content) keys(yield func(*fsmpb.StoredKey) bool) {
-	snapshot := c.from.Snapshot()
+	snapshot := c.source.Snapshot()
 	defer snapshot.Release()
 	for k := range snapshot.Keys() {
 		if k.ExpireAt != 0 && k.ExpireAt < fsm.MaxClockMS {
-			k.ExpireAt += c.laterMS
+			k.ExpireAt += c.shiftMS
 		}
 		keep := k.Db < keyspace.Databases && !c.options.DropSessions || k.Db == fsm.ScriptDatabase ||
 			k.Db == keyspace.SystemDatabase && string(k.Name) == keyspace.NotifySetting
@@ -173,42 +172,42 @@ func (c *Content) keys(yield func(*fsmpb.StoredKey) bool) {
 }
 
 func (c *Content) tombstones(yield func(*fsmpb.Tombstone) bool) {
-	for _, t := range c.from.ExportTombstones() {
-		if t.ExpireAt += c.laterMS; !yield(t) {
+	for _, t := range c.source.ExportTombstones() {
+		if t.ExpireAt += c.shiftMS; !yield(t) {
 			return
 		}
 	}
 }
 
-// Finish is the command that ends the filling. The cluster refuses it if it does not hold what Fill has sent.
+// Finish returns the last command. The cluster rejects it if its counts differ from what Import sent.
 func (c *Content) Finish() *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: &fsmpb.FinishImport{
-		Origin: c.options.Origin, ImportId: c.into.Filling, Users: uint64(c.Accounts), Sessions: uint64(c.Sessions),
+		Origin: c.options.Origin, ImportId: c.target.RestoreNumber, Users: uint64(c.Accounts), Sessions: uint64(c.Sessions),
 	}}}
 }
 
-// extend makes the time since the backup as if it had not passed.
+// extend shifts a session's timestamps by the time since the backup.
 func (c *Content) extend(s *fsmpb.StoredSession) {
-	for _, instant := range []*int64{&s.CreatedMs, &s.LastUseMs, &s.LastActivityMs, &s.AuthMs} {
-		*instant += c.laterMS
+	for _, timestamp := range []*int64{&s.CreatedMs, &s.LastUseMs, &s.LastActivityMs, &s.AuthMs} {
+		*timestamp += c.shiftMS
 	}
 	for _, k := range s.Retired {
 		if k.GraceMs != 0 {
-			k.GraceMs += c.laterMS
+			k.GraceMs += c.shiftMS
 		}
 	}
 	if s.Device != nil {
-		s.Device.KeyExpiryMs += c.laterMS
+		s.Device.KeyExpiryMs += c.shiftMS
 	}
 }
 
-// resealed gives a sealed value the id that its key has in the cluster. It leaves other values as they are.
-func (c *Content) resealed(value []byte) []byte {
+// remapSealKey rewrites a sealed value's key id to its id in the target cluster. Other values are returned unchanged.
+func (c *Content) remapSealKey(value []byte) []byte {
 	key, sealed, ok := fsm.CutSealed(value)
 	if !ok {
 		return value
 	}
-	return slices.Concat(fsm.SealHeader(key+c.into.SealOffset), sealed)
+	return slices.Concat(fsm.SealHeader(key+c.target.SealOffset), sealed)
 }
 
 // sender sends commands until the first error.

@@ -7,117 +7,118 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Grant is what an authenticator outside of the cluster says about a user beyond "it is really this one".
+// Grant holds the permissions that an external authenticator assigns to an authenticated user.
 type Grant struct {
-	// Policies that the user may log in under, the first by default; nil = it says nothing about policies.
+	// Policies that the user may log in under; the first is the default. nil means unspecified.
 	Policies []string
-	// Roles of the session, sorted, if the user has no account; nil = role user.
+	// Roles of the session, sorted, if the user has no account. nil means the role user.
 	Roles []session.Role
 }
 
-// Authenticator is a keeper of passwords outside of the cluster. Its methods are safe for concurrent use.
+// Authenticator checks passwords against an external system. Its methods are safe for concurrent use.
 type Authenticator interface {
-	// Name is a word for logs and metrics.
+	// Name returns a one-word name for logs and metrics.
 	Name() string
-	// Authenticate judges a folded user name and a password, which is not empty. It ends soon after ctx. Errors:
-	// ErrRefused when the user is unknown or may not log in or the password is wrong; any other when that could not be
-	// found out.
+	// Authenticate checks a case-folded user name and a non-empty password. It returns soon after ctx is done. It returns
+	// ErrRejected if the user is unknown or not allowed, or the password is wrong. Any other error means that the check
+	// could not be completed.
 	Authenticate(ctx context.Context, user, password string) (Grant, error)
-	// Close gives up what is kept between calls. Calls under way go on to their end.
+	// Close releases idle resources. Calls in progress run to completion.
 	Close()
 }
 
-// ErrRefused says that an authenticator does not know the user, does not let it in, or that the password is wrong.
-var ErrRefused = errors.New("user or password refused")
+// ErrRejected means that the user is unknown or not allowed, or that the password is wrong.
+var ErrRejected = errors.New("user or password rejected")
 
-// Verdict on a log-in that was accepted.
-type Verdict struct {
+// Result is the result of Chain.Authenticate.
+type Result struct {
 	Grant
-	// Judged tells, beside an error, that somebody has looked at the password, so that the answer may help to guess it.
-	Judged bool
-	// Outside tells that an authenticator outside of the cluster has judged.
-	Outside bool
-	// Outdated: the stored hash should be made anew, see Match.
+	// Checked is true if the password was actually checked, so that the response can help guess it. It is also valid with
+	// an error.
+	Checked bool
+	// External is true if an external authenticator accepted the login.
+	External bool
+	// Outdated is true if the stored hash should be recomputed; see Match.
 	Outdated bool
 }
 
-// Outcome of asking one authenticator, for metrics.
+// Outcome is the result of one authenticator, for metrics.
 type Outcome string
 
 const (
 	OutcomeAccepted    Outcome = "accepted"
-	OutcomeRefused     Outcome = "rejected"
+	OutcomeRejected    Outcome = "rejected"
 	OutcomeUnavailable Outcome = "unavailable"
 )
 
-// localName stands in the chain for the cluster's own passwords.
+// localName is the authenticator name of the cluster's own passwords.
 const localName = "local"
 
-// Chain asks who can judge a log-in. An account that has a password is judged by that password alone, so that nobody
-// who may write to a directory becomes one of the cluster's own users. Everybody else is judged by the authenticators
-// outside, one after the other, until one of them accepts.
+// Chain selects the authenticators for a login. An account with a password is checked against that password only, so
+// that write access to a directory cannot be used to impersonate a cluster user. All other users are tried against the
+// external authenticators in order, until one accepts.
 type Chain struct {
-	hasher  *Hasher
-	outside []Authenticator
-	observe func(authenticator string, o Outcome, err error)
+	hasher   *Hasher
+	external []Authenticator
+	observe  func(authenticator string, o Outcome, err error)
 }
 
-// Names are what NewChain calls its authenticators: the cluster's own, then those outside.
-func Names(outside []Authenticator) []string {
+// Names returns the authenticator names that a Chain reports: the local one, then the external ones.
+func Names(external []Authenticator) []string {
 	names := []string{localName}
-	for _, a := range outside {
+	for _, a := range external {
 		names = append(names, a.Name())
 	}
 	return names
 }
 
-// NewChain makes a chain, which closes the authenticators with itself. observe is told of every answer, with the reason
-// when an authenticator could not judge; it must not block.
+// NewChain returns a Chain that owns and closes the authenticators. observe is called with each authenticator's
+// outcome, and with the cause if it was unavailable. It must not block.
 func NewChain(
 	hasher *Hasher,
-	outside []Authenticator,
+	external []Authenticator,
 	observe func(authenticator string, o Outcome, err error),
 ) *Chain {
-	return &Chain{hasher: hasher, outside: outside, observe: observe}
+	return &Chain{hasher: hasher, external: external, observe: observe}
 }
 
 // Close closes the authenticators.
 func (c *Chain) Close() {
-	for _, a := range c.outside {
+	for _, a := range c.external {
 		a.Close()
 	}
 }
 
-// Authenticate judges a log-in. stored is the hash of the user's account, "" for an unknown user and for one without a
-// password. Of the Verdict only Judged counts beside an error. Errors: session.CodeUnauthenticated,
-// session.CodeUnavailable when nobody accepted and somebody could not be asked, session.CodeOverloaded, ctx's error.
-func (c *Chain) Authenticate(ctx context.Context, user, stored, password string) (Verdict, error) {
-	if stored != "" || len(c.outside) == 0 {
+// Authenticate checks a login. stored is the password hash of the user's account, or "" if the user is unknown or has
+// no password. On error, only Result.Checked is valid. Errors: session.CodeUnauthenticated, session.CodeUnavailable if
+// no authenticator accepted and one was unavailable, session.CodeOverloaded, or ctx's error.
+func (c *Chain) Authenticate(ctx context.Context, user, stored, password string) (Result, error) {
+	if stored != "" || len(c.external) == 0 {
 		return c.local(ctx, stored, password)
 	}
 	if password == "" {
-		return Verdict{}, session.ErrWrongCredentials() // a directory would take it for an anonymous visit and say yes
+		return Result{}, session.ErrWrongCredentials() // LDAP would accept it as an anonymous bind
 	}
-	var unsure error
-	judged := false
-	for _, a := range c.outside {
+	var unavailable error
+	checked := false
+	for _, a := range c.external {
 		grant, err := a.Authenticate(ctx, user, password)
 		switch {
 		case err == nil:
 			c.observe(a.Name(), OutcomeAccepted, nil)
-			return Verdict{Grant: grant, Judged: true, Outside: true}, nil
-		case errors.Is(err, ErrRefused):
-			c.observe(a.Name(), OutcomeRefused, nil)
-			judged = true
+			return Result{Grant: grant, Checked: true, External: true}, nil
+		case errors.Is(err, ErrRejected):
+			c.observe(a.Name(), OutcomeRejected, nil)
+			checked = true
 		default:
 			c.observe(a.Name(), OutcomeUnavailable, err)
-			unsure = errors.Join(unsure, err)
+			unavailable = errors.Join(unavailable, err)
 		}
 	}
-	if unsure != nil {
-		return Verdict{Judged: judged}, errUnavailable(unsure)
+	if unavailable != nil {
+		return Result{Checked: checked}, errUnavailable(unavailable)
 	}
-	return Verdict{Judged: judged}, session.ErrWrongCredentials()
+	return Result{Checked: checked}, session.ErrWrongCredentials()
 }
 
 func errUnavailable(cause error) error {
@@ -126,21 +127,21 @@ func errUnavailable(cause error) error {
 		return coded
 	}
 	return &session.Error{
-		Code: session.CodeUnavailable, RetryAfter: retryPause, Err: cause,
-		Message: "a directory that may know this user does not answer, so the password could not be checked; try again",
+		Code: session.CodeUnavailable, RetryAfter: retryAfter, Err: cause,
+		Message: "a directory that may hold this user is not responding, so the password could not be checked; try again",
 	}
 }
 
-func (c *Chain) local(ctx context.Context, stored, password string) (Verdict, error) {
+func (c *Chain) local(ctx context.Context, stored, password string) (Result, error) {
 	match, err := c.hasher.Verify(ctx, stored, password)
 	switch {
 	case err != nil:
 		c.observe(localName, OutcomeUnavailable, err)
-		return Verdict{}, err
-	case !match.Right:
-		c.observe(localName, OutcomeRefused, nil)
-		return Verdict{Judged: true}, session.ErrWrongCredentials()
+		return Result{}, err
+	case !match.OK:
+		c.observe(localName, OutcomeRejected, nil)
+		return Result{Checked: true}, session.ErrWrongCredentials()
 	}
 	c.observe(localName, OutcomeAccepted, nil)
-	return Verdict{Judged: true, Outdated: match.Outdated}, nil
+	return Result{Checked: true, Outdated: match.Outdated}, nil
 }

@@ -11,19 +11,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// keeper is an authenticator that answers as it is told.
-type keeper struct {
+// fakeAuthenticator returns a preset result.
+type fakeAuthenticator struct {
 	name   string
-	answer error
-	asked  int
+	err    error
+	calls  int
 	closed bool
 }
 
-func (k *keeper) Name() string { return k.name }
-func (k *keeper) Close()       { k.closed = true }
-func (k *keeper) Authenticate(context.Context, string, string) (auth.Grant, error) {
-	k.asked++
-	return auth.Grant{Policies: []string{k.name}}, k.answer
+func (k *fakeAuthenticator) Name() string { return k.name }
+func (k *fakeAuthenticator) Close()       { k.closed = true }
+func (k *fakeAuthenticator) Authenticate(context.Context, string, string) (auth.Grant, error) {
+	k.calls++
+	return auth.Grant{Policies: []string{k.name}}, k.err
 }
 
 func TestChain(t *testing.T) {
@@ -38,38 +38,39 @@ func TestChain(t *testing.T) {
 		name, stored, password string
 		first, second          error
 		want                   session.Code
-		asked                  string
-		from                   string // whose grant; "" = nobody's
+		calls                  string
+		from                   string // source of the grant; "" = none
 	}{
 		{"own password", stored, "the cluster's own", nil, nil, "", "local accepted", ""},
-		{"an account's wrong password goes to nobody else", stored, "a directory's", nil, nil, session.CodeUnauthenticated,
+		{"an account's wrong password is not forwarded", stored, "a directory's", nil, nil, session.CodeUnauthenticated,
 			"local rejected", ""},
 		{"the first accepts", "", "p", nil, nil, "", "one accepted", "one"},
-		{"the second accepts", "", "p", auth.ErrRefused, nil, "", "one rejected, two accepted", "two"},
+		{"the second accepts", "", "p", auth.ErrRejected, nil, "", "one rejected, two accepted", "two"},
 		{"the second accepts while the first is down", "", "p", down, nil, "", "one unavailable, two accepted", "two"},
-		{"nobody accepts", "", "p", auth.ErrRefused, auth.ErrRefused, session.CodeUnauthenticated,
+		{"none accepts", "", "p", auth.ErrRejected, auth.ErrRejected, session.CodeUnauthenticated,
 			"one rejected, two rejected", ""},
-		{"the first may have accepted", "", "p", down, auth.ErrRefused, session.CodeUnavailable,
+		{"the first may have accepted", "", "p", down, auth.ErrRejected, session.CodeUnavailable,
 			"one unavailable, two rejected", ""},
-		{"nobody can be asked", "", "p", down, down, session.CodeUnavailable, "one unavailable, two unavailable", ""},
+		{"none is available", "", "p", down, down, session.CodeUnavailable, "one unavailable, two unavailable", ""},
 		{"an empty password goes nowhere", "", "", nil, nil, session.CodeUnauthenticated, "", ""},
 	} {
-		var asked []string
-		one, two := &keeper{name: "one", answer: c.first}, &keeper{name: "two", answer: c.second}
+		var calls []string
+		one, two := &fakeAuthenticator{name: "one", err: c.first}, &fakeAuthenticator{name: "two", err: c.second}
 		chain := auth.NewChain(h, []auth.Authenticator{one, two}, func(name string, o auth.Outcome, _ error) {
-			asked = append(asked, fmt.Sprintf("%s %s", name, o))
+			calls = append(calls, fmt.Sprintf("%s %s", name, o))
 		})
 		v, err := chain.Authenticate(t.Context(), "ada", c.stored, c.password)
-		if session.CodeOf(err) != c.want || strings.Join(asked, ", ") != c.asked {
-			t.Errorf("%s: got %v after %q, want %q after %q", c.name, err, asked, c.want, c.asked)
+		if session.CodeOf(err) != c.want || strings.Join(calls, ", ") != c.calls {
+			t.Errorf("%s: got %v after %q, want %q after %q", c.name, err, calls, c.want, c.calls)
 		}
-		if v.Outside != (c.from != "") || v.Outside && v.Policies[0] != c.from {
+		if v.External != (c.from != "") || v.External && v.Policies[0] != c.from {
 			t.Errorf("%s: got %+v, want the word of %q", c.name, v, c.from)
 		}
-		if judged := strings.Contains(c.asked, "rejected") || strings.Contains(c.asked, "accepted"); v.Judged != judged {
-			t.Errorf("%s: Judged is %v, want %v", c.name, v.Judged, judged)
+		if checked := strings.Contains(c.calls, "rejected") || strings.Contains(c.calls, "accepted"); v.Checked != checked {
+			t.Errorf("%s: Checked is %v, want %v", c.name, v.Checked, checked)
 		}
-		if c.want == session.CodeUnavailable && (strings.Contains(errorMessage(err), "refused") || !errors.Is(err, down)) {
+		if c.want == session.CodeUnavailable &&
+			(strings.Contains(errorMessage(err), "connection refused") || !errors.Is(err, down)) {
 			t.Errorf("%s: got %v: the cause is for the log alone", c.name, err)
 		}
 		if chain.Close(); !one.closed || !two.closed {
@@ -86,22 +87,21 @@ func errorMessage(err error) string {
 	return e.Message
 }
 
-// TestChainWithoutOthersCostsTheSame: an unknown user's password is hashed, too.
-func TestChainWithoutOthersCostsTheSame(t *testing.T) {
+func TestChain_HashesForUnknownUser(t *testing.T) {
 	t.Parallel()
-	asked := ""
+	calls := ""
 	chain := auth.NewChain(
 		newHasher(t, auth.Config{Params: cheap}),
 		nil,
-		func(name string, o auth.Outcome, _ error) { asked = name + " " + string(o) },
+		func(name string, o auth.Outcome, _ error) { calls = name + " " + string(o) },
 	)
-	if _, err := chain.Authenticate(t.Context(), "nobody", "", "p"); session.CodeOf(err) != session.CodeUnauthenticated ||
-		asked != "local rejected" {
-		t.Errorf("got %v after %q", err, asked)
+	if _, err := chain.Authenticate(t.Context(), "unknown", "", "p"); session.CodeOf(err) != session.CodeUnauthenticated ||
+		calls != "local rejected" {
+		t.Errorf("got %v after %q", err, calls)
 	}
 }
 
-func TestOutdatedIsWhatCostsLess(t *testing.T) {
+func TestHasher_Outdated(t *testing.T) {
 	t.Parallel()
 	now := newHasher(t, auth.Config{Params: auth.Params{MemoryKiB: 128, Iterations: 2, Parallelism: 1}})
 	for _, c := range []struct {

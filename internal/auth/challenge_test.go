@@ -17,7 +17,7 @@ const (
 )
 
 // The vectors of LiveJournal's documentation, and others computed with Perl's Digest::MD5.
-func TestChallengeVectors(t *testing.T) {
+func TestChallenge_Vectors(t *testing.T) {
 	t.Parallel()
 	for password, want := range map[string]string{
 		"test": "098f6bcd4621d373cade4e832627b4f6", "pass": "1a1dc91c907325c69271ddf0c944bc72",
@@ -31,7 +31,7 @@ func TestChallengeVectors(t *testing.T) {
 			auth.IsPasswordMD5(stored, want[1:]) ||
 			auth.IsPasswordMD5(stored, password) ||
 			auth.IsPasswordMD5(stored, "") {
-			t.Errorf("the MD5 of %q is not told from others", password)
+			t.Errorf("the MD5 of %q is not distinguished from others", password)
 		}
 	}
 	for _, v := range []struct{ challenge, password, response string }{
@@ -40,7 +40,7 @@ func TestChallengeVectors(t *testing.T) {
 		{c2, "pass", "43360f374de6922cbe7678e166d984d9"}, {c2, "password", "879d317bdb6353187f788de61e8dad16"},
 	} {
 		if !auth.IsResponse(auth.PasswordMD5(v.password), v.challenge, v.response) {
-			t.Errorf("%s does not answer %s for %q", v.response, v.challenge, v.password)
+			t.Errorf("%s is not a valid response to %s for %q", v.response, v.challenge, v.password)
 		}
 	}
 	for _, wrong := range []string{
@@ -50,29 +50,29 @@ func TestChallengeVectors(t *testing.T) {
 		"6c3058176ba0ee6e7de961e4aebb23a", "",
 	} {
 		if auth.IsResponse(auth.PasswordMD5("test"), c1, wrong) {
-			t.Errorf("%q was taken for an answer", wrong)
+			t.Errorf("%q was accepted as a response", wrong)
 		}
 	}
 }
 
-func TestSignatures(t *testing.T) {
+func TestChallenge_VerifySignature(t *testing.T) {
 	t.Parallel()
 	c, ok := auth.ParseChallenge(c2)
-	if !ok || !c.Signed([]byte(secret)) || c.Hour.Unix() != 1073113200 || c.ExpiresAt.Unix() != 1073116091 ||
+	if !ok || !c.VerifySignature([]byte(secret)) || c.Hour.Unix() != 1073113200 || c.ExpiresAt.Unix() != 1073116091 ||
 		c.Text != c2 {
 		t.Fatalf("got %+v, %v", c, ok)
 	}
 	for _, other := range []string{c1, strings.Replace(c2, ":60:", ":70:", 1)} {
-		if c, ok := auth.ParseChallenge(other); !ok || c.Signed([]byte(secret)) {
-			t.Errorf("%s: read %v, signed %v", other, ok, c.Signed([]byte(secret)))
+		if c, ok := auth.ParseChallenge(other); !ok || c.VerifySignature([]byte(secret)) {
+			t.Errorf("%s: read %v, signed %v", other, ok, c.VerifySignature([]byte(secret)))
 		}
 	}
-	if c.Signed([]byte("another secret")) {
+	if c.VerifySignature([]byte("another secret")) {
 		t.Error("another secret has signed it")
 	}
 }
 
-func TestWhatIsNoChallenge(t *testing.T) {
+func TestParseChallenge_RejectsMalformed(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"", "c0", c2 + "x", "x" + c2, c2 + ":", strings.ToUpper(c2[:2]) + c2[2:], strings.Replace(c2, "c0", "c1", 1),
@@ -100,7 +100,7 @@ func TestNewChallenge(t *testing.T) {
 			t.Fatal(err)
 		}
 		again, ok := auth.ParseChallenge(c.Text)
-		if !ok || again != c || !c.Signed([]byte(secret)) || !strings.HasPrefix(c.Text, "c0:1073113200:2831:60:") ||
+		if !ok || again != c || !c.VerifySignature([]byte(secret)) || !strings.HasPrefix(c.Text, "c0:1073113200:2831:60:") ||
 			c.ExpiresAt.Unix() != 1073116091 ||
 			seen[c.Text] {
 			t.Fatalf("issued %+v", c)
@@ -117,7 +117,7 @@ func TestNewChallenge(t *testing.T) {
 	}
 }
 
-// Whatever a client sends is read the same way twice, or not at all.
+// Any input either fails to parse or parses the same way twice.
 func FuzzParseChallenge(f *testing.F) {
 	f.Add(c1)
 	f.Add(c2)
@@ -132,6 +132,6 @@ func FuzzParseChallenge(f *testing.F) {
 			c.Hour.Unix()%3600 != 0 {
 			t.Fatalf("%q was read as %+v", text, c)
 		}
-		c.Signed([]byte(secret))
+		c.VerifySignature([]byte(secret))
 	})
 }

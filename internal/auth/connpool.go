@@ -17,17 +17,16 @@ import (
 )
 
 const (
-	// keepIdle is how long a connection is kept unused: less than the minutes after which directories and firewalls forget
-	// them.
-	keepIdle = time.Minute
-	// waitersPerConnection bounds the log-ins that wait for a turn, so that a slow directory fills no memory.
+	// maxIdleTime is how long an idle connection is kept. Directories and firewalls drop them after a few minutes.
+	maxIdleTime = time.Minute
+	// waitersPerConnection limits the logins waiting for a connection, so that a slow directory cannot exhaust memory.
 	waitersPerConnection = 32
 )
 
 // server is one address of a directory.
 type server struct {
 	host, port string
-	tls        bool // from the first byte
+	tls        bool // implicit TLS (ldaps)
 	startTLS   bool
 }
 
@@ -51,10 +50,10 @@ func (c *directoryConn) close() {
 
 // connPool bounds and reuses the connections to a directory, and fails over between its servers.
 type connPool struct {
-	servers []server
-	first   atomic.Int32 // the server that answered last: asked first
-	tls     *tls.Config
-	dial    func(ctx context.Context, network, address string) (net.Conn, error)
+	servers   []server
+	preferred atomic.Int32 // index of the last server that responded; tried first
+	tls       *tls.Config
+	dial      func(ctx context.Context, network, address string) (net.Conn, error)
 
 	slots      *puddle.Pool[*directoryConn]
 	callers    atomic.Int64 // that hold a slot or wait for one
@@ -78,13 +77,13 @@ func newConnPool(c DirectoryConfig, servers []server) (*connPool, error) {
 	return p, err
 }
 
-// use gives f a connection for as long as ctx allows. Where there is no answer f is tried again, over a fresh
-// connection to each server in turn, so it must bear to be called several times.
+// use runs f on a connection, within ctx. If the server does not respond, f is retried on a new connection to each
+// server in turn, so it must be safe to call repeatedly.
 func (p *connPool) use(ctx context.Context, f func(*ldap.Conn) error) error {
 	defer p.callers.Add(-1)
 	if p.callers.Add(1) > p.maxCallers {
 		return &session.Error{
-			Code: session.CodeOverloaded, RetryAfter: retryPause, Message: "too many log-ins are waiting for a directory",
+			Code: session.CodeOverloaded, RetryAfter: retryAfter, Message: "too many logins are waiting for a directory",
 		}
 	}
 	slot, err := p.slots.Acquire(ctx)
@@ -93,11 +92,11 @@ func (p *connPool) use(ctx context.Context, f func(*ldap.Conn) error) error {
 	}
 	defer slot.Release()
 	c := slot.Value()
-	if c.ldap != nil && !c.ldap.IsClosing() && slot.IdleDuration() < keepIdle {
-		share, cancel := part(ctx, len(p.servers))
-		err := c.run(share, f)
+	if c.ldap != nil && !c.ldap.IsClosing() && slot.IdleDuration() < maxIdleTime {
+		attemptCtx, cancel := splitTimeout(ctx, len(p.servers))
+		err := c.run(attemptCtx, f)
 		cancel()
-		if !errors.Is(err, errNoAnswer) || ctx.Err() != nil {
+		if !errors.Is(err, errNoResponse) || ctx.Err() != nil {
 			return err
 		}
 	}
@@ -105,21 +104,21 @@ func (p *connPool) use(ctx context.Context, f func(*ldap.Conn) error) error {
 	return p.useFresh(ctx, c, f)
 }
 
-// useFresh tries the servers in turn. Each may use an equal share of the time that is left, so that one which swallows
-// packets, or takes connections and says nothing, does not keep the log-in from the others.
+// useFresh tries the servers in turn. Each gets an equal share of the remaining time, so that a blackholed or hung
+// server cannot use up the login's timeout.
 func (p *connPool) useFresh(ctx context.Context, c *directoryConn, f func(*ldap.Conn) error) error {
 	var errs []error
-	begin := int(p.first.Load())
+	begin := int(p.preferred.Load())
 	for i := range p.servers {
 		at := (begin + i) % len(p.servers)
-		share, cancel := part(ctx, len(p.servers)-i)
-		err := p.useServer(share, p.servers[at], c, f)
+		attemptCtx, cancel := splitTimeout(ctx, len(p.servers)-i)
+		err := p.useServer(attemptCtx, p.servers[at], c, f)
 		cancel()
-		if !errors.Is(err, errNoAnswer) {
-			p.first.Store(int32(at))
+		if !errors.Is(err, errNoResponse) {
+			p.preferred.Store(int32(at))
 			return err
 		}
-		if errs = append(errs, fmt.Errorf("ask %s: %w", p.servers[at].address(), err)); ctx.Err() != nil {
+		if errs = append(errs, fmt.Errorf("query %s: %w", p.servers[at].address(), err)); ctx.Err() != nil {
 			break
 		}
 	}
@@ -129,14 +128,14 @@ func (p *connPool) useFresh(ctx context.Context, c *directoryConn, f func(*ldap.
 func (p *connPool) useServer(ctx context.Context, s server, c *directoryConn, f func(*ldap.Conn) error) error {
 	opened, err := p.open(ctx, s)
 	if err != nil {
-		return fmt.Errorf("%w: connect: %w", errNoAnswer, err)
+		return fmt.Errorf("%w: connect: %w", errNoResponse, err)
 	}
 	*c = *opened
 	return c.run(ctx, f)
 }
 
-// errNoAnswer marks what is no word of a directory on what it was asked: somebody else may know.
-var errNoAnswer = errors.New("the directory does not answer")
+// errNoResponse marks a failure that is not the directory's decision, so another server should be tried.
+var errNoResponse = errors.New("the directory is not responding")
 
 // run calls f, and closes the connection if it is no longer usable.
 func (c *directoryConn) run(ctx context.Context, f func(*ldap.Conn) error) error {
@@ -144,28 +143,28 @@ func (c *directoryConn) run(ctx context.Context, f func(*ldap.Conn) error) error
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	err := f(c.ldap)
 	inTime := stop()
-	unanswered := err != nil && (!inTime || c.ldap.IsClosing() || isNoAnswer(err)) && !errors.Is(err, ErrRefused)
-	if !inTime || unanswered || c.ldap.IsClosing() {
+	noResponse := err != nil && (!inTime || c.ldap.IsClosing() || isUnavailable(err)) && !errors.Is(err, ErrRejected)
+	if !inTime || noResponse || c.ldap.IsClosing() {
 		c.close()
 	}
 	switch {
-	case !unanswered:
+	case !noResponse:
 		return err
 	case !inTime:
-		return fmt.Errorf("%w: %w", errNoAnswer, context.Cause(ctx))
+		return fmt.Errorf("%w: %w", errNoResponse, context.Cause(ctx))
 	}
-	return fmt.Errorf("%w: %w", errNoAnswer, err)
+	return fmt.Errorf("%w: %w", errNoResponse, err)
 }
 
-// isNoAnswer tells the client's own errors, and what a server says that cannot answer anybody now, from answers.
-func isNoAnswer(err error) bool {
-	var answer *ldap.Error
-	return errors.As(err, &answer) && (answer.ResultCode >= ldap.ErrorNetwork ||
-		answer.ResultCode == ldap.LDAPResultBusy || answer.ResultCode == ldap.LDAPResultUnavailable)
+// isUnavailable reports whether err is a client-side error, or the result code of a busy or unavailable server.
+func isUnavailable(err error) bool {
+	var response *ldap.Error
+	return errors.As(err, &response) && (response.ResultCode >= ldap.ErrorNetwork ||
+		response.ResultCode == ldap.LDAPResultBusy || response.ResultCode == ldap.LDAPResultUnavailable)
 }
 
-// part is a context with 1/n of the time that ctx has left.
-func part(ctx context.Context, n int) (context.Context, context.CancelFunc) {
+// splitTimeout returns a context with 1/n of the time that ctx has left.
+func splitTimeout(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok || n == 1 {
 		return context.WithCancel(ctx)
@@ -173,7 +172,7 @@ func part(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Until(deadline)/time.Duration(n))
 }
 
-// open connects to one server and turns TLS on before anything else is said.
+// open connects to a server and sets up TLS before any other operation.
 func (p *connPool) open(ctx context.Context, s server) (*directoryConn, error) {
 	raw, err := p.dial(ctx, "tcp", s.address())
 	if err != nil {

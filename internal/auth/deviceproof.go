@@ -14,8 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The proofs of Device Bound Session Credentials are small JWTs. Browsers sign them with a key that stays in the
-// device.
+// Device Bound Session Credentials proofs are small JWTs. Browsers sign them with a key that never leaves the device.
 
 const (
 	deviceTokenType = "dbsc+jwt"
@@ -23,10 +22,10 @@ const (
 	maxRSABits      = 4096
 )
 
-var errNoDeviceProof = errors.New("verify a device's proof: its key, form or signature is not right")
+var errInvalidDeviceProof = errors.New("verify a device's proof: invalid key, format or signature")
 
-// NewDevice judges the proof with which a device binds a session. It brings the public key that it is signed with,
-// which is returned as PKIX DER, with the challenge that was signed.
+// NewDevice verifies the proof with which a device binds a session. The proof contains the public key that verifies it.
+// NewDevice returns that key as PKIX DER, and the signed challenge.
 func NewDevice(token string) (publicKey []byte, challenge string, err error) {
 	signed, err := parseDeviceToken(token)
 	if err != nil {
@@ -34,16 +33,16 @@ func NewDevice(token string) (publicKey []byte, challenge string, err error) {
 	}
 	key := signed.Signatures[0].Protected.JSONWebKey
 	if key == nil || !isDeviceKey(key.Key) {
-		return nil, "", errNoDeviceProof
+		return nil, "", errInvalidDeviceProof
 	}
 	if publicKey, err = x509.MarshalPKIXPublicKey(key.Key); err != nil || len(publicKey) > session.MaxDeviceKeyBytes {
-		return nil, "", errNoDeviceProof
+		return nil, "", errInvalidDeviceProof
 	}
 	challenge, err = signedChallenge(signed, key.Key)
 	return publicKey, challenge, err
 }
 
-// VerifyDevice returns the challenge that a device has signed, whose public key is known.
+// VerifyDevice verifies a proof against a device's known public key and returns the signed challenge.
 func VerifyDevice(publicKey []byte, token string) (challenge string, err error) {
 	key, err := x509.ParsePKIXPublicKey(publicKey)
 	if err != nil {
@@ -56,20 +55,21 @@ func VerifyDevice(publicKey []byte, token string) (challenge string, err error) 
 	return signedChallenge(signed, key)
 }
 
-// parseDeviceToken reads a token of the two algorithms that browsers know. It has not been verified then.
+// parseDeviceToken parses, but does not verify, a token that uses one of the two algorithms that browsers support.
 func parseDeviceToken(token string) (*jose.JSONWebSignature, error) {
 	if len(token) > session.MaxDeviceProofBytes {
-		return nil, errNoDeviceProof
+		return nil, errInvalidDeviceProof
 	}
 	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.ES256, jose.RS256})
 	if err != nil || len(signed.Signatures) != 1 ||
 		signed.Signatures[0].Protected.ExtraHeaders[jose.HeaderType] != deviceTokenType {
-		return nil, errNoDeviceProof
+		return nil, errInvalidDeviceProof
 	}
 	return signed, nil
 }
 
-// isDeviceKey bounds the keys that sessions are bound to: a weak one would protect nothing, a huge one would cost much.
+// isDeviceKey reports whether key is acceptable for binding. A weak key would protect nothing, and a huge one is
+// expensive to verify.
 func isDeviceKey(key any) bool {
 	switch k := key.(type) {
 	case *ecdsa.PublicKey:
@@ -84,13 +84,13 @@ func isDeviceKey(key any) bool {
 func signedChallenge(signed *jose.JSONWebSignature, key any) (string, error) {
 	payload, err := signed.Verify(key)
 	if err != nil {
-		return "", errNoDeviceProof
+		return "", errInvalidDeviceProof
 	}
 	var claims struct {
 		Challenge string `json:"jti"`
 	}
 	if json.Unmarshal(payload, &claims) != nil || claims.Challenge == "" {
-		return "", errNoDeviceProof
+		return "", errInvalidDeviceProof
 	}
 	return claims.Challenge, nil
 }

@@ -39,7 +39,7 @@ func proofWith(t *testing.T, algorithm jose.SignatureAlgorithm, key any, kind st
 	return text
 }
 
-func TestDevicesProveThemselves(t *testing.T) {
+func TestDeviceProof_RegisterAndVerify(t *testing.T) {
 	t.Parallel()
 	ada, eve := testutil.NewDevice(), testutil.NewDevice()
 	key, challenge, err := auth.NewDevice(ada.Register("first"))
@@ -49,7 +49,7 @@ func TestDevicesProveThemselves(t *testing.T) {
 	if challenge, err := auth.VerifyDevice(key, ada.Refresh("second")); err != nil || challenge != "second" {
 		t.Errorf("a good proof: got %q, %v", challenge, err)
 	}
-	// The key that comes with a later proof counts for nothing.
+	// A key included in a later proof is ignored.
 	for name, token := range map[string]string{
 		"another key": eve.Refresh("second"), "which it brings": eve.Register("second"),
 	} {
@@ -59,7 +59,7 @@ func TestDevicesProveThemselves(t *testing.T) {
 	}
 }
 
-func TestOnlyStrongProofsOfDevicesCount(t *testing.T) {
+func TestDeviceProof_RejectsWeakProofs(t *testing.T) {
 	t.Parallel()
 	curve := func(c elliptic.Curve) *ecdsa.PrivateKey {
 		key, err := ecdsa.GenerateKey(c, rand.Reader)

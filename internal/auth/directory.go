@@ -13,58 +13,58 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Kind of a directory: how a user's name becomes an entry, and where its groups are found.
+// Kind is the type of a directory. It determines how a user name maps to an entry and where groups are found.
 type Kind string
 
 const (
-	// OpenLDAP: the user's entry is named by a pattern, groups are entries that name their members.
+	// OpenLDAP names the user's entry by a pattern. Groups are entries that list their members.
 	OpenLDAP Kind = "openldap"
-	// Microsoft: users log in as DOMAIN\user, and their entries name their groups (Active Directory).
+	// Microsoft is Active Directory. Users log in as DOMAIN\user, and their entries list their groups.
 	Microsoft Kind = "microsoft"
 )
 
-// DirectoryConfig describes an LDAP directory. Start from DefaultDirectoryConfig. It is copied and not changed after.
+// DirectoryConfig describes an LDAP directory. Start from DefaultDirectoryConfig. NewDirectory copies it.
 type DirectoryConfig struct {
 	Kind Kind
-	// Servers that hold the same directory, asked in this order while one does not answer: ldaps://HOST[:636], or
-	// ldap://HOST[:389], which is turned to TLS by StartTLS before anything is said.
+	// Servers are replicas of the directory, tried in order until one responds: ldaps://HOST[:636], or ldap://HOST[:389],
+	// which is upgraded with StartTLS before any other operation.
 	Servers []string
-	// TLS verifies the servers. ServerName is filled in for each. Default: the system's authorities.
+	// TLS verifies the servers. ServerName is set for each. Default: the system's root CAs.
 	TLS *tls.Config
-	// Insecure leaves ldap:// as it is: passwords cross the network in the clear.
+	// Insecure disables StartTLS for ldap://, so passwords are sent in plaintext.
 	Insecure bool
 
-	// UserPattern names the user's entry, with {user} or %s in the place of the user:
-	// uid={user},ou=people,dc=example,dc=org. With Microsoft it may also be what the servers take as a name, such as
-	// {user}@example.org; default {domain}\{user}. Whatever it is, the entry that it binds as must be that of the account.
+	// UserPattern is the DN of the user's entry, with {user} or %s as the placeholder:
+	// uid={user},ou=users,dc=example,dc=org. With Microsoft it may be any bind name that the servers accept, such as
+	// {user}@example.org; the default is {domain}\{user}. In every case, the bound entry must be that of the account.
 	UserPattern string
 	// BaseDN is where groups (OpenLDAP) or users (Microsoft) are searched.
 	BaseDN string
-	// Domain (Microsoft) is the one whose users log in, as it stands before the backslash.
+	// Domain (Microsoft) is the users' domain, as written before the backslash.
 	Domain string
 
-	// NestedGroups (Microsoft) also counts the groups under BaseDN in which the user's groups are, however far: one more
-	// search at each log-in, which costs the directory more than the others.
+	// NestedGroups (Microsoft) also includes the groups under BaseDN that contain the user's groups, at any depth. It adds
+	// one comparatively expensive search to each login.
 	NestedGroups bool
 
-	// AllowedGroups may log in; none = whoever has the right password.
+	// AllowedGroups restricts login to members of these groups. If empty, any user with the right password may log in.
 	AllowedGroups []string
-	// GroupPolicies give policies to groups, the first that fits by default.
+	// GroupPolicies maps groups to policies. The first match is the default.
 	GroupPolicies []GroupPolicy
 
-	// GroupRoles give roles to groups.
+	// GroupRoles maps groups to roles.
 	GroupRoles []GroupRole
 
-	// Timeout bounds one log-in: connecting, waiting for a turn, binding and searching, over all servers. Default 3 s.
+	// Timeout limits one login across all servers: queueing, connecting, binding and searching. Default 3 s.
 	Timeout time.Duration
-	// MaxConnections open at once, so log-ins at once; others wait. Up to as many are kept for the next ones. Default 8.
+	// MaxConnections limits open connections, and thus concurrent logins; others wait. As many are kept idle. Default 8.
 	MaxConnections int
 
 	// Dial connects; default (&net.Dialer{}).DialContext.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// DefaultDirectoryConfig returns the defaults that the fields tell of.
+// DefaultDirectoryConfig returns the defaults documented in DirectoryConfig.
 func DefaultDirectoryConfig(k Kind) DirectoryConfig {
 	c := DirectoryConfig{Kind: k, Timeout: 3 * time.Second, MaxConnections: 8}
 	if k == Microsoft {
@@ -73,10 +73,11 @@ func DefaultDirectoryConfig(k Kind) DirectoryConfig {
 	return c
 }
 
-// retryPause is what a client is told to wait when a directory does not answer.
-const retryPause = time.Second
+// retryAfter is the retry delay suggested to a client when a directory is unavailable.
+const retryAfter = time.Second
 
-// Directory judges log-ins by binding to an LDAP directory as the user. It keeps no password and no account of its own.
+// Directory authenticates logins by binding to an LDAP directory as the user. It stores no passwords and needs no
+// service account.
 type Directory struct {
 	config DirectoryConfig
 	names  naming
@@ -86,14 +87,14 @@ type Directory struct {
 
 var _ Authenticator = (*Directory)(nil)
 
-// NewDirectory makes a Directory. It connects when the first user logs in. Errors: session.CodeInvalid, with the field
-// of the configuration in snake case.
+// NewDirectory returns a Directory, which connects on the first login. Errors: session.CodeInvalid, with the
+// configuration field in snake case.
 func NewDirectory(c DirectoryConfig) (*Directory, error) {
 	if c.Timeout <= 0 || c.MaxConnections <= 0 {
 		return nil, session.Invalid("timeout", "a directory needs a timeout and a number of connections")
 	}
 	if c.NestedGroups && c.Kind != Microsoft {
-		return nil, session.Invalid("nested_groups", "only Active Directory follows groups within groups by itself")
+		return nil, session.Invalid("nested_groups", "only Active Directory resolves nested groups")
 	}
 	names, err := newNaming(c)
 	if err != nil {
@@ -127,7 +128,7 @@ func parseServers(c DirectoryConfig) ([]server, error) {
 			u.Path != "" && u.Path != "/" {
 			return nil, session.Invalid(
 				"servers",
-				"%q is no server of a directory: write ldaps://HOST or ldap://HOST, with a port if it is not 636 or 389",
+				"%q is not a directory server URL: use ldaps://HOST or ldap://HOST, with a port if it is not 636 or 389",
 				text,
 			)
 		}
@@ -148,7 +149,7 @@ func (d *Directory) Close() { d.pool.slots.Close() }
 
 // Authenticate implements Authenticator.
 func (d *Directory) Authenticate(ctx context.Context, user, password string) (Grant, error) {
-	who, err := d.names.of(user)
+	who, err := d.names.identityOf(user)
 	if err != nil {
 		return Grant{}, err
 	}
@@ -157,29 +158,30 @@ func (d *Directory) Authenticate(ctx context.Context, user, password string) (Gr
 	var groups []group
 	err = d.pool.use(ctx, func(c *ldap.Conn) error {
 		var err error
-		groups, err = d.ask(c, who, password)
+		groups, err = d.bindAndSearch(c, who, password)
 		return err
 	})
 	if err != nil {
 		return Grant{}, err
 	}
-	return d.rules.judge(groups)
+	return d.rules.grantFor(groups)
 }
 
-// ask binds as the user, which proves the password, and reads as the user what the directory says of it.
-func (d *Directory) ask(c *ldap.Conn, who identity, password string) ([]group, error) {
+// bindAndSearch binds as the user, which verifies the password, and then reads the user's groups with the user's
+// rights.
+func (d *Directory) bindAndSearch(c *ldap.Conn, who identity, password string) ([]group, error) {
 	if err := c.Bind(who.bind, password); err != nil {
-		return nil, judgeBind(err)
+		return nil, classifyBindError(err)
 	}
 	if d.config.Kind == Microsoft {
-		return d.askMicrosoft(c, who)
+		return d.searchMicrosoft(c, who)
 	}
-	return d.askOpenLDAP(c, who)
+	return d.searchOpenLDAP(c, who)
 }
 
-// judgeBind tells the directory's refusals of a user from its failures. Which of them a wrong password, an unknown user
-// or a locked one gets differs between directories.
-func judgeBind(err error) error {
+// classifyBindError distinguishes a rejected user from a directory failure. Directories differ in the codes they return
+// for a wrong password, an unknown user or a locked one.
+func classifyBindError(err error) error {
 	if ldap.IsErrorAnyOf(
 		err,
 		ldap.LDAPResultInvalidCredentials,
@@ -190,7 +192,7 @@ func judgeBind(err error) error {
 		ldap.LDAPResultInsufficientAccessRights,
 		ldap.LDAPResultUnwillingToPerform,
 	) {
-		return ErrRefused
+		return ErrRejected
 	}
 	return fmt.Errorf("bind as the user: %w", err)
 }

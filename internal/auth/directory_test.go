@@ -41,12 +41,12 @@ func openLDAP(t *testing.T, s *slapdtest.Server) auth.DirectoryConfig {
 	c := auth.DefaultDirectoryConfig(auth.OpenLDAP)
 	c.Servers, c.TLS = []string{s.URLTLS()}, trust(t, s)
 	c.UserPattern, c.BaseDN = slapdtest.UserPattern, slapdtest.BaseDN
-	c.Timeout = patience
+	c.Timeout = testTimeout
 	return c
 }
 
-// patience bounds log-ins that a good run answers within milliseconds.
-const patience = time.Minute
+// testTimeout limits logins that normally finish within milliseconds.
+const testTimeout = time.Minute
 
 func trust(t *testing.T, s *slapdtest.Server) *tls.Config {
 	t.Helper()
@@ -69,18 +69,18 @@ func newDirectory(t *testing.T, c auth.DirectoryConfig) *auth.Directory {
 	return d
 }
 
-// outcome names what came of a log-in.
+// outcome classifies the result of a login.
 func outcome(err error) string {
 	switch {
 	case err == nil:
 		return "in"
-	case errors.Is(err, auth.ErrRefused):
-		return "refused"
+	case errors.Is(err, auth.ErrRejected):
+		return "rejected"
 	}
 	return "unknown"
 }
 
-func TestOpenLDAPJudgesByBinding(t *testing.T) {
+func TestDirectory_OpenLDAPBind(t *testing.T) {
 	t.Parallel()
 	s := startSlapd(t)
 	plain := openLDAP(t, s)
@@ -96,14 +96,14 @@ func TestOpenLDAPJudgesByBinding(t *testing.T) {
 				{"ada", "ada" + slapdtest.Password, "in"},
 				{"bob", "bob" + slapdtest.Password, "in"},
 				{"o,neil", "o,neil" + slapdtest.Password, "in"},
-				{"ada", "bob" + slapdtest.Password, "refused"},
-				{"ada", "x", "refused"},
-				{"nobody", "ada" + slapdtest.Password, "refused"},
-				{"eve", "eve" + slapdtest.Password, "refused"}, // not among the people
-				{"ada,ou=people", "ada" + slapdtest.Password, "refused"},
-				{"*", "ada" + slapdtest.Password, "refused"},
-				{"ａｄａ", "ada" + slapdtest.Password, "refused"}, // slapd takes wide letters for the same name
-				{"x\\", "x", "refused"}, {"#", "x", "refused"}, {strings.Repeat("é", 64), "x", "refused"},
+				{"ada", "bob" + slapdtest.Password, "rejected"},
+				{"ada", "x", "rejected"},
+				{"unknown-user", "ada" + slapdtest.Password, "rejected"},
+				{"eve", "eve" + slapdtest.Password, "rejected"}, // outside the user pattern's OU
+				{"ada,ou=people", "ada" + slapdtest.Password, "rejected"},
+				{"*", "ada" + slapdtest.Password, "rejected"},
+				{"ａｄａ", "ada" + slapdtest.Password, "rejected"}, // slapd treats full-width letters as the same name
+				{"x\\", "x", "rejected"}, {"#", "x", "rejected"}, {strings.Repeat("é", 64), "x", "rejected"},
 			} {
 				if _, err := d.Authenticate(t.Context(), l.user, l.password); outcome(err) != l.want {
 					t.Errorf("%q with %q: got %s (%v), want %s", l.user, l.password, outcome(err), err, l.want)
@@ -113,40 +113,42 @@ func TestOpenLDAPJudgesByBinding(t *testing.T) {
 	}
 }
 
-// TestAnUntrustedServerHearsNoPassword: over TLS the server must prove that it is the one that was meant.
-func TestAnUntrustedServerHearsNoPassword(t *testing.T) {
+// The server must authenticate over TLS before it receives a password.
+func TestDirectory_RejectsUntrustedServer(t *testing.T) {
 	t.Parallel()
 	s := startSlapd(t)
 	for _, url := range []string{s.URLTLS(), s.URL()} {
 		c := openLDAP(t, s)
-		c.Servers, c.TLS = []string{url}, nil // the system does not know the tests' authority
+		c.Servers, c.TLS = []string{url}, nil // the system does not trust the test CA
 		_, err := newDirectory(t, c).Authenticate(t.Context(), "ada", "ada"+slapdtest.Password)
 		var unknown x509.UnknownAuthorityError
 		if outcome(err) != "unknown" || !errors.As(err, &unknown) && !strings.Contains(err.Error(), "unknown authority") {
-			t.Errorf("%s: got %v, want a refusal of the certificate", url, err)
+			t.Errorf("%s: got %v, want a certificate error", url, err)
 		}
 	}
 }
 
-func TestMicrosoftWantsItsDomain(t *testing.T) {
+func TestDirectory_MicrosoftRequiresDomain(t *testing.T) {
 	t.Parallel()
 	s := startSlapd(t)
 	c := auth.DefaultDirectoryConfig(auth.Microsoft)
-	c.Servers, c.TLS, c.BaseDN, c.Domain, c.Timeout = []string{s.URLTLS()}, trust(t, s), slapdtest.BaseDN, "CORP", patience
+	c.Servers, c.TLS, c.BaseDN, c.Domain, c.Timeout = []string{
+		s.URLTLS(),
+	}, trust(t, s), slapdtest.BaseDN, "CORP", testTimeout
 	c.UserPattern = slapdtest.AccountPattern // slapd binds by distinguished names only
 	c.GroupPolicies = []auth.GroupPolicy{{Group: "Staff", Policy: "office"}, {Group: "ops", Policy: "night"}}
 	d := newDirectory(t, c)
 	for _, l := range []struct{ user, password, want string }{
 		{`corp\eve`, "eve" + slapdtest.Password, "in"},
-		{`corp\eve`, "x", "refused"},
-		{`eve`, "eve" + slapdtest.Password, "refused"},
-		{`other\eve`, "eve" + slapdtest.Password, "refused"},
-		{`corp\`, "eve" + slapdtest.Password, "refused"},
-		{`corp\corp\eve`, "eve" + slapdtest.Password, "refused"},
-		{`corp\` + strings.Repeat("e", 21), "x", "refused"},
-		{`corp\ｅｖｅ`, "eve" + slapdtest.Password, "refused"},
-		{`corp\frank`, "frank" + slapdtest.Password, "refused"}, // binds, but not as the entry with that account name
-		{`corp\grace`, "frank" + slapdtest.Password, "refused"},
+		{`corp\eve`, "x", "rejected"},
+		{`eve`, "eve" + slapdtest.Password, "rejected"},
+		{`other\eve`, "eve" + slapdtest.Password, "rejected"},
+		{`corp\`, "eve" + slapdtest.Password, "rejected"},
+		{`corp\corp\eve`, "eve" + slapdtest.Password, "rejected"},
+		{`corp\` + strings.Repeat("e", 21), "x", "rejected"},
+		{`corp\ｅｖｅ`, "eve" + slapdtest.Password, "rejected"},
+		{`corp\frank`, "frank" + slapdtest.Password, "rejected"}, // binds, but not as the entry with that account name
+		{`corp\grace`, "frank" + slapdtest.Password, "rejected"},
 	} {
 		g, err := d.Authenticate(t.Context(), l.user, l.password)
 		if outcome(err) != l.want {
@@ -162,7 +164,7 @@ var rolesWanted = map[string][]session.Role{
 	"ada": {session.RoleAdmin}, "bob": {session.RoleAdmin, session.RoleUser}, "o,neil": nil,
 }
 
-func TestGroupsDecide(t *testing.T) {
+func TestDirectory_GroupRules(t *testing.T) {
 	t.Parallel()
 	s := startSlapd(t)
 	c := openLDAP(t, s)
@@ -186,19 +188,19 @@ func TestGroupsDecide(t *testing.T) {
 	}
 	want("ada", "in", "night", "office")
 	want("bob", "in", "by-name", "office", "night")
-	want("o,neil", "refused")
+	want("o,neil", "rejected")
 	if err := s.RemoveFromGroup("ops", "ada"); err != nil {
 		t.Fatal(err)
 	}
-	want("ada", "refused")
+	want("ada", "rejected")
 	if err := s.AddToGroup("ops", "o,neil"); err != nil {
 		t.Fatal(err)
 	}
 	want("o,neil", "in", "night")
 }
 
-// TestADeadDirectoryIsNoWrongPassword, and when it is back it answers at once, though all kept connections are dead.
-func TestADeadDirectoryIsNoWrongPassword(t *testing.T) {
+// After a restart, logins succeed immediately, although all pooled connections are dead.
+func TestDirectory_OutageIsNotRejection(t *testing.T) {
 	t.Parallel()
 	s := startSlapd(t)
 	d := newDirectory(t, openLDAP(t, s))
@@ -228,7 +230,7 @@ func TestADeadDirectoryIsNoWrongPassword(t *testing.T) {
 	}
 }
 
-func TestAnotherServerStepsIn(t *testing.T) {
+func TestDirectory_FailsOver(t *testing.T) {
 	t.Parallel()
 	s := startSlapd(t)
 	silent := silentServer(t)
@@ -243,15 +245,16 @@ func TestAnotherServerStepsIn(t *testing.T) {
 	}
 }
 
-// TestAServerThatHangsOrIsBusyIsPassedOver: connecting to it works, asking it does not.
-func TestAServerThatHangsOrIsBusyIsPassedOver(t *testing.T) {
+// The server accepts connections but serves no requests.
+func TestDirectory_SkipsHungOrBusyServer(t *testing.T) {
 	t.Parallel()
 	s := startSlapd(t)
 	for name, first := range map[string]string{
 		"hangs": "ldap://" + silentServer(t),
-		"busy":  fakeDirectory(t, func(byte, string) [][]byte { return [][]byte{answer(bindResponse, ldap.LDAPResultBusy)} }),
+		"busy": fakeDirectory(t,
+			func(byte, string) [][]byte { return [][]byte{ldapResult(bindResponse, ldap.LDAPResultBusy)} }),
 		"ends": fakeDirectory(t, func(byte, string) [][]byte {
-			return [][]byte{answer(bindResponse,
+			return [][]byte{ldapResult(bindResponse,
 				ldap.LDAPResultUnavailable)}
 		}),
 	} {
@@ -265,15 +268,15 @@ func TestAServerThatHangsOrIsBusyIsPassedOver(t *testing.T) {
 					t.Errorf("got %v", err)
 				}
 			}
-			if _, err := d.Authenticate(t.Context(), "ada", "wrong"); outcome(err) != "refused" {
+			if _, err := d.Authenticate(t.Context(), "ada", "wrong"); outcome(err) != "rejected" {
 				t.Errorf("a wrong password: got %s (%v)", outcome(err), err)
 			}
 		})
 	}
 }
 
-// TestAFrozenServerIsPassedOver, though connections to it were kept.
-func TestAFrozenServerIsPassedOver(t *testing.T) {
+// The pool still holds connections to the frozen server.
+func TestDirectory_SkipsFrozenServer(t *testing.T) {
 	t.Parallel()
 	one, two := startSlapd(t), startSlapd(t)
 	c := openLDAP(t, one)
@@ -294,11 +297,11 @@ func TestAFrozenServerIsPassedOver(t *testing.T) {
 	}
 }
 
-// TestAPrincipalNameMustBeTheAccounts: with {user}@domain somebody else's principal name may look like an account's.
-func TestAPrincipalNameMustBeTheAccounts(t *testing.T) {
+// With {user}@domain, another user's principal name may match an account name.
+func TestDirectory_VerifiesPrincipalName(t *testing.T) {
 	t.Parallel()
 	for bound, want := range map[string]string{
-		`u:CORP\Ada`: "in", `u:CORP\mallory`: "refused", `u:OTHER\ada`: "refused", "": "unknown", "u:S-1-5-21-1-2-3-500": "unknown",
+		`u:CORP\Ada`: "in", `u:CORP\mallory`: "rejected", `u:OTHER\ada`: "rejected", "": "unknown", "u:S-1-5-21-1-2-3-500": "unknown",
 	} {
 		c := auth.DefaultDirectoryConfig(auth.Microsoft)
 		c.Servers, c.Insecure, c.BaseDN, c.Domain, c.UserPattern = []string{
@@ -315,8 +318,8 @@ func TestAPrincipalNameMustBeTheAccounts(t *testing.T) {
 	}
 }
 
-// TestGroupsWithinGroups count where that is asked for.
-func TestGroupsWithinGroups(t *testing.T) {
+// Nested groups count only if enabled.
+func TestDirectory_NestedGroups(t *testing.T) {
 	t.Parallel()
 	for nested, want := range map[bool][]string{false: {"office"}, true: {"night", "office"}} {
 		c := auth.DefaultDirectoryConfig(auth.Microsoft)
@@ -331,22 +334,21 @@ func TestGroupsWithinGroups(t *testing.T) {
 	}
 }
 
-// fakeDomain is a domain with one user, in a group that is in another one, who is bound as the given authorization
-// identity.
+// fakeDomain serves a domain with one user in a nested group, and reports bound as the authorization identity.
 func fakeDomain(t *testing.T, bound string) string {
 	t.Helper()
 	return fakeDirectory(t, func(operation byte, request string) [][]byte {
 		switch {
 		case operation == bindRequest:
-			return [][]byte{answer(bindResponse, ldap.LDAPResultSuccess)}
+			return [][]byte{ldapResult(bindResponse, ldap.LDAPResultSuccess)}
 		case operation == extendedRequest:
-			return [][]byte{answer(extendedResponse, ldap.LDAPResultSuccess, tlv(0x8b, []byte(bound)))}
+			return [][]byte{ldapResult(extendedResponse, ldap.LDAPResultSuccess, tlv(0x8b, []byte(bound)))}
 		case strings.Contains(request, "1.2.840.113556.1.4.1941"):
 			return [][]byte{
 				entry(
 					"cn=outer,"+slapdtest.BaseDN,
 					nil,
-				), entry("cn=staff,"+slapdtest.BaseDN, nil), answer(searchDone, ldap.LDAPResultSuccess),
+				), entry("cn=staff,"+slapdtest.BaseDN, nil), ldapResult(searchDone, ldap.LDAPResultSuccess),
 			}
 		}
 		return [][]byte{
@@ -354,12 +356,12 @@ func fakeDomain(t *testing.T, bound string) string {
 				"cn=ada,"+slapdtest.BaseDN,
 				map[string]string{"sAMAccountName": "Ada", "memberOf": "cn=staff," + slapdtest.BaseDN},
 			),
-			answer(searchDone, ldap.LDAPResultSuccess),
+			ldapResult(searchDone, ldap.LDAPResultSuccess),
 		}
 	})
 }
 
-// silentServer takes connections and never says a word.
+// silentServer accepts connections and never responds.
 func silentServer(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -379,10 +381,11 @@ func silentServer(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// TestASlowDirectoryIsBounded: no stage of a log-in waits longer than the timeout, or than the caller.
-func TestASlowDirectoryIsBounded(t *testing.T) {
+// No stage of a login outlasts the timeout or the caller's context.
+func TestDirectory_Timeout(t *testing.T) {
 	t.Parallel()
-	const timeout, late = 300 * time.Millisecond, patience // a busy machine answers late, a broken bound never
+	// a busy machine returns late; a broken timeout never returns
+	const timeout, late = 300 * time.Millisecond, testTimeout
 	stopped := startSlapd(t)
 	warm := openLDAP(t, stopped)
 	warm.Timeout = timeout
@@ -418,8 +421,8 @@ func TestASlowDirectoryIsBounded(t *testing.T) {
 	}
 }
 
-// TestConnectionsAreReusedAndBounded: many log-ins of many users take few connections, and each is judged as itself.
-func TestConnectionsAreReusedAndBounded(t *testing.T) {
+// Many logins of many users share few connections, and each is authenticated as its own user.
+func TestDirectory_ReusesConnections(t *testing.T) {
 	t.Parallel()
 	s := startSlapd(t)
 	c := openLDAP(t, s)
@@ -439,7 +442,7 @@ func TestConnectionsAreReusedAndBounded(t *testing.T) {
 				policies             int
 			}{
 				{"ada", "ada" + slapdtest.Password, "in", 1}, {"bob", "bob" + slapdtest.Password, "in", 0}, {"ada", "wrong",
-					"refused", 0},
+					"rejected", 0},
 			} {
 				g, err := d.Authenticate(t.Context(), l.user, l.password)
 				if outcome(err) != l.want || len(g.Policies) != l.policies {
@@ -450,19 +453,19 @@ func TestConnectionsAreReusedAndBounded(t *testing.T) {
 	}
 	logins.Wait()
 	if n := dialled.Load(); n > 2 {
-		t.Errorf("60 log-ins took %d connections, 2 are allowed and none broke", n)
+		t.Errorf("60 logins used %d connections, 2 are allowed and none broke", n)
 	}
 }
 
-// TestMicrosoftHearsDomainAndUser: a domain's servers want DOMAIN\user for a name.
-func TestMicrosoftHearsDomainAndUser(t *testing.T) {
+// Active Directory expects DOMAIN\user as the bind name.
+func TestDirectory_MicrosoftBindName(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	heard := make(chan string, 1)
+	received := make(chan string, 1)
 	go func() {
 		c, err := l.Accept()
 		if err != nil {
@@ -471,19 +474,19 @@ func TestMicrosoftHearsDomainAndUser(t *testing.T) {
 		defer c.Close()
 		request := make([]byte, 512)
 		n, _ := c.Read(request)
-		heard <- string(request[:n])
+		received <- string(request[:n])
 	}()
 	c := auth.DefaultDirectoryConfig(auth.Microsoft)
 	c.Servers, c.Insecure, c.BaseDN, c.Domain = []string{"ldap://" + l.Addr().String()}, true, slapdtest.BaseDN, "CORP"
 	if _, err := newDirectory(t, c).Authenticate(t.Context(), `corp\ada`, "secret of ada"); outcome(err) != "unknown" {
 		t.Errorf("a server that hangs up: got %s (%v)", outcome(err), err)
 	}
-	if got := <-heard; !strings.Contains(got, `CORP\ada`) || !strings.Contains(got, "secret of ada") {
-		t.Errorf("the server heard %q", got)
+	if got := <-received; !strings.Contains(got, `CORP\ada`) || !strings.Contains(got, "secret of ada") {
+		t.Errorf("the server received %q", got)
 	}
 }
 
-func TestDirectoriesThatCannotWorkAreRefused(t *testing.T) {
+func TestNewDirectory_RejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*auth.DirectoryConfig){
 		"no server":              func(c *auth.DirectoryConfig) { c.Servers = nil },
@@ -492,7 +495,7 @@ func TestDirectoriesThatCannotWorkAreRefused(t *testing.T) {
 		"a path":                 func(c *auth.DirectoryConfig) { c.Servers = []string{"ldaps://ldap.example.org/dc=org"} },
 		"no place for the user":  func(c *auth.DirectoryConfig) { c.UserPattern = "uid=ada,dc=example" },
 		"two places":             func(c *auth.DirectoryConfig) { c.UserPattern = "uid={user},ou={user}" },
-		"user not first":         func(c *auth.DirectoryConfig) { c.UserPattern = "ou=people,uid={user}" },
+		"user not first":         func(c *auth.DirectoryConfig) { c.UserPattern = "ou=users,uid={user}" },
 		"part of a value":        func(c *auth.DirectoryConfig) { c.UserPattern = "uid=x{user},dc=example" },
 		"no base":                func(c *auth.DirectoryConfig) { c.BaseDN = "" },
 		"a base that is none":    func(c *auth.DirectoryConfig) { c.BaseDN = "example" },
@@ -502,7 +505,7 @@ func TestDirectoriesThatCannotWorkAreRefused(t *testing.T) {
 		"no domain":              func(c *auth.DirectoryConfig) { c.Kind = auth.Microsoft },
 		"too long a domain":      func(c *auth.DirectoryConfig) { c.Kind, c.Domain = auth.Microsoft, "ABCDEFGHIJKLMNOP" },
 		"an unknown kind":        func(c *auth.DirectoryConfig) { c.Kind = "ad" },
-		"no policy's name":       func(c *auth.DirectoryConfig) { c.GroupPolicies = []auth.GroupPolicy{{"ops", "no name"}} },
+		"invalid policy name":    func(c *auth.DirectoryConfig) { c.GroupPolicies = []auth.GroupPolicy{{"ops", "no name"}} },
 		"nested groups":          func(c *auth.DirectoryConfig) { c.NestedGroups = true },
 		"no time":                func(c *auth.DirectoryConfig) { c.Timeout = 0 },
 	} {

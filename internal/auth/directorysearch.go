@@ -11,19 +11,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxGroups of one user. A directory that has more to say is taken for misconfigured, not cut: a group that is left out
-// could be the one that matters.
+// maxGroups limits the groups of one user. Exceeding it is an error, because truncation could drop the group that
+// matters.
 const maxGroups = 1000
 
-// askOpenLDAP reads the user's entry, and the groups that name it.
-func (d *Directory) askOpenLDAP(c *ldap.Conn, who identity) ([]group, error) {
-	entry, err := d.one(c, &ldap.SearchRequest{
+// searchOpenLDAP reads the user's entry and the groups that list it.
+func (d *Directory) searchOpenLDAP(c *ldap.Conn, who identity) ([]group, error) {
+	entry, err := d.searchOne(c, &ldap.SearchRequest{
 		BaseDN: who.bind, Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{d.names.attribute},
 	})
 	if err != nil {
 		return nil, err
 	}
-	login, err := d.names.own(who, entry)
+	login, err := d.names.canonicalLogin(who, entry)
 	if err != nil || !d.rules.needed() {
 		return nil, err
 	}
@@ -36,16 +36,15 @@ func (d *Directory) askOpenLDAP(c *ldap.Conn, who identity) ([]group, error) {
 	if err != nil {
 		return nil, fmt.Errorf("search the user's groups: %w", err)
 	}
-	return parseGroups(namesOf(found))
+	return parseGroups(entryDNs(found))
 }
 
-// inChain is LDAP_MATCHING_RULE_IN_CHAIN of Active Directory: it follows members of members.
-const inChain = "1.2.840.113556.1.4.1941"
+// matchingRuleInChain is Active Directory's LDAP_MATCHING_RULE_IN_CHAIN, which follows nested membership.
+const matchingRuleInChain = "1.2.840.113556.1.4.1941"
 
-// askMicrosoft finds the user's entry, which names its groups. The primary group is not among them: so Active Directory
-// keeps it.
-func (d *Directory) askMicrosoft(c *ldap.Conn, who identity) ([]group, error) {
-	entry, err := d.one(c, &ldap.SearchRequest{
+// searchMicrosoft finds the user's entry, which lists its groups. Active Directory omits the primary group.
+func (d *Directory) searchMicrosoft(c *ldap.Conn, who identity) ([]group, error) {
+	entry, err := d.searchOne(c, &ldap.SearchRequest{
 		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, SizeLimit: 2,
 		Filter:     fmt.Sprintf("(%s=%s)", d.names.attribute, ldap.EscapeFilter(who.login)),
 		Attributes: []string{d.names.attribute, "memberOf"},
@@ -53,10 +52,10 @@ func (d *Directory) askMicrosoft(c *ldap.Conn, who identity) ([]group, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := d.names.own(who, entry); err != nil {
+	if _, err := d.names.canonicalLogin(who, entry); err != nil {
 		return nil, err
 	}
-	if err := d.boundAs(c, who, entry); err != nil {
+	if err := d.verifyBoundEntry(c, who, entry); err != nil {
 		return nil, err
 	}
 	names := entry.GetEqualFoldAttributeValues("memberOf")
@@ -66,17 +65,17 @@ func (d *Directory) askMicrosoft(c *ldap.Conn, who identity) ([]group, error) {
 	if d.config.NestedGroups && d.rules.needed() {
 		found, err := d.search(c, &ldap.SearchRequest{
 			BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, SizeLimit: maxGroups, Attributes: []string{"1.1"},
-			Filter: fmt.Sprintf("(member:%s:=%s)", inChain, ldap.EscapeFilter(entry.DN)),
+			Filter: fmt.Sprintf("(member:%s:=%s)", matchingRuleInChain, ldap.EscapeFilter(entry.DN)),
 		})
 		if err != nil {
-			return nil, fmt.Errorf("search the groups of the user's groups: %w", err)
+			return nil, fmt.Errorf("search the user's nested groups: %w", err)
 		}
-		names = append(names, namesOf(found)...)
+		names = append(names, entryDNs(found)...)
 	}
 	return parseGroups(names)
 }
 
-func namesOf(entries []*ldap.Entry) (names []string) {
+func entryDNs(entries []*ldap.Entry) (names []string) {
 	for _, e := range entries {
 		names = append(names, e.DN)
 	}
@@ -95,47 +94,47 @@ func parseGroups(names []string) ([]group, error) {
 	return groups, nil
 }
 
-// boundAs makes sure that the password was that of the entry. A name to bind with that is not made of the account's may
-// be another one's: a user whose principal name, or entry, is named like somebody else's account would log in as that
-// one.
-func (d *Directory) boundAs(c *ldap.Conn, who identity, entry *ldap.Entry) error {
+// verifyBoundEntry checks that the bind authenticated entry. A bind name that is not derived from the account name may
+// belong to another user: a user whose principal name or DN matches another user's account name could otherwise log in
+// as that user.
+func (d *Directory) verifyBoundEntry(c *ldap.Conn, who identity, entry *ldap.Entry) error {
 	switch {
 	case d.names.byAccount:
 		return nil
 	case d.names.isDN:
 		bound, err := ldap.ParseDN(who.bind)
-		found, wrong := ldap.ParseDN(entry.DN)
-		if err != nil || wrong != nil {
-			return fmt.Errorf("compare the user's entry with the one that is bound: %w", errors.Join(err, wrong))
+		found, parseErr := ldap.ParseDN(entry.DN)
+		if err != nil || parseErr != nil {
+			return fmt.Errorf("compare the user's entry with the one that is bound: %w", errors.Join(err, parseErr))
 		}
 		if !bound.EqualFold(found) {
-			return ErrRefused
+			return ErrRejected
 		}
 		return nil
 	}
-	is, err := c.WhoAmI(nil) // RFC 4532; Active Directory says u:DOMAIN\account
+	whoami, err := c.WhoAmI(nil) // RFC 4532; Active Directory returns u:DOMAIN\account
 	if err != nil {
-		return fmt.Errorf("ask who is bound: %w", err)
+		return fmt.Errorf("query the bound identity: %w", err)
 	}
-	account, named := strings.CutPrefix(is.AuthzID, "u:")
+	account, named := strings.CutPrefix(whoami.AuthzID, "u:")
 	if !named || !strings.Contains(account, `\`) {
 		return errNoAccountName
 	}
 	if folded, err := session.FoldUserName(account); err != nil || folded != d.names.domain+`\`+who.login {
-		return ErrRefused
+		return ErrRejected
 	}
 	return nil
 }
 
-var errNoAccountName = errors.New("the directory does not say which account is bound: use the default user_pattern")
+var errNoAccountName = errors.New("the directory does not report which account is bound: use the default user_pattern")
 
 var errNotOneEntry = errors.New(
-	"the directory does not show the user exactly one entry of its name under base_dn: check base_dn, and that users " +
-		"may read their own entries",
+	"the search under base_dn did not return exactly one entry for the user: check base_dn, and that users may read " +
+		"their own entries",
 )
 
-// one is search for what must be there once.
-func (d *Directory) one(c *ldap.Conn, r *ldap.SearchRequest) (*ldap.Entry, error) {
+// searchOne runs a search that must return exactly one entry.
+func (d *Directory) searchOne(c *ldap.Conn, r *ldap.SearchRequest) (*ldap.Entry, error) {
 	found, err := d.search(c, r)
 	switch {
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded, ldap.LDAPResultNoSuchObject),

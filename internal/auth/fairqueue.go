@@ -10,102 +10,104 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// reservedShare is the part of the places that is kept for callers from known networks, and, while those wait, for the
-// others: one of four.
+// reservedShare sets the fraction (1/4) of the slots reserved for known networks and, while those are waiting, for
+// unknown ones.
 const reservedShare = 4
 
-// FairQueue lets a bounded number of password checks go on at once, and a bounded number wait. It serves callers by
-// where they come from, so that a flood of wrong passwords waits for itself:
+// FairQueue limits concurrent and waiting password checks. It schedules callers by origin, so that a flood of wrong
+// passwords delays only itself:
 //
-//  1. Callers from known networks go first. A quarter of the places is kept for them, and a quarter for others even
-//     when many of them wait.
-//  2. Among the others, sites from which no password was checked lately take turns with all other sites. So a flood
-//     from many sites keeps out no user who comes from another one for the first time.
-//  3. Among each of these, sites take turns (IPv4 /24, IPv6 /48), and within a site its networks (an IPv4 address, an
+//  1. Callers from known networks go first. A quarter of the slots is reserved for them, and a quarter for the others
+//     even when many known callers are waiting.
+//  2. Among the others, subnets without a recent check alternate with all remaining subnets. A flood from many subnets
+//     therefore cannot lock out a user from a new one.
+//  3. Within each class, subnets (IPv4 /24, IPv6 /48) take turns, as do the networks within a subnet (IPv4 address,
 //     IPv6 /64).
-//  4. When all places to wait are taken, a newcomer takes that of a random caller. It is one of those who wait in the
-//     greatest numbers.
+//  4. When the queue is full, a new caller evicts a random waiter of the largest group.
 //
-// Of one user from one site only one check goes on at a time: what is under way is not known to be wrong, so it must
-// not use up what the login throttle allows. Safe for concurrent use.
+// Only one check per user and subnet runs at a time: a pending attempt is not known to be wrong, so it must not use up
+// the login throttle's allowance. FairQueue is safe for concurrent use.
 type FairQueue struct {
-	random     func(n int) int // 0 to n-1
-	mostOthers int             // of those below
-	fewOthers  int             // that go on while callers from known networks wait
+	random          func(n int) int // 0 to n-1
+	maxUnknown      int             // limit of unknown
+	reservedUnknown int             // limit of unknown while known callers are waiting
 
-	mu      sync.Mutex
-	free    int // places that nobody has
-	others  int // callers from other than known networks whose checks are going on: at most mostOthers
-	most    int // that may wait
-	waiting line
-	busy    map[subject]struct{} // whose checks are going on
-	served  servedSites          // other than known networks are in
+	mu         sync.Mutex
+	free       int // unused slots
+	unknown    int // running checks from unknown networks
+	maxWaiting int
+	waiting    waitQueue
+	busy       map[subject]struct{} // with a running check
+	recent     recentSubnets        // subnets of recently served unknown callers
 }
 
-// Caller is who wants a password checked.
+// Caller identifies the client of a password check.
 type Caller struct {
 	Address netip.Addr // invalid = unknown
-	User    string     // folded
-	// Known tells that somebody has logged in from the caller's network before. It must not depend on the user that is
-	// named: how long an answer takes would tell who has an account.
+	User    string     // case-folded
+	// Known is true if any user has logged in from the caller's network before. It must not depend on the named user, or
+	// the response time would reveal which accounts exist.
 	Known bool
 }
 
-// subject is whose password is checked, and from where.
+// subject is a user and the subnet from which its password is checked.
 type subject struct {
-	site netip.Addr
-	user string
+	subnet netip.Addr
+	user   string
 }
 
-func subjectOf(address netip.Addr, user string) subject { return subject{session.Site(address), user} }
+func subjectOf(address netip.Addr, user string) subject {
+	return subject{session.Subnet(address), user}
+}
 
-// waiter is a caller that has no place yet.
+// waiter is a caller that has no slot yet.
 type waiter struct {
 	subject
-	known   bool
-	network netip.Addr
-	path    []any     // the lines in which it waits, each within the one before
-	turn    chan bool // capacity 1: true = go on, false = gave way
+	known    bool
+	network  netip.Addr
+	path     []any     // keys of its nested queues, outermost first
+	admitted chan bool // capacity 1: true = run, false = evicted
 }
 
 func newWaiter(c Caller) *waiter {
 	return &waiter{
-		subject: subjectOf(c.Address, c.User),
-		known:   c.Known,
-		network: session.Network(c.Address),
-		turn:    make(chan bool, 1),
+		subject:  subjectOf(c.Address, c.User),
+		known:    c.Known,
+		network:  session.Network(c.Address),
+		admitted: make(chan bool, 1),
 	}
 }
 
-// NewFairQueue makes a FairQueue with so many places at once and so many to wait in; both are at least 1.
-func NewFairQueue(atOnce, waiting int) *FairQueue {
-	atOnce = max(1, atOnce)
+// NewFairQueue returns a FairQueue with the given numbers of concurrent and waiting checks, each at least 1.
+func NewFairQueue(concurrent, waiting int) *FairQueue {
+	concurrent = max(1, concurrent)
 	return &FairQueue{
-		random: rand.IntN, mostOthers: atOnce - atOnce/reservedShare, fewOthers: max(1, atOnce/reservedShare),
-		free: atOnce, most: max(1, waiting), busy: map[subject]struct{}{},
+		random: rand.IntN, maxUnknown: concurrent - concurrent/reservedShare, reservedUnknown: max(1,
+			concurrent/reservedShare),
+		free: concurrent, maxWaiting: max(1, waiting), busy: map[subject]struct{}{},
 	}
 }
 
-// Wait waits until c's password may be checked. done must be called once after it. Errors: session.CodeOverloaded when
-// too many wait, ctx's error.
+// Wait blocks until c's password may be checked. The caller must call done afterward. Errors: session.CodeOverloaded if
+// the queue is full, or ctx's error.
 func (q *FairQueue) Wait(ctx context.Context, c Caller) (done func(), err error) {
 	w := newWaiter(c)
-	q.enter(w)
+	q.enqueue(w)
 	select {
-	case goOn := <-w.turn:
-		if !goOn {
-			return nil, errTooManyWait()
+	case admitted := <-w.admitted:
+		if !admitted {
+			return nil, errQueueFull()
 		}
-		return sync.OnceFunc(func() { q.done(w) }), nil
+		return sync.OnceFunc(func() { q.release(w) }), nil
 	case <-ctx.Done():
-		if !q.leave(w) && <-w.turn {
-			q.done(w) // the turn came in the same moment
+		if !q.dequeue(w) && <-w.admitted {
+			q.release(w) // admitted at the same moment
 		}
 		return nil, ctx.Err()
 	}
 }
 
-// Busy reports whether a check of this user's password from the site of address is going on.
+// Busy reports whether a check for user from the subnet of address is running.
 func (q *FairQueue) Busy(address netip.Addr, user string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -113,82 +115,84 @@ func (q *FairQueue) Busy(address netip.Addr, user string) bool {
 	return busy
 }
 
-// Waiting returns how many callers wait now.
+// Waiting returns the number of waiting callers.
 func (q *FairQueue) Waiting() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.waiting.n
 }
 
-func errTooManyWait() error {
+func errQueueFull() error {
 	return &session.Error{
 		Code:       session.CodeOverloaded,
-		Message:    "too many log-ins are waiting for their password check",
+		Message:    "too many logins are waiting for their password check",
 		RetryAfter: time.Second,
 	}
 }
 
-// enter gives w a turn, or a place to wait: if there is none, another one's.
-func (q *FairQueue) enter(w *waiter) {
+// enqueue admits or queues w. If the queue is full, it evicts another waiter.
+func (q *FairQueue) enqueue(w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.mayGoLocked(w) {
-		q.goLocked(w)
+	if q.canRunLocked(w) {
+		q.runLocked(w)
 		return
 	}
-	w.path = []any{w.known, !w.known && q.served.has(w.site), w.site, w.network}
-	if q.waiting.n >= q.most {
-		gone := q.waiting.draw(w.path, q.random)
-		q.waiting.remove(gone, gone.path)
-		gone.turn <- false
+	w.path = []any{w.known, !w.known && q.recent.has(w.subnet), w.subnet, w.network}
+	if q.waiting.n >= q.maxWaiting {
+		evicted := q.waiting.pickVictim(w.path, q.random)
+		q.waiting.remove(evicted, evicted.path)
+		evicted.admitted <- false
 	}
 	q.waiting.add(w, w.path)
 }
 
-func (q *FairQueue) mayGoLocked(w *waiter) bool {
+func (q *FairQueue) canRunLocked(w *waiter) bool {
 	_, busy := q.busy[w.subject]
-	return !busy && q.free > 0 && (w.known || q.others < q.mostOthers)
+	return !busy && q.free > 0 && (w.known || q.unknown < q.maxUnknown)
 }
 
-func (q *FairQueue) goLocked(w *waiter) {
+func (q *FairQueue) runLocked(w *waiter) {
 	q.free--
 	if !w.known {
-		q.others++
-		q.served.add(w.site)
+		q.unknown++
+		q.recent.add(w.subnet)
 	}
 	q.busy[w.subject] = struct{}{}
-	w.turn <- true
+	w.admitted <- true
 }
 
-// leave takes w out; false when it waits no more.
-func (q *FairQueue) leave(w *waiter) bool {
+// dequeue removes w. It returns false if w is no longer waiting.
+func (q *FairQueue) dequeue(w *waiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.waiting.remove(w, w.path)
 }
 
-// done hands w's place on to whose turn it is.
-func (q *FairQueue) done(w *waiter) {
+// release frees w's slot and admits the next waiters.
+func (q *FairQueue) release(w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.free++
 	if !w.known {
-		q.others--
+		q.unknown--
 	}
 	delete(q.busy, w.subject)
 	for next := q.nextLocked(); next != nil; next = q.nextLocked() {
-		q.goLocked(next)
+		q.runLocked(next)
 	}
 }
 
-// nextLocked takes out the waiter whose turn it is; nil when none may go.
+// nextLocked removes and returns the next waiter that can run, or nil.
 func (q *FairQueue) nextLocked() *waiter {
 	if q.free == 0 {
 		return nil
 	}
-	first := q.waiting.next(func(w *waiter) bool { return (w.known || q.others < q.fewOthers) && q.mayGoLocked(w) })
+	first := q.waiting.next(func(w *waiter) bool {
+		return (w.known || q.unknown < q.reservedUnknown) && q.canRunLocked(w)
+	})
 	if first != nil {
 		return first
 	}
-	return q.waiting.next(q.mayGoLocked)
+	return q.waiting.next(q.canRunLocked)
 }

@@ -18,9 +18,8 @@ import (
 
 func at(address string) netip.Addr { return netip.MustParseAddr(address) }
 
-// order makes callers wait, one after the other, behind one that has the only place, and returns in which order they
-// got it. An address with a star is of a known network. Of callers that may have to give way the one that came first
-// does.
+// order queues callers in sequence behind one that holds the only slot, and returns the order in which they got it. A
+// starred address belongs to a known network. Among eviction candidates, the earliest is evicted.
 func order(t *testing.T, waiting int, addresses ...string) (served []string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -40,7 +39,7 @@ func order(t *testing.T, waiting int, addresses ...string) (served []string) {
 					if session.CodeOf(err) != session.CodeOverloaded {
 						t.Errorf("got %v, want overloaded", err)
 					}
-					served = append(served, fmt.Sprintf("refused %d", i))
+					served = append(served, fmt.Sprintf("rejected %d", i))
 					return
 				}
 				served = append(served, fmt.Sprint(i))
@@ -57,7 +56,7 @@ func order(t *testing.T, waiting int, addresses ...string) (served []string) {
 	return served
 }
 
-func TestPlacesGoRoundTheNetworks(t *testing.T) {
+func TestFairQueue_RoundRobin(t *testing.T) {
 	t.Parallel()
 	const flood, good, near = "192.0.2.1", "203.0.113.2", "192.0.2.9"
 	for name, c := range map[string]struct {
@@ -75,13 +74,13 @@ func TestPlacesGoRoundTheNetworks(t *testing.T) {
 		"so is a /24": {9, []string{flood, near, "192.0.2.3", good}, "[0 3 1 2]"},
 		"the known and others take turns": {9, []string{flood, good, "198.51.100.9", flood + "*", good + "*"},
 			"[0 3 1 4 2]"},
-		"the longest line makes way": {3, []string{flood, flood, flood, good}, "[refused 0 1 3 2]"},
+		"the longest line makes way": {3, []string{flood, flood, flood, good}, "[rejected 0 1 3 2]"},
 		"the greatest site makes way": {3, []string{good, "2001:db8::1", "2001:db8:0:1::1", "198.51.100.9"},
-			"[refused 1 0 2 3]"},
-		"and so it does for its own":        {3, []string{flood, flood, flood, flood}, "[refused 0 1 2 3]"},
-		"a newcomer gets a place":           {2, []string{flood, good, "198.51.100.9"}, "[refused 0 1 2]"},
-		"the known keep half of the places": {2, []string{good + "*", flood, "198.51.100.9"}, "[refused 1 0 2]"},
-		"so do the others":                  {2, []string{flood, good + "*", "198.51.100.9*"}, "[refused 1 0 2]"},
+			"[rejected 1 0 2 3]"},
+		"and so it does for its own":        {3, []string{flood, flood, flood, flood}, "[rejected 0 1 2 3]"},
+		"a newcomer gets a place":           {2, []string{flood, good, "198.51.100.9"}, "[rejected 0 1 2]"},
+		"the known keep half of the places": {2, []string{good + "*", flood, "198.51.100.9"}, "[rejected 1 0 2]"},
+		"so do the others":                  {2, []string{flood, good + "*", "198.51.100.9*"}, "[rejected 1 0 2]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -92,9 +91,8 @@ func TestPlacesGoRoundTheNetworks(t *testing.T) {
 	}
 }
 
-// However many callers of unknown networks there are, and however long their checks take, one of a known network begins
-// at once.
-func TestPlacesAreKeptForTheKnown(t *testing.T) {
+// A caller from a known network starts immediately, however many slow checks from unknown networks there are.
+func TestFairQueue_ReservesSlotsForKnownNetworks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		queue := auth.NewFairQueue(8, 100)
@@ -102,7 +100,7 @@ func TestPlacesAreKeptForTheKnown(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		for i := range 300 {
 			go func() {
-				address := netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, byte(i >> 8), byte(i)}) // each of another /48
+				address := netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, byte(i >> 8), byte(i)}) // each from a different /48
 				if done, err := queue.Wait(ctx, auth.Caller{Address: address, User: "ann"}); err == nil {
 					going.Add(1)
 					<-ctx.Done()
@@ -129,15 +127,15 @@ func TestPlacesAreKeptForTheKnown(t *testing.T) {
 	})
 }
 
-// Hundreds of sites flood the queue, and each comes again as soon as it was refused. Who comes from a site of which
-// nobody has heard waits for no more than a few checks.
-func TestAFloodFromManySitesKeepsNoNewSiteOut(t *testing.T) {
+// Hundreds of subnets flood the queue and retry as soon as they are rejected. A caller from a new subnet waits for only
+// a few checks.
+func TestFairQueue_FloodDoesNotStarveNewSubnet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const checkTime, sites = 100 * time.Millisecond, 200
+		const checkTime, subnets = 100 * time.Millisecond, 200
 		queue := auth.NewFairQueue(4, 64)
 		ctx, stop := context.WithCancel(t.Context())
-		for i := range sites {
+		for i := range subnets {
 			go func() {
 				for n := 0; ctx.Err() == nil; n++ {
 					done, err := queue.Wait(ctx, auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 1}),
@@ -150,7 +148,7 @@ func TestAFloodFromManySitesKeepsNoNewSiteOut(t *testing.T) {
 				}
 			}()
 		}
-		time.Sleep(sites * checkTime) // long enough for a check of each
+		time.Sleep(subnets * checkTime) // long enough for a check of each
 		for i := range 16 {
 			begin := time.Now()
 			done, err := queue.Wait(t.Context(), auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, byte(i), 1}), User: "ann"})
@@ -170,8 +168,8 @@ func TestAFloodFromManySitesKeepsNoNewSiteOut(t *testing.T) {
 	})
 }
 
-// The known go first, and a crowd of them does not keep others out.
-func TestTheKnownLeaveAPartToOthers(t *testing.T) {
+// Known networks go first, but cannot starve the others.
+func TestFairQueue_ReservesSlotsForUnknownNetworks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const checkTime, checks = time.Second, 80
@@ -208,8 +206,8 @@ func TestTheKnownLeaveAPartToOthers(t *testing.T) {
 	})
 }
 
-// Who comes when all places are taken has the same chance as who waits already.
-func TestARandomWaiterGivesWay(t *testing.T) {
+// A caller that arrives at a full queue has the same chance as those already waiting.
+func TestFairQueue_EvictsRandomWaiter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		queue := auth.NewFairQueueWith(1, 8, rand.New(rand.NewPCG(1, 2)).IntN)
@@ -219,34 +217,34 @@ func TestARandomWaiterGivesWay(t *testing.T) {
 			t.Fatal(err)
 		}
 		const callers = 200
-		var refused [callers]atomic.Bool
+		var rejected [callers]atomic.Bool
 		for i := range callers {
 			go func() {
 				_, err := queue.Wait(ctx, auth.Caller{Address: netip.AddrFrom4([4]byte{10, 0, byte(i), 1}), User: "ann"})
-				refused[i].Store(session.CodeOf(err) == session.CodeOverloaded)
+				rejected[i].Store(session.CodeOf(err) == session.CodeOverloaded)
 			}()
 			synctest.Wait()
-			if refused[i].Load() {
-				t.Fatalf("caller %d was refused when it came", i)
+			if rejected[i].Load() {
+				t.Fatalf("caller %d was rejected on arrival", i)
 			}
 		}
 		if n := queue.Waiting(); n != 8 {
 			t.Errorf("%d wait, want 8", n)
 		}
-		// Were it always the first or the last of those that waited, the rest would be the 8 newest, or 7 of the first 8.
+		// If the oldest or the newest waiter were always evicted, the survivors would be the 8 newest, or 7 of the first 8.
 		newest := 0
 		for i := callers - 8; i < callers; i++ {
-			if !refused[i].Load() {
+			if !rejected[i].Load() {
 				newest++
 			}
 		}
-		if newest == 8 || refused[callers-1].Load() {
+		if newest == 8 || rejected[callers-1].Load() {
 			t.Errorf("%d of the newest 8 wait: the oldest always gives way", newest)
 		}
 	})
 }
 
-func TestWhoLeavesTakesNoTurn(t *testing.T) {
+func TestFairQueue_CanceledWaiterTakesNoSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		queue := auth.NewFairQueue(1, 10)
@@ -260,7 +258,7 @@ func TestWhoLeavesTakesNoTurn(t *testing.T) {
 			t.Fatalf("got %v", err)
 		}
 		first()
-		first() // a second call is none
+		first() // a second call has no effect
 		second, err := queue.Wait(t.Context(), auth.Caller{Address: at("192.0.2.1"), User: "bob"})
 		if err != nil {
 			t.Fatal(err)
@@ -272,8 +270,8 @@ func TestWhoLeavesTakesNoTurn(t *testing.T) {
 	})
 }
 
-// Whatever comes and goes, no more than the places are taken at once, and none is lost.
-func TestPlacesAreNeitherLostNorMultiplied(t *testing.T) {
+// Under any arrivals and cancellations, the slot limit holds and no slot is lost.
+func TestFairQueue_ConservesSlots(t *testing.T) {
 	t.Parallel()
 	const places = 3
 	queue := auth.NewFairQueue(places, 20)
@@ -311,8 +309,8 @@ func TestPlacesAreNeitherLostNorMultiplied(t *testing.T) {
 	}
 }
 
-// Many right log-ins of one user at once must not use up what the throttle allows: they come one after the other.
-func TestOneCheckAtATimeOfAUserFromASite(t *testing.T) {
+// Many concurrent correct logins of one user run in sequence, so that they do not use up the throttle's allowance.
+func TestFairQueue_SerializesUserPerSubnet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		queue := auth.NewFairQueue(4, 10)
@@ -342,8 +340,8 @@ func TestOneCheckAtATimeOfAUserFromASite(t *testing.T) {
 	})
 }
 
-// A user is busy from the beginning of a turn to its end, at its site and nowhere else.
-func TestBusyTellsWhoseCheckGoesOn(t *testing.T) {
+// A user is busy for the duration of a check, and only in its subnet.
+func TestFairQueue_Busy(t *testing.T) {
 	t.Parallel()
 	queue := auth.NewFairQueue(2, 2)
 	here, near, away := at("2001:db8::1"), at("2001:db8:0:1::1"), at("2001:db8:1::1")

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Tags of the operations that a fake directory meets (RFC 4511).
+// Tags of the operations that the fake directory handles (RFC 4511).
 const (
 	bindRequest      = 0x60
 	bindResponse     = 0x61
@@ -17,8 +17,8 @@ const (
 	extendedResponse = 0x78
 )
 
-// fakeDirectory answers each request with what respond makes of its operation and bytes. It serves what slapd cannot:
-// servers that fail in a certain way, and Active Directory's own.
+// fakeDirectory serves each request with respond. It simulates what slapd cannot: specific server failures, and Active
+// Directory.
 func fakeDirectory(t *testing.T, respond func(operation byte, request string) [][]byte) (url string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -86,8 +86,8 @@ func tlv(tag byte, parts ...[]byte) []byte {
 	return append([]byte{tag, 0x82, byte(len(content) >> 8), byte(len(content))}, content...)
 }
 
-// answer is a response with a result code, and what the operation adds.
-func answer(operation byte, code uint16, more ...[]byte) []byte {
+// ldapResult builds a response with a result code and operation-specific fields.
+func ldapResult(operation byte, code uint16, more ...[]byte) []byte {
 	return tlv(operation, append([][]byte{tlv(0x0a, []byte{byte(code)}), tlv(0x04), tlv(0x04)}, more...)...)
 }
 

@@ -28,7 +28,7 @@ type group struct {
 	dn   *ldap.DN
 }
 
-// parseGroup reads a group's distinguished name; its common name is the value of the first part.
+// parseGroup parses a group's distinguished name. The common name is the value of its first RDN.
 func parseGroup(dn string) (group, error) {
 	parsed, err := ldap.ParseDN(dn)
 	if err != nil {
@@ -40,10 +40,10 @@ func parseGroup(dn string) (group, error) {
 	return group{name: parsed.RDNs[0].Attributes[0].Value, dn: parsed}, nil
 }
 
-// groupName is a group as settings write it.
+// groupName is a group as written in the settings.
 type groupName struct {
-	name string   // of one written as a common name
-	dn   *ldap.DN // of one written whole
+	name string   // set for a common name
+	dn   *ldap.DN // set for a distinguished name
 }
 
 func parseGroupName(field, text string) (groupName, error) {
@@ -55,7 +55,7 @@ func parseGroupName(field, text string) (groupName, error) {
 	}
 	dn, err := ldap.ParseDN(text)
 	if err != nil {
-		return groupName{}, session.Invalid(field, "the group %q is no distinguished name: %v", text, err)
+		return groupName{}, session.Invalid(field, "the group %q is not a distinguished name: %v", text, err)
 	}
 	return groupName{dn: dn}, nil
 }
@@ -69,7 +69,7 @@ func (n groupName) matches(g group) bool {
 
 func (n groupName) in(groups []group) bool { return slices.ContainsFunc(groups, n.matches) }
 
-// groupRules say what a user's groups give.
+// groupRules map a user's groups to permissions.
 type groupRules struct {
 	allowed  []groupName
 	policies []policyRule
@@ -101,7 +101,7 @@ func newGroupRules(c DirectoryConfig) (groupRules, error) {
 			return rules, err
 		}
 		if err := session.ValidatePolicyName(p.Policy); err != nil {
-			return rules, session.Invalid("group_policies", "%q is no policy's name", p.Policy)
+			return rules, session.Invalid("group_policies", "%q is not a valid policy name", p.Policy)
 		}
 		rules.policies = append(rules.policies, policyRule{name, p.Policy})
 	}
@@ -111,21 +111,21 @@ func newGroupRules(c DirectoryConfig) (groupRules, error) {
 			return rules, err
 		}
 		if !slices.Contains(session.Roles(), r.Role) {
-			return rules, session.Invalid("group_roles", "%q is no role: use user, service or admin", r.Role)
+			return rules, session.Invalid("group_roles", "%q is not a role: use user, service or admin", r.Role)
 		}
 		rules.roles = append(rules.roles, roleRule{name, r.Role})
 	}
 	return rules, nil
 }
 
-// needed tells whether a user's groups have to be known.
+// needed reports whether any rule depends on the user's groups.
 func (r groupRules) needed() bool { return len(r.allowed)+len(r.policies)+len(r.roles) > 0 }
 
-// judge gives the members of these groups what is theirs, or ErrRefused.
-func (r groupRules) judge(groups []group) (Grant, error) {
+// grantFor returns the grant for a member of groups, or ErrRejected.
+func (r groupRules) grantFor(groups []group) (Grant, error) {
 	in := func(n groupName) bool { return n.in(groups) }
 	if len(r.allowed) > 0 && !slices.ContainsFunc(r.allowed, in) {
-		return Grant{}, ErrRefused
+		return Grant{}, ErrRejected
 	}
 	var g Grant
 	for _, rule := range r.policies {

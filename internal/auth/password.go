@@ -1,5 +1,4 @@
-// Package auth answers "who are you": by the cluster's own passwords, hashed with argon2id, and by directories that are
-// asked over LDAP.
+// Package auth authenticates users, with the cluster's own argon2id password hashes or with LDAP directories.
 package auth
 
 import (
@@ -20,46 +19,47 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Params are argon2id's costs. They are written into every hash, so that they can be raised later.
+// Params are the argon2id costs. Every hash records them, so they can be raised later.
 type Params struct {
 	MemoryKiB   uint32
 	Iterations  uint32
 	Parallelism uint8
 }
 
-// DefaultParams are OWASP's: 19 MiB, two passes, one lane (Password Storage Cheat Sheet, "Argon2id").
+// DefaultParams returns OWASP's recommendation: 19 MiB, two passes, one lane (Password Storage Cheat Sheet,
+// "Argon2id").
 func DefaultParams() Params { return Params{MemoryKiB: 19 << 10, Iterations: 2, Parallelism: 1} }
 
 const (
 	saltBytes = 16
 	hashBytes = 32
-	// The bounds of what a stored hash may ask of this machine.
+	// Limits on the costs that a stored hash may demand.
 	maxMemoryKiB  = 1 << 20
 	maxIterations = 64
 )
 
-// Config of a Hasher. Zero fields take their default.
+// Config configures a Hasher. A zero field selects its default.
 type Config struct {
 	Params     Params
-	Concurrent int       // hashes computed at once; default: the number of CPUs
-	Waiting    int       // callers waiting for a turn before others are refused; default 256
+	Concurrent int       // concurrent hashes; default: the number of CPUs
+	Waiting    int       // waiting callers; further ones are rejected; default 256
 	Random     io.Reader // default crypto/rand.Reader
 }
 
-// Hasher computes and verifies password hashes with a bounded number at once, so that a flood of log-ins takes
-// neither all memory nor all processors. Safe for concurrent use.
+// Hasher computes and verifies password hashes with bounded concurrency, so that a flood of logins cannot exhaust
+// memory or CPUs. It is safe for concurrent use.
 type Hasher struct {
-	params  Params
-	random  io.Reader
-	slots   chan struct{}
-	waiting atomic.Int64
-	most    int64
-	decoy   string
+	params     Params
+	random     io.Reader
+	slots      chan struct{}
+	waiting    atomic.Int64
+	maxWaiting int64
+	decoy      string
 	// argon2.IDKey
 	derive func(password, salt []byte, iterations, memoryKiB uint32, parallelism uint8, bytes uint32) []byte
 }
 
-// NewHasher makes a Hasher.
+// NewHasher returns a Hasher, or an error if the costs are out of range.
 func NewHasher(c Config) (*Hasher, error) {
 	if c.Params == (Params{}) {
 		c.Params = DefaultParams()
@@ -84,27 +84,27 @@ func NewHasher(c Config) (*Hasher, error) {
 		c.Random = rand.Reader
 	}
 	h := &Hasher{
-		params: c.Params,
-		random: c.Random,
-		slots:  make(chan struct{}, c.Concurrent),
-		most:   int64(c.Waiting),
-		derive: argon2.IDKey,
+		params:     c.Params,
+		random:     c.Random,
+		slots:      make(chan struct{}, c.Concurrent),
+		maxWaiting: int64(c.Waiting),
+		derive:     argon2.IDKey,
 	}
 	var err error
 	h.decoy, err = h.Hash(context.Background(), "")
 	return h, err
 }
 
-// Concurrent is how many hashes are computed at once.
+// Concurrent returns the maximum number of concurrent hashes.
 func (h *Hasher) Concurrent() int { return cap(h.slots) }
 
-// Hash returns the PHC string of password, as session.PreparePassword gives it, under a fresh salt. Errors:
-// session.CodeOverloaded when too many wait, ctx's error.
+// Hash returns the PHC string of password, normalized by session.PreparePassword, with a new salt. Errors:
+// session.CodeOverloaded if too many callers are waiting, or ctx's error.
 func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 	password, _ = session.PreparePassword(password)
 	salt := make([]byte, saltBytes)
 	if _, err := io.ReadFull(h.random, salt); err != nil {
-		return "", fmt.Errorf("draw salt: %w", err)
+		return "", fmt.Errorf("generate salt: %w", err)
 	}
 	sum, err := h.compute(ctx, password, salt, h.params)
 	if err != nil {
@@ -113,19 +113,19 @@ func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 	return phc{h.params, salt, sum}.String(), nil
 }
 
-// Match is how a password fits a stored hash.
+// Match is the result of verifying a password.
 type Match struct {
-	Right bool
-	// Outdated: the hash should be made anew. It costs less than a new one, or it is of the password as it was typed.
+	OK bool
+	// Outdated means that the hash should be recomputed: it is cheaper than a new one, or is of the unnormalized password.
 	Outdated bool
 }
 
-// Verify reports whether password belongs to the stored hash. An empty hash stands for an unknown user or one without a
-// password, and is never right. Every answer costs at least what a new hash costs, so that its time does not tell who
-// has an account with an older hash.
+// Verify checks password against the stored hash. An empty hash stands for an unknown user or one without a password,
+// and never matches. Every call costs at least as much as a new hash, so that timing does not reveal accounts with
+// older hashes.
 //
-// Older hashes are of passwords as they were typed. So a password that session.PreparePassword changes is tried in both
-// forms. Both are always computed: the time must not tell which one was right.
+// Older hashes are of unnormalized passwords, so a password that session.PreparePassword changes is tried in both
+// forms. Both are always computed, so that timing does not reveal which one matched.
 func (h *Hasher) Verify(ctx context.Context, stored, password string) (Match, error) {
 	known := stored != ""
 	if !known {
@@ -136,30 +136,30 @@ func (h *Hasher) Verify(ctx context.Context, stored, password string) (Match, er
 		return Match{}, err
 	}
 	prepared, _ := session.PreparePassword(password)
-	right, err := h.fits(ctx, parsed, prepared)
+	ok, err := h.matches(ctx, parsed, prepared)
 	if err != nil {
 		return Match{}, err
 	}
 	asTyped := false
 	if password != prepared {
-		if asTyped, err = h.fits(ctx, parsed, password); err != nil {
+		if asTyped, err = h.matches(ctx, parsed, password); err != nil {
 			return Match{}, err
 		}
 	}
-	m := Match{Right: (right || asTyped) && known}
-	m.Outdated = m.Right && (asTyped || h.Outdated(stored))
+	m := Match{OK: (ok || asTyped) && known}
+	m.Outdated = m.OK && (asTyped || h.Outdated(stored))
 	return m, nil
 }
 
-// fits reports whether the hash is that of exactly this text.
-func (h *Hasher) fits(ctx context.Context, stored phc, text string) (bool, error) {
+// matches reports whether stored is the hash of exactly this string.
+func (h *Hasher) matches(ctx context.Context, stored phc, text string) (bool, error) {
 	sum, err := h.compute(ctx, text, stored.salt, stored.params)
 	return err == nil && subtle.ConstantTimeCompare(sum, stored.sum) == 1, err
 }
 
-// Outdated tells whether guessing a password from the stored hash costs less than it would from a new one: fewer blocks
-// are computed. Costs that are only put together otherwise are left alone, so that nodes whose settings differ do not
-// rewrite each other's hashes.
+// Outdated reports whether the stored hash is cheaper to attack than a new one, in blocks computed. Different
+// parameters with the same total cost are not outdated, so that nodes with different settings do not rewrite each
+// other's hashes.
 func (h *Hasher) Outdated(stored string) bool {
 	p, err := parsePHC(stored)
 	return err == nil && p.params.work() < h.params.work()
@@ -168,8 +168,8 @@ func (h *Hasher) Outdated(stored string) bool {
 // work is how many blocks of 1 KiB are computed.
 func (p Params) work() uint64 { return uint64(p.MemoryKiB) * uint64(p.Iterations) }
 
-// rest is what is to be computed after a hash with the costs p, so that both together cost what h's new hashes do.
-func (h *Hasher) rest(p Params) Params {
+// padding returns the extra work after a hash with costs p that brings the total up to the cost of a new hash.
+func (h *Hasher) padding(p Params) Params {
 	rest := h.params
 	if p.work() >= h.params.work() {
 		rest.MemoryKiB = 0
@@ -180,11 +180,11 @@ func (h *Hasher) rest(p Params) Params {
 }
 
 func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Params) ([]byte, error) {
-	if h.waiting.Add(1) > h.most {
+	if h.waiting.Add(1) > h.maxWaiting {
 		h.waiting.Add(-1)
 		return nil, &session.Error{
 			Code:       session.CodeOverloaded,
-			Message:    "too many log-ins are waiting for their password check",
+			Message:    "too many logins are waiting for their password check",
 			RetryAfter: time.Second,
 		}
 	}
@@ -197,7 +197,7 @@ func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Pa
 	}
 	defer func() { <-h.slots }()
 	sum := h.derive([]byte(password), salt, p.Iterations, p.MemoryKiB, p.Parallelism, hashBytes)
-	if rest := h.rest(p); rest.MemoryKiB > 0 {
+	if rest := h.padding(p); rest.MemoryKiB > 0 {
 		h.derive([]byte(password), salt, rest.Iterations, rest.MemoryKiB, rest.Parallelism, hashBytes)
 	}
 	return sum, nil

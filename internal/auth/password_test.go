@@ -25,7 +25,7 @@ func newHasher(t *testing.T, c auth.Config) *auth.Hasher {
 	return h
 }
 
-func TestVerifyAcceptsOnlyTheRightPassword(t *testing.T) {
+func TestVerify_AcceptsOnlyCorrectPassword(t *testing.T) {
 	t.Parallel()
 	h := newHasher(t, auth.Config{Params: cheap})
 	stored, err := h.Hash(t.Context(), "correct horse")
@@ -43,14 +43,14 @@ func TestVerifyAcceptsOnlyTheRightPassword(t *testing.T) {
 		{"", "", false}, // an unknown user's decoy never matches
 	} {
 		got, err := h.Verify(t.Context(), c.stored, c.password)
-		if err != nil || got.Right != c.want {
+		if err != nil || got.OK != c.want {
 			t.Errorf("Verify(%q, %q) = %+v, %v; want %v", c.stored, c.password, got, err, c.want)
 		}
 	}
 }
 
 // Keyboards send composed or decomposed letters.
-func TestPasswordsAreHashedAsPrepared(t *testing.T) {
+func TestHash_NormalizesPassword(t *testing.T) {
 	t.Parallel()
 	h := newHasher(t, auth.Config{Params: cheap})
 	const composed, decomposed = "contrase\u00f1a", "contrasen\u0303a"
@@ -60,7 +60,7 @@ func TestPasswordsAreHashedAsPrepared(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, typed := range []string{composed, decomposed} {
-			if got, err := h.Verify(t.Context(), stored, typed); err != nil || got != (auth.Match{Right: true}) {
+			if got, err := h.Verify(t.Context(), stored, typed); err != nil || got != (auth.Match{OK: true}) {
 				t.Errorf("set as %+q, typed as %+q: %+v, %v; want it to be right", set, typed, got, err)
 			}
 		}
@@ -70,8 +70,8 @@ func TestPasswordsAreHashedAsPrepared(t *testing.T) {
 	}
 }
 
-// Releases before this one hashed what was typed.
-func TestHashesOfPasswordsAsTypedAreMadeAnew(t *testing.T) {
+// Earlier releases hashed the unnormalized password.
+func TestVerify_UnnormalizedHashIsOutdated(t *testing.T) {
 	t.Parallel()
 	const typed = "contrasen\u0303a"
 	salt := []byte("salt of 16 bytes")
@@ -79,12 +79,12 @@ func TestHashesOfPasswordsAsTypedAreMadeAnew(t *testing.T) {
 	e := base64.RawStdEncoding
 	stored := "$argon2id$v=19$m=64,t=1,p=1$" + e.EncodeToString(salt) + "$" + e.EncodeToString(sum)
 	h := newHasher(t, auth.Config{Params: cheap})
-	if got, err := h.Verify(t.Context(), stored, typed); err != nil || got != (auth.Match{Right: true, Outdated: true}) {
+	if got, err := h.Verify(t.Context(), stored, typed); err != nil || got != (auth.Match{OK: true, Outdated: true}) {
 		t.Errorf("Verify = %+v, %v; want it to be right and outdated", got, err)
 	}
 }
 
-func TestHashNamesItsCostsAndIsSalted(t *testing.T) {
+func TestHash_RecordsCostsAndSalt(t *testing.T) {
 	t.Parallel()
 	h := newHasher(t, auth.Config{})
 	a, _ := h.Hash(t.Context(), "same password")
@@ -97,30 +97,30 @@ func TestHashNamesItsCostsAndIsSalted(t *testing.T) {
 	}
 }
 
-func TestHashKeepsItsOwnCosts(t *testing.T) {
+func TestVerify_UsesStoredCosts(t *testing.T) {
 	t.Parallel()
 	old := newHasher(t, auth.Config{Params: cheap})
 	stored, _ := old.Hash(t.Context(), "kept password")
 	now := newHasher(t, auth.Config{Params: auth.Params{MemoryKiB: 128, Iterations: 2, Parallelism: 1}})
-	if ok, err := now.Verify(t.Context(), stored, "kept password"); !ok.Right || err != nil {
+	if ok, err := now.Verify(t.Context(), stored, "kept password"); !ok.OK || err != nil {
 		t.Errorf("a hash with older costs: %v, %v; want true", ok, err)
 	}
 }
 
-func TestVerifyRefusesBadHashes(t *testing.T) {
+func TestVerify_RejectsMalformedHash(t *testing.T) {
 	t.Parallel()
 	h := newHasher(t, auth.Config{Params: cheap})
 	for _, stored := range []string{
 		"x", "$argon2id$v=19$m=64,t=1,p=1$c2FsdA", "$argon2i$v=19$m=64,t=1,p=1$c2FsdA$aGFzaA",
 		"$argon2id$v=19$m=99999999,t=1,p=1$c2FsdHNhbHQ$aGFzaA", "$argon2id$v=19$m=64,t=0,p=1$c2FsdHNhbHQ$aGFzaA",
 	} {
-		if ok, err := h.Verify(t.Context(), stored, "p"); ok.Right || err == nil {
+		if ok, err := h.Verify(t.Context(), stored, "p"); ok.OK || err == nil {
 			t.Errorf("Verify(%q) = %v, %v; want an error", stored, ok, err)
 		}
 	}
 }
 
-func TestCostsThatCannotWorkAreRefused(t *testing.T) {
+func TestNewHasher_RejectsInvalidCosts(t *testing.T) {
 	t.Parallel()
 	for _, p := range []auth.Params{{MemoryKiB: 64}, {MemoryKiB: 64, Iterations: 1}, {Iterations: 1, Parallelism: 1},
 		{MemoryKiB: 2 << 20, Iterations: 1, Parallelism: 1}} {
@@ -130,7 +130,7 @@ func TestCostsThatCannotWorkAreRefused(t *testing.T) {
 	}
 }
 
-func TestFloodIsRefusedNotQueuedForEver(t *testing.T) {
+func TestHasher_RejectsWhenOverloaded(t *testing.T) {
 	t.Parallel()
 	h := newHasher(
 		t,
@@ -144,25 +144,25 @@ func TestFloodIsRefusedNotQueuedForEver(t *testing.T) {
 			errs <- err
 		}()
 	}
-	refused := 0
+	rejected := 0
 	for range callers {
 		if err := <-errs; session.CodeOf(err) == session.CodeOverloaded {
-			refused++
+			rejected++
 		} else if err != nil {
 			t.Errorf("unexpected error %v", err)
 		}
 	}
-	if refused == 0 {
-		t.Error("no caller was refused though 40 came for 3 places")
+	if rejected == 0 {
+		t.Error("no caller was rejected, although 40 competed for 3 slots")
 	}
 }
 
-func TestWaitingEndsWithTheContext(t *testing.T) {
+func TestHasher_HonorsContext(t *testing.T) {
 	t.Parallel()
 	h := newHasher(t, auth.Config{Params: cheap, Concurrent: 1})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	// The only slot may be free, so ask often enough that select has seen both; an error must be the context's.
+	// The only slot may be free, so repeat until select has taken both branches. Any error must be the context's.
 	for range 100 {
 		if _, err := h.Verify(ctx, "", "p"); err != nil && err != context.Canceled {
 			t.Fatalf("got %v, want context.Canceled", err)
@@ -170,8 +170,8 @@ func TestWaitingEndsWithTheContext(t *testing.T) {
 	}
 }
 
-// After the costs were raised, the time of an answer must not tell who has an account.
-func TestEveryAnswerCostsWhatANewHashCosts(t *testing.T) {
+// After the costs were raised, the response time must not reveal which accounts exist.
+func TestVerify_ConstantCost(t *testing.T) {
 	t.Parallel()
 	costly := auth.Params{MemoryKiB: 512, Iterations: 3, Parallelism: 1}
 	for _, older := range []auth.Params{cheap, {MemoryKiB: 256, Iterations: 5, Parallelism: 1}, {MemoryKiB: 100,

@@ -2,40 +2,40 @@ package auth
 
 import "slices"
 
-// line is a line of waiters, or of lines that take turns. The zero line is empty.
-type line struct {
-	key     any // that tells it from the others beside it
-	n       int // waiters, those of all lines within it included
-	lines   []*line
-	waiters []*waiter // in the order of their coming; only of a line without others in it
+// waitQueue is a queue of waiters, or of child queues that are served round-robin. The zero value is empty.
+type waitQueue struct {
+	key      any // unique among its siblings
+	n        int // waiters, including those of all descendants
+	children []*waitQueue
+	waiters  []*waiter // in arrival order; leaf queues only
 }
 
-// within returns the line of a key, nil when there is none.
-func (l *line) within(key any) *line {
-	i := slices.IndexFunc(l.lines, func(o *line) bool { return o.key == key })
+// child returns the child queue for key, or nil.
+func (l *waitQueue) child(key any) *waitQueue {
+	i := slices.IndexFunc(l.children, func(o *waitQueue) bool { return o.key == key })
 	if i < 0 {
 		return nil
 	}
-	return l.lines[i]
+	return l.children[i]
 }
 
-// add puts w at the end of the line that path leads to.
-func (l *line) add(w *waiter, path []any) {
+// add appends w to the queue at path.
+func (l *waitQueue) add(w *waiter, path []any) {
 	l.n++
 	if len(path) == 0 {
 		l.waiters = append(l.waiters, w)
 		return
 	}
-	o := l.within(path[0])
+	o := l.child(path[0])
 	if o == nil {
-		o = &line{key: path[0]}
-		l.lines = append(l.lines, o)
+		o = &waitQueue{key: path[0]}
+		l.children = append(l.children, o)
 	}
 	o.add(w, path[1:])
 }
 
-// remove takes w out of the line that path leads to; false when it is not there.
-func (l *line) remove(w *waiter, path []any) bool {
+// remove removes w from the queue at path, and reports whether it was there.
+func (l *waitQueue) remove(w *waiter, path []any) bool {
 	if len(path) == 0 {
 		i := slices.Index(l.waiters, w)
 		if i < 0 {
@@ -45,59 +45,59 @@ func (l *line) remove(w *waiter, path []any) bool {
 		l.n--
 		return true
 	}
-	o := l.within(path[0])
+	o := l.child(path[0])
 	if o == nil || !o.remove(w, path[1:]) {
 		return false
 	}
 	l.n--
-	l.lines = slices.DeleteFunc(l.lines, func(o *line) bool { return o.n == 0 })
+	l.children = slices.DeleteFunc(l.children, func(o *waitQueue) bool { return o.n == 0 })
 	return true
 }
 
-// next takes out the first waiter that may go, and puts the lines in which it stood behind the others. nil = none may.
-func (l *line) next(may func(*waiter) bool) *waiter {
-	if i := slices.IndexFunc(l.waiters, may); i >= 0 {
+// next removes and returns the first eligible waiter, or nil, and moves its queues behind their siblings.
+func (l *waitQueue) next(eligible func(*waiter) bool) *waiter {
+	if i := slices.IndexFunc(l.waiters, eligible); i >= 0 {
 		w := l.waiters[i]
 		l.waiters = slices.Delete(l.waiters, i, i+1)
 		l.n--
 		return w
 	}
-	for i, o := range l.lines {
-		w := o.next(may)
+	for i, o := range l.children {
+		w := o.next(eligible)
 		if w == nil {
 			continue
 		}
 		l.n--
-		if l.lines = slices.Delete(l.lines, i, i+1); o.n > 0 {
-			l.lines = append(l.lines, o)
+		if l.children = slices.Delete(l.children, i, i+1); o.n > 0 {
+			l.children = append(l.children, o)
 		}
 		return w
 	}
 	return nil
 }
 
-// draw returns a random waiter of the longest line within the longest line, and so on, as if one more stood in the line
-// that newcomer leads to. There must be a waiter.
-func (l *line) draw(newcomer []any, random func(n int) int) *waiter {
-	if len(l.lines) == 0 {
+// pickVictim descends into the longest queue at each level and returns a random waiter from it. It counts one extra
+// waiter along the path newcomer. The queue must not be empty.
+func (l *waitQueue) pickVictim(newcomer []any, random func(n int) int) *waiter {
+	if len(l.children) == 0 {
 		return l.waiters[random(len(l.waiters))]
 	}
-	most, longest := 0, []*line(nil)
-	for _, o := range l.lines {
+	limit, longest := 0, []*waitQueue(nil)
+	for _, o := range l.children {
 		n := o.n
 		if len(newcomer) > 0 && o.key == newcomer[0] {
 			n++
 		}
-		if n > most {
-			most, longest = n, nil
+		if n > limit {
+			limit, longest = n, nil
 		}
-		if n == most {
+		if n == limit {
 			longest = append(longest, o)
 		}
 	}
 	o := longest[random(len(longest))]
 	if len(newcomer) > 0 && o.key == newcomer[0] {
-		return o.draw(newcomer[1:], random)
+		return o.pickVictim(newcomer[1:], random)
 	}
-	return o.draw(nil, random)
+	return o.pickVictim(nil, random)
 }

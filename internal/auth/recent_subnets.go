@@ -6,38 +6,38 @@ import (
 )
 
 const (
-	// servedTime is for how long at least a site is remembered, unless there are too many.
-	servedTime = 5 * time.Minute
-	// maxServedSites is how many sites are remembered for each servedTime: 16,384 take about a megabyte.
-	maxServedSites = 1 << 14
+	// recentWindow is the minimum time for which a subnet is remembered, unless there are too many.
+	recentWindow = 5 * time.Minute
+	// maxRecentSubnets limits the subnets per recentWindow. 16,384 take about a megabyte.
+	maxRecentSubnets = 1 << 14
 )
 
-// servedSites remembers from which sites passwords were checked lately, in two parts. When the newer part is full or
-// old the older one is forgotten. The zero value is empty.
-type servedSites struct {
+// recentSubnets is the set of subnets with a recent password check, in two generations. When the newer one is full or
+// old, the older one is dropped. The zero value is empty.
+type recentSubnets struct {
 	newer, older map[netip.Addr]struct{}
-	begun        time.Time // when newer was empty
+	rotatedAt    time.Time // when newer was created
 }
 
-func (s *servedSites) add(site netip.Addr) {
-	s.forget()
-	s.newer[site] = struct{}{}
+func (s *recentSubnets) add(subnet netip.Addr) {
+	s.rotate()
+	s.newer[subnet] = struct{}{}
 }
 
-func (s *servedSites) has(site netip.Addr) bool {
-	s.forget()
-	_, newer := s.newer[site]
-	_, older := s.older[site]
+func (s *recentSubnets) has(subnet netip.Addr) bool {
+	s.rotate()
+	_, newer := s.newer[subnet]
+	_, older := s.older[subnet]
 	return newer || older
 }
 
-func (s *servedSites) forget() {
-	age := time.Since(s.begun)
-	if age < servedTime && len(s.newer) < maxServedSites {
+func (s *recentSubnets) rotate() {
+	age := time.Since(s.rotatedAt)
+	if age < recentWindow && len(s.newer) < maxRecentSubnets {
 		return
 	}
-	if s.older = s.newer; age >= 2*servedTime {
+	if s.older = s.newer; age >= 2*recentWindow {
 		s.older = nil
 	}
-	s.newer, s.begun = map[netip.Addr]struct{}{}, time.Now()
+	s.newer, s.rotatedAt = map[netip.Addr]struct{}{}, time.Now()
 }

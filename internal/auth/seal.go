@@ -21,41 +21,42 @@ const (
 	sealNonceBytes = 12
 )
 
-// DefaultSealParams are the costs of deriving a seal key, once when a node starts: RFC 9106's second recommendation.
+// DefaultSealParams returns the costs of deriving a seal key, which happens once at start. They are the second
+// recommendation of RFC 9106.
 func DefaultSealParams() Params { return Params{MemoryKiB: 64 << 10, Iterations: 3, Parallelism: 4} }
 
-// SealRecipe is how a seal key comes from a password. It is no secret; whoever has it can only guess, at Params' cost a
-// guess.
+// SealRecipe holds the parameters for deriving a seal key from a password. It is not secret: it only allows guessing,
+// at the cost of Params per guess.
 type SealRecipe struct {
 	Salt   [sealSaltBytes]byte
 	Params Params
-	Check  [sealCheckBytes]byte // tells the right password
+	Check  [sealCheckBytes]byte // verifies the password
 }
 
-// SealKey seals and opens values. Safe for concurrent use. It prints as nothing: it is a secret.
+// SealKey encrypts and decrypts values. It is safe for concurrent use, and printing it does not reveal the key.
 type SealKey struct{ secret []byte }
 
-// String keeps the secret out of every text.
+// String implements fmt.Stringer without revealing the key.
 func (k *SealKey) String() string { return "seal key" }
 
 // GoString keeps the secret out of %#v.
 func (k *SealKey) GoString() string { return "auth.SealKey{}" }
 
-// NewSealKey derives a key from a password under a fresh salt, and gives the recipe with which others derive it.
+// NewSealKey derives a key from password with a new salt, and returns the recipe with which other nodes derive it.
 func NewSealKey(random io.Reader, password string, p Params) (*SealKey, SealRecipe, error) {
 	if random == nil {
 		random = rand.Reader
 	}
 	r := SealRecipe{Params: p}
 	if _, err := io.ReadFull(random, r.Salt[:]); err != nil {
-		return nil, r, fmt.Errorf("draw salt: %w", err)
+		return nil, r, fmt.Errorf("generate salt: %w", err)
 	}
 	k, check, err := r.derive(password)
 	r.Check = check
 	return k, r, err
 }
 
-// Key derives the key; false when the password is not the recipe's. It takes a part of a second.
+// Key derives the key, or returns false if the password is wrong. It takes a fraction of a second.
 func (r SealRecipe) Key(password string) (*SealKey, bool) {
 	k, check, err := r.derive(password)
 	if err != nil || subtle.ConstantTimeCompare(check[:], r.Check[:]) != 1 {
@@ -81,44 +82,44 @@ func (r SealRecipe) derive(password string) (*SealKey, [sealCheckBytes]byte, err
 			sealKeyBytes,
 		),
 	}
-	told, err := hkdf.Key(sha256.New, k.secret, nil, "hydrastore seal check", sealCheckBytes)
-	copy(check[:], told)
+	derived, err := hkdf.Key(sha256.New, k.secret, nil, "hydrastore seal check", sealCheckBytes)
+	copy(check[:], derived)
 	return k, check, err
 }
 
-// Seal appends nonce and ciphertext of a value to dst. It can be opened only for the same owner and name.
+// Seal appends the nonce and ciphertext of value to dst. The result opens only with the same owner and name.
 func (k *SealKey) Seal(dst []byte, random io.Reader, owner []byte, name string, value []byte) ([]byte, error) {
-	box, err := k.box(owner)
+	box, err := k.aead(owner)
 	if err != nil {
 		return nil, err
 	}
 	nonce := make([]byte, sealNonceBytes)
 	if _, err := io.ReadFull(random, nonce); err != nil {
-		return nil, fmt.Errorf("draw nonce: %w", err)
+		return nil, fmt.Errorf("generate nonce: %w", err)
 	}
-	return box.Seal(append(dst, nonce...), nonce, value, place(owner, name)), nil
+	return box.Seal(append(dst, nonce...), nonce, value, associatedData(owner, name)), nil
 }
 
-var errSealed = errors.New("a sealed value does not open: it is damaged, or another session's")
+var errUnseal = errors.New("cannot open a sealed value: it is corrupt or belongs to another session")
 
-// Open is the way back.
+// Open decrypts a value that Seal produced for the same owner and name.
 func (k *SealKey) Open(sealed, owner []byte, name string) ([]byte, error) {
-	box, err := k.box(owner)
+	box, err := k.aead(owner)
 	if err != nil {
 		return nil, err
 	}
 	if len(sealed) < sealNonceBytes {
-		return nil, errSealed
+		return nil, errUnseal
 	}
-	value, err := box.Open(nil, sealed[:sealNonceBytes], sealed[sealNonceBytes:], place(owner, name))
+	value, err := box.Open(nil, sealed[:sealNonceBytes], sealed[sealNonceBytes:], associatedData(owner, name))
 	if err != nil {
-		return nil, errSealed
+		return nil, errUnseal
 	}
 	return value, nil
 }
 
-// box has a key of its own for each owner, so that random nonces need only differ within one session.
-func (k *SealKey) box(owner []byte) (cipher.AEAD, error) {
+// aead returns a cipher with a per-owner key, so that random nonces need only be unique within one session.
+func (k *SealKey) aead(owner []byte) (cipher.AEAD, error) {
 	key, err := hkdf.Key(sha256.New, k.secret, owner, "hydrastore seal", sealKeyBytes)
 	if err != nil {
 		return nil, fmt.Errorf("derive session's seal key: %w", err)
@@ -130,5 +131,8 @@ func (k *SealKey) box(owner []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// place binds a value to its place: a session id has a fixed length, so no two places agree.
-func place(owner []byte, name string) []byte { return append(append([]byte(nil), owner...), name...) }
+// associatedData binds a value to its owner and name. A session id has a fixed length, so the concatenation is
+// unambiguous.
+func associatedData(owner []byte, name string) []byte {
+	return append(append([]byte(nil), owner...), name...)
+}

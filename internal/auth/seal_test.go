@@ -19,7 +19,7 @@ func sealKey(t *testing.T, password string) (*auth.SealKey, auth.SealRecipe) {
 	return k, r
 }
 
-func TestSealedValuesOpenOnlyInTheirPlace(t *testing.T) {
+func TestSealKey_BindsOwnerAndName(t *testing.T) {
 	t.Parallel()
 	key, recipe := sealKey(t, "correct horse")
 	owner, value := []byte("0123456789abcdef"), []byte(`"a secret"`)
@@ -45,7 +45,7 @@ func TestSealedValuesOpenOnlyInTheirPlace(t *testing.T) {
 		"another session": func() ([]byte, error) { return key.Open(sealed, []byte("0123456789abcdeg"), "token") },
 		"another name":    func() ([]byte, error) { return key.Open(sealed, owner, "tokem") },
 		"another key":     func() ([]byte, error) { return other.Open(sealed, owner, "token") },
-		"damaged":         func() ([]byte, error) { return key.Open(flipped, owner, "token") },
+		"corrupt":         func() ([]byte, error) { return key.Open(flipped, owner, "token") },
 		"cut off":         func() ([]byte, error) { return key.Open(sealed[:5], owner, "token") },
 		"nothing":         func() ([]byte, error) { return key.Open(nil, owner, "token") },
 	} {
@@ -55,7 +55,7 @@ func TestSealedValuesOpenOnlyInTheirPlace(t *testing.T) {
 	}
 }
 
-func TestOneValueIsNeverSealedTheSameTwice(t *testing.T) {
+func TestSealKey_UsesFreshNonce(t *testing.T) {
 	t.Parallel()
 	key, _ := sealKey(t, "correct horse")
 	a, _ := key.Seal(nil, rand.Reader, []byte("0123456789abcdef"), "n", []byte("1"))
@@ -65,7 +65,7 @@ func TestOneValueIsNeverSealedTheSameTwice(t *testing.T) {
 	}
 }
 
-func TestASealKeyPrintsAsNothing(t *testing.T) {
+func TestSealKey_RedactedWhenPrinted(t *testing.T) {
 	t.Parallel()
 	key, _ := sealKey(t, "correct horse")
 	for _, text := range []string{fmt.Sprint(key), fmt.Sprintf("%+v", key), fmt.Sprintf("%#v", key)} {
@@ -75,7 +75,7 @@ func TestASealKeyPrintsAsNothing(t *testing.T) {
 	}
 }
 
-func TestRecipesThatWouldCostTooMuchAreRefused(t *testing.T) {
+func TestSealRecipe_RejectsExcessiveCosts(t *testing.T) {
 	t.Parallel()
 	_, recipe := sealKey(t, "correct horse")
 	recipe.Params.MemoryKiB = 1 << 31

@@ -6,30 +6,30 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Throttle bounds how often passwords may be tried. Wrong ones are counted where all nodes see it, so that it does not
-// matter which nodes are asked; a right one is not counted in the end.
+// Throttle limits the rate of password attempts. Failed attempts are counted cluster-wide, regardless of the node.
+// Successful ones do not count.
 type Throttle struct {
-	// Window is the time over which attempts come back, evenly. Longer is harder on guessers and on people who
-	// have forgotten their password. Default 5 min.
+	// Window is the time over which attempts are replenished, evenly. A longer window is harder on attackers and on users
+	// who forgot their password. Default 5 min.
 	Window time.Duration
-	// PerUser is how many attempts a user has from one address (IPv6: one /64). From one site (IPv4 /24, IPv6 /48) it has
-	// three times as many (session.SiteAttempts). 0 = no such limit. Default 10.
+	// PerUser is the number of attempts per user from one address (IPv6: one /64). One subnet (IPv4 /24, IPv6 /48) gets
+	// three times as many (session.SubnetAttemptsFactor). 0 disables the limit. Default 10.
 	PerUser int
-	// PerAddress is how many attempts all users have together from one address; from one site they have three times as
-	// many. Many people may share an address, and behind an application that names no client address all do. 0 = no such
-	// limit. Default 100.
+	// PerAddress is the number of attempts for all users from one address. One subnet gets three times as many. Many users
+	// may share an address, and all do behind an application that passes no client address. 0 disables the limit. Default
+	// 100.
 	PerAddress int
-	// PerNode is how many attempts wait at this node for their turn before others are refused. Nothing is written for
-	// those that wait. Default 256, as many as two processors check in three seconds.
+	// PerNode is how many attempts may wait on this node; further ones are rejected. Waiting attempts cause no writes.
+	// Default 256, which two CPUs check in three seconds.
 	PerNode int
 }
 
-// DefaultThrottle returns the defaults that the fields of Throttle name.
+// DefaultThrottle returns the defaults documented in Throttle.
 func DefaultThrottle() Throttle {
 	return Throttle{Window: 5 * time.Minute, PerUser: 10, PerAddress: 100, PerNode: 256}
 }
 
-// Validate tells the first field that cannot work.
+// Validate returns an error for the first invalid field.
 func (t Throttle) Validate() error {
 	within := func(field string, n int) error {
 		if n < 0 || n > session.MaxAttempts {
@@ -57,23 +57,24 @@ func (t Throttle) Validate() error {
 	return within("throttle.per_address", t.PerAddress)
 }
 
-// Refusal is the error for an attempt that was not looked at: byUser tells whose counter was full.
-func (t Throttle) Refusal(byUser bool, wait time.Duration) *session.Error {
+// Rejection returns the error for a throttled attempt. byUser is true if the per-user limit was reached, and false for
+// the per-address limit.
+func (t Throttle) Rejection(byUser bool, wait time.Duration) *session.Error {
 	if byUser {
 		return session.ErrThrottled("user", t.PerUser, t.Window, wait)
 	}
 	return session.ErrThrottled("address", t.PerAddress, t.Window, wait)
 }
 
-// checksPerHash is how many checks are under way for each hash that is computed at once: enough to write the attempts
-// of the next while the processors are busy with these.
+// checksPerHash is the number of running checks per concurrent hash. It lets the next attempts be written to the log
+// while the CPUs hash the current ones.
 const checksPerHash = 4
 
-// directoryChecks is how many log-ins are under way at directories. They wait and do not compute, so they have a queue
-// of their own: a slow directory keeps nobody else waiting.
+// directoryChecks is the number of concurrent directory logins. They wait rather than compute, and have their own queue
+// so that a slow directory does not delay other logins.
 const directoryChecks = 64
 
-// NewQueues makes the queue of password checks, and that of those that directories make.
+// NewQueues returns the queues for local password checks and for directory checks.
 func (t Throttle) NewQueues(h *Hasher) (local, remote *FairQueue) {
 	return NewFairQueue(checksPerHash*h.Concurrent(), t.PerNode), NewFairQueue(directoryChecks, t.PerNode)
 }

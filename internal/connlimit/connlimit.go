@@ -1,7 +1,7 @@
 // Package connlimit keeps one client from taking all connections of a port.
 //
-// A connection is either in use or waits for its client. When a limit is reached, a new connection takes the place of
-// the one that has waited longest. Connections in use are never closed for others.
+// A connection is either in use or idle. When a limit is reached, a new connection evicts the one that has been idle
+// longest. Connections in use are never evicted.
 package connlimit
 
 import (
@@ -14,54 +14,54 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Limits of a Set.
+// Limits configures a Set.
 type Limits struct {
-	// Total is how many connections are open at once. At least 1.
+	// Total is the maximum number of open connections. It must be at least 1.
 	Total int
-	// PerSite is how many of them may come from one site (session.Site: IPv4 /24, IPv6 /48). 0 = Total.
-	PerSite int
-	// Trusted reports whether an address has no limit of its own, such as a load balancer's. nil = none has.
-	// Connections of others are closed before its connections are.
+	// PerSubnet is the maximum from one subnet (IPv4 /24, IPv6 /48). 0 means Total.
+	PerSubnet int
+	// Trusted reports whether an address, such as a load balancer's, is exempt from PerSubnet. Its connections are evicted
+	// last. nil trusts no address.
 	Trusted func(netip.Addr) bool
 }
 
-// Set is the open connections of one port. Its methods are safe for concurrent use.
+// Set holds the open connections of one port. It is safe for concurrent use.
 type Set struct {
-	limits  Limits
-	closed  atomic.Uint64
-	refused atomic.Uint64
+	limits   Limits
+	evicted  atomic.Uint64
+	rejected atomic.Uint64
 
-	mu    sync.Mutex
-	open  int
-	all   list.List // of *Conn, without those of trusted addresses; the one that has waited longest is first
-	sites map[siteKey]*list.List
+	mu      sync.Mutex
+	open    int
+	all     list.List // of *Conn from untrusted addresses, longest idle first
+	subnets map[subnetKey]*list.List
 }
 
-type siteKey struct {
-	site    netip.Addr // invalid = not an IP address
+type subnetKey struct {
+	subnet  netip.Addr // invalid = not an IP address
 	trusted bool
 }
 
-// New makes an empty Set.
+// New returns an empty Set.
 func New(limits Limits) *Set {
-	if limits.PerSite == 0 {
-		limits.PerSite = limits.Total
+	if limits.PerSubnet == 0 {
+		limits.PerSubnet = limits.Total
 	}
-	return &Set{limits: limits, sites: map[siteKey]*list.List{}}
+	return &Set{limits: limits, subnets: map[subnetKey]*list.List{}}
 }
 
-// Stats count since the Set was made, except Open.
+// Stats holds the current number of open connections, and counters since New.
 type Stats struct {
-	Open    int
-	Closed  uint64 // connections that waited and were closed for new ones
-	Refused uint64 // new connections that were closed, because all others were in use
+	Open     int
+	Evicted  uint64 // idle connections closed to admit new ones
+	Rejected uint64 // new connections closed because all others were in use
 }
 
-// Stats returns the numbers of this moment.
+// Stats returns the current statistics.
 func (s *Set) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Stats{Open: s.open, Closed: s.closed.Load(), Refused: s.refused.Load()}
+	return Stats{Open: s.open, Evicted: s.evicted.Load(), Rejected: s.rejected.Load()}
 }
 
 // Listener returns l with these limits. Its connections are of type *Conn.
@@ -85,79 +85,79 @@ func (l listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Conn is a connection of a Set. It waits for its client until SetInUse says something else.
+// Conn is a connection in a Set. It is idle until SetInUse(true).
 type Conn struct {
 	net.Conn
 	set   *Set
-	key   siteKey
+	key   subnetKey
 	inUse atomic.Bool
 
-	inAll, inSite *list.Element // guarded by set.mu; inSite is nil when the connection has left the Set
+	inAll, inSubnet *list.Element // guarded by set.mu; inSubnet is nil after removal from the Set
 
 	once     sync.Once
 	closeErr error
 }
 
-// Add takes raw into the Set. It closes raw and returns nil when all connections that could make room are in use.
+// Add adds raw to the Set. If a limit is reached and no connection can be evicted, it closes raw and returns nil.
 func (s *Set) Add(raw net.Conn) *Conn {
 	c := &Conn{Conn: raw, set: s, key: s.keyOf(raw.RemoteAddr())}
-	longest, ok := s.enter(c)
-	if longest != nil {
-		s.closed.Add(1)
-		_ = longest.close()
+	victim, ok := s.admit(c)
+	if victim != nil {
+		s.evicted.Add(1)
+		_ = victim.close()
 	}
 	if !ok {
-		s.refused.Add(1)
+		s.rejected.Add(1)
 		_ = raw.Close()
 		return nil
 	}
 	return c
 }
 
-func (s *Set) keyOf(remote net.Addr) siteKey {
+func (s *Set) keyOf(remote net.Addr) subnetKey {
 	tcp, ok := remote.(*net.TCPAddr)
 	if !ok {
-		return siteKey{}
+		return subnetKey{}
 	}
 	address := tcp.AddrPort().Addr().Unmap().WithZone("")
-	return siteKey{session.Site(address), s.limits.Trusted != nil && s.limits.Trusted(address)}
+	return subnetKey{session.Subnet(address), s.limits.Trusted != nil && s.limits.Trusted(address)}
 }
 
-// enter gives c a place, and returns the connection that has lost its own for it.
-func (s *Set) enter(c *Conn) (longest *Conn, ok bool) {
+// admit registers c and returns the connection evicted for it, if any.
+func (s *Set) admit(c *Conn) (victim *Conn, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	site := s.sites[c.key]
-	if site == nil {
-		site = list.New()
+	subnet := s.subnets[c.key]
+	if subnet == nil {
+		subnet = list.New()
 	}
 	switch {
-	case !c.key.trusted && site.Len() >= s.limits.PerSite:
-		if longest = firstWaiting(site); longest == nil {
+	case !c.key.trusted && subnet.Len() >= s.limits.PerSubnet:
+		if victim = oldestIdle(subnet); victim == nil {
 			return nil, false
 		}
 	case s.open >= s.limits.Total:
-		if longest = firstWaiting(&s.all); longest == nil {
-			longest = firstWaiting(site)
+		if victim = oldestIdle(&s.all); victim == nil {
+			victim = oldestIdle(subnet)
 		}
-		if longest == nil {
+		if victim == nil {
 			return nil, false
 		}
 	}
-	if longest != nil {
-		s.leaveLocked(longest)
+	if victim != nil {
+		s.removeLocked(victim)
 	}
-	s.sites[c.key] = site // again, should it have been empty for a moment
+	s.subnets[c.key] = subnet // the eviction may have deleted the empty list
 	s.open++
-	c.inSite = site.PushBack(c)
+	c.inSubnet = subnet.PushBack(c)
 	if !c.key.trusted {
 		c.inAll = s.all.PushBack(c)
 	}
-	return longest, true
+	return victim, true
 }
 
-// firstWaiting is nil when all are in use.
-func firstWaiting(conns *list.List) *Conn {
+// oldestIdle returns the longest-idle connection, or nil if all are in use.
+func oldestIdle(conns *list.List) *Conn {
 	for e := conns.Front(); e != nil; e = e.Next() {
 		if c := e.Value.(*Conn); !c.inUse.Load() {
 			return c
@@ -166,23 +166,23 @@ func firstWaiting(conns *list.List) *Conn {
 	return nil
 }
 
-func (s *Set) leaveLocked(c *Conn) {
-	if c.inSite == nil {
+func (s *Set) removeLocked(c *Conn) {
+	if c.inSubnet == nil {
 		return
 	}
-	site := s.sites[c.key]
-	site.Remove(c.inSite)
-	if site.Len() == 0 {
-		delete(s.sites, c.key)
+	subnet := s.subnets[c.key]
+	subnet.Remove(c.inSubnet)
+	if subnet.Len() == 0 {
+		delete(s.subnets, c.key)
 	}
 	if c.inAll != nil {
 		s.all.Remove(c.inAll)
 	}
-	c.inSite, c.inAll = nil, nil
+	c.inSubnet, c.inAll = nil, nil
 	s.open--
 }
 
-// SetInUse says whether the connection is in use from now on, or waits for its client.
+// SetInUse marks the connection as in use or idle.
 func (c *Conn) SetInUse(inUse bool) {
 	if c.inUse.Swap(inUse) == inUse || inUse {
 		return
@@ -190,19 +190,19 @@ func (c *Conn) SetInUse(inUse bool) {
 	s := c.set
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.inSite == nil {
+	if c.inSubnet == nil {
 		return
 	}
-	s.sites[c.key].MoveToBack(c.inSite)
+	s.subnets[c.key].MoveToBack(c.inSubnet)
 	if c.inAll != nil {
 		s.all.MoveToBack(c.inAll)
 	}
 }
 
-// Close implements net.Conn. Later calls return what the first one did.
+// Close implements net.Conn. Later calls return the result of the first.
 func (c *Conn) Close() error {
 	c.set.mu.Lock()
-	c.set.leaveLocked(c)
+	c.set.removeLocked(c)
 	c.set.mu.Unlock()
 	return c.close()
 }

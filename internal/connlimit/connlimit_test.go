@@ -50,9 +50,9 @@ func newPort(t *testing.T, limits connlimit.Limits) port {
 	return port{t, connlimit.New(limits), map[string]*fakeConn{}}
 }
 
-func TestTheLongestWaitingOfASiteMakesRoom(t *testing.T) {
+func TestSet_EvictsLongestIdleOfSubnet(t *testing.T) {
 	t.Parallel()
-	p := newPort(t, connlimit.Limits{Total: 10, PerSite: 3})
+	p := newPort(t, connlimit.Limits{Total: 10, PerSubnet: 3})
 	p.connect("other", "198.51.100.1")
 	first := p.connect("first", "192.0.2.1")
 	p.connect("second", "192.0.2.2")
@@ -63,14 +63,14 @@ func TestTheLongestWaitingOfASiteMakesRoom(t *testing.T) {
 	p.wantClosed("second")
 	p.connect("fifth", "192.0.2.4")
 	p.wantClosed("second", "first")
-	if got := p.set.Stats(); got != (connlimit.Stats{Open: 4, Closed: 2}) {
+	if got := p.set.Stats(); got != (connlimit.Stats{Open: 4, Evicted: 2}) {
 		t.Errorf("got %+v, want 4 open and 2 closed", got)
 	}
 }
 
-func TestConnectionsInUseAreKept(t *testing.T) {
+func TestSet_KeepsConnectionsInUse(t *testing.T) {
 	t.Parallel()
-	p := newPort(t, connlimit.Limits{Total: 3, PerSite: 2})
+	p := newPort(t, connlimit.Limits{Total: 3, PerSubnet: 2})
 	one, two := p.connect("one", "2001:db8::1"), p.connect("two", "2001:db8:0:1::1")
 	one.SetInUse(true)
 	two.SetInUse(true)
@@ -86,23 +86,23 @@ func TestConnectionsInUseAreKept(t *testing.T) {
 	if p.connect("next", "2001:db8::1") == nil {
 		t.Error("the place of a closed connection is not free")
 	}
-	if got := p.set.Stats(); got != (connlimit.Stats{Open: 3, Refused: 2}) {
-		t.Errorf("got %+v, want 3 open and 2 refused", got)
+	if got := p.set.Stats(); got != (connlimit.Stats{Open: 3, Rejected: 2}) {
+		t.Errorf("got %+v, want 3 open and 2 rejected", got)
 	}
 }
 
-func TestTrustedAddressesHaveNoLimitOfTheirOwn(t *testing.T) {
+func TestSet_TrustedAddressesHaveNoSubnetLimit(t *testing.T) {
 	t.Parallel()
 	proxy := netip.MustParseAddr("192.0.2.1")
-	p := newPort(t, connlimit.Limits{Total: 4, PerSite: 1, Trusted: func(a netip.Addr) bool { return a == proxy }})
+	p := newPort(t, connlimit.Limits{Total: 4, PerSubnet: 1, Trusted: func(a netip.Addr) bool { return a == proxy }})
 	p.connect("proxy 1", "192.0.2.1")
 	p.connect("proxy 2", "::ffff:192.0.2.1")
 	p.connect("neighbour", "192.0.2.2")
-	p.connect("stranger", "198.51.100.1")
+	p.connect("untrusted", "198.51.100.1")
 	p.wantClosed()
-	p.connect("proxy 3", "192.0.2.1") // closes others' before its own
+	p.connect("proxy 3", "192.0.2.1") // evicts untrusted connections first
 	p.connect("proxy 4", "192.0.2.1")
-	p.wantClosed("neighbour", "stranger")
+	p.wantClosed("neighbour", "untrusted")
 	p.connect("proxy 5", "192.0.2.1")
-	p.wantClosed("neighbour", "stranger", "proxy 1")
+	p.wantClosed("neighbour", "untrusted", "proxy 1")
 }

@@ -8,38 +8,38 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Work is what a caller does over and over.
-type Work string
+// Workload is the mix of operations that a caller repeats.
+type Workload string
 
 const (
-	Create Work = "create"
-	Check  Work = "check"
-	Mixed  Work = "mixed" // 93 % checks, 4 % creates, 3 % log-outs, as in a web application
+	Create Workload = "create"
+	Check  Workload = "check"
+	Mixed  Workload = "mixed" // 93 % checks, 4 % creates, 3 % logouts, as in a web application
 )
 
-// maxOwn bounds the keys that a caller remembers for logging out.
-const maxOwn = 1024
+// maxCreated limits the keys that a caller remembers for logging out.
+const maxCreated = 1024
 
 // caller is used by one goroutine.
 type caller struct {
-	load   *Load
-	store  Store
-	user   int // of the next session; callers have different ones
-	step   int
-	random *rand.Rand
-	own    []session.Key // made by this caller and still alive
-	seen   map[string]*Seen
+	load    *Load
+	store   Store
+	user    int // of the next session; callers have different ones
+	step    int
+	random  *rand.Rand
+	created []session.Key // this caller's active sessions
+	stats   map[string]*OpStats
 }
 
 func newCaller(l *Load, number, callers int) *caller {
 	return &caller{
-		load: l, store: l.Stores[(l.First+number)%len(l.Stores)], user: number, step: callers, seen: map[string]*Seen{},
-		random: rand.New(rand.NewPCG(uint64(number), l.Answered.all.Load())),
+		load: l, store: l.Stores[(l.First+number)%len(l.Stores)], user: number, step: callers, stats: map[string]*OpStats{},
+		random: rand.New(rand.NewPCG(uint64(number), l.Responses.all.Load())),
 	}
 }
 
-// work goes on until running ends. A request that is under way then is waited for with ctx and counted: cutting it off
-// would hide the slowest ones.
+// work runs until running is done. A request in flight at that point completes under ctx and is counted, because
+// dropping it would hide the slowest ones.
 func (c *caller) work(ctx, running context.Context) {
 	for running.Err() == nil {
 		name, do := c.next()
@@ -47,7 +47,7 @@ func (c *caller) work(ctx, running context.Context) {
 		err := do(ctx)
 		took := time.Since(begin)
 		if ctx.Err() != nil {
-			return // the person has had enough; this is no measurement
+			return // interrupted, so not a valid sample
 		}
 		c.count(name, took, err)
 		if err != nil {
@@ -57,14 +57,14 @@ func (c *caller) work(ctx, running context.Context) {
 }
 
 func (c *caller) next() (name string, do func(context.Context) error) {
-	switch c.load.Work {
+	switch c.load.Workload {
 	case Create:
 		return "create", c.create
 	case Mixed:
 		switch n := c.random.IntN(100); {
 		case n < 4:
 			return "create", c.create
-		case n < 7 && len(c.own) > 0:
+		case n < 7 && len(c.created) > 0:
 			return "logout", c.logout
 		}
 	}
@@ -74,8 +74,8 @@ func (c *caller) next() (name string, do func(context.Context) error) {
 func (c *caller) create(ctx context.Context) error {
 	c.user += c.step
 	key, err := c.store.Create(ctx, userOf(c.user), c.load.Policy)
-	if err == nil && len(c.own) < maxOwn {
-		c.own = append(c.own, key)
+	if err == nil && len(c.created) < maxCreated {
+		c.created = append(c.created, key)
 	}
 	return err
 }
@@ -86,21 +86,21 @@ func (c *caller) check(ctx context.Context) error {
 }
 
 func (c *caller) logout(ctx context.Context) error {
-	last := len(c.own) - 1
-	key := c.own[last]
-	c.own = c.own[:last]
+	last := len(c.created) - 1
+	key := c.created[last]
+	c.created = c.created[:last]
 	return c.store.Logout(ctx, key)
 }
 
 func (c *caller) count(name string, took time.Duration, err error) {
-	if c.seen[name] == nil {
-		c.seen[name] = newSeen()
+	if c.stats[name] == nil {
+		c.stats[name] = newOpStats()
 	}
-	c.seen[name].record(took, err)
-	c.load.Answered.add(err)
+	c.stats[name].record(took, err)
+	c.load.Responses.add(err)
 }
 
-// pause keeps a caller whose requests fail at once from spinning.
+// pause keeps a caller from spinning when its requests fail immediately.
 func pause(running context.Context) {
 	const afterError = 10 * time.Millisecond
 	select {

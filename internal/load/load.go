@@ -1,7 +1,7 @@
-// Package load is callers that use sessions as applications do, and what they see of the answers.
+// Package load generates application-like session traffic and measures the responses.
 //
-// It is a closed loop: each caller asks, waits for the answer and asks again. So a slower store is asked less, and the
-// latency is that of N requests at once; it is not that of a fixed rate.
+// It is a closed loop: each caller sends a request, waits for the response, and sends the next. A slower store thus
+// gets fewer requests, and the latency is that of N concurrent requests, not that of a fixed rate.
 package load
 
 import (
@@ -13,33 +13,34 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Store is what callers ask: one node of a cluster, or another product. It is safe for concurrent use.
+// Store is the system under load: one node of a cluster, or another product. It is safe for concurrent use.
 type Store interface {
-	// Create makes a session for a user that the caller answers for.
+	// Create creates a session for user by trusted login.
 	Create(ctx context.Context, user, policy string) (session.Key, error)
-	// Check asks whether the key is good; the answer counts as a use unless it is local.
+	// Check validates key. Unless consistency is local, it also touches the session.
 	Check(ctx context.Context, key session.Key, consistency session.Consistency) error
 	// Logout ends the session.
 	Logout(ctx context.Context, key session.Key) error
 }
 
-// Load is one kind of work over some stores. Prepare comes before Run; Run may be called again and again.
+// Load is a workload on a set of stores. Call Prepare first. Run may be called repeatedly.
 type Load struct {
-	Work        Work
-	Stores      []Store             // asked alike
-	First       int                 // the first caller asks Stores[First % len(Stores)], the next caller the next one
+	Workload    Workload
+	Stores      []Store             // loaded evenly
+	First       int                 // caller i uses Stores[(First+i) % len(Stores)]
 	Policy      string              // of the sessions
 	Consistency session.Consistency // of checks
-	Sessions    int                 // that checks choose from
-	// Answered counts all answers of Prepare and Run. It may be read meanwhile.
-	Answered Counter
+	Sessions    int                 // number that checks choose from
+	// Responses counts all responses during Prepare and Run. It may be read concurrently.
+	Responses Counter
 
 	keys []session.Key
 }
 
-// Prepare creates the sessions that checks choose from, with that many callers at once. Work without checks needs none.
+// Prepare creates the sessions that checks choose from, using the given number of concurrent callers. A workload
+// without checks needs none.
 func (l *Load) Prepare(ctx context.Context, callers int) error {
-	if l.Work == Create {
+	if l.Workload == Create {
 		return nil
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -51,11 +52,11 @@ func (l *Load) Prepare(ctx context.Context, callers int) error {
 			for i := c; i < len(l.keys) && ctx.Err() == nil; i += callers {
 				key, err := l.Stores[i%len(l.Stores)].Create(ctx, userOf(i), l.Policy)
 				if err != nil {
-					cancel(fmt.Errorf("make a session to check: %w", err))
+					cancel(fmt.Errorf("create a session to check: %w", err))
 					return
 				}
 				l.keys[i] = key
-				l.Answered.add(nil)
+				l.Responses.add(nil)
 			}
 		})
 	}
@@ -63,9 +64,9 @@ func (l *Load) Prepare(ctx context.Context, callers int) error {
 	return context.Cause(ctx)
 }
 
-// Run lets all callers work for the duration, or until ctx ends.
+// Run runs the callers for duration, or until ctx is done.
 func (l *Load) Run(ctx context.Context, callers int, duration time.Duration) Result {
-	begin := time.Now() // before the deadline is set: Elapsed is never shorter than what was asked for
+	begin := time.Now() // before the deadline is set, so that Elapsed is at least duration
 	running, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
 	all := make([]*caller, callers)
@@ -75,12 +76,12 @@ func (l *Load) Run(ctx context.Context, callers int, duration time.Duration) Res
 		wait.Go(func() { all[i].work(ctx, running) })
 	}
 	wait.Wait()
-	result := Result{Elapsed: time.Since(begin), Operations: map[string]*Seen{}}
+	result := Result{Elapsed: time.Since(begin), Operations: map[string]*OpStats{}}
 	for _, c := range all {
-		result.add(c.seen)
+		result.add(c.stats)
 	}
 	return result
 }
 
-// userOf spreads sessions over users, so that nobody has absurdly many.
+// userOf spreads sessions over users, so that no user has too many.
 func userOf(i int) string { return fmt.Sprintf("bench-%d", i%10_000) }

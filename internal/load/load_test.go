@@ -13,23 +13,22 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// store answers its first check after 1 ms, the next after 2 ms, the hundredth after 100 ms, and begins anew.
-// Each tenth log-out fails.
+// store serves its first check in 1 ms, the next in 2 ms, up to 100 ms, and then starts over. Every tenth logout fails.
 type store struct {
-	mu      sync.Mutex
-	asked   int
-	creates int
-	logouts int
-	unknown int // checks of keys that it has not made
-	alive   map[session.Key]bool
+	mu       sync.Mutex
+	requests int
+	creates  int
+	logouts  int
+	unknown  int // checks of keys that it did not create
+	alive    map[session.Key]bool
 }
 
 var errTenth = errors.New("each tenth fails")
 
 func (s *store) wait() {
 	s.mu.Lock()
-	s.asked++
-	n := (s.asked-1)%100 + 1
+	s.requests++
+	n := (s.requests-1)%100 + 1
 	s.mu.Unlock()
 	time.Sleep(time.Duration(n) * time.Millisecond)
 }
@@ -63,36 +62,36 @@ func (s *store) Logout(_ context.Context, key session.Key) error {
 	return nil
 }
 
-// TestLatenciesAreTheStores: one caller checks a hundred times, and waits 1 to 100 ms.
-func TestLatenciesAreTheStores(t *testing.T) {
+// One caller makes a hundred checks that take 1 to 100 ms.
+func TestRun_MeasuresLatency(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{alive: map[session.Key]bool{}}
-		l := load.Load{Work: load.Check, Stores: []load.Store{s}, Sessions: 3}
+		l := load.Load{Workload: load.Check, Stores: []load.Store{s}, Sessions: 3}
 		if err := l.Prepare(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
-		result := l.Run(t.Context(), 1, 5049*time.Millisecond) // over while the hundredth is under way
-		seen := result.All()
-		if seen.Count() != 100 || seen.Failed() != 0 || s.unknown != 0 || result.Elapsed != 5050*time.Millisecond {
+		result := l.Run(t.Context(), 1, 5049*time.Millisecond) // ends during the hundredth check
+		stats := result.All()
+		if stats.Count() != 100 || stats.Failed() != 0 || s.unknown != 0 || result.Elapsed != 5050*time.Millisecond {
 			t.Fatalf("got %d successes and %d failures in %v, %d keys unknown",
-				seen.Count(), seen.Failed(), result.Elapsed, s.unknown)
+				stats.Count(), stats.Failed(), result.Elapsed, s.unknown)
 		}
 		for q, ms := range map[float64]time.Duration{0.01: 1, 0.5: 50, 0.99: 99, 1: 100} {
 			want := ms * time.Millisecond
-			if got := seen.Quantile(q); got < want || got > want+want/100 {
+			if got := stats.Quantile(q); got < want || got > want+want/100 {
 				t.Errorf("quantile %v: got %v, want %v to 1 %%", q, got, want)
 			}
 		}
 	})
 }
 
-// TestMixedWorkIsAsItSays: in 100 requests some 93 checks, 4 log-ins and 3 log-outs. Failures are counted apart.
-func TestMixedWorkIsAsItSays(t *testing.T) {
+// 100 requests comprise about 93 checks, 4 logins and 3 logouts. Failures are counted separately.
+func TestRun_MixedWorkload(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{alive: map[session.Key]bool{}}
-		l := load.Load{Work: load.Mixed, Stores: []load.Store{s}, Sessions: 3}
+		l := load.Load{Workload: load.Mixed, Stores: []load.Store{s}, Sessions: 3}
 		if err := l.Prepare(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
@@ -100,8 +99,8 @@ func TestMixedWorkIsAsItSays(t *testing.T) {
 		all := result.All()
 		total := float64(all.Count() + all.Failed())
 		for name, want := range map[string]float64{"check": 0.93, "create": 0.04, "logout": 0.03} {
-			seen := result.Operations[name]
-			if got := float64(seen.Count()+seen.Failed()) / total; got < want-0.01 || got > want+0.01 {
+			stats := result.Operations[name]
+			if got := float64(stats.Count()+stats.Failed()) / total; got < want-0.01 || got > want+0.01 {
 				t.Errorf("%s: got a part of %.3f, want %.2f", name, got, want)
 			}
 		}
@@ -111,20 +110,20 @@ func TestMixedWorkIsAsItSays(t *testing.T) {
 	})
 }
 
-// TestASingleCallerMeetsEveryStore: which one it asks is for whoever starts the run to say.
-func TestASingleCallerMeetsEveryStore(t *testing.T) {
+// Load.First selects the store of a single caller.
+func TestRun_FirstSelectsStore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		stores := []*store{{alive: map[session.Key]bool{}}, {alive: map[session.Key]bool{}}}
-		l := load.Load{Work: load.Check, Stores: []load.Store{stores[0], stores[1]}, Sessions: 1}
+		l := load.Load{Workload: load.Check, Stores: []load.Store{stores[0], stores[1]}, Sessions: 1}
 		if err := l.Prepare(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}
 		for l.First = range 4 {
 			l.Run(t.Context(), 1, time.Microsecond)
 		}
-		if stores[0].asked != 2 || stores[1].asked != 2 {
-			t.Errorf("got %d and %d requests, want 2 and 2", stores[0].asked, stores[1].asked)
+		if stores[0].requests != 2 || stores[1].requests != 2 {
+			t.Errorf("got %d and %d requests, want 2 and 2", stores[0].requests, stores[1].requests)
 		}
 	})
 }

@@ -7,12 +7,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Node is a Store that is asked by the Go client. The client's key must be a service's or an admin's.
+// Node is a Store backed by the Go client. The client's key must have the service or admin role.
 type Node struct{ *client.Client }
 
 // Create implements Store.
 func (n Node) Create(ctx context.Context, user, policy string) (session.Key, error) {
-	issued, err := n.Login(ctx, session.Login{User: user, Vouched: true, Policy: policy})
+	issued, err := n.Login(ctx, session.Login{User: user, Trusted: true, Policy: policy})
 	return issued.Key, err
 }
 

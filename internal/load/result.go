@@ -9,60 +9,62 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Result is what all callers of a run saw together.
+// Result holds the combined measurements of a run.
 type Result struct {
 	Elapsed    time.Duration
-	Operations map[string]*Seen // create, check, logout: those that were done
+	Operations map[string]*OpStats // by name (create, check, logout); only those that ran
 }
 
-func (r *Result) add(seen map[string]*Seen) {
-	for name, s := range seen {
+func (r *Result) add(stats map[string]*OpStats) {
+	for name, s := range stats {
 		if r.Operations[name] == nil {
-			r.Operations[name] = newSeen()
+			r.Operations[name] = newOpStats()
 		}
 		r.Operations[name].Add(s)
 	}
 }
 
-// All adds up the operations.
-func (r *Result) All() *Seen {
-	all := newSeen()
+// All returns the sum of all operations.
+func (r *Result) All() *OpStats {
+	all := newOpStats()
 	for _, s := range r.Operations {
 		all.Add(s)
 	}
 	return all
 }
 
-// Latencies are kept to 1 %, from a microsecond on; longer ones than the longest count as that.
+// Latencies are recorded with 1 % precision, from minLatency up. Larger values are capped at maxLatency.
 const (
-	shortest = time.Microsecond
-	longest  = time.Minute
-	digits   = 2
+	minLatency = time.Microsecond
+	maxLatency = time.Minute
+	digits     = 2
 )
 
-// Seen is what callers saw of one operation.
-type Seen struct {
+// OpStats holds the errors and latencies of one operation.
+type OpStats struct {
 	Errors map[session.Code]uint64
-	// LastError says more than its code. nil = there was none.
+	// LastError is the most recent error, or nil.
 	LastError error
 	successes *hdrhistogram.Histogram // nanoseconds
 }
 
-func newSeen() *Seen {
-	return &Seen{Errors: map[session.Code]uint64{}, successes: hdrhistogram.New(int64(shortest), int64(longest), digits)}
+func newOpStats() *OpStats {
+	return &OpStats{
+		Errors: map[session.Code]uint64{}, successes: hdrhistogram.New(int64(minLatency), int64(maxLatency), digits),
+	}
 }
 
-func (s *Seen) record(took time.Duration, err error) {
+func (s *OpStats) record(took time.Duration, err error) {
 	if err != nil {
 		s.Errors[session.CodeOf(err)]++
 		s.LastError = err
 		return
 	}
-	_ = s.successes.RecordValue(int64(min(took, longest))) // fails only above the longest
+	_ = s.successes.RecordValue(int64(min(took, maxLatency))) // fails only above maxLatency
 }
 
-// Add counts what other has seen, too.
-func (s *Seen) Add(other *Seen) {
+// Add merges other into s.
+func (s *OpStats) Add(other *OpStats) {
 	s.successes.Merge(other.successes)
 	for code, n := range other.Errors {
 		s.Errors[code] += n
@@ -72,29 +74,29 @@ func (s *Seen) Add(other *Seen) {
 	}
 }
 
-// Count is the number of successes. Latencies are those of successes, too.
-func (s *Seen) Count() uint64 { return uint64(s.successes.TotalCount()) }
+// Count returns the number of successes. Latencies cover successes only.
+func (s *OpStats) Count() uint64 { return uint64(s.successes.TotalCount()) }
 
-// Failed is the number of requests that got an error.
-func (s *Seen) Failed() (n uint64) {
+// Failed returns the number of failed requests.
+func (s *OpStats) Failed() (n uint64) {
 	for _, count := range s.Errors {
 		n += count
 	}
 	return n
 }
 
-// Mean is 0 without successes.
-func (s *Seen) Mean() time.Duration { return time.Duration(s.successes.Mean()) }
+// Mean returns the mean latency, or 0 without successes.
+func (s *OpStats) Mean() time.Duration { return time.Duration(s.successes.Mean()) }
 
 // Max is the longest latency.
-func (s *Seen) Max() time.Duration { return time.Duration(s.successes.Max()) }
+func (s *OpStats) Max() time.Duration { return time.Duration(s.successes.Max()) }
 
-// Quantile is the latency that the part q (0 to 1) of the successes does not exceed.
-func (s *Seen) Quantile(q float64) time.Duration {
+// Quantile returns the latency at quantile q (0 to 1).
+func (s *OpStats) Quantile(q float64) time.Duration {
 	return time.Duration(s.successes.ValueAtQuantile(100 * q))
 }
 
-// Counter counts answers while callers work.
+// Counter counts responses during a run.
 type Counter struct{ all, failed atomic.Uint64 }
 
 func (c *Counter) add(err error) {
@@ -104,5 +106,5 @@ func (c *Counter) add(err error) {
 	}
 }
 
-// Read returns all answers, and those among them that were errors.
+// Read returns the number of responses, and how many of them were errors.
 func (c *Counter) Read() (all, failed uint64) { return c.all.Load(), c.failed.Load() }

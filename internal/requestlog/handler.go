@@ -1,8 +1,8 @@
-// Package requestlog writes a log in which most lines tell of requests.
+// Package requestlog writes a log that consists mostly of request lines.
 //
-// A busy node writes thousands of them in a second, and a write to a file or pipe costs more than all else about a
-// line. So the lines of requests wait for others, for at most Patience, and are written together. Every other line is
-// written at once, after those that wait: all lines stay whole and in their order.
+// A busy node writes thousands of them per second, and the write system call dominates the cost of a line. Request
+// lines are therefore buffered for up to FlushInterval. Every other line flushes the buffer and is written immediately,
+// so all lines stay intact and in order.
 package requestlog
 
 import (
@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// Handler is a slog.JSONHandler that can also write the lines of requests. The lines of both look the same.
+// Handler is a slog.JSONHandler that can also write buffered request lines, in the same format.
 type Handler struct {
-	slog.Handler // of all other lines
+	slog.Handler // for all other lines
 	out          *output
-	attrs        []slog.Attr // of With
+	attrs        []slog.Attr // from WithAttrs
 }
 
 // NewHandler logs JSON to w.
@@ -31,7 +31,7 @@ func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &Handler{h.Handler.WithAttrs(attrs), h.out, append(h.attrs[:len(h.attrs):len(h.attrs)], attrs...)}
 }
 
-// WithGroup implements slog.Handler. In a group there are no lines of requests.
+// WithGroup implements slog.Handler. The result does not support request lines.
 func (h *Handler) WithGroup(name string) slog.Handler {
 	if name == "" {
 		return h
@@ -39,21 +39,21 @@ func (h *Handler) WithGroup(name string) slog.Handler {
 	return h.Handler.WithGroup(name)
 }
 
-// Flush writes the lines that wait in the log that l writes to. A program calls it before it ends.
+// Flush writes the buffered lines of l. Call it before the program exits.
 func Flush(l *slog.Logger) {
 	if h, ok := l.Handler().(*Handler); ok {
-		_ = h.out.flush() // nobody could be told that the log is broken
+		_ = h.out.flush() // there is nowhere to report a logging error
 	}
 }
 
-// Writer writes the lines of requests, at the level Info. Its methods are safe for concurrent use.
+// Writer writes request lines at level Info. It is safe for concurrent use.
 type Writer struct {
-	out   *output
-	begin []byte // of every line, after the time
+	out    *output
+	prefix []byte // of every line, after the time
 }
 
-// Requests returns a writer whose lines have the attributes that l has by now; nil when l does not write to a Handler,
-// or not at the level Info.
+// Requests returns a Writer whose lines have l's current attributes. It returns nil if l does not use a Handler or
+// level Info is disabled.
 func Requests(l *slog.Logger) *Writer {
 	h, ok := l.Handler().(*Handler)
 	if !ok || !h.Enabled(context.Background(), slog.LevelInfo) {
@@ -65,15 +65,15 @@ func Requests(l *slog.Logger) *Writer {
 		return nil
 	}
 	begin := bytes.TrimSuffix(bytes.TrimPrefix(line.Bytes(), []byte("{")), []byte("}\n"))
-	return &Writer{out: h.out, begin: begin}
+	return &Writer{out: h.out, prefix: begin}
 }
 
-// Write logs a request that ended now. The line may wait for others.
+// Write logs a request that has just finished. The line may be buffered.
 func (w *Writer) Write(l Line) {
 	now := time.Now()
-	w.out.gather(func(b []byte) []byte {
+	w.out.buffer(func(b []byte) []byte {
 		b = now.AppendFormat(append(b, `{"time":"`...), time.RFC3339Nano)
-		b = append(append(b, `",`...), w.begin...)
+		b = append(append(b, `",`...), w.prefix...)
 		return append(l.appendJSON(b), "}\n"...)
 	})
 }

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// Message of the line of a request.
+// Message is the message of a request line.
 const Message = "request"
 
-// Line is what the log tells of every request.
+// Line holds the logged fields of a request.
 type Line struct {
 	ID      string // letters, digits, - _ .
 	Method  string
-	Route   string // the pattern, never the path: that names users
+	Route   string // the pattern, never the path, which contains user names
 	Status  int
 	Took    time.Duration
 	Address netip.Addr    // of the client; invalid = none
@@ -22,7 +22,7 @@ type Line struct {
 	Code    string        // of the error; "" = none
 }
 
-// Attrs returns the line for any logger. There is room for three more.
+// Attrs returns the line's attributes for any logger, with capacity for three more.
 func (l Line) Attrs() []slog.Attr {
 	attrs := append(
 		make([]slog.Attr, 0, 11),
@@ -46,7 +46,7 @@ func (l Line) Attrs() []slog.Attr {
 
 func (l Line) milliseconds() float64 { return float64(l.Took.Microseconds()) / 1000 }
 
-// appendJSON appends what slog.JSONHandler writes of Attrs. None of the texts needs an escape.
+// appendJSON appends Attrs as slog.JSONHandler would format them. None of the strings needs escaping.
 func (l Line) appendJSON(b []byte) []byte {
 	b = append(append(b, `,"request_id":"`...), l.ID...)
 	b = append(append(b, `","method":"`...), l.Method...)

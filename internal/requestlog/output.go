@@ -7,53 +7,53 @@ import (
 )
 
 const (
-	// Patience is how long the line of a request waits for others.
-	Patience = 50 * time.Millisecond
+	// FlushInterval is the maximum time for which a request line is buffered.
+	FlushInterval = 50 * time.Millisecond
 
-	mostWaiting = 64 << 10 // bytes; then they are written earlier
+	maxBuffered = 64 << 10 // bytes; a full buffer is flushed early
 )
 
-// output gathers whole lines.
+// output buffers whole lines.
 //
-// Lines enter the buffer in their order. Whoever writes takes all of them, so that the order stays. While the log's
-// reader is slow, requests go on until the buffer is full, and then wait for it.
+// Lines enter the buffer in order, and each flush writes all of them, which preserves that order. If the log's reader
+// is slow, requests continue until the buffer is full and then block.
 type output struct {
 	to    io.Writer
-	timer *time.Timer // writes what waits
+	timer *time.Timer // flushes buf
 
-	writing sync.Mutex // held while to is written; before mu
+	writing sync.Mutex // held while writing to to; acquired before mu
 	spare   []byte     // guarded by writing: the buffer that was written last
 
-	mu      sync.Mutex
-	waiting []byte
+	mu  sync.Mutex
+	buf []byte
 }
 
 func newOutput(to io.Writer) *output {
 	o := &output{to: to}
-	o.timer = time.AfterFunc(time.Hour, func() { _ = o.flush() }) // nobody could be told that the log is broken
+	o.timer = time.AfterFunc(time.Hour, func() { _ = o.flush() }) // there is nowhere to report a logging error
 	o.timer.Stop()
 	return o
 }
 
-// gather appends a line that may wait.
-func (o *output) gather(appendLine func([]byte) []byte) {
+// buffer appends a line for a later flush.
+func (o *output) buffer(appendLine func([]byte) []byte) {
 	o.mu.Lock()
-	first := len(o.waiting) == 0
-	o.waiting = appendLine(o.waiting)
-	full := len(o.waiting) >= mostWaiting
+	first := len(o.buf) == 0
+	o.buf = appendLine(o.buf)
+	full := len(o.buf) >= maxBuffered
 	o.mu.Unlock()
 	switch {
 	case full:
 		_ = o.flush()
 	case first:
-		o.timer.Reset(Patience)
+		o.timer.Reset(FlushInterval)
 	}
 }
 
-// Write implements io.Writer, for lines that do not wait.
+// Write implements io.Writer, for lines that are flushed immediately.
 func (o *output) Write(line []byte) (int, error) {
 	o.mu.Lock()
-	o.waiting = append(o.waiting, line...)
+	o.buf = append(o.buf, line...)
 	o.mu.Unlock()
 	if err := o.flush(); err != nil {
 		return 0, err
@@ -61,15 +61,15 @@ func (o *output) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// flush writes all that waits. When it returns, every line that was there before has been written.
+// flush writes the buffer. When it returns, all earlier lines have been written.
 func (o *output) flush() error {
 	o.writing.Lock()
 	defer o.writing.Unlock()
 	o.mu.Lock()
-	lines := o.waiting
-	o.waiting = o.spare[:0]
+	lines := o.buf
+	o.buf = o.spare[:0]
 	o.mu.Unlock()
-	if o.spare = lines; cap(lines) > 2*mostWaiting {
+	if o.spare = lines; cap(lines) > 2*maxBuffered {
 		o.spare = nil
 	}
 	if len(lines) == 0 {

@@ -17,21 +17,21 @@ import (
 	"github.com/hydrastore/hydrastore/internal/requestlog"
 )
 
-// journal is a file that tells how often it was written.
-type journal struct {
+// countingWriter records its content and the number of writes.
+type countingWriter struct {
 	mu     sync.Mutex
 	text   bytes.Buffer
 	writes int
 }
 
-func (j *journal) Write(b []byte) (int, error) {
+func (j *countingWriter) Write(b []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.writes++
 	return j.text.Write(b)
 }
 
-func (j *journal) read() (lines []string, writes int) {
+func (j *countingWriter) read() (lines []string, writes int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return strings.Split(strings.TrimSuffix(j.text.String(), "\n"), "\n"), j.writes
@@ -41,8 +41,8 @@ func line(id string) requestlog.Line {
 	return requestlog.Line{ID: id, Method: "GET", Route: "/v1/session", Status: 200, Took: 1234567 * time.Nanosecond}
 }
 
-// TestLinesLookAsSlogWritesThem compares them to the byte, but for the time.
-func TestLinesLookAsSlogWritesThem(t *testing.T) {
+// The lines must be identical, except for the time.
+func TestWriter_MatchesSlogFormat(t *testing.T) {
 	t.Parallel()
 	full := line("r-1_x.y")
 	full.Address, full.Code = netip.MustParseAddr("2001:db8::1"), "not_found"
@@ -68,16 +68,16 @@ func TestLinesLookAsSlogWritesThem(t *testing.T) {
 	}
 }
 
-func TestLinesOfRequestsWaitForOthers(t *testing.T) {
+func TestWriter_BuffersLines(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var j journal
+		var j countingWriter
 		logger := slog.New(requestlog.NewHandler(&j, nil))
 		requests := requestlog.Requests(logger)
-		for range 2 { // the second time with a buffer and a timer that were used before
+		for range 2 { // the second pass reuses the buffer and the timer
 			_, before := j.read()
 			requests.Write(line("a"))
-			time.Sleep(requestlog.Patience - 1)
+			time.Sleep(requestlog.FlushInterval - 1)
 			requests.Write(line("b"))
 			synctest.Wait()
 			if _, writes := j.read(); writes != before {
@@ -95,9 +95,9 @@ func TestLinesOfRequestsWaitForOthers(t *testing.T) {
 	})
 }
 
-func TestOtherLinesAreWrittenAtOnceAndInOrder(t *testing.T) {
+func TestHandler_FlushesInOrder(t *testing.T) {
 	t.Parallel()
-	var j journal
+	var j countingWriter
 	logger := slog.New(requestlog.NewHandler(&j, nil))
 	requestlog.Requests(logger).Write(line("first"))
 	logger.WithGroup("g").Info("second", "a", 1)
@@ -107,11 +107,11 @@ func TestOtherLinesAreWrittenAtOnceAndInOrder(t *testing.T) {
 	}
 }
 
-// TestNoLineIsTornOrLost writes from many goroutines, more than the buffer holds.
-func TestNoLineIsTornOrLost(t *testing.T) {
+// Many goroutines write more than the buffer holds. No line may be torn or lost.
+func TestWriter_Concurrent(t *testing.T) {
 	t.Parallel()
 	const writers, each = 8, 500
-	var j journal
+	var j countingWriter
 	logger := slog.New(requestlog.NewHandler(&j, nil))
 	requests := requestlog.Requests(logger)
 	var all sync.WaitGroup
@@ -148,7 +148,7 @@ func TestNoLineIsTornOrLost(t *testing.T) {
 	}
 }
 
-func TestOtherLoggersHaveNoWriter(t *testing.T) {
+func TestRequests_NilForOtherLoggers(t *testing.T) {
 	t.Parallel()
 	for name, h := range map[string]slog.Handler{
 		"another handler": slog.NewTextHandler(io.Discard, nil),
@@ -161,7 +161,7 @@ func TestOtherLoggersHaveNoWriter(t *testing.T) {
 	}
 }
 
-func TestALineAllocatesNothing(t *testing.T) {
+func TestWriter_DoesNotAllocate(t *testing.T) {
 	requests := requestlog.Requests(slog.New(requestlog.NewHandler(io.Discard, nil)))
 	l := line("r1")
 	l.Address, l.Term = netip.MustParseAddr("192.0.2.1"), func() uint64 { return 7 }

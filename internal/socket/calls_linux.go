@@ -7,10 +7,10 @@ import (
 	"unsafe"
 )
 
-// Read reads once from a socket that does not block. Its error is EAGAIN when there is nothing to read.
+// Read reads once from a non-blocking socket. It returns EAGAIN if no data is available.
 func Read(fd int, b []byte) (int, error) { return transfer(syscall.SYS_READ, fd, b) }
 
-// Write writes once to a socket that does not block. Its error is EAGAIN when the socket takes nothing.
+// Write writes once to a non-blocking socket. It returns EAGAIN if the socket's buffer is full.
 func Write(fd int, b []byte) (int, error) { return transfer(syscall.SYS_WRITE, fd, b) }
 
 func transfer(number uintptr, fd int, b []byte) (int, error) {

@@ -7,12 +7,13 @@ import (
 	"syscall"
 )
 
-// The race detector learns from Go's own calls that what a process wrote to a socket happened before it read that.
+// The race detector needs the standard system call wrappers to see that a socket write happens before the matching
+// read.
 
-// Read is as without the race detector.
+// Read reads once from a non-blocking socket. It returns EAGAIN if no data is available.
 func Read(fd int, b []byte) (int, error) { return transfer(syscall.Read, fd, b) }
 
-// Write is as without the race detector.
+// Write writes once to a non-blocking socket. It returns EAGAIN if the socket's buffer is full.
 func Write(fd int, b []byte) (int, error) { return transfer(syscall.Write, fd, b) }
 
 func transfer(call func(int, []byte) (int, error), fd int, b []byte) (int, error) {

@@ -1,13 +1,13 @@
-// Package socket reads and writes TCP connections without the help of Go's scheduler.
+// Package socket reads and writes TCP connections with raw system calls that bypass Go's scheduler.
 //
-// Any system call may take long. So the scheduler prepares for it each time, and wakes a thread that watches the call.
-// That costs more than a short read. But a call on a socket that does not block is over within microseconds, and needs
-// none of it.
+// The scheduler assumes that any system call may block, so it prepares for a handoff and wakes a monitor thread each
+// time. That costs more than a short read. A call on a non-blocking socket returns within microseconds and needs none
+// of it.
 package socket
 
 import "net"
 
-// Listener accepts connections as New makes them.
+// Listener wraps accepted connections with New.
 type Listener struct{ net.Listener }
 
 // Accept implements net.Listener.

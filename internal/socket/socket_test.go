@@ -12,7 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
-// pair is the two ends of a TCP connection.
+// pair returns the two ends of a TCP connection.
 func pair(t *testing.T) (dialed, accepted net.Conn) {
 	t.Helper()
 	plain, err := net.Listen("tcp", "127.0.0.1:0")
@@ -36,7 +36,7 @@ func pair(t *testing.T) (dialed, accepted net.Conn) {
 	return dialed, accepted
 }
 
-func TestEverythingArrivesThoughTheSocketsAreOftenFull(t *testing.T) {
+func TestConn_DeliversAllUnderBackpressure(t *testing.T) {
 	t.Parallel()
 	from, to := pair(t)
 	sent := bytes.Repeat([]byte("0123456789abcdef"), 1<<20)
@@ -50,7 +50,7 @@ func TestEverythingArrivesThoughTheSocketsAreOftenFull(t *testing.T) {
 	}
 }
 
-func TestWritesOfTwoGoroutinesStayWhole(t *testing.T) {
+func TestConn_ConcurrentWritesDoNotInterleave(t *testing.T) {
 	t.Parallel()
 	from, to := pair(t)
 	const size = 8 << 20
@@ -67,7 +67,7 @@ func TestWritesOfTwoGoroutinesStayWhole(t *testing.T) {
 	}
 }
 
-func TestDeadlinesAndCloseEndAWaitingRead(t *testing.T) {
+func TestConn_DeadlineAndCloseInterruptRead(t *testing.T) {
 	t.Parallel()
 	conn, _ := pair(t)
 	conn.SetReadDeadline(time.Now().Add(time.Millisecond))
@@ -91,7 +91,7 @@ func TestDeadlinesAndCloseEndAWaitingRead(t *testing.T) {
 	}
 }
 
-func TestTheOtherEndCloses(t *testing.T) {
+func TestConn_PeerCloses(t *testing.T) {
 	t.Parallel()
 	conn, other := pair(t)
 	other.Close()
@@ -100,9 +100,8 @@ func TestTheOtherEndCloses(t *testing.T) {
 	}
 }
 
-// TestErrorsAreThoseOfNet: net/http answers a client with "400 Bad Request" unless it sees that the connection has
-// failed.
-func TestErrorsAreThoseOfNet(t *testing.T) {
+// net/http responds with "400 Bad Request" unless it recognizes the error as a connection failure.
+func TestConn_ReturnsNetErrors(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]func(conn, other net.Conn) error{
 		"past the deadline": func(conn, _ net.Conn) error { return conn.SetReadDeadline(time.Now()) },

@@ -17,7 +17,7 @@ func NewDevice() *Device { return &Device{must(ecdsa.GenerateKey(elliptic.P256()
 
 // Register returns the JWT that binds a session to the device. It includes the public key.
 func (d *Device) Register(challenge string) string {
-	point, err := d.key.PublicKey.Bytes() // 4, then both coordinates
+	point, err := d.key.PublicKey.Bytes() // 0x04, then both coordinates
 	if err != nil {
 		panic(err)
 	}

@@ -1,10 +1,9 @@
-// Package audit writes what the log did, one line an event, to a file or standard output. docs/audit.md is its contract
-// with readers.
+// Package audit writes the events of the replicated log as JSON lines to a file or standard output. docs/audit.md
+// specifies the format.
 //
-// A Trail stands beside the goroutine that applies the log and never makes it wait: entries go into a bounded queue,
-// one goroutine turns them into lines. A durable mark in the data folder says up to which entry that is done, so that a
-// restart, which applies the end of the log again, neither repeats nor loses a line. Where lines are missing a line
-// says so.
+// A Log never blocks the apply goroutine: entries go into a bounded queue, and one goroutine writes the lines. A
+// durable checkpoint in the data directory records the last written entry, so that a restart, which replays the end of
+// the log, neither repeats nor loses a line. Missing lines are reported by a gap line.
 package audit
 
 import (
@@ -20,34 +19,34 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
-// Which nodes write the lines of an entry.
+// Values of Config.Nodes.
 const (
 	AllNodes   = "all"
 	LeaderOnly = "leader"
 )
 
-// Stdout in Config.File stands for standard output.
+// Stdout as Config.File selects standard output.
 const Stdout = "-"
 
-// Config of a Trail.
+// Config configures a Log.
 type Config struct {
-	// File is where the lines go; Stdout = standard output, "" = nowhere: there is no trail.
+	// File is the output path; Stdout = standard output, "" = no audit log.
 	File string
-	// Nodes is AllNodes, the default, or LeaderOnly: each entry's lines are written by the node that led when it was
-	// proposed.
+	// Nodes is AllNodes (the default) or LeaderOnly, with which an entry's lines are written only by the leader that
+	// proposed it.
 	Nodes string
-	// MaxBytes is about how much the file and the older ones may take together: the oldest lines are deleted. Default 0:
-	// no limit.
+	// MaxBytes approximately limits the total size of the file and its rotated files; the oldest lines are deleted.
+	// Default 0: no limit.
 	MaxBytes int64
-	// QueueLines bounds the lines in memory that wait to be written; beyond, lines are lost, and a line says so. Default
+	// QueueLines bounds the lines waiting to be written. Further lines are dropped and reported by a gap line. Default
 	// 65,536.
 	QueueLines int
 
-	// The rest is the owner's to fill in.
-	Mark   string    // the file that remembers how far the trail has come
-	Node   string    // this node's name, for lines that are about itself
-	Output io.Writer // in place of standard output, for tests
-	Logger *slog.Logger
+	// The remaining fields are set by the node.
+	CheckpointFile string    // path of the checkpoint
+	Node           string    // this node's name, for gap lines
+	Output         io.Writer // replaces standard output in tests
+	Logger         *slog.Logger
 }
 
 // DefaultQueueLines is the default of Config.QueueLines.
@@ -56,7 +55,7 @@ const DefaultQueueLines = 65_536
 // ToFile reports whether the audit log is enabled and written to a file.
 func (c Config) ToFile() bool { return c.File != "" && c.File != Stdout }
 
-// Validate tells the first setting that cannot work.
+// Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
 	if c.Nodes != "" && c.Nodes != AllNodes && c.Nodes != LeaderOnly {
 		return fmt.Errorf("nodes is %q: use %s or %s", c.Nodes, AllNodes, LeaderOnly)
@@ -65,59 +64,60 @@ func (c Config) Validate() error {
 }
 
 const (
-	// syncEvery is how often lines are flushed to disk while there are any. A crash of the machine costs none: their
-	// entries are applied again, because the mark, and with it every snapshot, stays behind the flush.
-	syncEvery = time.Second
-	// retryLeast and retryMost bound the pause after a write that failed.
-	retryLeast = 50 * time.Millisecond
-	retryMost  = 5 * time.Second
-	// snapshotPatience is how long a snapshot waits for lines that cannot be written.
-	snapshotPatience = 10 * time.Second
-	// closePatience is how long a write may still take that is under way when the time for the rest is over.
-	closePatience = time.Second
+	// syncInterval is how often written lines are synced to disk. A machine crash loses none: the checkpoint, and so every
+	// snapshot, never passes the last sync, and later entries are replayed.
+	syncInterval = time.Second
+	// minRetryDelay and maxRetryDelay bound the backoff after a failed write.
+	minRetryDelay = 50 * time.Millisecond
+	maxRetryDelay = 5 * time.Second
+	// flushTimeout is how long a snapshot waits for lines that cannot be written.
+	flushTimeout = 10 * time.Second
+	// closeTimeout is how long Close waits for a write in progress after its context is done.
+	closeTimeout = time.Second
 )
 
-// Trail is one node's audit trail. Entry, Lead and Restored belong to the goroutine that applies; the others are safe
-// from any.
-type Trail struct {
-	config Config
-	queue  *queue
-	sink   sink
-	mark   mark   // of what is written; the writing goroutine's, as all up to admission
-	stored uint64 // the index of the mark on disk
-	dirty  bool   // something was written since
+// Log is one node's audit log. Entry, SetLeader and Restored must be called from the apply goroutine; the other methods
+// are safe for concurrent use.
+type Log struct {
+	config     Config
+	queue      *queue
+	sink       sink
+	checkpoint checkpoint // of the written lines; the writer goroutine owns the fields from here to gapLine
+	stored     uint64     // the index of the checkpoint on disk
+	dirty      bool       // lines were written since
 
-	clockMS   int64        // of the last line
-	doubted   uint64       // a flush failed when lines up to here had been written; 0 = none did
-	admission bytes.Buffer // the rest of the line that says so
-	asked     chan request
-	cancel    context.CancelFunc
-	done      chan struct{}
+	clockMS       int64        // of the last line
+	unsyncedIndex uint64       // the last index written when a sync failed; 0 = none failed
+	gapLine       bytes.Buffer // the unwritten rest of the gap line for that failure
+	requests      chan request
+	cancel        context.CancelFunc
+	done          chan struct{}
 
-	leading bool // this node leads the present epoch; the applying goroutine's
+	leading bool // this node leads the current epoch; owned by the apply goroutine
 	metrics metrics
 }
 
-// Open opens the output, finds out how far it has come, and starts to write. The caller must Close it.
-func Open(c Config) (*Trail, error) {
+// Open opens the output, recovers its position and starts the writer. The caller must call Close.
+func Open(c Config) (*Log, error) {
 	if c.QueueLines <= 0 {
 		c.QueueLines = DefaultQueueLines
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
-	t := &Trail{config: c, asked: make(chan request), done: make(chan struct{})}
+	t := &Log{config: c, requests: make(chan request), done: make(chan struct{})}
 	var err error
-	if t.mark, err = readMark(c.Mark); err != nil {
+	if t.checkpoint, err = readCheckpoint(c.CheckpointFile); err != nil {
 		c.Logger.Error(
-			"the audit trail's mark is damaged: lines may be repeated, index and position tell", "file", c.Mark,
+			"the audit log's checkpoint is corrupt; lines may be repeated, with the same index and position", "file",
+			c.CheckpointFile,
 			"error", err,
 		)
 	}
-	if t.sink, err = openSink(c, &t.mark); err != nil {
+	if t.sink, err = openSink(c, &t.checkpoint); err != nil {
 		return nil, err
 	}
-	t.queue = newQueue(c.QueueLines, t.mark.place(), &t.metrics)
+	t.queue = newQueue(c.QueueLines, t.checkpoint.position(), &t.metrics)
 	if err := t.flush(); err != nil {
 		t.sink.close()
 		return nil, err
@@ -128,53 +128,51 @@ func Open(c Config) (*Trail, error) {
 	return t, nil
 }
 
-// Lead tells that a leader took office: this node, or another one.
-func (t *Trail) Lead(self bool) { t.leading = self }
+// SetLeader records that a new leader was established, and whether it is this node.
+func (t *Log) SetLeader(self bool) { t.leading = self }
 
-// Entry takes over the events of an entry that was applied. It never blocks.
-func (t *Trail) Entry(index uint64, clockMS int64, events []fsm.Event) {
+// Entry queues the events of an applied entry and takes ownership of them. It never blocks.
+func (t *Log) Entry(index uint64, clockMS int64, events []fsm.Event) {
 	if t.config.Nodes == LeaderOnly && !t.leading {
 		events = nil
 	}
 	t.queue.entry(index, clockMS, events)
 }
 
-// Restored tells that a snapshot stands in for all entries up to index.
-func (t *Trail) Restored(index uint64, clockMS int64) { t.queue.restored(index, clockMS) }
+// Restored records that a snapshot has replaced all entries up to index.
+func (t *Log) Restored(index uint64, clockMS int64) { t.queue.restored(index, clockMS) }
 
-// Flush returns when the lines of everything up to index are flushed and marked. It gives up after a while, because a
-// trail that cannot be written must not keep the log from being shortened: the lines then live in memory, and a restart
-// writes a gap.
-func (t *Trail) Flush(index uint64) error {
-	ctx, cancel := context.WithTimeout(context.Background(), snapshotPatience)
+// Flush waits until the lines up to index are synced and checkpointed. It gives up after 10 seconds, because an
+// unwritable audit log must not block log compaction; the lines then stay in memory, and a restart writes a gap.
+func (t *Log) Flush(index uint64) error {
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
-	return t.ask(ctx, request{kind: askFlush, index: index})
+	return t.call(ctx, request{kind: requestFlush, index: index})
 }
 
-// Written returns when the lines of everything that was given to the trail before the call can be read.
-func (t *Trail) Written(ctx context.Context) error { return t.ask(ctx, request{kind: askWrite}) }
+// WaitWritten waits until the lines of all entries queued before the call can be read.
+func (t *Log) WaitWritten(ctx context.Context) error { return t.call(ctx, request{kind: requestWrite}) }
 
-// Reopen closes the file and opens it again by its name, so that one that was renamed is let go of. Standard output
-// stays.
-func (t *Trail) Reopen(ctx context.Context) error { return t.ask(ctx, request{kind: askReopen}) }
+// Reopen closes the file and opens it again by name, for log rotation. It has no effect on standard output.
+func (t *Log) Reopen(ctx context.Context) error { return t.call(ctx, request{kind: requestReopen}) }
 
-// Close writes what waits, until ctx ends, and closes the file. Nothing may be given to it any more.
-func (t *Trail) Close(ctx context.Context) error {
-	err := t.ask(ctx, request{kind: askFlush})
+// Close writes the queued lines until ctx is done and closes the file. No entry may be added afterwards.
+func (t *Log) Close(ctx context.Context) error {
+	err := t.call(ctx, request{kind: requestFlush})
 	t.cancel()
 	select {
 	case <-t.done:
-	case <-time.After(closePatience):
-		return errors.New("close the audit trail: a write to it does not end")
+	case <-time.After(closeTimeout):
+		return errors.New("close the audit log: a write is blocked")
 	}
 	t.sink.close()
 	if err != nil {
-		return fmt.Errorf("write the rest of the audit trail: %w", err)
+		return fmt.Errorf("write the rest of the audit log: %w", err)
 	}
 	return nil
 }
 
-// stdout is standard output, or what a test put in its place.
+// stdout returns standard output, or a test's replacement.
 func (c Config) stdout() io.Writer {
 	if c.Output != nil {
 		return c.Output

@@ -25,15 +25,15 @@ import (
 
 const start = int64(1_700_000_000_000)
 
-// place is what names a line.
-type place struct {
+// A line is identified by its index and position.
+type logPosition struct {
 	Index    uint64
 	Position int
 }
 
-// read is a line as a reader sees it.
-type read struct {
-	place
+// parsedLine is a line as a consumer decodes it.
+type parsedLine struct {
+	logPosition
 	Event, Reason     string
 	From              uint64 `json:"from_index"`
 	To                uint64 `json:"to_index"`
@@ -41,33 +41,33 @@ type read struct {
 	SessionID, Policy string
 }
 
-// settings are those of a trail with its files in dir.
-func settings(dir string) audit.Config {
+// testConfig returns a configuration with its files in dir.
+func testConfig(dir string) audit.Config {
 	return audit.Config{
 		File: filepath.Join(
 			dir,
 			"audit.log",
-		), Mark: filepath.Join(dir, "audit.mark"), Node: "n1", Logger: slog.New(slog.DiscardHandler),
+		), CheckpointFile: filepath.Join(dir, "audit.mark"), Node: "n1", Logger: slog.New(slog.DiscardHandler),
 	}
 }
 
-func open(t *testing.T, c audit.Config) *audit.Trail {
+func open(t *testing.T, c audit.Config) *audit.Log {
 	t.Helper()
-	trail, err := audit.Open(c)
+	auditLog, err := audit.Open(c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return trail
+	return auditLog
 }
 
-func closeTrail(t *testing.T, trail *audit.Trail) {
+func closeLog(t *testing.T, auditLog *audit.Log) {
 	t.Helper()
-	if err := trail.Close(t.Context()); err != nil {
+	if err := auditLog.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// events are n log-ins whose user tells where they stand.
+// events returns n logins whose user names encode their positions.
 func events(index uint64, n int) []fsm.Event {
 	out := make([]fsm.Event, n)
 	for i := range out {
@@ -76,11 +76,11 @@ func events(index uint64, n int) []fsm.Event {
 	return out
 }
 
-// linesOf reads lines; those that were broken off by a crash are left out.
-func linesOf(t *testing.T, text []byte) (lines []read) {
+// linesOf parses lines, skipping those truncated by a crash.
+func linesOf(t *testing.T, text []byte) (lines []parsedLine) {
 	t.Helper()
 	for l := range bytes.Lines(text) {
-		var r read
+		var r parsedLine
 		if json.Unmarshal(l, &r) == nil {
 			lines = append(lines, r)
 		}
@@ -97,34 +97,35 @@ func readFile(t *testing.T, path string) []byte {
 	return text
 }
 
-// some are a few places from i on.
-func some(p []place, i int) []place { return p[min(i, len(p)):min(i+5, len(p))] }
+// excerpt returns a few positions starting at i.
+func excerpt(p []logPosition, i int) []logPosition { return p[min(i, len(p)):min(i+5, len(p))] }
 
-func wantPlaces(t *testing.T, lines []read, want []place) {
+func wantPositions(t *testing.T, lines []parsedLine, want []logPosition) {
 	t.Helper()
-	var got []place
+	var got []logPosition
 	for _, l := range lines {
-		got = append(got, l.place)
+		got = append(got, l.logPosition)
 	}
 	for i := range max(len(got), len(want)) {
 		if i >= len(got) || i >= len(want) || got[i] != want[i] {
-			t.Fatalf("%d lines, want %d; from line %d on got %v, want %v", len(got), len(want), i, some(got, i), some(want, i))
+			t.Fatalf("%d lines, want %d; from line %d on got %v, want %v", len(got), len(want), i, excerpt(got, i),
+				excerpt(want, i))
 		}
 	}
 }
 
-// TestLinesAreStable: names, order and form of what readers get.
-func TestLinesAreStable(t *testing.T) {
+// The names, order and format of the fields are stable.
+func TestLine_StableFormat(t *testing.T) {
 	t.Parallel()
-	c := settings(t.TempDir())
-	trail := open(t, c)
+	c := testConfig(t.TempDir())
+	auditLog := open(t, c)
 	id, actor := session.ID{1}, session.ID{2}
 	before := session.DefaultPolicy()
 	after := before
 	after.MaxSessionsPerUser = 5
 	after.IdleTimeout, after.TouchWindow, after.AttributesWrite = 90*time.Second, 1500*time.Millisecond,
 		session.WriteByBearer
-	trail.Entry(7, start, []fsm.Event{
+	auditLog.Entry(7, start, []fsm.Event{
 		{
 			Kind:      fsm.EventLogin,
 			User:      "ada",
@@ -156,8 +157,8 @@ func TestLinesAreStable(t *testing.T) {
 			}},
 		{Kind: fsm.EventLoginFailed, Reason: "unreported", Count: 12, Method: "password"},
 	})
-	trail.Restored(20, start+1)
-	closeTrail(t, trail)
+	auditLog.Restored(20, start+1)
+	closeLog(t, auditLog)
 	want := strings.Join([]string{
 		`{"time":"2023-11-14T22:13:20.000Z","event":"login","index":7,"position":0,"user":"ada","session_id":"` + id.String() + `","number":3,"policy":"default","client_ip":"192.0.2.1","user_agent":"a\n\"b\"<","method":"trusted","actor":"app","actor_session_id":"` + actor.String() + `","actor_ip":"2001:db8::1"}`,
 		`{"time":"2023-11-14T22:13:20.000Z","event":"session_ended","index":7,"position":1,"user":"ada","session_id":"` + id.String() + `","number":3,"policy":"default","cause":"absolute"}`,
@@ -174,22 +175,22 @@ func TestLinesAreStable(t *testing.T) {
 	}
 }
 
-// history is a log: entries with events, and many without.
-func history(r *rand.Rand, entries uint64) (sizes []int, want []place) {
+// history generates a log in which many entries have no events.
+func history(r *rand.Rand, entries uint64) (sizes []int, want []logPosition) {
 	for index := range entries {
 		n := max(0, r.IntN(9)-4)
 		sizes = append(sizes, n)
 		for position := range n {
-			want = append(want, place{index + 1, position})
+			want = append(want, logPosition{index + 1, position})
 		}
 	}
 	return sizes, want
 }
 
-// TestCrashesNeitherRepeatNorLose: a trail is killed at random moments, sometimes with what was not flushed cut off or
-// damaged, and started again on what is left, with the log applied anew from a snapshot that is no later than the mark.
-// Each line is there once, in order.
-func TestCrashesNeitherRepeatNorLose(t *testing.T) {
+// The audit log is killed at random moments, sometimes with its unsynced tail truncated or corrupt. It is restarted on
+// what is left, and the log is replayed from a snapshot no later than the checkpoint. Each line must appear once, in
+// order.
+func TestLog_CrashesNeitherRepeatNorLoseLines(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -199,55 +200,55 @@ func TestCrashesNeitherRepeatNorLose(t *testing.T) {
 			dir := t.TempDir()
 			for done := false; !done; {
 				from := uint64(0)
-				if i := markOf(t, dir).Index; i > 0 {
+				if i := checkpointOf(t, dir).Index; i > 0 {
 					from = r.Uint64N(i + 1)
 				}
-				to := min(uint64(len(sizes)), markOf(t, dir).Index+1+r.Uint64N(60))
+				to := min(uint64(len(sizes)), checkpointOf(t, dir).Index+1+r.Uint64N(60))
 				done = to == uint64(len(sizes)) && r.IntN(2) == 0
-				dir = live(t, r, dir, sizes, from, to, done)
+				dir = runAndCrash(t, r, dir, sizes, from, to, done)
 			}
-			wantPlaces(t, linesOf(t, readFile(t, filepath.Join(dir, "audit.log"))), want)
+			wantPositions(t, linesOf(t, readFile(t, filepath.Join(dir, "audit.log"))), want)
 		})
 	}
 }
 
-// live runs a trail in dir over the entries behind from up to to, and returns a folder with what a kill left of it, or
-// after a good end dir itself.
-func live(t *testing.T, r *rand.Rand, dir string, sizes []int, from, to uint64, gracefully bool) string {
+// runAndCrash runs an audit log in dir over the entries in (from, to]. It returns a directory with the state after a
+// kill, or dir itself after a graceful close.
+func runAndCrash(t *testing.T, r *rand.Rand, dir string, sizes []int, from, to uint64, gracefully bool) string {
 	t.Helper()
-	trail := open(t, settings(dir))
-	trail.Restored(from, start)
+	auditLog := open(t, testConfig(dir))
+	auditLog.Restored(from, start)
 	var settled uint64
 	for index := from + 1; index <= to; index++ {
-		trail.Entry(index, start, events(index, sizes[index-1]))
+		auditLog.Entry(index, start, events(index, sizes[index-1]))
 		if r.IntN(25) == 0 {
-			if err := trail.Flush(index); err != nil {
+			if err := auditLog.Flush(index); err != nil {
 				t.Fatal(err)
 			}
 			settled = index
 		}
 	}
 	if r.IntN(2) == 0 { // let some of it be written
-		testutil.Eventually(t, "the queue to empty", func() bool { return trail.Metrics().Waiting == 0 })
+		testutil.Eventually(t, "the queue to empty", func() bool { return auditLog.Metrics().Waiting == 0 })
 	}
 	if gracefully {
-		closeTrail(t, trail)
+		closeLog(t, auditLog)
 		return dir
 	}
 	left := t.TempDir()
 	copyFile(t, filepath.Join(dir, "audit.mark"), filepath.Join(left, "audit.mark"))
 	copyFile(t, filepath.Join(dir, "audit.log"), filepath.Join(left, "audit.log"))
-	closeTrail(t, trail) // the other one lives on, unseen
-	mark := markOf(t, left)
+	closeLog(t, auditLog) // the copy is unaffected
+	mark := checkpointOf(t, left)
 	if mark.Index < settled {
-		t.Fatalf("settled up to %d, the mark says %d", settled, mark.Index)
+		t.Fatalf("settled up to %d, the checkpoint has %d", settled, mark.Index)
 	}
 	rename(t, left, dir)
-	damage(t, r, left, mark.Offset)
+	corruptTail(t, r, left, mark.Offset)
 	return left
 }
 
-// rename lets the mark speak of the file in the new folder.
+// rename points the checkpoint at the file in the new directory.
 func rename(t *testing.T, left, dir string) {
 	t.Helper()
 	path := filepath.Join(left, "audit.mark")
@@ -261,8 +262,8 @@ func rename(t *testing.T, left, dir string) {
 	}
 }
 
-// damage cuts the file anywhere behind what was flushed, or fills its end with zeros.
-func damage(t *testing.T, r *rand.Rand, dir string, flushed int64) {
+// corruptTail truncates the file somewhere after the synced part, or fills its end with zeros.
+func corruptTail(t *testing.T, r *rand.Rand, dir string, flushed int64) {
 	t.Helper()
 	path := filepath.Join(dir, "audit.log")
 	text := readFile(t, path)
@@ -279,35 +280,35 @@ func damage(t *testing.T, r *rand.Rand, dir string, flushed int64) {
 }
 
 // A kill may cut a write between a line and its line feed. The line is whole, and is not written again.
-func TestALineWithoutItsLineFeedIsNotRepeated(t *testing.T) {
+func TestRecover_KeepsLineWithoutLineFeed(t *testing.T) {
 	t.Parallel()
-	c := settings(t.TempDir())
-	trail := open(t, c)
-	trail.Entry(1, start, events(1, 1))
-	closeTrail(t, trail)
-	mark := readFile(t, c.Mark)
-	trail = open(t, c)
-	trail.Entry(2, start, events(2, 2))
-	closeTrail(t, trail)
+	c := testConfig(t.TempDir())
+	auditLog := open(t, c)
+	auditLog.Entry(1, start, events(1, 1))
+	closeLog(t, auditLog)
+	mark := readFile(t, c.CheckpointFile)
+	auditLog = open(t, c)
+	auditLog.Entry(2, start, events(2, 2))
+	closeLog(t, auditLog)
 	if err := errors.Join(
-		os.WriteFile(c.Mark, mark, 0o600),
+		os.WriteFile(c.CheckpointFile, mark, 0o600),
 		os.WriteFile(c.File, bytes.TrimSuffix(readFile(t, c.File), []byte("\n")), 0o600),
 	); err != nil {
 		t.Fatal(err)
 	}
-	trail = open(t, c)
-	trail.Entry(2, start, events(2, 2))
-	trail.Entry(3, start, events(3, 1))
-	closeTrail(t, trail)
-	wantPlaces(t, linesOf(t, readFile(t, c.File)), []place{{1, 0}, {2, 0}, {2, 1}, {3, 0}})
+	auditLog = open(t, c)
+	auditLog.Entry(2, start, events(2, 2))
+	auditLog.Entry(3, start, events(3, 1))
+	closeLog(t, auditLog)
+	wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{1, 0}, {2, 0}, {2, 1}, {3, 0}})
 }
 
-type markFile struct {
+type checkpointFile struct {
 	Index  uint64
 	Offset int64
 }
 
-func markOf(t *testing.T, dir string) (m markFile) {
+func checkpointOf(t *testing.T, dir string) (m checkpointFile) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "audit.mark"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -326,25 +327,25 @@ func copyFile(t *testing.T, from, to string) {
 	}
 }
 
-// valve is an output that stands still while it is shut, and fails while it is broken.
-type valve struct {
-	mu     sync.Mutex
-	free   *sync.Cond
-	shut   bool
-	broken int // writes that fail from here on, each after half of its bytes
-	text   bytes.Buffer
+// blockingWriter is an output that can be made to block or fail.
+type blockingWriter struct {
+	mu      sync.Mutex
+	free    *sync.Cond
+	blocked bool
+	broken  int // the number of writes that fail after half of their bytes
+	text    bytes.Buffer
 }
 
-func newValve() *valve {
-	v := &valve{}
+func newBlockingWriter() *blockingWriter {
+	v := &blockingWriter{}
 	v.free = sync.NewCond(&v.mu)
 	return v
 }
 
-func (v *valve) Write(p []byte) (int, error) {
+func (v *blockingWriter) Write(p []byte) (int, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for v.shut {
+	for v.blocked {
 		v.free.Wait()
 	}
 	if v.broken > 0 {
@@ -355,43 +356,42 @@ func (v *valve) Write(p []byte) (int, error) {
 	return v.text.Write(p)
 }
 
-func (v *valve) set(shut bool) {
+func (v *blockingWriter) set(shut bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.shut = shut
+	v.blocked = shut
 	v.free.Broadcast()
 }
 
-func (v *valve) bytes() []byte {
+func (v *blockingWriter) bytes() []byte {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return bytes.Clone(v.text.Bytes())
 }
 
-// TestWhatDoesNotFitIsCountedInAGap: while the output stands still the applying side never waits; what is lost is told,
-// to the line.
-func TestWhatDoesNotFitIsCountedInAGap(t *testing.T) {
+// While the output is blocked, Entry never waits, and the gap line has the exact number of dropped lines.
+func TestQueue_CountsOverflowInGap(t *testing.T) {
 	t.Parallel()
-	const entries, most = 5_000, 100
-	v := newValve()
+	const entries, limit = 5_000, 100
+	v := newBlockingWriter()
 	v.set(true)
-	c := settings(t.TempDir())
-	c.File, c.Output, c.QueueLines = audit.Stdout, v, most
-	trail := open(t, c)
+	c := testConfig(t.TempDir())
+	c.File, c.Output, c.QueueLines = audit.Stdout, v, limit
+	auditLog := open(t, c)
 	for index := range uint64(entries) {
-		trail.Entry(index+1, start, events(index+1, 2))
+		auditLog.Entry(index+1, start, events(index+1, 2))
 	}
-	if w := trail.Metrics().Waiting; w > most {
-		t.Errorf("%d lines wait, at most %d may", w, most)
+	if w := auditLog.Metrics().Waiting; w > limit {
+		t.Errorf("%d lines wait, at most %d may", w, limit)
 	}
 	v.set(false)
 	testutil.Eventually(
 		t,
 		"the gap",
-		func() bool { return bytes.Contains(v.bytes(), []byte(`"gap"`)) && trail.Metrics().Waiting == 0 },
+		func() bool { return bytes.Contains(v.bytes(), []byte(`"gap"`)) && auditLog.Metrics().Waiting == 0 },
 	)
-	trail.Entry(entries+1, start, events(entries+1, 1)) // a gap ends
-	closeTrail(t, trail)
+	auditLog.Entry(entries+1, start, events(entries+1, 1)) // a gap ends
+	closeLog(t, auditLog)
 	next, lost := uint64(1), uint64(0)
 	for _, l := range linesOf(t, v.bytes()) {
 		switch {
@@ -406,49 +406,49 @@ func TestWhatDoesNotFitIsCountedInAGap(t *testing.T) {
 			t.Fatalf("got line %+v, want one of entry %d", l, next)
 		}
 	}
-	if f := trail.Metrics(); next != entries+2 || lost == 0 || f.Lost != lost ||
+	if f := auditLog.Metrics(); next != entries+2 || lost == 0 || f.Lost != lost ||
 		f.Written != uint64(len(linesOf(t, v.bytes()))) {
 		t.Errorf("the lines end before entry %d; %d lost, figures %+v", next, lost, f)
 	}
 }
 
-// TestAFailedWriteIsTriedAgain: what it has written is not written twice.
-func TestAFailedWriteIsTriedAgain(t *testing.T) {
+// A retry does not repeat the bytes of a partial write.
+func TestLog_RetriesFailedWrite(t *testing.T) {
 	t.Parallel()
-	v := newValve()
+	v := newBlockingWriter()
 	v.broken = 3
-	c := settings(t.TempDir())
+	c := testConfig(t.TempDir())
 	c.File, c.Output = audit.Stdout, v
-	trail := open(t, c)
-	trail.Entry(1, start, events(1, 3))
-	testutil.Eventually(t, "the lines", func() bool { return trail.Metrics().Written == 3 })
-	closeTrail(t, trail)
-	wantPlaces(t, linesOf(t, v.bytes()), []place{{1, 0}, {1, 1}, {1, 2}})
-	if f := trail.Metrics(); f.Failed != 3 || f.Lost != 0 {
+	auditLog := open(t, c)
+	auditLog.Entry(1, start, events(1, 3))
+	testutil.Eventually(t, "the lines", func() bool { return auditLog.Metrics().Written == 3 })
+	closeLog(t, auditLog)
+	wantPositions(t, linesOf(t, v.bytes()), []logPosition{{1, 0}, {1, 1}, {1, 2}})
+	if f := auditLog.Metrics(); f.Failed != 3 || f.Lost != 0 {
 		t.Errorf("figures %+v, want 3 failed writes", f)
 	}
 }
 
-// TestSnapshotsLeaveAGap: only what the trail has not seen is missing.
-func TestSnapshotsLeaveAGap(t *testing.T) {
+// The gap covers only the entries that the audit log has not seen.
+func TestRestored_WritesGap(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	trail := open(t, settings(dir))
-	trail.Entry(1, start, events(1, 1))
-	trail.Entry(2, start, nil)
-	trail.Restored(9, start)
-	trail.Entry(10, start, events(10, 1))
-	closeTrail(t, trail)
-	trail = open(t, settings(dir)) // its own snapshot hides nothing
-	trail.Restored(10, start)
-	trail.Entry(11, start, events(11, 1))
-	closeTrail(t, trail)
-	trail = open(t, settings(dir))
-	trail.Restored(15, start)
-	trail.Restored(18, start)
-	closeTrail(t, trail)
+	auditLog := open(t, testConfig(dir))
+	auditLog.Entry(1, start, events(1, 1))
+	auditLog.Entry(2, start, nil)
+	auditLog.Restored(9, start)
+	auditLog.Entry(10, start, events(10, 1))
+	closeLog(t, auditLog)
+	auditLog = open(t, testConfig(dir)) // the node's own snapshot skips nothing
+	auditLog.Restored(10, start)
+	auditLog.Entry(11, start, events(11, 1))
+	closeLog(t, auditLog)
+	auditLog = open(t, testConfig(dir))
+	auditLog.Restored(15, start)
+	auditLog.Restored(18, start)
+	closeLog(t, auditLog)
 	lines := linesOf(t, readFile(t, filepath.Join(dir, "audit.log")))
-	wantPlaces(t, lines, []place{{1, 0}, {9, -1}, {10, 0}, {11, 0}, {15, -1}, {18, -1}})
+	wantPositions(t, lines, []logPosition{{1, 0}, {9, -1}, {10, 0}, {11, 0}, {15, -1}, {18, -1}})
 	for i, want := range map[int][2]uint64{1: {3, 9}, 4: {12, 15}, 5: {16, 18}} {
 		if l := lines[i]; l.From != want[0] || l.To != want[1] || l.Event != "gap" || l.Reason != "snapshot" {
 			t.Errorf("gap %d: got %+v, want %v", i, l, want)
@@ -456,143 +456,142 @@ func TestSnapshotsLeaveAGap(t *testing.T) {
 	}
 }
 
-// TestAfterEachRestartOnStandardOutput: nothing can be read back there, so the mark follows every write.
-func TestAfterEachRestartOnStandardOutput(t *testing.T) {
+// Standard output cannot be read back, so the checkpoint follows every write.
+func TestStdout_NoRepeatsAfterRestart(t *testing.T) {
 	t.Parallel()
-	c := settings(t.TempDir())
-	v := newValve()
+	c := testConfig(t.TempDir())
+	v := newBlockingWriter()
 	c.File, c.Output = audit.Stdout, v
-	var want []place
+	var want []logPosition
 	for run := range uint64(4) {
-		trail := open(t, c)
+		auditLog := open(t, c)
 		for index := uint64(1); index <= 5*(run+1); index++ {
-			trail.Entry(index, start, events(index, 1))
+			auditLog.Entry(index, start, events(index, 1))
 		}
 		for index := 5*run + 1; index <= 5*(run+1); index++ {
-			want = append(want, place{index, 0})
+			want = append(want, logPosition{index, 0})
 		}
-		// No good end: what a killed process leaves is on disk once the mark is.
-		testutil.Eventually(t, "the mark", func() bool { return markOf(t, filepath.Dir(c.Mark)).Index == 5*(run+1) })
-		defer func() { closeTrail(t, trail) }()
+		// No Close: simulate a kill once the checkpoint is on disk.
+		testutil.Eventually(t, "the mark",
+			func() bool { return checkpointOf(t, filepath.Dir(c.CheckpointFile)).Index == 5*(run+1) })
+		defer func() { closeLog(t, auditLog) }()
 	}
-	wantPlaces(t, linesOf(t, v.bytes()), want)
+	wantPositions(t, linesOf(t, v.bytes()), want)
 }
 
-// TestReopenLetsGoOfARenamedFile, and a kill right after it repeats nothing.
-func TestReopenLetsGoOfARenamedFile(t *testing.T) {
+// A kill right after the reopen repeats nothing.
+func TestReopen_ReleasesRenamedFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := settings(dir)
-	trail := open(t, c)
-	trail.Entry(1, start, events(1, 2))
+	c := testConfig(dir)
+	auditLog := open(t, c)
+	auditLog.Entry(1, start, events(1, 2))
 	old := filepath.Join(dir, "audit.log.1")
-	testutil.Eventually(t, "the first lines", func() bool { return trail.Metrics().Written == 2 })
+	testutil.Eventually(t, "the first lines", func() bool { return auditLog.Metrics().Written == 2 })
 	if err := os.Rename(c.File, old); err != nil {
 		t.Fatal(err)
 	}
-	trail.Entry(2, start, events(2, 1))
-	if err := trail.Reopen(t.Context()); err != nil {
+	auditLog.Entry(2, start, events(2, 1))
+	if err := auditLog.Reopen(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	again := open(t, c) // the first one was killed
 	for index := range uint64(3) {
 		again.Entry(index+1, start, events(index+1, 1))
 	}
-	closeTrail(t, again)
-	closeTrail(t, trail)
-	wantPlaces(t, linesOf(t, readFile(t, old)), []place{{1, 0}, {1, 1}, {2, 0}})
-	wantPlaces(t, linesOf(t, readFile(t, c.File)), []place{{3, 0}})
+	closeLog(t, again)
+	closeLog(t, auditLog)
+	wantPositions(t, linesOf(t, readFile(t, old)), []logPosition{{1, 0}, {1, 1}, {2, 0}})
+	wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{3, 0}})
 }
 
-// TestReopenKeepsTheOldFileWhenThereIsNoNewOne.
-func TestReopenKeepsTheOldFileWhenThereIsNoNewOne(t *testing.T) {
+func TestReopen_KeepsOldFileOnFailure(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "logs")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	c := settings(dir)
-	c.Mark = filepath.Join(t.TempDir(), "audit.mark")
-	trail := open(t, c)
+	c := testConfig(dir)
+	c.CheckpointFile = filepath.Join(t.TempDir(), "audit.mark")
+	auditLog := open(t, c)
 	moved := dir + ".moved"
 	if err := os.Rename(dir, moved); err != nil {
 		t.Fatal(err)
 	}
-	if err := trail.Reopen(t.Context()); err == nil {
-		t.Error("reopened in a folder that is gone")
+	if err := auditLog.Reopen(t.Context()); err == nil {
+		t.Error("reopened in a deleted directory")
 	}
-	trail.Entry(1, start, events(1, 1))
-	closeTrail(t, trail)
-	wantPlaces(t, linesOf(t, readFile(t, filepath.Join(moved, "audit.log"))), []place{{1, 0}})
+	auditLog.Entry(1, start, events(1, 1))
+	closeLog(t, auditLog)
+	wantPositions(t, linesOf(t, readFile(t, filepath.Join(moved, "audit.log"))), []logPosition{{1, 0}})
 }
 
-// TestAnotherLogsFileIsNoMark: what an audit file holds of an earlier life of the node, whose data folder is gone,
-// hides nothing of this one.
-func TestAnotherLogsFileIsNoMark(t *testing.T) {
+// Lines from an earlier node whose data directory is gone must not suppress the lines of this one.
+func TestOpen_IgnoresLinesOfAnotherLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := settings(dir)
-	trail := open(t, c)
-	trail.Entry(500, start, events(500, 1))
-	closeTrail(t, trail)
-	c.Mark = filepath.Join(t.TempDir(), "audit.mark")
-	trail = open(t, c)
-	trail.Entry(3, start, events(3, 1))
-	closeTrail(t, trail)
-	wantPlaces(t, linesOf(t, readFile(t, c.File)), []place{{500, 0}, {3, 0}})
+	c := testConfig(dir)
+	auditLog := open(t, c)
+	auditLog.Entry(500, start, events(500, 1))
+	closeLog(t, auditLog)
+	c.CheckpointFile = filepath.Join(t.TempDir(), "audit.mark")
+	auditLog = open(t, c)
+	auditLog.Entry(3, start, events(3, 1))
+	closeLog(t, auditLog)
+	wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{500, 0}, {3, 0}})
 }
 
-// TestADamagedMarkRepeatsRatherThanLoses.
-func TestADamagedMarkRepeatsRatherThanLoses(t *testing.T) {
+// With a corrupt checkpoint, lines are repeated rather than lost.
+func TestOpen_CorruptCheckpointRepeatsLines(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"", "{", `{"index":"x"}`, strings.Repeat("9", 20_000)} {
-		c := settings(t.TempDir())
-		if err := os.WriteFile(c.Mark, []byte(text), 0o600); err != nil {
+		c := testConfig(t.TempDir())
+		if err := os.WriteFile(c.CheckpointFile, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		var log bytes.Buffer
 		c.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		trail := open(t, c)
-		trail.Entry(1, start, events(1, 1))
-		closeTrail(t, trail)
-		wantPlaces(t, linesOf(t, readFile(t, c.File)), []place{{1, 0}})
-		if !strings.Contains(log.String(), "damaged") {
-			t.Errorf("mark %.20q: the log does not tell", text)
+		auditLog := open(t, c)
+		auditLog.Entry(1, start, events(1, 1))
+		closeLog(t, auditLog)
+		wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{1, 0}})
+		if !strings.Contains(log.String(), "corrupt") {
+			t.Errorf("checkpoint %.20q: nothing was logged", text)
 		}
 	}
 }
 
-// TestOnlyTheLeaderWrites: with nodes=leader a node writes the lines of the entries that were proposed while it led,
-// and remembers the others.
-func TestOnlyTheLeaderWrites(t *testing.T) {
+// With nodes=leader, a node writes only the entries proposed while it led, but checkpoints all of them.
+func TestLog_LeaderOnly(t *testing.T) {
 	t.Parallel()
-	c := settings(t.TempDir())
+	c := testConfig(t.TempDir())
 	c.Nodes = audit.LeaderOnly
-	trail := open(t, c)
+	auditLog := open(t, c)
 	for index, leads := range []bool{false, true, true, false, true} {
-		trail.Lead(leads)
-		trail.Entry(uint64(index+1), start, events(uint64(index+1), 1))
+		auditLog.SetLeader(leads)
+		auditLog.Entry(uint64(index+1), start, events(uint64(index+1), 1))
 	}
-	if err := trail.Flush(5); err != nil {
+	if err := auditLog.Flush(5); err != nil {
 		t.Fatal(err)
 	}
-	closeTrail(t, trail)
-	wantPlaces(t, linesOf(t, readFile(t, c.File)), []place{{2, 0}, {3, 0}, {5, 0}})
-	if m := markOf(t, filepath.Dir(c.Mark)); m.Index != 5 {
+	closeLog(t, auditLog)
+	wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{2, 0}, {3, 0}, {5, 0}})
+	if m := checkpointOf(t, filepath.Dir(c.CheckpointFile)); m.Index != 5 {
 		t.Errorf("the mark is at %d, want 5", m.Index)
 	}
 }
 
-// TestMistakesOfOutput are told at the start.
-func TestMistakesOfOutput(t *testing.T) {
+// An unusable output is reported by Open.
+func TestOpen_RejectsBadOutput(t *testing.T) {
 	t.Parallel()
-	for name, path := range map[string]string{"a folder": t.TempDir(), "in no folder": filepath.Join(t.TempDir(), "no",
-		"audit.log"), "a device": os.DevNull} {
-		c := settings(t.TempDir())
+	for name, path := range map[string]string{"a directory": t.TempDir(),
+		"in a missing directory": filepath.Join(t.TempDir(), "no",
+			"audit.log"), "a device": os.DevNull} {
+		c := testConfig(t.TempDir())
 		c.File = path
-		if trail, err := audit.Open(c); err == nil {
+		if auditLog, err := audit.Open(c); err == nil {
 			t.Errorf("%s was opened", name)
-			closeTrail(t, trail)
+			closeLog(t, auditLog)
 		}
 	}
 	if err := (audit.Config{Nodes: "some"}).Validate(); err == nil {
@@ -600,22 +599,22 @@ func TestMistakesOfOutput(t *testing.T) {
 	}
 }
 
-// TestCloseDoesNotWaitForever for an output that stands still.
-func TestCloseDoesNotWaitForever(t *testing.T) {
+// Close gives up on a blocked output.
+func TestClose_TimesOut(t *testing.T) {
 	t.Parallel()
-	v := newValve()
-	c := settings(t.TempDir())
+	v := newBlockingWriter()
+	c := testConfig(t.TempDir())
 	c.File, c.Output = audit.Stdout, v
-	trail := open(t, c)
+	auditLog := open(t, c)
 	v.set(true)
-	trail.Entry(1, start, events(1, 1))
+	auditLog.Entry(1, start, events(1, 1))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if err := trail.Close(ctx); err == nil {
+	if err := auditLog.Close(ctx); err == nil {
 		t.Error("closed, with a write under way")
 	}
 	v.set(false)
-	if err := trail.Close(t.Context()); err == nil { // waits for the end of what is under way
+	if err := auditLog.Close(t.Context()); err == nil { // waits for the write in progress
 		t.Error("closed twice")
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 )
 
-// mark is what a trail remembers over restarts: all lines of entries up to Index are written, perhaps PartLines of a
-// later entry PartIndex, and in File they end at Offset.
-type mark struct {
+// checkpoint is the state that survives a restart. All lines of the entries up to Index are written, plus possibly
+// PartLines lines of the later entry PartIndex. They end at Offset in File.
+type checkpoint struct {
 	Index     uint64 `json:"index"`
 	PartIndex uint64 `json:"part_index,omitempty"`
 	PartLines int    `json:"part_lines,omitempty"`
@@ -19,16 +19,16 @@ type mark struct {
 	Offset    int64  `json:"offset"`
 }
 
-// place is how far the mark says that the trail has come.
-func (m mark) place() place {
+// position returns the last written position.
+func (m checkpoint) position() logPosition {
 	if m.PartIndex > m.Index && m.PartLines > 0 {
-		return place{index: m.PartIndex, position: m.PartLines - 1}
+		return logPosition{index: m.PartIndex, position: m.PartLines - 1}
 	}
-	return place{index: m.Index, whole: true}
+	return logPosition{index: m.Index, whole: true}
 }
 
-// moveTo notes a place that the output was found to have reached.
-func (m *mark) moveTo(p place) {
+// advance records a position found in the output.
+func (m *checkpoint) advance(p logPosition) {
 	if p.whole {
 		m.Index = max(m.Index, p.index)
 	} else {
@@ -36,32 +36,32 @@ func (m *mark) moveTo(p place) {
 	}
 }
 
-const maxMarkBytes = 16 << 10
+const maxCheckpointBytes = 16 << 10
 
-// readMark reads a mark; a missing one is the zero one.
-func readMark(path string) (m mark, err error) {
+// readCheckpoint reads a checkpoint. A missing file is the zero checkpoint.
+func readCheckpoint(path string) (m checkpoint, err error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return mark{}, nil
+		return checkpoint{}, nil
 	}
-	if err == nil && info.Size() > maxMarkBytes {
+	if err == nil && info.Size() > maxCheckpointBytes {
 		err = fmt.Errorf("%s has %d bytes", path, info.Size())
 	}
 	if err != nil {
-		return mark{}, err
+		return checkpoint{}, err
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return mark{}, err
+		return checkpoint{}, err
 	}
 	if err := json.Unmarshal(text, &m); err != nil {
-		return mark{}, fmt.Errorf("read %s: %w", path, err)
+		return checkpoint{}, fmt.Errorf("read %s: %w", path, err)
 	}
 	return m, nil
 }
 
-// store replaces the mark; with flush it survives a crash of the machine, without one of the process.
-func (m mark) store(path string, flush bool) error {
+// store replaces the checkpoint file. With flush it survives a machine crash, otherwise only a process crash.
+func (m checkpoint) store(path string, flush bool) error {
 	text, err := json.Marshal(m)
 	if err != nil {
 		return err
@@ -81,10 +81,10 @@ func (m mark) store(path string, flush bool) error {
 	if err := os.Rename(temporary, path); err != nil || !flush {
 		return err
 	}
-	return syncFolder(filepath.Dir(path))
+	return syncDir(filepath.Dir(path))
 }
 
-func syncFolder(path string) error {
+func syncDir(path string) error {
 	d, err := os.Open(path)
 	if err != nil {
 		return err

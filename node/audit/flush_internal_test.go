@@ -9,48 +9,49 @@ import (
 	"testing"
 )
 
-// badDisk takes every write, and fails as many flushes as it is told.
+// badDisk accepts every write and fails a given number of syncs.
 type badDisk struct {
 	bytes.Buffer
 	failures int
 }
 
-func (d *badDisk) flush(*mark) error {
+func (d *badDisk) flush(*checkpoint) error {
 	if d.failures > 0 {
 		d.failures--
 		return errors.New("input/output error")
 	}
 	return nil
 }
-func (*badDisk) eager() bool   { return false }
-func (*badDisk) reopen() error { return nil }
-func (*badDisk) close()        {}
+func (*badDisk) checkpointEveryWrite() bool { return false }
+func (*badDisk) reopen() error              { return nil }
+func (*badDisk) close()                     {}
 
-// TestAFailedFlushIsAdmitted: what was written since the last good flush may be gone although the next one succeeds,
-// and a line says so, once.
-func TestAFailedFlushIsAdmitted(t *testing.T) {
+// Lines written before a failed sync may be lost even if the next sync succeeds. One gap line reports that.
+func TestFlush_WritesGapAfterFailedSync(t *testing.T) {
 	t.Parallel()
 	disk := &badDisk{failures: 3}
-	trail := &Trail{
-		config: Config{Mark: filepath.Join(t.TempDir(), "audit.mark"), Node: "n1", Logger: slog.New(slog.DiscardHandler)},
-		sink:   disk,
+	auditLog := &Log{
+		config: Config{
+			CheckpointFile: filepath.Join(t.TempDir(), "audit.mark"), Node: "n1", Logger: slog.New(slog.DiscardHandler),
+		},
+		sink: disk,
 	}
-	trail.stored, trail.mark.Index = 4, 9
-	for trail.flush() != nil {
+	auditLog.stored, auditLog.checkpoint.Index = 4, 9
+	for auditLog.flush() != nil {
 	}
-	if err := trail.flush(); err != nil {
+	if err := auditLog.flush(); err != nil {
 		t.Fatal(err)
 	}
 	want := `"event":"gap","index":9,"position":-1,"reason":"disk","from_index":5,"to_index":9`
 	if text := disk.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, want) {
 		t.Errorf("got %q, want one line with %s", text, want)
 	}
-	if m, err := readMark(trail.config.Mark); err != nil || m.Index != 9 || trail.stored != 9 {
-		t.Errorf("the mark is %+v, %v; stored %d", m, err, trail.stored)
+	if m, err := readCheckpoint(auditLog.config.CheckpointFile); err != nil || m.Index != 9 || auditLog.stored != 9 {
+		t.Errorf("the mark is %+v, %v; stored %d", m, err, auditLog.stored)
 	}
 	disk.Reset()
 	disk.failures = 1 // nothing was written since
-	for trail.flush() != nil {
+	for auditLog.flush() != nil {
 	}
 	if disk.Len() > 0 {
 		t.Errorf("got %q, nothing was in doubt", disk.String())

@@ -11,13 +11,13 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
-// Words say what the line tells, for people. What a client said of itself is in them as it came.
-func (l Match) Words() string {
+// Description returns a human-readable summary of the line. Client-supplied text is included unescaped.
+func (l Match) Description() string {
 	switch fsm.EventKind(l.Event) {
 	case fsm.EventLogin:
-		return "logged in" + proofText(l.Line)
+		return "logged in" + methodText(l.Line)
 	case fsm.EventLoginRepeated:
-		return "repeated a log-in, and got a new key"
+		return "repeated a login and got a new key"
 	case fsm.EventLoginFailed:
 		return loginFailureText(l.Line)
 	case fsm.EventLoginAfterRevoke:
@@ -26,11 +26,11 @@ func (l Match) Words() string {
 		return "got a new key for the session"
 	case fsm.EventDeviceBound:
 		return "bound the session to the device"
-	case fsm.EventKeyRefused:
-		return "is still logged in, but somebody at " + cmp.Or(l.ActorIP, "an unknown address") +
+	case fsm.EventKeyRejected:
+		return "is still logged in, but a client at " + cmp.Or(l.ActorIP, "an unknown address") +
 			" used an old key of the device-bound session, and may have stolen its cookie"
 	case fsm.EventReauthenticated:
-		return "proved who it is again" + proofText(l.Line)
+		return "reauthenticated" + methodText(l.Line)
 	case fsm.EventSessionEnded:
 		return endText(l)
 	case fsm.EventUserSessionsRevoked:
@@ -39,7 +39,7 @@ func (l Match) Words() string {
 		}
 		return "all sessions of the user were ended" + byText(l.Line)
 	case gapEvent:
-		return "LINES ARE MISSING HERE (" + l.Reason + "): look at another node's trail"
+		return "LINES ARE MISSING HERE (" + l.Reason + "): look at another node's audit log"
 	}
 	text := strings.ReplaceAll(l.Event, "_", " ")
 	if l.Policy != "" {
@@ -57,7 +57,7 @@ func (l Match) Words() string {
 	return text + byText(l.Line)
 }
 
-// byText names who did it, if that is not the user that the line is about.
+// byText names the actor, unless that is the line's own user.
 func byText(l Line) string {
 	switch {
 	case l.System:
@@ -68,12 +68,12 @@ func byText(l Line) string {
 	return ""
 }
 
-func proofText(l Line) string {
+func methodText(l Line) string {
 	switch l.Method {
 	case "password":
 		return " with a password"
 	case "directory":
-		return " with a password that a directory knows"
+		return " with a directory password"
 	case "trusted":
 		return " through the service " + l.Actor
 	case "application":
@@ -84,7 +84,7 @@ func proofText(l Line) string {
 	return ""
 }
 
-// endText says why a session ended.
+// endText describes why a session ended.
 func endText(l Match) string {
 	switch l.Cause {
 	case fsm.CauseLogout.String():
@@ -101,24 +101,24 @@ func endText(l Match) string {
 		return "logged out, because an old key was used from " + cmp.Or(
 			l.ActorIP,
 			"an unknown address",
-		) + ": somebody may have stolen it"
+		) + ": it may have been stolen"
 	case fsm.CauseReplaced.String():
-		return "logged out, because a new log-in took the place of the session"
+		return "logged out, because a new login replaced the session"
 	case fsm.CauseEvicted.String():
-		return "logged out to make room for a new log-in, because of a limit on sessions"
+		return "logged out, because a session limit evicted the session for a new login"
 	case fsm.CauseParent.String():
-		return "logged out the program " + strconv.Quote(l.Label) + ", because the session ended that it acted for"
+		return "logged out the program " + strconv.Quote(l.Label) + ", because its parent session ended"
 	case fsm.CauseProvider.String():
 		return "logged out, because the identity provider logged the user out"
 	case fsm.CauseUnbound.String():
-		return "logged out, because the policy asks for a device-bound session, and the browser did not bind it"
+		return "logged out, because the policy requires a device-bound session, and the browser did not bind it"
 	case fsm.CauseUser.String():
-		return "logged out, because " + userChangeText(l.Because)
+		return "logged out, because " + userChangeText(l.UserChange)
 	}
 	return "logged out: " + l.Cause
 }
 
-// userChangeText says what was done to a user whose sessions ended by that; nil = the trail does not have it.
+// userChangeText describes the user change that ended a session. l is nil if the audit log does not have it.
 func userChangeText(l *Line) string {
 	if l == nil {
 		return "the user was disabled or deleted, got another password, or had all sessions revoked"
@@ -137,20 +137,20 @@ func userChangeText(l *Line) string {
 	return text + byText(*l)
 }
 
-// loginFailureText says why a log-in failed.
+// loginFailureText describes why a login failed.
 func loginFailureText(l Line) string {
 	if l.Reason == "unreported" {
-		return fmt.Sprintf("more log-ins failed, too fast for a line each: %d", l.Count)
+		return fmt.Sprintf("more logins failed, too fast for a line each: %d", l.Count)
 	}
 	why, known := map[string]string{
 		"wrong_password": "the password was wrong",
 		"unknown_user":   "there is no such user",
 		"no_password":    "the user has no password",
-		"directory":      "the directories refused the user or the password",
-		"challenge":      "the challenge was forged, used before or too old",
+		"directory":      "the directories rejected the user or the password",
+		"challenge":      "the challenge was forged, replayed or expired",
 		"no_md5_login":   "the user may not log in by MD5 or by a challenge",
 		"user_disabled":  "the user is disabled",
-		"throttled":      "too many log-ins had failed before, so the password was not looked at",
+		"throttled":      "too many logins had failed before, so the password was not checked",
 	}[l.Reason]
 	if !known {
 		why = l.Reason

@@ -20,31 +20,31 @@ import (
 )
 
 const (
-	// historyPatience is about how long one call of History looks for lines. The next one goes on where it stopped.
-	historyPatience = 250 * time.Millisecond
-	// unpackPatience is how long it takes for a compressed file, which can be read from its beginning only.
-	unpackPatience = 2 * time.Second
+	// historyTimeBudget is roughly how long one call of History scans. The next call continues where it stopped.
+	historyTimeBudget = 250 * time.Millisecond
+	// decompressTimeout is the time allowed for a compressed file, which can only be read from the start.
+	decompressTimeout = 2 * time.Second
 	// historyBlock is how much of a file is read at once. It is longer than any line.
 	historyBlock = maxLineBytes + 64<<10
-	// searchStep is how exactly the place is found in a file where an earlier call has stopped.
+	// searchStep is the granularity of the binary search for the offset where an earlier call stopped.
 	searchStep = 64 << 10
-	// needleBytes is up to which length Go's search for a text uses the processor's vector instructions.
+	// needleBytes is the longest pattern for which bytes.Index uses vector instructions.
 	needleBytes = 63
-	// becauseLooks bounds how many earlier lines of a user are looked at for why a session ended.
-	becauseLooks = 32
+	// maxCauseLookback bounds how many earlier lines of a user are searched for the change that ended a session.
+	maxCauseLookback = 32
 )
 
-// History tells what happened to a user or a session by the trail in a file and the files that it was renamed to, the
-// newest first. It reads backwards, so that recent events are found at once however long the trail is. What is still in
-// a Trail's queue is not told: see Trail.Written.
+// History returns the events of a user or a session from an audit file and its rotated files, newest first. It reads
+// backwards, so recent events are found quickly however long the log is. Lines that are still queued are not included:
+// see Log.WaitWritten.
 func History(ctx context.Context, file string, q session.HistoryQuery) (session.History, error) {
-	before, err := parseMoment(q.Before)
+	before, err := parseLineKey(q.Before)
 	if err != nil {
 		return session.History{}, err
 	}
-	r := &backReader{
-		query: Query{User: q.User, Session: id(q.Session)}, before: before, most: q.Limit,
-		until: time.Now().Add(historyPatience), buffer: make([]byte, historyBlock),
+	r := &reverseReader{
+		query: Query{User: q.User, Session: id(q.Session)}, before: before, limit: q.Limit,
+		deadline: time.Now().Add(historyTimeBudget), buffer: make([]byte, historyBlock),
 	}
 	r.needles = r.query.needles()
 	files, err := r.files(file)
@@ -53,37 +53,37 @@ func History(ctx context.Context, file string, q session.HistoryQuery) (session.
 	}
 	for _, f := range files {
 		switch err := r.file(ctx, f.name); {
-		case errors.Is(err, errOutOfReach):
-			return r.answer(false), nil
+		case errors.Is(err, errUnreadable):
+			return r.result(false), nil
 		case err != nil:
 			return session.History{}, err
-		case r.enough():
-			return r.answer(true), nil
+		case r.done():
+			return r.result(true), nil
 		}
 	}
-	if len(r.matches) < r.most {
-		r.passed = moment{}
+	if len(r.matches) < r.limit {
+		r.scannedTo = lineKey{}
 	}
-	return r.answer(false), nil
+	return r.result(false), nil
 }
 
-// errOutOfReach ends a history at a file that cannot be read, or not in time.
-var errOutOfReach = errors.New("the trail cannot be read any further")
+// errUnreadable stops a history at a file that cannot be read, or not in time.
+var errUnreadable = errors.New("the audit log cannot be read any further")
 
-// backReader reads files of a trail from their ends.
-type backReader struct {
-	query   Query
-	most    int
-	until   time.Time
-	needles [][]byte // every line that the query selects holds one of them
-	buffer  []byte
+// reverseReader reads audit files backwards.
+type reverseReader struct {
+	query    Query
+	limit    int
+	deadline time.Time
+	needles  [][]byte // every matching line contains one of them
+	buffer   []byte
 
-	before  moment // only earlier lines count
-	passed  moment // the earliest line that was looked at
-	matches []Match
+	before    lineKey // only earlier lines count
+	scannedTo lineKey // the earliest scanned line
+	matches   []Match
 }
 
-// needles are texts of which every selected line has one.
+// needles returns byte strings of which every matching line contains one.
 func (q Query) needles() [][]byte {
 	text := `"event":`
 	switch {
@@ -91,7 +91,7 @@ func (q Query) needles() [][]byte {
 		text = `"session_id":"` + q.Session
 	case q.User != "":
 		var user bytes.Buffer
-		encoder := json.NewEncoder(&user) // as lines are written
+		encoder := json.NewEncoder(&user) // the same escaping as in the lines
 		encoder.SetEscapeHTML(false)
 		_ = encoder.Encode(q.User)
 		text = `"user":` + string(bytes.TrimSpace(user.Bytes()))
@@ -101,46 +101,46 @@ func (q Query) needles() [][]byte {
 	return [][]byte{[]byte(text[:min(len(text), needleBytes)]), []byte(`"event":"` + gapEvent)}
 }
 
-// enough reports whether this call ends here. Each gets on by a block at least.
-func (r *backReader) enough() bool {
-	return len(r.matches) >= r.most || r.passed != (moment{}) && time.Now().After(r.until)
+// done reports whether this call should stop. Each call advances by at least one block.
+func (r *reverseReader) done() bool {
+	return len(r.matches) >= r.limit || r.scannedTo != (lineKey{}) && time.Now().After(r.deadline)
 }
 
-// trailFile is a file of a trail, and its first line.
-type trailFile struct {
+// logFile is an audit file with the key of its first line.
+type logFile struct {
 	name  string
-	first moment
+	first lineKey
 }
 
-// files lists those that have lines to look at, the newest first. What stands in them decides, because not everybody
-// who packs or copies a file keeps its time.
-func (r *backReader) files(file string) (files []trailFile, err error) {
+// files lists the files to scan, newest first. It orders them by content, because compressing or copying a file may
+// change its modification time.
+func (r *reverseReader) files(file string) (files []logFile, err error) {
 	names, err := Files(file)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
-		first, err := r.firstIn(name)
+		first, err := r.firstKeyIn(name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // it was renamed or deleted just now
 		case err != nil && name == filepath.Clean(file):
 			return nil, err
-		case err != nil || first != (moment{}) && first.before(r.before):
-			files = append(files, trailFile{name, first}) // one that nobody can read stands at the end
+		case err != nil || first != (lineKey{}) && first.before(r.before):
+			files = append(files, logFile{name, first}) // an unreadable file sorts last
 		}
 	}
-	slices.SortStableFunc(files, func(a, b trailFile) int { return b.first.compare(a.first) })
+	slices.SortStableFunc(files, func(a, b logFile) int { return b.first.compare(a.first) })
 	return files, nil
 }
 
-// firstIn is the moment of a file's first line; zero = it has none.
-func (r *backReader) firstIn(name string) (first moment, err error) {
+// firstKeyIn returns the key of a file's first line, or zero if it has none.
+func (r *reverseReader) firstKeyIn(name string) (first lineKey, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return first, err
 	}
 	defer f.Close()
-	text, err := unpacked(f)
+	text, err := decompress(f)
 	if err != nil {
 		return first, err
 	}
@@ -148,23 +148,23 @@ func (r *backReader) firstIn(name string) (first moment, err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = nil
 	}
-	first, _ = firstMoment(r.buffer[:n], true)
+	first, _ = firstLineKey(r.buffer[:n], true)
 	return first, err
 }
 
-func (r *backReader) file(ctx context.Context, name string) error {
+func (r *reverseReader) file(ctx context.Context, name string) error {
 	f, err := os.Open(name)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errOutOfReach, err)
+		return fmt.Errorf("%w: %w", errUnreadable, err)
 	}
 	defer f.Close()
-	if text, err := unpacked(f); err != nil {
-		return fmt.Errorf("%w: %w", errOutOfReach, err)
+	if text, err := decompress(f); err != nil {
+		return fmt.Errorf("%w: %w", errUnreadable, err)
 	} else if text != f {
-		return r.unpack(ctx, text)
+		return r.readCompressed(ctx, text)
 	}
-	end, err := r.endIn(f)
-	for err == nil && end > 0 && !r.enough() {
+	end, err := r.endOffset(f)
+	for err == nil && end > 0 && !r.done() {
 		if err = ctx.Err(); err == nil {
 			end, err = r.block(f, end)
 		}
@@ -172,64 +172,63 @@ func (r *backReader) file(ctx context.Context, name string) error {
 	return err
 }
 
-// endIn finds where the lines end that are earlier than r.before, or a little behind that.
-func (r *backReader) endIn(f *os.File) (int64, error) {
+// endOffset returns the offset at which the lines before r.before end, or one slightly after it.
+func (r *reverseReader) endOffset(f *os.File) (int64, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err
 	}
-	if r.before == (moment{}) {
+	if r.before == (lineKey{}) {
 		return info.Size(), nil
 	}
 	steps := int((info.Size() + searchStep - 1) / searchStep)
-	// The first step whose first whole line is too late. Where there is none in reach, the lines behind decide.
+	// Find the first step whose first complete line is too late. A step without a complete line counts as early.
 	late := sort.Search(steps, func(i int) bool {
 		n, _ := f.ReadAt(r.buffer[:searchStep], int64(i)*searchStep)
-		first, found := firstMoment(r.buffer[:n], i == 0)
+		first, found := firstLineKey(r.buffer[:n], i == 0)
 		return found && !first.before(r.before)
 	})
 	return min(info.Size(), int64(late+1)*searchStep), nil
 }
 
-// firstMoment returns that of the first line that is one. Unless the text is the file's beginning, it begins within a
-// line.
-func firstMoment(text []byte, whole bool) (moment, bool) {
+// firstLineKey returns the key of the first valid line. Unless whole is set, text starts in the middle of a line.
+func firstLineKey(text []byte, whole bool) (lineKey, bool) {
 	for len(text) > 0 {
 		line, rest, _ := bytes.Cut(text, []byte{'\n'})
 		var l Line
 		if whole && json.Unmarshal(line, &l) == nil && l.Time != "" {
-			return momentOf(&l), true
+			return keyOf(&l), true
 		}
 		text, whole = rest, true
 	}
-	return moment{}, false
+	return lineKey{}, false
 }
 
-// block looks at the lines that end at an offset, and returns where the first of them begins.
-func (r *backReader) block(f *os.File, end int64) (begin int64, err error) {
+// block scans the block of lines that ends at end and returns the offset of its first line.
+func (r *reverseReader) block(f *os.File, end int64) (begin int64, err error) {
 	begin = max(0, end-historyBlock)
 	text := r.buffer[:end-begin]
 	if _, err := f.ReadAt(text, begin); err != nil {
 		return 0, err
 	}
 	if begin > 0 {
-		if feed := bytes.IndexByte(text, '\n'); feed >= 0 && feed+1 < len(text) { // else there is no line in it
+		if feed := bytes.IndexByte(text, '\n'); feed >= 0 && feed+1 < len(text) { // otherwise it has no complete line
 			begin, text = begin+int64(feed)+1, text[feed+1:]
 		}
 	}
 	for _, at := range slices.Backward(r.candidates(text)) {
-		if r.line(text, at); len(r.matches) >= r.most {
+		if r.line(text, at); len(r.matches) >= r.limit {
 			return begin, nil
 		}
 	}
-	if first, found := firstMoment(text, true); found && first.before(r.before) {
-		r.passed = first
+	if first, found := firstLineKey(text, true); found && first.before(r.before) {
+		r.scannedTo = first
 	}
 	return begin, nil
 }
 
-// candidates are the beginnings of the lines that may be selected, in their order.
-func (r *backReader) candidates(text []byte) (begins []int) {
+// candidates returns the sorted start offsets of the lines that may match.
+func (r *reverseReader) candidates(text []byte) (begins []int) {
 	for _, needle := range r.needles {
 		for at := 0; ; {
 			found := bytes.Index(text[at:], needle)
@@ -253,32 +252,32 @@ func lineAt(text []byte, at int) (l Line, ok bool) {
 	return l, json.Unmarshal(line, &l) == nil && l.Event != "" && l.Time != ""
 }
 
-// line takes a line if it is selected. Lines that a crash has repeated are taken once, because each must be earlier
-// than the one before it.
-func (r *backReader) line(text []byte, at int) {
+// line adds a line if it matches. Lines repeated after a crash are added once, because each must be earlier than the
+// last.
+func (r *reverseReader) line(text []byte, at int) {
 	l, ok := lineAt(text, at)
-	if !ok || !momentOf(&l).before(r.before) || !r.query.selects(l) {
+	if !ok || !keyOf(&l).before(r.before) || !r.query.selects(l) {
 		return
 	}
-	r.before = momentOf(&l)
-	if endsSessions(l) { // of ends that this call has told already, from a later block or file
+	r.before = keyOf(&l)
+	if endsSessions(l) { // it may explain session ends already found in a later block or file
 		for i, m := range r.matches {
-			if m.Cause == fsm.CauseUser.String() && m.Because == nil && m.User == l.User {
-				r.matches[i].Because = &l
+			if m.Cause == fsm.CauseUser.String() && m.UserChange == nil && m.User == l.User {
+				r.matches[i].UserChange = &l
 			}
 		}
 	}
 	m := Match{Line: l}
 	if l.Cause == fsm.CauseUser.String() {
-		m.Because = because(text[:at], l.User)
+		m.UserChange = findUserChange(text[:at], l.User)
 	}
 	r.matches = append(r.matches, m)
 }
 
-// because finds the last change of a user that ends sessions. It stands close before the ends that it causes.
-func because(text []byte, user string) *Line {
+// findUserChange returns the last change of a user that ends sessions. It shortly precedes the lines of those sessions.
+func findUserChange(text []byte, user string) *Line {
 	needle := Query{User: user}.needles()[0]
-	for range becauseLooks {
+	for range maxCauseLookback {
 		found := bytes.LastIndex(text, needle)
 		if found < 0 {
 			return nil
@@ -292,36 +291,36 @@ func because(text []byte, user string) *Line {
 	return nil
 }
 
-// unpack takes the lines of a compressed file, if that can be read in time.
-func (r *backReader) unpack(ctx context.Context, text io.Reader) error {
-	ctx, cancel := context.WithTimeout(ctx, unpackPatience)
+// readCompressed adds the matches of a compressed file, if it can be read in time.
+func (r *reverseReader) readCompressed(ctx context.Context, text io.Reader) error {
+	ctx, cancel := context.WithTimeout(ctx, decompressTimeout)
 	defer cancel()
 	q := r.query
-	q.Most = r.most - len(r.matches)
+	q.Limit = r.limit - len(r.matches)
 	forward := NewReader(q)
 	forward.before = r.before
 	if err := forward.Read(ctx, text); err != nil {
-		return fmt.Errorf("%w: %w", errOutOfReach, err)
+		return fmt.Errorf("%w: %w", errUnreadable, err)
 	}
-	for _, m := range slices.Backward(forward.Answer().Lines) {
-		r.matches, r.before = append(r.matches, m), momentOf(&m.Line)
+	for _, m := range slices.Backward(forward.Result().Lines) {
+		r.matches, r.before = append(r.matches, m), keyOf(&m.Line)
 	}
-	if forward.oldest != (moment{}) {
-		r.passed = forward.oldest
+	if forward.oldest != (lineKey{}) {
+		r.scannedTo = forward.oldest
 	}
 	return nil
 }
 
-// answer gives what was found, and with more where the next call goes on.
-func (r *backReader) answer(more bool) session.History {
-	if len(r.matches) >= r.most {
-		r.passed = r.before
+// result returns the matches and, if more is set, the cursor for the next call.
+func (r *reverseReader) result(more bool) session.History {
+	if len(r.matches) >= r.limit {
+		r.scannedTo = r.before
 	}
 	h := session.History{Events: make([]session.HistoryEvent, len(r.matches))}
 	if more {
-		h.Next = r.passed.cursor()
+		h.Next = r.scannedTo.cursor()
 	}
-	h.Back, _ = time.Parse(time.RFC3339, r.passed.time)
+	h.ReadBackTo, _ = time.Parse(time.RFC3339, r.scannedTo.time)
 	for i, m := range r.matches {
 		h.Events[i] = m.event()
 	}
@@ -330,7 +329,7 @@ func (r *backReader) answer(more bool) session.History {
 
 func (l Match) event() session.HistoryEvent {
 	e := session.HistoryEvent{
-		Kind: session.EventKind(l.Event), Words: l.Words(), User: l.User, Number: l.Number, Policy: l.Policy,
+		Kind: session.EventKind(l.Event), Description: l.Description(), User: l.User, Number: l.Number, Policy: l.Policy,
 		UserAgent: l.UserAgent, Method: l.Method, Cause: l.Cause, Reason: l.Reason, Actor: l.Actor,
 	}
 	e.Time, _ = time.Parse(time.RFC3339, l.Time)

@@ -15,8 +15,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// backwards reads all pages of a trail's history, and returns what people read of it, the newest first.
-func backwards(t *testing.T, dir string, q session.HistoryQuery) (words []string) {
+// historyDescriptions reads all pages of a history and returns the descriptions, newest first.
+func historyDescriptions(t *testing.T, dir string, q session.HistoryQuery) (words []string) {
 	t.Helper()
 	for pages := 0; ; pages++ {
 		h, err := audit.History(t.Context(), filepath.Join(dir, "audit.log"), q)
@@ -24,11 +24,11 @@ func backwards(t *testing.T, dir string, q session.HistoryQuery) (words []string
 			t.Fatalf("page %d: %v", pages, err)
 		}
 		for _, e := range h.Events {
-			words = append(words, e.Words)
+			words = append(words, e.Description)
 		}
 		if h.Next == "" {
-			if !h.Back.IsZero() {
-				t.Fatalf("nothing is left, and the trail was read back to %v only", h.Back)
+			if !h.ReadBackTo.IsZero() {
+				t.Fatalf("no more pages, but the audit log was read back only to %v", h.ReadBackTo)
 			}
 			return words
 		}
@@ -36,26 +36,25 @@ func backwards(t *testing.T, dir string, q session.HistoryQuery) (words []string
 	}
 }
 
-// TestHistoryIsTheTrailBackwards: whatever the size of pages and however files were renamed and compressed, a history
-// has the events that a Reader finds, from the newest to the oldest.
-func TestHistoryIsTheTrailBackwards(t *testing.T) {
+// For any page size, and with rotated and compressed files, a history has the events that a Reader finds, newest first.
+func TestHistory_MatchesReaderInReverse(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	trail := open(t, settings(dir))
+	auditLog := open(t, testConfig(dir))
 	index := uint64(0)
 	entry := func(events ...fsm.Event) {
 		index++
-		trail.Entry(index, start+int64(index/3)*1000, events) // several entries have the same time
+		auditLog.Entry(index, start+int64(index/3)*1000, events) // several entries have the same time
 	}
 	rename := func(name string) {
 		t.Helper()
-		if err := trail.Flush(index); err != nil {
+		if err := auditLog.Flush(index); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Rename(filepath.Join(dir, "audit.log"), filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
-		if err := trail.Reopen(t.Context()); err != nil {
+		if err := auditLog.Reopen(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -75,9 +74,9 @@ func TestHistoryIsTheTrailBackwards(t *testing.T) {
 		entry(fsm.Event{Kind: fsm.EventSessionEnded, User: "ada", Session: phone, Cause: fsm.CauseUser})
 	}
 	compress(t, filepath.Join(dir, "audit.log.2"))
-	closeTrail(t, trail)
+	closeLog(t, auditLog)
 	for name, q := range map[string]session.HistoryQuery{
-		"user": {User: "ada"}, "quotes": {User: `<zoë"&>`}, "session": {Session: phone}, "nobody": {User: "eve"},
+		"user": {User: "ada"}, "quotes": {User: `<zoë"&>`}, "session": {Session: phone}, "unknown": {User: "eve"},
 		"both": {User: "ada", Session: phone}, "all": {},
 	} {
 		query := audit.Query{User: q.User}
@@ -85,17 +84,17 @@ func TestHistoryIsTheTrailBackwards(t *testing.T) {
 			query.Session = q.Session.String()
 		}
 		var want []string
-		for _, l := range answer(t, dir, query).Lines {
-			want = append(want, l.Words())
+		for _, l := range queryAll(t, dir, query).Lines {
+			want = append(want, l.Description())
 		}
 		slices.Reverse(want)
-		if (len(want) == 0) != (name == "nobody") {
-			t.Fatalf("%s: the trail has %d lines", name, len(want))
+		if (len(want) == 0) != (name == "unknown") {
+			t.Fatalf("%s: the audit log has %d lines", name, len(want))
 		}
 		for _, limit := range []int{1, 2, 7, 1000} {
 			q.Limit = limit
-			got, want := backwards(t, dir, q), slices.Clone(want)
-			if limit < 1000 || !q.Session.IsZero() { // the reason of an end may stand on another page, or in another file
+			got, want := historyDescriptions(t, dir, q), slices.Clone(want)
+			if limit < 1000 || !q.Session.IsZero() { // the causing user change may be on another page or in another file
 				for _, all := range [][]string{got, want} {
 					for i, words := range all {
 						all[i] = words[:min(len(words), len("logged out, because the user"))]
@@ -109,13 +108,13 @@ func TestHistoryIsTheTrailBackwards(t *testing.T) {
 	}
 }
 
-// TestHistoryOfALongTrailIsReadInParts: a call ends after a while, says how far it has come, and the next one goes on.
-func TestHistoryOfALongTrailIsReadInParts(t *testing.T) {
+// A call stops after its time budget and returns a cursor, from which the next call continues.
+func TestHistory_PagesThroughLongLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	writeTrail(t, filepath.Join(dir, "audit.log"), 60<<20)
+	writeLog(t, filepath.Join(dir, "audit.log"), 60<<20)
 	for _, user := range []string{"first", "last"} {
-		if got := backwards(t, dir, session.HistoryQuery{User: user, Limit: 10}); len(got) != 1 {
+		if got := historyDescriptions(t, dir, session.HistoryQuery{User: user, Limit: 10}); len(got) != 1 {
 			t.Errorf("%s: %q", user, got)
 		}
 	}
@@ -127,8 +126,8 @@ func TestHistoryOfALongTrailIsReadInParts(t *testing.T) {
 	}
 }
 
-// writeTrail writes a trail in which "first" and "last" have one event each, and others have all between them.
-func writeTrail(t testing.TB, path string, size int) {
+// writeLog writes an audit log that starts with one event of "first" and ends with one of "last".
+func writeLog(t testing.TB, path string, size int) {
 	t.Helper()
 	f, err := os.Create(path)
 	if err != nil {
@@ -157,13 +156,12 @@ func writeTrail(t testing.TB, path string, size int) {
 	}
 }
 
-// TestHistoryWithABrokenFile: an old file that logrotate is packing just now, or that only root can read, hides no
-// newer events.
-func TestHistoryWithABrokenFile(t *testing.T) {
+// An old file that logrotate is compressing, or that only root can read, does not hide newer events.
+func TestHistory_UnreadableOldFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	path := filepath.Join(dir, "audit.log")
-	writeTrail(t, path, 0)
+	writeLog(t, path, 0)
 	for name, text := range map[string]string{
 		"audit.log.2.gz": "", "audit.log.3.gz": "not packed", "audit.log.4.xz": "x",
 	} {
@@ -172,12 +170,12 @@ func TestHistoryWithABrokenFile(t *testing.T) {
 		}
 	}
 	h, err := audit.History(t.Context(), path, session.HistoryQuery{User: "last", Limit: 10})
-	if err != nil || len(h.Events) != 1 || h.Next != "" || h.Back.IsZero() {
-		t.Errorf("got %+v, %v; want one event, and how far back the trail was read", h, err)
+	if err != nil || len(h.Events) != 1 || h.Next != "" || h.ReadBackTo.IsZero() {
+		t.Errorf("got %+v, %v; want one event, and how far back the audit log was read", h, err)
 	}
 }
 
-func TestHistoryRefusesForeignCursors(t *testing.T) {
+func TestHistory_RejectsInvalidCursors(t *testing.T) {
 	t.Parallel()
 	for _, cursor := range []string{"x", "AAAAAAAAAAE", "MjAyNiAxIHg"} {
 		_, err := audit.History(t.Context(), filepath.Join(t.TempDir(), "audit.log"), session.HistoryQuery{Before: cursor})
@@ -187,12 +185,12 @@ func TestHistoryRefusesForeignCursors(t *testing.T) {
 	}
 }
 
-// BenchmarkHistory1GiB looks for the newest event of a user in a trail of 1 GiB, and for somebody who has none.
+// BenchmarkHistory1GiB searches a 1 GiB audit log for a user's newest event, and for a user without events.
 func BenchmarkHistory1GiB(b *testing.B) {
 	dir := b.TempDir()
 	path := filepath.Join(dir, "audit.log")
-	writeTrail(b, path, 1<<30)
-	for _, user := range []string{"last", "user-0012345", "nobody"} {
+	writeLog(b, path, 1<<30)
+	for _, user := range []string{"last", "user-0012345", "unknown"} {
 		b.Run(user, func(b *testing.B) {
 			calls := 0
 			for range b.N {

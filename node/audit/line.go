@@ -13,8 +13,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Line is what readers get. Names and order of the fields are stable: docs/audit.md. Nothing in a line of an entry
-// depends on the node that writes it.
+// Line is one line of the audit log. The names and order of its fields are stable: see docs/audit.md. The lines of an
+// entry are identical on all nodes.
 type Line struct {
 	Time     string `json:"time"`
 	Event    string `json:"event"`
@@ -47,28 +47,28 @@ type Line struct {
 	ActorIP        string `json:"actor_ip,omitempty"`
 	System         bool   `json:"system,omitempty"`
 
-	// Of a gap only.
+	// Only in gap lines.
 	FromIndex uint64 `json:"from_index,omitempty"`
 	ToIndex   uint64 `json:"to_index,omitempty"`
 	Node      string `json:"node,omitempty"`
 }
 
-// change is one field of a user or policy before and after; a missing From means that there was none.
+// change is the old and new value of a field of a user or policy. From is absent if there was none.
 type change struct {
 	From any `json:"from,omitempty"`
 	To   any `json:"to"`
 }
 
-// gapEvent is the event of the only line that is no event of the log.
+// gapEvent is the only kind of line that is not an event of the replicated log.
 const gapEvent = "gap"
 
-// lines appends the lines of an item.
-func (t *Trail) lines(out *bytes.Buffer, it item) {
-	encoder := json.NewEncoder(out) // ends every value with a line feed, and has none inside
+// appendLines appends the lines of an item.
+func (t *Log) appendLines(out *bytes.Buffer, it item) {
+	encoder := json.NewEncoder(out) // writes exactly one line per value
 	encoder.SetEscapeHTML(false)
 	if g := it.gap; g != nil {
 		_ = encoder.Encode(Line{
-			Time: instant(it.clockMS), Event: gapEvent, Index: g.to, Position: -1,
+			Time: formatTime(it.clockMS), Event: gapEvent, Index: g.to, Position: -1,
 			Reason: g.reason, Count: g.lines, FromIndex: g.from, ToIndex: g.to, Node: t.config.Node,
 		})
 		return
@@ -80,7 +80,7 @@ func (t *Trail) lines(out *bytes.Buffer, it item) {
 
 func lineOf(it item, position int, e fsm.Event) Line {
 	l := Line{
-		Time: instant(it.clockMS), Event: string(e.Kind), Index: it.index, Position: position,
+		Time: formatTime(it.clockMS), Event: string(e.Kind), Index: it.index, Position: position,
 		User: e.User, SessionID: id(e.Session), Number: e.Number, Policy: e.Policy, ClientIP: address(e.Address),
 		UserAgent: e.UserAgent,
 		Label:     e.Label, ParentID: id(e.Parent),
@@ -107,7 +107,7 @@ func lineOf(it item, position int, e fsm.Event) Line {
 	return l
 }
 
-func instant(ms int64) string {
+func formatTime(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }
 
@@ -125,8 +125,8 @@ func address(a netip.Addr) string {
 	return a.String()
 }
 
-// changes compares two records field by field, so that a field that is added to a user or policy is in the trail
-// without more.
+// changes compares two records by reflection, so that new fields of a user or policy appear in the audit log
+// automatically.
 func changes[T any](before, after *T) map[string]change {
 	first := before == nil
 	if first {
@@ -137,7 +137,7 @@ func changes[T any](before, after *T) map[string]change {
 	return out
 }
 
-// compare notes in what two records differ. The fields of an embedded one count as the record's own.
+// compare records the differing fields in out. Embedded structs are flattened.
 func compare(out map[string]change, a, b reflect.Value, first bool) {
 	for i := range a.NumField() {
 		if a.Type().Field(i).Anonymous {
@@ -145,19 +145,19 @@ func compare(out map[string]change, a, b reflect.Value, first bool) {
 			continue
 		}
 		name := a.Type().Field(i).Name
-		from, to := plain(a.Field(i)), plain(b.Field(i))
+		from, to := apiValue(a.Field(i)), apiValue(b.Field(i))
 		switch {
-		case isHousekeeping(name) || !first && reflect.DeepEqual(from, to):
+		case isDerivedField(name) || !first && reflect.DeepEqual(from, to):
 		case first:
-			out[spelled(name, a.Field(i))] = change{To: to}
+			out[apiFieldName(name, a.Field(i))] = change{To: to}
 		default:
-			out[spelled(name, a.Field(i))] = change{From: from, To: to}
+			out[apiFieldName(name, a.Field(i))] = change{From: from, To: to}
 		}
 	}
 }
 
-// isHousekeeping tells fields that follow from others or stand in the line itself.
-func isHousekeeping(name string) bool {
+// isDerivedField reports whether a field is derived from others or already part of the line.
+func isDerivedField(name string) bool {
 	switch name {
 	case "Name", "Version", "Sessions", "CreatedAt", "HasPassword":
 		return true
@@ -165,12 +165,12 @@ func isHousekeeping(name string) bool {
 	return false
 }
 
-// plain gives a field's value as the API shows it: durations in seconds.
-func plain(v reflect.Value) any {
+// apiValue returns a field's value as the API shows it, with durations in seconds.
+func apiValue(v reflect.Value) any {
 	switch value := v.Interface().(type) {
 	case time.Duration:
 		if value < 0 {
-			return -1 // "by default", in every unit
+			return -1 // "default", in every unit
 		}
 		return value.Seconds()
 	default:
@@ -181,11 +181,11 @@ func plain(v reflect.Value) any {
 	}
 }
 
-// spelled gives a field's name as the API spells it: IdleTimeout, a duration, is idle_timeout_s, and MD5Login
+// apiFieldName returns a field's name in the API: the duration IdleTimeout is idle_timeout_s, and MD5Login is
 // md5_login.
-func spelled(name string, v reflect.Value) string {
+func apiFieldName(name string, v reflect.Value) string {
 	var out strings.Builder
-	before := 'A' // no underscore in front
+	before := 'A' // no leading underscore
 	for _, r := range name {
 		if unicode.IsUpper(r) && !unicode.IsUpper(before) {
 			out.WriteByte('_')

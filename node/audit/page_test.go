@@ -13,7 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
-// constants returns the constants of a file whose names begin with prefix, and their values where these are texts.
+// constants returns a file's constants whose names start with prefix, with their values if they are strings.
 func constants(t *testing.T, path, prefix string) map[string]string {
 	t.Helper()
 	code, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
@@ -42,9 +42,8 @@ func constants(t *testing.T, path, prefix string) map[string]string {
 	return found
 }
 
-// TestThePageKnowsEverything: docs/audit.md names every event, cause, reason and field, and every cause has a name of
-// its own.
-func TestThePageKnowsEverything(t *testing.T) {
+// docs/audit.md documents every event, cause, reason and field, and every cause has a unique name.
+func TestDocs_CoverAllEventsAndFields(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../docs/audit.md")
 	if err != nil {
@@ -52,7 +51,7 @@ func TestThePageKnowsEverything(t *testing.T) {
 	}
 	want := func(what, name string) {
 		if name == "" || !strings.Contains(string(text), "`"+name+"`") {
-			t.Errorf("docs/audit.md does not say what the %s %q is", what, name)
+			t.Errorf("docs/audit.md does not document the %s %q", what, name)
 		}
 	}
 	kinds := constants(t, "../../fsm/event.go", "Event")

@@ -9,43 +9,42 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// moment is the place of a line among all lines of a trail. An index begins anew with a new cluster, so the time comes
-// first.
-type moment struct {
+// lineKey orders the lines of an audit log. Time comes first, because indexes restart in a new cluster.
+type lineKey struct {
 	time     string
 	index    uint64
 	position int
 }
 
-func momentOf(l *Line) moment { return moment{l.Time, l.Index, l.Position} }
+func keyOf(l *Line) lineKey { return lineKey{l.Time, l.Index, l.Position} }
 
-func (m moment) compare(other moment) int {
+func (m lineKey) compare(other lineKey) int {
 	return cmp.Or(
 		cmp.Compare(m.time, other.time), cmp.Compare(m.index, other.index), cmp.Compare(m.position, other.position),
 	)
 }
 
-// before reports whether m is earlier. Everything is earlier than the zero moment, which is the end of a trail.
-func (m moment) before(end moment) bool { return end == (moment{}) || m.compare(end) < 0 }
+// before reports whether m is earlier than end. The zero key is later than all lines.
+func (m lineKey) before(end lineKey) bool { return end == (lineKey{}) || m.compare(end) < 0 }
 
-const momentParts = 3
+const lineKeyParts = 3
 
-// cursor encodes the moment. It is opaque to clients.
-func (m moment) cursor() string {
-	if m == (moment{}) {
+// cursor encodes the key. It is opaque to clients.
+func (m lineKey) cursor() string {
+	if m == (lineKey{}) {
 		return ""
 	}
 	text := m.time + " " + strconv.FormatUint(m.index, 10) + " " + strconv.Itoa(m.position)
 	return base64.RawURLEncoding.EncodeToString([]byte(text))
 }
 
-func parseMoment(cursor string) (m moment, err error) {
+func parseLineKey(cursor string) (m lineKey, err error) {
 	if cursor == "" {
 		return m, nil
 	}
 	text, err := base64.RawURLEncoding.DecodeString(cursor)
 	parts := strings.Split(string(text), " ")
-	if err != nil || len(parts) != momentParts || parts[0] == "" {
+	if err != nil || len(parts) != lineKeyParts || parts[0] == "" {
 		return m, session.ErrCursor()
 	}
 	m.time = parts[0]
@@ -53,7 +52,7 @@ func parseMoment(cursor string) (m moment, err error) {
 		m.position, err = strconv.Atoi(parts[2])
 	}
 	if err != nil {
-		return moment{}, session.ErrCursor()
+		return lineKey{}, session.ErrCursor()
 	}
 	return m, nil
 }

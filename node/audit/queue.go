@@ -6,12 +6,12 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
-// item is what becomes lines: the events of an entry, or a gap.
+// item is a queued unit of output: the events of an entry, or a gap.
 type item struct {
 	index   uint64
 	clockMS int64
 	events  []fsm.Event
-	skip    int // so many of the first events are written already
+	skip    int // the number of leading events already written
 	gap     *gap
 }
 
@@ -23,42 +23,42 @@ type gap struct {
 }
 
 const (
-	gapSnapshot = "snapshot"   // the node was given a state instead of the entries
+	gapSnapshot = "snapshot"   // the node received a snapshot instead of the entries
 	gapFull     = "queue_full" // lines came faster than they could be written
-	gapDisk     = "disk"       // a flush failed: nobody knows which of the lines are on disk
+	gapDisk     = "disk"       // a sync failed, so it is unknown which lines are on disk
 )
 
-// place is how far a trail has come: all of entry index is written, or its events up to position.
-type place struct {
+// logPosition is how much has been written: the whole entry index, or its events up to position.
+type logPosition struct {
 	index    uint64
 	position int
 	whole    bool
 }
 
-// queue holds what waits to be written. It is bounded: when it is full, lines are dropped, and counted in one gap that
-// ends when the writer has taken what was before it.
+// queue holds the items waiting to be written. When it is full, lines are dropped and counted in one gap, which ends
+// when the writer empties the queue.
 type queue struct {
-	most    int
-	written place // before this start: entries up to here write nothing
-	metrics *metrics
+	maxLines int
+	written  logPosition // at startup; entries up to here are skipped
+	metrics  *metrics
 
-	mu    sync.Mutex
-	items []item
-	lines int
-	open  *item  // a gap that grows; what comes after it is part of it
-	seen  uint64 // the last entry, with or without lines
-	wake  chan struct{}
+	mu      sync.Mutex
+	items   []item
+	lines   int
+	openGap *item  // a growing gap that absorbs all later entries
+	seen    uint64 // the last entry, with or without lines
+	wake    chan struct{}
 }
 
-func newQueue(most int, written place, f *metrics) *queue {
-	q := &queue{most: most, written: written, metrics: f, seen: written.index, wake: make(chan struct{}, 1)}
+func newQueue(limit int, written logPosition, f *metrics) *queue {
+	q := &queue{maxLines: limit, written: written, metrics: f, seen: written.index, wake: make(chan struct{}, 1)}
 	if !written.whole {
-		q.seen-- // the rest of that entry is to come
+		q.seen-- // the rest of that entry is still to be written
 	}
 	return q
 }
 
-// entry adds an entry. Most have no events: they cost a lock.
+// entry adds an entry. Most have no events and cost only a lock.
 func (q *queue) entry(index uint64, clockMS int64, events []fsm.Event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -75,13 +75,13 @@ func (q *queue) entry(index uint64, clockMS int64, events []fsm.Event) {
 		return
 	}
 	switch {
-	case q.open != nil:
-		q.open.gap.to, q.open.clockMS = index, clockMS
-		q.open.gap.lines += uint64(lines)
+	case q.openGap != nil:
+		q.openGap.gap.to, q.openGap.clockMS = index, clockMS
+		q.openGap.gap.lines += uint64(lines)
 		q.metrics.lost.Add(uint64(lines))
 		return
-	case q.lines > 0 && q.lines+lines > q.most:
-		q.open = &item{
+	case q.lines > 0 && q.lines+lines > q.maxLines:
+		q.openGap = &item{
 			index:   index,
 			clockMS: clockMS,
 			gap:     &gap{from: index, to: index, lines: uint64(lines), reason: gapFull},
@@ -94,7 +94,7 @@ func (q *queue) entry(index uint64, clockMS int64, events []fsm.Event) {
 	q.wakeLocked()
 }
 
-// restored adds a gap when a snapshot hides entries that the trail has not seen.
+// restored adds a gap if a snapshot skips entries that the queue has not seen.
 func (q *queue) restored(index uint64, clockMS int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -103,8 +103,8 @@ func (q *queue) restored(index uint64, clockMS int64) {
 	}
 	from := q.seen + 1
 	q.seen = index
-	if q.open != nil { // one gap for both
-		q.open.gap.to, q.open.gap.lines, q.open.gap.reason, q.open.clockMS = index, 0, gapSnapshot, clockMS
+	if q.openGap != nil { // one gap for both
+		q.openGap.gap.to, q.openGap.gap.lines, q.openGap.gap.reason, q.openGap.clockMS = index, 0, gapSnapshot, clockMS
 		return
 	}
 	q.items = append(q.items, item{index: index, clockMS: clockMS, gap: &gap{from: from, to: index, reason: gapSnapshot}})
@@ -119,18 +119,18 @@ func (q *queue) wakeLocked() {
 	}
 }
 
-// take empties the queue. seen is the last entry that it has taken with it, wholly.
+// take empties the queue. seen is the last entry that the items fully cover.
 func (q *queue) take() (items []item, seen uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	items, q.items, q.lines = q.items, nil, 0
-	if q.open != nil {
-		items, q.open = append(items, *q.open), nil
+	if q.openGap != nil {
+		items, q.openGap = append(items, *q.openGap), nil
 	}
 	return items, q.seen
 }
 
-// waiting tells how many lines wait.
+// waiting returns the number of queued lines.
 func (q *queue) waiting() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -21,41 +21,41 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
-// Query selects lines of a trail. Zero fields select all. Gap lines are always selected: what is missing may be the
-// answer.
+// Query selects audit lines. Zero fields match everything. Gap lines in the time range always match, because the
+// missing lines might have.
 type Query struct {
-	User    string     // as the trail spells it: folded
-	Session string     // its id
-	Address netip.Addr // of the session's client, or of who did it
-	From    time.Time  // first moment
-	Until   time.Time  // first moment that does not count any more
-	Most    int        // only the newest so many
+	User    string     // folded, as in the audit log
+	Session string     // the log's id
+	Address netip.Addr // of the session's client or of the actor
+	From    time.Time  // inclusive
+	Until   time.Time  // exclusive
+	Limit   int        // keep only this many of the newest lines
 }
 
 // Match is a line that a query selects.
 type Match struct {
 	Line
 	Text json.RawMessage // as it was written
-	// Because is the change of a user that ended this session, if the trail has it; nil = none did.
-	Because *Line
+	// UserChange is the change of a user that ended this session; nil if there is none in the audit log.
+	UserChange *Line
 }
 
-// Answer is what Read has found.
-type Answer struct {
-	Lines  []Match // in the order in which things happened, each once
-	Cut    bool    // there are older ones, beyond Query.Most
-	Oldest string  // the time of the first line that was read; "" = there is none, or older files were not looked at
+// Result is what a Reader has found.
+type Result struct {
+	Lines     []Match // in chronological order, without duplicates
+	Truncated bool    // there are older lines beyond Query.Limit
+	Oldest    string  // the time of the oldest line read; "" if there is none or older files were skipped
 }
 
-// Files returns the file of a trail with those that it was renamed to, as logrotate names them, the oldest first.
+// Files returns an audit file and its rotated files, as logrotate names them, oldest first.
 func Files(path string) ([]string, error) {
 	entries, err := os.ReadDir(filepath.Dir(path))
 	if err != nil {
 		return nil, err
 	}
 	base := filepath.Base(path)
-	ending := filepath.Ext(base)
-	stem := strings.TrimSuffix(base, ending)
+	ext := filepath.Ext(base)
+	stem := strings.TrimSuffix(base, ext)
 	type named struct {
 		path string
 		at   time.Time
@@ -64,7 +64,7 @@ func Files(path string) ([]string, error) {
 	for _, e := range entries {
 		name := e.Name()
 		renamed := strings.HasPrefix(name, base+".") || strings.HasPrefix(name, base+"-") ||
-			strings.HasPrefix(name, stem+"-") && strings.Contains(name, ending)
+			strings.HasPrefix(name, stem+"-") && strings.Contains(name, ext)
 		if info, err := e.Info(); err == nil && info.Mode().IsRegular() && (name == base || renamed) {
 			all = append(all, named{filepath.Join(filepath.Dir(path), name), info.ModTime()})
 		}
@@ -80,22 +80,22 @@ func Files(path string) ([]string, error) {
 	return names, nil
 }
 
-// clockSlack is by how much a file's time may be behind the replicated clock of its lines.
+// clockSlack is how far a file's modification time may lag behind the replicated clock of its lines.
 const clockSlack = time.Hour
 
-// Reader finds lines in the files of one trail, or in those of several nodes.
+// Reader searches the audit files of one or several nodes.
 type Reader struct {
-	query   Query
-	matches []Match
-	answer  Answer
-	skipped bool             // a file that is too old was not read
-	before  moment           // only earlier lines count
-	oldest  moment           // that was read
-	ends    map[string]*Line // the last change of each user that ends sessions
+	query          Query
+	matches        []Match
+	result         Result
+	skipped        bool             // a file was skipped as too old
+	before         lineKey          // only earlier lines count
+	oldest         lineKey          // the oldest line read
+	lastUserChange map[string]*Line // per user, the last change that ends sessions
 }
 
-// NewReader makes a reader for one query.
-func NewReader(q Query) *Reader { return &Reader{query: q, ends: map[string]*Line{}} }
+// NewReader returns a reader for one query.
+func NewReader(q Query) *Reader { return &Reader{query: q, lastUserChange: map[string]*Line{}} }
 
 // File reads a file, which may be compressed by gzip or bzip2.
 func (r *Reader) File(ctx context.Context, path string) error {
@@ -108,7 +108,7 @@ func (r *Reader) File(ctx context.Context, path string) error {
 		r.skipped = true
 		return nil
 	}
-	text, err := unpacked(f)
+	text, err := decompress(f)
 	if err != nil {
 		return err
 	}
@@ -118,8 +118,8 @@ func (r *Reader) File(ctx context.Context, path string) error {
 	return nil
 }
 
-// unpacked is the text of a file that may be compressed.
-func unpacked(f *os.File) (io.Reader, error) {
+// decompress returns the content of a file that may be compressed.
+func decompress(f *os.File) (io.Reader, error) {
 	switch filepath.Ext(f.Name()) {
 	case ".gz":
 		text, err := gzip.NewReader(f)
@@ -131,15 +131,15 @@ func unpacked(f *os.File) (io.Reader, error) {
 		return bzip2.NewReader(f), nil
 	case ".xz", ".zst", ".lz4":
 		return nil, fmt.Errorf(
-			"%s %w: decompress it, and name the result", f.Name(), errUnknownPacking,
+			"%s %w: decompress it and pass the result", f.Name(), errUnsupportedCompression,
 		)
 	}
 	return f, nil
 }
 
-var errUnknownPacking = errors.New("is compressed in a way that this command cannot read")
+var errUnsupportedCompression = errors.New("uses an unsupported compression format")
 
-// Read reads lines. Those that are none of a trail, or that a crash has broken off, are passed over.
+// Read reads lines. It skips those that are not audit lines or were truncated by a crash.
 func (r *Reader) Read(ctx context.Context, text io.Reader) error {
 	lines := bufio.NewScanner(text)
 	lines.Buffer(make([]byte, 64<<10), maxLineBytes)
@@ -151,8 +151,8 @@ func (r *Reader) Read(ctx context.Context, text io.Reader) error {
 		if json.Unmarshal(lines.Bytes(), &l) != nil || l.Event == "" || l.Time == "" {
 			continue
 		}
-		if momentOf(&l).before(r.oldest) {
-			r.oldest = momentOf(&l)
+		if keyOf(&l).before(r.oldest) {
+			r.oldest = keyOf(&l)
 		}
 		r.line(l, lines.Bytes())
 	}
@@ -161,45 +161,46 @@ func (r *Reader) Read(ctx context.Context, text io.Reader) error {
 
 func (r *Reader) line(l Line, text []byte) {
 	if endsSessions(l) {
-		r.ends[l.User] = &l
+		r.lastUserChange[l.User] = &l
 	}
-	if !momentOf(&l).before(r.before) || !r.query.selects(l) {
+	if !keyOf(&l).before(r.before) || !r.query.selects(l) {
 		return
 	}
 	f := Match{Line: l, Text: bytes.Clone(text)}
-	if because := r.ends[l.User]; l.Cause == fsm.CauseUser.String() && because != nil && because.Time <= l.Time {
-		f.Because = because
+	if userChange := r.lastUserChange[l.User]; l.Cause == fsm.CauseUser.String() && userChange != nil &&
+		userChange.Time <= l.Time {
+		f.UserChange = userChange
 	}
 	r.matches = append(r.matches, f)
-	if r.query.Most > 0 && len(r.matches) > 2*r.query.Most+1000 {
+	if r.query.Limit > 0 && len(r.matches) > 2*r.query.Limit+1000 {
 		r.finish()
 	}
 }
 
-// Answer returns what was found in all that was read.
-func (r *Reader) Answer() Answer {
+// Result returns the matches in everything read so far.
+func (r *Reader) Result() Result {
 	r.finish()
-	r.answer.Lines, r.answer.Oldest = r.matches, r.oldest.time
+	r.result.Lines, r.result.Oldest = r.matches, r.oldest.time
 	if r.skipped {
-		r.answer.Oldest = ""
+		r.result.Oldest = ""
 	}
-	return r.answer
+	return r.result
 }
 
-// finish puts the lines in order, leaves out what several files have, and all but the newest.
+// finish sorts the matches, removes duplicates from several files and applies the limit.
 func (r *Reader) finish() {
 	slices.SortStableFunc(r.matches, func(a, b Match) int {
-		return momentOf(&a.Line).compare(momentOf(&b.Line))
+		return keyOf(&a.Line).compare(keyOf(&b.Line))
 	})
 	r.matches = slices.CompactFunc(r.matches, func(a, b Match) bool { return bytes.Equal(a.Text, b.Text) })
-	if over := len(r.matches) - r.query.Most; r.query.Most > 0 && over > 0 {
-		r.matches, r.answer.Cut = slices.Delete(r.matches, 0, over), true
+	if over := len(r.matches) - r.query.Limit; r.query.Limit > 0 && over > 0 {
+		r.matches, r.result.Truncated = slices.Delete(r.matches, 0, over), true
 	}
 }
 
 func (q Query) selects(l Line) bool {
-	if at := l.Time; !q.From.IsZero() && at < instant(q.From.UnixMilli()) ||
-		!q.Until.IsZero() && at >= instant(q.Until.UnixMilli()) {
+	if at := l.Time; !q.From.IsZero() && at < formatTime(q.From.UnixMilli()) ||
+		!q.Until.IsZero() && at >= formatTime(q.Until.UnixMilli()) {
 		return false
 	}
 	if l.Event == gapEvent {
@@ -210,8 +211,7 @@ func (q Query) selects(l Line) bool {
 		(!q.Address.IsValid() || l.ClientIP == from || l.ActorIP == from)
 }
 
-// endsSessions reports whether a line is about a change of a user that ends the user's sessions, whose own lines
-// follow.
+// endsSessions reports whether a line records a user change that ends the user's sessions. Their lines follow it.
 func endsSessions(l Line) bool {
 	switch fsm.EventKind(l.Event) {
 	case fsm.EventUserDeleted, fsm.EventUserSessionsRevoked:

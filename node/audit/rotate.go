@@ -8,18 +8,18 @@ import (
 	"os"
 )
 
-// olderFiles is in how many files the older part of a trail of limited size is kept: audit.log.1 is the newest of them.
+// olderFiles is the number of rotated files kept under a size limit. audit.log.1 is the newest.
 const olderFiles = 7
 
-// rotate starts a new file when the present one has its share of Config.MaxBytes, and deletes the oldest. All that was
-// written is flushed and marked, so a crash at any point costs no line.
-func (t *Trail) rotate() {
-	if t.config.MaxBytes <= 0 || t.config.File == Stdout || t.mark.Offset < t.config.MaxBytes/(olderFiles+1) {
+// rotate starts a new file when the current one has reached its share of Config.MaxBytes, and deletes the oldest.
+// Everything written is already synced and checkpointed, so a crash at any point loses no line.
+func (t *Log) rotate() {
+	if t.config.MaxBytes <= 0 || t.config.File == Stdout || t.checkpoint.Offset < t.config.MaxBytes/(olderFiles+1) {
 		return
 	}
 	if err := errors.Join(shift(t.config.File), t.sink.reopen(), t.flush()); err != nil {
 		t.config.Logger.Error(
-			"the audit trail is longer than audit.max_mib, because its file cannot be replaced; trying again",
+			"the audit log exceeds audit.max_mib because its file cannot be rotated; retrying",
 			slog.String("file", t.config.File),
 			slog.Any("error", err),
 		)
@@ -29,7 +29,7 @@ func (t *Trail) rotate() {
 // shift renames path to path.1, path.1 to path.2 and so on. The last one is replaced.
 func shift(path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil // it was renamed before, and no new one could be opened
+		return nil // already renamed, but opening the new file failed
 	}
 	for i := olderFiles; i > 0; i-- {
 		from := path

@@ -10,19 +10,19 @@ import (
 	"path/filepath"
 )
 
-// sink is where lines go. One goroutine uses it.
+// sink is the output of an audit log. Only one goroutine uses it.
 type sink interface {
 	io.Writer
-	// flush brings what was written to where a crash of the machine does not reach it, and tells the mark where that ends.
-	flush(m *mark) error
-	// eager tells that the mark has to follow every write, because the output cannot be read again.
-	eager() bool
+	// flush makes the written data durable and records its end offset in m.
+	flush(m *checkpoint) error
+	// checkpointEveryWrite reports that the output cannot be read back, so the checkpoint must follow every write.
+	checkpointEveryWrite() bool
 	reopen() error
 	close()
 }
 
-// openSink opens the output. m is moved on when the output holds more than it knows of.
-func openSink(c Config, m *mark) (sink, error) {
+// openSink opens the output. It advances m if the output holds lines beyond it.
+func openSink(c Config, m *checkpoint) (sink, error) {
 	if c.File == Stdout {
 		m.File, m.Offset = "", 0
 		return stream{c.stdout()}, nil
@@ -42,15 +42,15 @@ func openSink(c Config, m *mark) (sink, error) {
 	return s, nil
 }
 
-// stream is standard output: what is written is out of this program's hands.
+// stream is standard output, which cannot be synced or read back.
 type stream struct{ io.Writer }
 
-func (stream) flush(*mark) error { return nil }
-func (stream) eager() bool       { return true }
-func (stream) reopen() error     { return nil }
-func (stream) close()            {}
+func (stream) flush(*checkpoint) error    { return nil }
+func (stream) checkpointEveryWrite() bool { return true }
+func (stream) reopen() error              { return nil }
+func (stream) close()                     {}
 
-// file appends, so that a reader may follow it and others may rename it.
+// file is an append-only sink, so that other programs can tail or rename it.
 type file struct {
 	path string
 	f    *os.File
@@ -63,10 +63,10 @@ func (s *file) open() error {
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s is no regular file; use %q for standard output", s.path, Stdout)
+		err = fmt.Errorf("%s is not a regular file; use %q for standard output", s.path, Stdout)
 	}
 	if err == nil && info.Size() == 0 {
-		err = syncFolder(filepath.Dir(s.path)) // so that a new file's name survives as its lines do
+		err = syncDir(filepath.Dir(s.path)) // make the new directory entry durable
 	}
 	if err != nil {
 		return fmt.Errorf("open the audit file: %w", errors.Join(err, f.Close()))
@@ -76,9 +76,9 @@ func (s *file) open() error {
 }
 
 func (s *file) Write(p []byte) (int, error) { return s.f.Write(p) }
-func (s *file) eager() bool                 { return false }
+func (s *file) checkpointEveryWrite() bool  { return false }
 
-func (s *file) flush(m *mark) error {
+func (s *file) flush(m *checkpoint) error {
 	if err := s.f.Sync(); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (s *file) flush(m *mark) error {
 	return nil
 }
 
-// reopen lets go of the old file only when there is a new one.
+// reopen closes the old file only after the new one is open.
 func (s *file) reopen() error {
 	old := s.f
 	if err := s.open(); err != nil {
@@ -102,16 +102,16 @@ func (s *file) reopen() error {
 
 func (s *file) close() { s.f.Close() }
 
-// recover reads what was written after the mark was: a process that was killed leaves lines that the mark does not know
-// of. Only what follows the marked end of this very file counts; after a crash of the machine that ends at the first
-// damaged line. A line that was cut off stays, and gets its line feed.
-func (s *file) recover(m *mark) error {
+// recover advances m over the lines that a killed process wrote after the checkpoint. It reads only past the
+// checkpointed offset of the same file, and stops at the first corrupt line. A truncated last line is kept and
+// terminated with a line feed.
+func (s *file) recover(m *checkpoint) error {
 	size, err := s.f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
 	}
 	if m.File == s.path && m.Offset <= size {
-		if err := s.follow(m); err != nil {
+		if err := s.scanTail(m); err != nil {
 			return err
 		}
 	}
@@ -129,8 +129,8 @@ func (s *file) recover(m *mark) error {
 // maxLineBytes is far above the longest line.
 const maxLineBytes = 1 << 20
 
-// follow moves m over the whole lines behind its offset that continue it. The last one may lack its line feed.
-func (s *file) follow(m *mark) error {
+// scanTail advances m over the valid, consecutive lines after its offset. The last one may lack its line feed.
+func (s *file) scanTail(m *checkpoint) error {
 	lines := bufio.NewReaderSize(io.NewSectionReader(s.f, m.Offset, 1<<62), maxLineBytes)
 	for {
 		text, err := lines.ReadSlice('\n')
@@ -140,24 +140,24 @@ func (s *file) follow(m *mark) error {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		next, ok := placeOf(text)
-		if !ok || !next.after(m.place()) {
+		next, ok := positionOf(text)
+		if !ok || !next.after(m.position()) {
 			return nil
 		}
-		m.moveTo(next)
+		m.advance(next)
 	}
 }
 
-// placeOf reads the place of a line.
-func placeOf(text []byte) (place, bool) {
+// positionOf returns the position of a line.
+func positionOf(text []byte) (logPosition, bool) {
 	var l Line
 	if err := json.Unmarshal(text, &l); err != nil || l.Index == 0 || l.Event == "" {
-		return place{}, false
+		return logPosition{}, false
 	}
-	return place{index: l.Index, position: l.Position, whole: l.Event == gapEvent}, true
+	return logPosition{index: l.Index, position: l.Position, whole: l.Event == gapEvent}, true
 }
 
-// after tells whether p is behind q.
-func (p place) after(q place) bool {
+// after reports whether p comes after q.
+func (p logPosition) after(q logPosition) bool {
 	return p.index > q.index || p.index == q.index && !q.whole && p.position > q.position
 }

@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// metrics are what operators watch.
+// metrics are the counters behind Metrics.
 type metrics struct {
 	written atomic.Uint64
 	lost    atomic.Uint64
 	failed  atomic.Uint64
 }
 
-// Metrics are a trail's counters since the start, and its queue now.
+// Metrics are a Log's counters since it was opened, and its current queue length.
 type Metrics struct {
-	Written, Lost, Failed uint64 // lines written, lines lost, writes that failed and were tried again
+	Written, Lost, Failed uint64 // lines written, lines lost, writes that failed and were retried
 	Waiting               int    // lines
 }
 
-// Metrics returns the present values.
-func (t *Trail) Metrics() Metrics {
+// Metrics returns the current values.
+func (t *Log) Metrics() Metrics {
 	return Metrics{
 		Written: t.metrics.written.Load(),
 		Lost:    t.metrics.lost.Load(),
@@ -32,7 +32,7 @@ func (t *Trail) Metrics() Metrics {
 	}
 }
 
-// request is something that the writing goroutine is asked to do.
+// request is a command for the writer goroutine.
 type request struct {
 	kind  int
 	index uint64
@@ -40,17 +40,17 @@ type request struct {
 }
 
 const (
-	askFlush = iota
-	askWrite
-	askReopen
+	requestFlush = iota
+	requestWrite
+	requestReopen
 )
 
-var errClosed = errors.New("the audit trail is closed")
+var errClosed = errors.New("the audit log is closed")
 
-func (t *Trail) ask(ctx context.Context, r request) error {
+func (t *Log) call(ctx context.Context, r request) error {
 	r.done = make(chan error, 1)
 	select {
-	case t.asked <- r:
+	case t.requests <- r:
 	case <-t.done:
 		return errClosed
 	case <-ctx.Done():
@@ -67,9 +67,9 @@ func (t *Trail) ask(ctx context.Context, r request) error {
 }
 
 // run writes until ctx ends.
-func (t *Trail) run(ctx context.Context) {
+func (t *Log) run(ctx context.Context) {
 	defer close(t.done)
-	flushes := time.NewTicker(syncEvery)
+	flushes := time.NewTicker(syncInterval)
 	defer flushes.Stop()
 	for {
 		select {
@@ -78,123 +78,124 @@ func (t *Trail) run(ctx context.Context) {
 		case <-t.queue.wake:
 			t.drain(ctx)
 		case <-flushes.C:
-			if t.dirty && t.persist(ctx, t.flush) {
+			if t.dirty && t.retry(ctx, t.flush) {
 				t.rotate()
 			}
-		case r := <-t.asked:
+		case r := <-t.requests:
 			t.drain(ctx)
-			r.done <- t.answer(ctx, r)
+			r.done <- t.handle(ctx, r)
 		}
 	}
 }
 
-// answer does what is asked for.
-func (t *Trail) answer(ctx context.Context, r request) error {
+// handle executes a request.
+func (t *Log) handle(ctx context.Context, r request) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case r.kind == askWrite, r.kind == askFlush && r.index != 0 && t.stored >= r.index:
+	case r.kind == requestWrite, r.kind == requestFlush && r.index != 0 && t.stored >= r.index:
 		return nil
 	}
-	if err := t.flush(); err != nil || r.kind == askFlush {
+	if err := t.flush(); err != nil || r.kind == requestFlush {
 		return err
 	}
 	if err := t.sink.reopen(); err != nil {
 		return err
 	}
-	return t.flush() // the mark is about the new file now
+	return t.flush() // the checkpoint now refers to the new file
 }
 
-// flush flushes what was written and stores the mark.
-func (t *Trail) flush() error {
-	if err := t.sink.flush(&t.mark); err != nil {
-		if t.mark.Index > t.stored {
-			t.doubted = t.mark.Index
+// flush syncs the output and stores the checkpoint.
+func (t *Log) flush() error {
+	if err := t.sink.flush(&t.checkpoint); err != nil {
+		if t.checkpoint.Index > t.stored {
+			t.unsyncedIndex = t.checkpoint.Index
 		}
 		return err
 	}
-	if t.doubted != 0 {
-		if err := t.admit(); err != nil {
+	if t.unsyncedIndex != 0 {
+		if err := t.writeDiskGap(); err != nil {
 			return err
 		}
 	}
-	if err := t.mark.store(t.config.Mark, true); err != nil {
+	if err := t.checkpoint.store(t.config.CheckpointFile, true); err != nil {
 		return err
 	}
-	t.stored, t.dirty = t.mark.Index, false
+	t.stored, t.dirty = t.checkpoint.Index, false
 	return nil
 }
 
-// admit writes a gap line over what was written before a failed flush: the system may have dropped it, and answers the
-// next flush with success.
-func (t *Trail) admit() error {
-	if t.admission.Len() == 0 {
-		t.lines(&t.admission, item{clockMS: t.clockMS, gap: &gap{from: t.stored + 1, to: t.doubted, reason: gapDisk}})
+// writeDiskGap writes a gap line for the lines written before a failed sync. The kernel may have dropped them and still
+// report success for the next sync.
+func (t *Log) writeDiskGap() error {
+	if t.gapLine.Len() == 0 {
+		t.appendLines(&t.gapLine,
+			item{clockMS: t.clockMS, gap: &gap{from: t.stored + 1, to: t.unsyncedIndex, reason: gapDisk}})
 	}
-	if err := t.write(&t.admission); err != nil {
+	if err := t.write(&t.gapLine); err != nil {
 		return err
 	}
-	if err := t.sink.flush(&t.mark); err != nil {
+	if err := t.sink.flush(&t.checkpoint); err != nil {
 		return err
 	}
-	t.doubted = 0
+	t.unsyncedIndex = 0
 	return nil
 }
 
-// drain writes all that waits.
-func (t *Trail) drain(ctx context.Context) {
+// drain writes all queued items.
+func (t *Log) drain(ctx context.Context) {
 	items, seen := t.queue.take()
 	var text bytes.Buffer
 	lines := uint64(0)
 	for i, it := range items {
-		t.lines(&text, it)
-		lines += uint64(max(1, len(it.events)-it.skip)) // a gap is one
-		if i < len(items)-1 && text.Len() < chunk {
+		t.appendLines(&text, it)
+		lines += uint64(max(1, len(it.events)-it.skip)) // a gap is one line
+		if i < len(items)-1 && text.Len() < writeChunkBytes {
 			continue
 		}
 		t.dirty = true
-		if !t.persist(ctx, func() error { return t.write(&text) }) {
+		if !t.retry(ctx, func() error { return t.write(&text) }) {
 			return
 		}
-		t.mark.Index, t.clockMS = it.index, it.clockMS
+		t.checkpoint.Index, t.clockMS = it.index, it.clockMS
 		t.metrics.written.Add(lines)
 		text.Reset()
 		lines = 0
 	}
-	t.mark.Index = max(t.mark.Index, seen)
-	if len(items) > 0 && t.sink.eager() {
-		t.persist(ctx, func() error { return t.mark.store(t.config.Mark, false) })
+	t.checkpoint.Index = max(t.checkpoint.Index, seen)
+	if len(items) > 0 && t.sink.checkpointEveryWrite() {
+		t.retry(ctx, func() error { return t.checkpoint.store(t.config.CheckpointFile, false) })
 	}
 }
 
-// chunk is about how much is written at once.
-const chunk = 64 << 10
+// writeChunkBytes is the approximate size of one write.
+const writeChunkBytes = 64 << 10
 
-// write writes what is left of text. What a failed write has written is not written again.
-func (t *Trail) write(text *bytes.Buffer) error {
+// write writes and consumes text, so that a retry does not repeat a partial write.
+func (t *Log) write(text *bytes.Buffer) error {
 	n, err := t.sink.Write(text.Bytes())
 	text.Next(n)
 	return err
 }
 
-// persist tries until it is done, with growing pauses, or until ctx ends. Meanwhile the queue fills.
-func (t *Trail) persist(ctx context.Context, do func() error) (done bool) {
-	for pause, told := retryLeast, false; ; pause = min(2*pause, retryMost) {
+// retry calls do with backoff until it succeeds or ctx is done. The queue fills meanwhile.
+func (t *Log) retry(ctx context.Context, do func() error) (done bool) {
+	for pause, logged := minRetryDelay, false; ; pause = min(2*pause, maxRetryDelay) {
 		err := do()
 		if err == nil {
-			if told {
-				t.config.Logger.Info("the audit trail is written again")
+			if logged {
+				t.config.Logger.Info("the audit log is being written again")
 			}
 			return true
 		}
 		t.metrics.failed.Add(1)
-		if !told {
+		if !logged {
 			t.config.Logger.Error(
-				"the audit trail cannot be written; trying again, lines are lost when too many wait",
+				"cannot write the audit log; retrying, and dropping lines if the queue fills",
 				slog.String("file", t.config.File),
 				slog.Any("error", err),
 			)
-			told = true
+			logged = true
 		}
 		select {
 		case <-time.After(pause):

@@ -14,16 +14,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxBackups bounds the backups that are written at once: each keeps memory that the sessions changed since have left.
+// maxBackups bounds concurrent backups. Each one pins the old copies of the sessions modified since it started.
 const maxBackups = 2
 
-// maxClockLead is how far the clock of a backup's cluster may be ahead of this cluster's: a restore waits so long.
+// maxClockLead is how far a backup's clock may be ahead of this cluster's. A restore waits up to that long.
 const maxClockLead = 10 * time.Second
 
-// busyPause is what operators are told to wait while this node writes as many backups as it may.
-const busyPause = 10 * time.Second
+// backupRetryAfter is the RetryAfter of a request that exceeds maxBackups.
+const backupRetryAfter = 10 * time.Second
 
-// Backup implements session.Backups.
+// Backup takes a snapshot of everything acknowledged before the call, without stopping the cluster. The caller writes
+// it with Save and must call Release. It is for admins and operators. CodeOverloaded: this node is already writing two
+// backups.
 func (m *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, error) {
 	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
@@ -31,50 +33,50 @@ func (m *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, e
 	if err != nil {
 		return nil, err
 	}
-	if m.fsm.Phase() == fsm.PhaseFilling {
+	if m.fsm.Phase() == fsm.PhaseRestoring {
 		return nil, m.core.CheckOpen()
 	}
 	select {
 	case m.backups <- struct{}{}:
 	default:
 		return nil, &session.Error{
-			Code: session.CodeOverloaded, RetryAfter: busyPause, Message: "this node is writing other backups",
+			Code: session.CodeOverloaded, RetryAfter: backupRetryAfter, Message: "too many concurrent backups on this node",
 		}
 	}
-	b := &savedState{cluster: m.log.ID(), keys: m.config.Keys, leave: func() { <-m.backups }}
+	b := &backupSnapshot{cluster: m.log.ID(), keys: m.config.Keys, releaseSlot: func() { <-m.backups }}
 	report := &fsmpb.Command{Kind: &fsmpb.Command_ReportBackup{ReportBackup: &fsmpb.ReportBackup{Caller: by}}}
 	if _, _, err := m.core.Submit(ctx, report); err != nil {
-		b.leave()
+		b.releaseSlot()
 		return nil, err
 	}
-	if err := m.log.Between(ctx, func() {
-		begun := m.config.Monotonic()
+	if err := m.log.AtBarrier(ctx, func() {
+		start := m.config.Monotonic()
 		b.state = m.fsm.Snapshot()
-		m.config.Pause.Observe((m.config.Monotonic() - begun).Seconds())
+		m.config.Pause.Observe((m.config.Monotonic() - start).Seconds())
 	}); err != nil {
-		b.leave()
+		b.releaseSlot()
 		return nil, session.AsError("back up", err)
 	}
 	return b, nil
 }
 
-// savedState implements session.Backup.
-type savedState struct {
-	cluster string
-	state   *fsm.Snapshot
-	keys    encryption.Keyring
-	leave   func()
+// backupSnapshot implements session.Backup.
+type backupSnapshot struct {
+	cluster     string
+	state       *fsm.Snapshot
+	keys        encryption.Keyring
+	releaseSlot func()
 }
 
-func (b *savedState) Save(w io.Writer) error { return backup.Write(w, b.cluster, b.state, b.keys) }
+func (b *backupSnapshot) Save(w io.Writer) error { return backup.Write(w, b.cluster, b.state, b.keys) }
 
-func (b *savedState) Release() {
+func (b *backupSnapshot) Release() {
 	b.state.Release()
-	b.leave()
+	b.releaseSlot()
 }
 
-// ownerAfterRestore returns who owns a restored session: its node, if that is a member of this cluster. Otherwise it is
-// this node, or where nodes share their sessions "", which stands for all.
+// ownerAfterRestore returns the owner of a restored session: its original node if that is a member of this cluster,
+// otherwise this node, or "" if all nodes share their sessions.
 func (m *Manager) ownerAfterRestore(node string) string {
 	if slices.ContainsFunc(m.config.Members(), func(member session.Member) bool { return member.ID == node }) {
 		return node
@@ -82,23 +84,27 @@ func (m *Manager) ownerAfterRestore(node string) string {
 	return m.config.Owner
 }
 
-// Restore implements session.Backups.
+// Restore replaces the cluster's entire state with the backup in file. It is for operators only (Call.Operator). It
+// reads and validates the whole file before it changes anything; a bad file or option is CodeInvalid. If it fails after
+// that, the error says so and the cluster rejects requests until a restore succeeds. The request timeout applies to
+// each step, not to the whole restore.
 func (m *Manager) Restore(
 	ctx context.Context, c session.Call, file io.Reader, o session.RestoreOptions,
 ) (session.Restored, error) {
-	asking, cancel := m.core.WithTimeout(ctx)
+	requestCtx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
-	if _, err := m.operate(asking, c); err != nil {
+	if _, err := m.operate(requestCtx, c); err != nil {
 		return session.Restored{}, err
 	}
 	history := m.fsm.History()
 	if o.Sessions != session.KeepSessions && o.Sessions != session.DropSessions {
 		return session.Restored{}, session.Invalid("sessions",
-			"must be %q or %q: a backup can hold sessions that were ended since", session.KeepSessions, session.DropSessions)
+			"must be %q or %q: a backup can contain sessions that have since been revoked", session.KeepSessions,
+			session.DropSessions)
 	}
-	if !slices.Contains([]session.RestoreMove{"", session.CheckForMove, session.FillForMove}, o.Move) {
+	if !slices.Contains([]session.RestoreMove{"", session.MigrationCheck, session.MigrationRestore}, o.Migration) {
 		return session.Restored{}, session.Invalid(
-			"migration", "must be %q, %q or absent", session.CheckForMove, session.FillForMove,
+			"migration", "must be %q, %q or absent", session.MigrationCheck, session.MigrationRestore,
 		)
 	}
 	read, err := backup.NewReader(file)
@@ -109,26 +115,28 @@ func (m *Manager) Restore(
 	if err := read.Restore(from, m.config.Keys); err != nil {
 		return session.Restored{}, session.Invalid("body", "%v", err)
 	}
-	if from.Phase() == fsm.PhaseFilling {
-		return session.Restored{}, session.Invalid("body", "the backup holds a part of another home's sessions")
+	if from.Phase() == fsm.PhaseRestoring {
+		return session.Restored{}, session.Invalid("body",
+			"the backup was taken during an unfinished migration or restore and is incomplete")
 	}
-	if o.Move == session.FillForMove && from.Phase() == fsm.PhaseOpen {
-		return session.Restored{}, session.Invalid("body", "the backup was made before its cluster was closed for the move")
+	if o.Migration == session.MigrationRestore && from.Phase() == fsm.PhaseOpen {
+		return session.Restored{}, session.Invalid("body",
+			"the backup was taken before its cluster was closed for the migration")
 	}
 	m.awaitTime(ctx, from.ClockMS())
 	if now := m.log.NowMS(); now != 0 && from.ClockMS() > now {
 		return session.Restored{}, session.Invalid("body",
-			"the backup was made at %s, and by this cluster's clock that is still to come",
+			"the backup was taken at %s, which is in the future by this cluster's clock",
 			time.UnixMilli(from.ClockMS()).UTC().Format(time.RFC3339))
 	}
 	r := &restore{
-		manager: m, move: o.Move, history: history,
-		origin: fsm.RestoreOrigin + rand.Text(), // no other restore may take this one's filling for its own
+		manager: m, migration: o.Migration, history: history,
+		origin: fsm.RestoreOrigin + rand.Text(), // unique, so that no other restore continues this one
 	}
 	restart := true
-	if o.Move != "" {
-		r.origin = movedOrigin(read.Info.Cluster, from.Moving())
-		restart = o.Replace || sameMove(m.fsm.Moving(), r.origin)
+	if o.Migration != "" {
+		r.origin = migrationOrigin(read.Info.Cluster, from.MigrationStatus())
+		restart = o.Replace || sameMigration(m.fsm.MigrationStatus(), r.origin)
 	}
 	r.content = backup.NewContent(from, backup.Options{
 		Origin: r.origin, Restart: restart, DropSessions: o.Sessions == session.DropSessions, Extend: o.Extend,
@@ -143,19 +151,19 @@ func (m *Manager) Restore(
 		Regained: r.regained[:min(len(r.regained), session.MaxRegained)], RegainedTotal: len(r.regained),
 		Meta: m.core.WriteMeta(m.log.Applied()),
 	}
-	if o.Move == session.FillForMove {
-		restored.Origin, restored.Filling = r.origin, history+1
+	if o.Migration == session.MigrationRestore {
+		restored.Origin, restored.RestoreNumber = r.origin, history+1
 	}
 	return restored, nil
 }
 
-// awaitTime waits for a clock that is a little behind the one of the backup's cluster.
+// awaitTime waits up to maxClockLead for the log's time to reach timeMS.
 func (m *Manager) awaitTime(ctx context.Context, timeMS int64) {
 	ctx, cancel := context.WithTimeout(ctx, maxClockLead)
 	defer cancel()
 	for now := m.log.NowMS(); now != 0 && now < timeMS && timeMS-now <= maxClockLead.Milliseconds(); now = m.log.NowMS() {
 		select {
-		case <-time.After(restorePause):
+		case <-time.After(restoreRetryDelay):
 		case <-ctx.Done():
 			return
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// operate lets operators through, and makes sure that this node knows where a move stands.
+// requireOperator admits only operators and waits for a read index, so that this node knows the migration phase.
 func (m *Manager) operate(ctx context.Context, c session.Call) (core.ReadPoint, error) {
 	if !c.Operator {
 		if _, err := m.config.Authorize(ctx, c); err != nil {
@@ -26,89 +26,92 @@ func (m *Manager) operate(ctx context.Context, c session.Call) (core.ReadPoint, 
 	return point, session.AsError("read", err)
 }
 
-// Moving implements session.Moves.
-func (m *Manager) Moving(ctx context.Context, c session.Call) (session.Moving, error) {
+// MigrationStatus returns the cluster's migration phase, read linearizably. It is for operators only (Call.Operator)
+// and works in every phase.
+func (m *Manager) Moving(ctx context.Context, c session.Call) (session.MigrationStatus, error) {
 	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
 	point, err := m.operate(ctx, c)
 	if err != nil {
-		return session.Moving{}, err
+		return session.MigrationStatus{}, err
 	}
 	return m.moving(m.core.WriteMeta(point.Index)), nil
 }
 
-func (m *Manager) moving(meta session.Meta) session.Moving {
-	state := m.fsm.Moving()
-	out := session.Moving{
+func (m *Manager) moving(meta session.Meta) session.MigrationStatus {
+	state := m.fsm.MigrationStatus()
+	out := session.MigrationStatus{
 		Origin: state.Origin, Target: state.Target, Users: state.Accounts, Sessions: state.Sessions, Meta: meta,
 	}
 	out.Phase, out.At = PhaseOf(state)
 	switch state.Phase {
-	case fsm.PhaseFilling:
-		out.Number = state.Filling
-	case fsm.PhaseClosed, fsm.PhaseMoved:
-		out.Number = state.Closing
+	case fsm.PhaseRestoring:
+		out.Number = state.RestoreNumber
+	case fsm.PhaseClosed, fsm.PhaseMigrated:
+		out.Number = state.CloseNumber
 	}
 	return out
 }
 
 // PhaseOf is the phase, and since when it is not open.
-func PhaseOf(m fsm.Moving) (phase session.MovePhase, since time.Time) {
+func PhaseOf(m fsm.MigrationStatus) (phase session.MovePhase, since time.Time) {
 	if m.Phase != fsm.PhaseOpen {
 		since = time.UnixMilli(m.AtMS).UTC()
 	}
 	return session.MovePhase(m.Phase.String()), since
 }
 
-// Move implements session.Moves.
-func (m *Manager) Move(ctx context.Context, c session.Call, s session.MoveStep) (session.Moving, error) {
+// Migrate performs one step of a migration to another storage backend: close, reopen, leave or finish. It returns the
+// status after the step. It is for operators only (Call.Operator). Errors: CodeConflict (the step is not allowed in the
+// current phase), CodeInvalid (unknown step).
+func (m *Manager) Move(ctx context.Context, c session.Call, s session.MigrationStep) (session.MigrationStatus, error) {
 	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
 	if _, err := m.operate(ctx, c); err != nil {
-		return session.Moving{}, err
+		return session.MigrationStatus{}, err
 	}
 	switch s.Kind {
-	case session.MoveClose:
+	case session.MigrationClose:
 		return m.closeCluster(ctx)
-	case session.MoveReopen:
-		closing := cmp.Or(s.Number, m.fsm.Moving().Closing) // one that comes late must not undo a later closing
+	case session.MigrationReopen:
+		closing := cmp.Or(s.Number, m.fsm.MigrationStatus().CloseNumber) // a delayed reopen must not undo a later close
 		open := &fsmpb.OpenCluster{CloseId: closing, Force: s.Force}
 		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: open}})
-	case session.MoveLeave:
+	case session.MigrationLeave:
 		leave := &fsmpb.LeaveCluster{CloseId: s.Number, Target: s.Target}
 		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_LeaveCluster{LeaveCluster: leave}})
-	case session.MoveFinish:
+	case session.MigrationFinish:
 		finish := &fsmpb.FinishImport{
 			Origin: s.Origin, ImportId: s.Number, Users: uint64(max(0, s.Users)), Sessions: uint64(max(0, s.Sessions)),
 		}
 		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: finish}})
 	}
-	return session.Moving{}, session.Invalid("step", "must be %q, %q, %q or %q",
-		session.MoveClose, session.MoveReopen, session.MoveLeave, session.MoveFinish)
+	return session.MigrationStatus{}, session.Invalid("step", "must be %q, %q, %q or %q",
+		session.MigrationClose, session.MigrationReopen, session.MigrationLeave, session.MigrationFinish)
 }
 
-// closeCluster answers with the number of this closing: there may have been another one since.
-func (m *Manager) closeCluster(ctx context.Context) (session.Moving, error) {
+// closeCluster returns the number of this close operation, even if another one has followed.
+func (m *Manager) closeCluster(ctx context.Context) (session.MigrationStatus, error) {
 	c := &fsmpb.Command{Kind: &fsmpb.Command_CloseCluster{CloseCluster: &fsmpb.CloseCluster{}}}
 	result, index, err := m.throughLog(ctx, c)
 	if err != nil {
-		return session.Moving{}, err
+		return session.MigrationStatus{}, err
 	}
 	closed := m.moving(m.core.WriteMeta(index))
 	closed.Number = result.GetCloseId()
 	return closed, nil
 }
 
-// step takes a step through the log.
-func (m *Manager) step(ctx context.Context, c *fsmpb.Command) (session.Moving, error) {
+// submitMigrationStep submits a step and returns the resulting status.
+func (m *Manager) step(ctx context.Context, c *fsmpb.Command) (session.MigrationStatus, error) {
 	_, index, err := m.throughLog(ctx, c)
 	if err != nil {
-		return session.Moving{}, err
+		return session.MigrationStatus{}, err
 	}
 	return m.moving(m.core.WriteMeta(index)), nil
 }
 
-// throughLog returns when this node has applied the command, too. So it knows why one was refused.
+// submitAndApply submits a command and waits until this node has applied it, so that local state explains a rejection.
 func (m *Manager) throughLog(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	result, index, err := m.core.Submit(ctx, c)
 	if m.log.WaitApplied(ctx, index) != nil && err == nil {
@@ -117,10 +120,10 @@ func (m *Manager) throughLog(ctx context.Context, c *fsmpb.Command) (*fsmpb.Resu
 	return result, index, err
 }
 
-// sealKeysPoll is how often a filling that is to be finished looks whether every member can open what has come.
+// sealKeysPoll is how often awaitSealKeys rechecks the members.
 const sealKeysPoll = 100 * time.Millisecond
 
-// awaitSealKeys waits until every member can open what has come.
+// awaitSealKeys waits until every member can open the restored sealed values.
 func (m *Manager) awaitSealKeys(ctx context.Context) error {
 	for {
 		err := m.opensWhatCame()
@@ -135,10 +138,10 @@ func (m *Manager) awaitSealKeys(ctx context.Context) error {
 	}
 }
 
-// opensWhatCame refuses to serve values that some member could not open.
+// checkSealKeys returns an error if a member lacks a seal key that is in use.
 func (m *Manager) opensWhatCame() error {
 	known, _ := m.fsm.SealKeys()
-	held := m.config.Sealing.HeldBy()
+	held := m.config.Sealing.KeysByNode()
 	for _, k := range known {
 		if k.Uses == 0 {
 			continue
@@ -155,17 +158,17 @@ func (m *Manager) opensWhatCame() error {
 	return nil
 }
 
-// movedAt stands between a cluster's id and the time of its closing, in the name of a move's origin.
-const movedAt = " at "
+// originSeparator separates the cluster id from the close time in a migration's origin.
+const originSeparator = " at "
 
-// movedOrigin names a closing of a cluster, so that its sessions are moved once.
-func movedOrigin(cluster string, m fsm.Moving) string {
-	return cluster + movedAt + time.UnixMilli(m.AtMS).UTC().Format("2006-01-02T15:04:05.000Z07:00")
+// migrationOrigin identifies one close of a cluster, so that its sessions are migrated only once.
+func migrationOrigin(cluster string, m fsm.MigrationStatus) string {
+	return cluster + originSeparator + time.UnixMilli(m.AtMS).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }
 
-// sameMove reports whether what fills the cluster is an earlier try to move the same cluster's sessions. That cluster
-// may have served since, so that its closing is another one.
-func sameMove(m fsm.Moving, origin string) bool {
-	cluster, _, _ := strings.Cut(origin, movedAt)
-	return m.Phase == fsm.PhaseFilling && strings.HasPrefix(m.Origin, cluster+movedAt)
+// sameMigration reports whether the unfinished restore is an earlier attempt to migrate the same cluster. That cluster
+// may have been reopened and closed again since.
+func sameMigration(m fsm.MigrationStatus, origin string) bool {
+	cluster, _, _ := strings.Cut(origin, originSeparator)
+	return m.Phase == fsm.PhaseRestoring && strings.HasPrefix(m.Origin, cluster+originSeparator)
 }

@@ -13,79 +13,79 @@ import (
 )
 
 const (
-	// restorePatience is how long a restore waits for a majority, or for nodes that derive the keys of sealed values.
-	restorePatience = 5 * time.Minute
-	restorePause    = 100 * time.Millisecond
-	// commandsAhead is how many commands are made while another one is on its way.
-	commandsAhead = 2
+	// restoreTimeout is how long a restore waits for a quorum, or for nodes to derive the seal keys.
+	restoreTimeout    = 5 * time.Minute
+	restoreRetryDelay = 100 * time.Millisecond
+	// restorePrefetch is how many commands are prepared while another one is in flight.
+	restorePrefetch = 2
 )
 
-// restore fills the cluster with the state of a backup:
+// restore loads a backup into the cluster:
 //
-//  1. It begins a filling. The log drops all that the cluster holds, and the cluster serves nobody.
+//  1. It enters the restoring phase. The state machine drops its state and the cluster rejects requests.
 //  2. It sends policies, users and sessions through the log, in entries of bounded size.
-//  3. It ends the filling. The cluster serves again, under a new history. A move does this by a step of its own.
+//  3. It leaves the phase, and the cluster serves again under a new history. A migration does this in a separate step.
 //
-// A restore that dies between 1 and 3 leaves a cluster that serves nobody. The next restore begins anew.
+// If a restore fails between 1 and 3, the cluster keeps rejecting requests. The next restore starts over.
 type restore struct {
-	manager *Manager
-	content *backup.Content
-	seals   []fsm.SealKey
-	move    session.RestoreMove
-	origin  string
-	// history is that in which the restore was asked for. If another one begins or ends meanwhile, this one is refused: it
-	// must not undo what has been done since.
+	manager   *Manager
+	content   *backup.Content
+	seals     []fsm.SealKey
+	migration session.RestoreMove
+	origin    string
+	// history is the history in which the restore was requested. If another one starts or finishes meanwhile, this restore
+	// is rejected so that it cannot undo later writes.
 	history uint64
 
 	regained []session.RegainedAccess // set by run
 }
 
 func (r *restore) run(ctx context.Context) error {
-	if r.move == "" {
+	if r.migration == "" {
 		r.regained = r.content.RegainedAccess(r.manager.fsm)
 	}
 	into, err := r.begin(ctx)
-	if err != nil || r.move == session.CheckForMove {
+	if err != nil || r.migration == session.MigrationCheck {
 		return err
 	}
-	r.manager.config.Logger.Info("a backup is being restored: the cluster serves nobody meanwhile")
-	for _, a := range r.regained { // now, because a repeated restore has nothing left to compare with
+	r.manager.config.Logger.Info("restoring a backup; the cluster rejects requests until it is done")
+	for _, a := range r.regained { // log now: a repeated restore has nothing to compare with
 		r.manager.config.Logger.Warn("an account regains access by the restore",
 			"user", a.User, "reasons", a.Reasons, "session_id", a.SessionID)
 	}
-	if err = r.fill(ctx, into); err == nil {
+	if err = r.sendRecords(ctx, into); err == nil {
 		err = r.finish(ctx)
 	}
 	if err != nil {
-		return r.brokenOff(err)
+		return r.abortedError(err)
 	}
-	if r.move == "" {
-		r.manager.config.Logger.Info("a backup is restored: the cluster serves again")
+	if r.migration == "" {
+		r.manager.config.Logger.Info("backup restored; the cluster serves again")
 	}
 	return nil
 }
 
-// brokenOff says what a restore has left behind.
-func (r *restore) brokenOff(err error) error {
-	if session.CodeOf(err) == session.CodeConflict && !r.begun() {
-		return session.Errorf(session.CodeConflict, "this restore was given up: another move or restore has begun since, "+
-			"the cluster was opened, or the store has lost what had come")
+// abortedError describes the state that a failed restore leaves behind.
+func (r *restore) abortedError(err error) error {
+	if session.CodeOf(err) == session.CodeConflict && !r.inProgress() {
+		return session.Errorf(session.CodeConflict, "restore aborted: another migration or restore has begun since, the "+
+			"cluster was reopened, or the backend lost restored data")
 	}
 	cause := &session.Error{Code: session.CodeUnavailable, Message: err.Error()}
 	errors.As(err, &cause)
 	return &session.Error{
 		Code: cause.Code, Field: cause.Field, Err: cause.Err,
-		Message: "the restore broke off, and the cluster serves nobody until one succeeds. Repeat it. Cause: " +
+		Message: "the restore failed, and the cluster rejects requests until one succeeds. Repeat it. Cause: " +
 			cause.Message,
 	}
 }
 
-// begin asks all nodes, before anything is changed, whether they can open what is sealed in the backup. It returns what
-// the cluster says of the filling.
-func (r *restore) begin(ctx context.Context) (fsm.Moving, error) {
+// begin checks that all nodes can open the backup's sealed values, then enters the restoring phase and returns its
+// state.
+func (r *restore) begin(ctx context.Context) (fsm.MigrationStatus, error) {
 	m := r.manager
-	err := r.insist(ctx, func(ctx context.Context) error {
-		if err := m.config.Sealing.OpensEverywhere(ctx, r.seals); err != nil {
+	err := r.retry(ctx, func(ctx context.Context) error {
+		if err := m.config.Sealing.CheckAllNodes(ctx, r.seals); err != nil {
 			return err
 		}
 		if _, err := m.core.ReadDuringMigration(ctx, session.Call{}); err != nil {
@@ -93,39 +93,39 @@ func (r *restore) begin(ctx context.Context) (fsm.Moving, error) {
 		}
 		begin := r.content.Begin(r.history)
 		switch {
-		case r.move == session.CheckForMove:
-			return m.fsm.MayBeFilled(begin.GetBeginImport())
-		case r.begun(): // by an earlier attempt, whose answer was lost
+		case r.migration == session.MigrationCheck:
+			return m.fsm.CheckImport(begin.GetBeginImport())
+		case r.inProgress(): // an earlier attempt succeeded but its response was lost
 			return nil
 		}
 		_, _, err := m.throughLog(ctx, begin)
 		return err
 	})
-	into := m.fsm.Moving()
-	into.Filling = r.history + 1 // another one may have begun since: then the log refuses what this one sends
+	into := m.fsm.MigrationStatus()
+	into.RestoreNumber = r.history + 1 // if another restore has begun since, the state machine rejects this one's commands
 	return into, err
 }
 
-// begun reports whether this restore fills the cluster.
-func (r *restore) begun() bool {
-	now := r.manager.fsm.Moving()
-	return now.Phase == fsm.PhaseFilling && now.Origin == r.origin && now.Filling == r.history+1
+// inProgress reports whether the cluster is in the restoring phase of this restore.
+func (r *restore) inProgress() bool {
+	now := r.manager.fsm.MigrationStatus()
+	return now.Phase == fsm.PhaseRestoring && now.Origin == r.origin && now.RestoreNumber == r.history+1
 }
 
-// fill makes the next commands while one is on its way: the log takes them one after the other, because sessions come
-// in their order. Records that are there already are passed over.
-func (r *restore) fill(ctx context.Context, into fsm.Moving) error {
-	making, stop := context.WithCancel(ctx)
-	commands, made := make(chan *fsmpb.Command, commandsAhead), make(chan error, 1)
+// sendRecords submits the commands one at a time, because sessions must arrive in order, and prepares the next ones
+// meanwhile. Records that already exist are skipped.
+func (r *restore) sendRecords(ctx context.Context, into fsm.MigrationStatus) error {
+	producerCtx, stop := context.WithCancel(ctx)
+	commands, produced := make(chan *fsmpb.Command, restorePrefetch), make(chan error, 1)
 	go func() {
 		defer close(commands)
 		// The margin keeps commands of small records within one entry.
-		made <- r.content.Fill(into, r.manager.config.CommandBytes/3*2, func(c *fsmpb.Command) error {
+		produced <- r.content.Import(into, r.manager.config.CommandBytes/3*2, func(c *fsmpb.Command) error {
 			select {
 			case commands <- c:
 				return nil
-			case <-making.Done():
-				return making.Err()
+			case <-producerCtx.Done():
+				return producerCtx.Err()
 			}
 		})
 	}()
@@ -139,33 +139,34 @@ func (r *restore) fill(ctx context.Context, into fsm.Moving) error {
 		}
 	}
 	stop()
-	return cmp.Or(err, <-made)
+	return cmp.Or(err, <-produced)
 }
 
-// finish returns when every member can open what is sealed, and the cluster serves.
+// finish waits until every member can open the sealed values, then reopens the cluster.
 func (r *restore) finish(ctx context.Context) error {
-	waiting, cancel := context.WithTimeout(ctx, restorePatience)
+	waiting, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
-	if err := r.manager.awaitSealKeys(waiting); err != nil || r.move != "" { // session.MoveFinish does the rest
+	if err := r.manager.awaitSealKeys(waiting); err != nil || r.migration != "" {
+		// a migration's finish step does the rest
 		return err
 	}
 	err := r.step(ctx, r.content.Finish())
 	if session.CodeOf(err) == session.CodeExists {
-		return nil // an earlier attempt, whose answer did not come, has done it
+		return nil // an earlier attempt succeeded but its response was lost
 	}
 	return err
 }
 
 func (r *restore) step(ctx context.Context, c *fsmpb.Command) error {
-	return r.insist(ctx, func(ctx context.Context) error {
+	return r.retry(ctx, func(ctx context.Context) error {
 		_, _, err := r.manager.throughLog(ctx, c)
 		return err
 	})
 }
 
-// insist repeats what failed for want of a leader, or because it takes time.
-func (r *restore) insist(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, restorePatience)
+// retry repeats try after transient errors, for up to restoreTimeout.
+func (r *restore) retry(ctx context.Context, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	for {
 		limited, cancel := r.manager.core.WithTimeout(ctx)
@@ -177,7 +178,7 @@ func (r *restore) insist(ctx context.Context, try func(context.Context) error) e
 			return err
 		}
 		select {
-		case <-time.After(restorePause):
+		case <-time.After(restoreRetryDelay):
 		case <-ctx.Done():
 			return err
 		}

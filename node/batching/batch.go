@@ -5,7 +5,7 @@ import "github.com/hydrastore/hydrastore/fsm/fsmpb"
 // Batch is a group of commands that share a log entry and an outcome.
 type Batch struct{ commands Commands }
 
-// Wanted reports whether any caller waits for a command that is not in the log.
+// Wanted reports whether any caller is still waiting for an unsent command.
 func (b *Batch) Wanted() bool {
 	for _, p := range b.commands {
 		if p.stage.Load() == stageQueued {
@@ -15,7 +15,7 @@ func (b *Batch) Wanted() bool {
 	return false
 }
 
-// Queued returns the commands whose callers still wait. The callers can go on withdrawing them: see Begin.
+// Queued returns the commands whose callers are still waiting. They can be withdrawn until Begin is called.
 func (b *Batch) Queued() Commands {
 	queued := make(Commands, 0, len(b.commands))
 	for _, p := range b.commands {
@@ -26,8 +26,7 @@ func (b *Batch) Queued() Commands {
 	return queued
 }
 
-// Begin marks the commands as possibly in the log, and returns them. Commands whose callers went away before are
-// dropped.
+// Begin marks the commands as possibly in the log and returns them. Withdrawn commands are dropped.
 func (b *Batch) Begin() Commands {
 	live := make(Commands, 0, len(b.commands))
 	for _, p := range b.commands {
@@ -39,21 +38,21 @@ func (b *Batch) Begin() Commands {
 	return live
 }
 
-// Retract takes the commands back after an attempt without effect. Those whose callers were told that the outcome is
-// unknown are not tried again: nobody waits for them.
+// Retract requeues the commands after an attempt that had no effect. Abandoned commands, whose callers already got an
+// unknown outcome, are not retried.
 func (b *Batch) Retract() {
 	for _, p := range b.commands {
 		p.stage.CompareAndSwap(stageSent, stageQueued)
 	}
 }
 
-// Fail answers all commands with err; those that are answered already keep their answer.
+// Fail completes all commands with err. Already completed commands keep their result.
 func (b *Batch) Fail(err error) { b.commands.Fail(err) }
 
-// Commands are those of a batch that may be in the log.
+// Commands holds the commands of a batch that may be in the log.
 type Commands []*pending
 
-// Encoded are the commands as the log takes them.
+// Encoded returns the encoded commands.
 func (c Commands) Encoded() [][]byte {
 	all := make([][]byte, len(c))
 	for i, p := range c {
@@ -62,17 +61,16 @@ func (c Commands) Encoded() [][]byte {
 	return all
 }
 
-// Fail answers all commands with err; those that are answered already keep their answer.
+// Fail completes all commands with err. Already completed commands keep their result.
 func (c Commands) Fail(err error) {
 	for _, p := range c {
-		p.answer(outcome{err: err})
+		p.complete(outcome{err: err})
 	}
 }
 
-// Answer gives each command its result, and the index of the entry that it was applied with. There are as many results
-// as commands.
-func (c Commands) Answer(index uint64, results []*fsmpb.Result) {
+// Complete delivers each command's result and the index of its entry. results must have one element per command.
+func (c Commands) Complete(index uint64, results []*fsmpb.Result) {
 	for i, p := range c {
-		p.answer(outcome{result: results[i], index: index})
+		p.complete(outcome{result: results[i], index: index})
 	}
 }

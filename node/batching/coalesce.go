@@ -9,87 +9,87 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Rounds lets one question answer all callers who wait. A caller who comes during a round joins the next one: the
-// question must begin after its callers did. In a crowd, a question waits for company: see Linger.
-type Rounds[T any] struct {
-	most int
-	ask  func(callers int) (T, error)
-	try  func(ctx context.Context) (T, error) // nil = none
+// Coalescer serves all waiting callers with one query. A caller that arrives during a query joins the next one, because
+// a query must start after its callers' calls. Under load a query waits for more callers; see Linger.
+type Coalescer[T any] struct {
+	maxWaiting int
+	query      func(callers int) (T, error)
+	try        func(ctx context.Context) (T, error) // may be nil
 
 	mu       sync.Mutex
-	waiting  []caller[T] // for the next question
-	asked    []caller[T] // for the one under way
+	waiting  []caller[T] // for the next query
+	inFlight []caller[T] // callers of the current query
 	running  bool
-	number   int         // of the question under way
-	slow     bool        // it takes long
-	timer    *time.Timer // looks for slow questions
+	number   int         // of the current query
+	slow     bool        // the current query is slow
+	timer    *time.Timer // detects slow queries
 	watching bool        // the timer is set
-	watched  int         // the number at its last look
+	watched  int         // number when the timer last fired
 
-	linger    Linger
-	gathering bool          // the next question waits for company
-	enough    chan struct{} // holds a value when it has that; gathering is false then
-	patience  *time.Timer   // of the question that waits; nil until the first one has
+	linger      Linger
+	gathering   bool          // the next query is waiting for more callers
+	enough      chan struct{} // signaled when it has enough; gathering is then false
+	lingerTimer *time.Timer   // limits gathering; created on first use
 }
 
-// roundPatience is how long a question may last before its callers look at their contexts, too: up to twice as long. A
-// context with a timeout makes a timer when somebody waits for it, and nearly every question is over much earlier.
-const roundPatience = 50 * time.Millisecond
+// slowRoundThreshold is how long a query may run before its callers also select on their contexts (up to twice as
+// long). Waiting on a context with a timeout creates a timer, and nearly every query finishes much sooner.
+const slowRoundThreshold = 50 * time.Millisecond
 
-// A question may wait for company for so many times what the last one took, but not longer than that. It takes long
-// where processors are busy, and there company pays.
+// A query lingers for up to roundLingerFactor times the last query's latency, capped at maxRoundLinger. Queries are
+// slow when CPUs are busy, which is when coalescing pays off.
 const (
-	roundLinger    = 4
-	maxRoundLinger = 4 * time.Millisecond
+	roundLingerFactor = 4
+	maxRoundLinger    = 4 * time.Millisecond
 )
 
 type caller[T any] struct {
-	done chan<- reply[T]
-	told bool // that it is slow; guarded by Rounds.mu
+	done     chan<- reply[T]
+	notified bool // that the query is slow; guarded by Coalescer.mu
 }
 
 type reply[T any] struct {
-	answer T
+	result T
 	err    error
-	slow   bool // no answer yet: the caller shall look at its context, too
+	slow   bool // no result yet: the caller must also select on its context
 }
 
-// tellSlow is called with Rounds.mu held.
-func (c *caller[T]) tellSlow() {
-	if !c.told {
-		c.told = true
+// notifySlow is called with Coalescer.mu held.
+func (c *caller[T]) notifySlow() {
+	if !c.notified {
+		c.notified = true
 		c.done <- reply[T]{slow: true}
 	}
 }
 
-// NewRounds makes rounds for at most so many callers that wait for one. ask asks the question, for so many callers,
-// on a goroutine of its own. It bounds its own time.
-func NewRounds[T any](most int, ask func(callers int) (T, error)) *Rounds[T] {
-	return &Rounds[T]{
-		most: most, ask: ask, enough: make(chan struct{}, 1),
-		linger: Linger{PatientBelow: math.MaxInt},
+// NewCoalescer returns a Coalescer for up to maxWaiting waiting callers. query is called on a separate goroutine with
+// the number of callers it serves, and must enforce its own timeout.
+func NewCoalescer[T any](maxWaiting int, query func(callers int) (T, error)) *Coalescer[T] {
+	return &Coalescer[T]{
+		maxWaiting: maxWaiting, query: query, enough: make(chan struct{}, 1),
+		linger: Linger{ExtendBelow: math.MaxInt},
 	}
 }
 
-// TryFirst lets a caller who finds nobody waiting ask by itself, which spares it two changes of goroutines. try asks
-// once, and returns when ctx ends. After an error, the caller waits for the usual question.
-func (r *Rounds[T]) TryFirst(try func(ctx context.Context) (T, error)) { r.try = try }
+// TryFirst lets an uncontended caller run try on its own goroutine, which saves two goroutine switches. try makes one
+// attempt and must return when ctx is done. After an error, the caller waits for a regular query.
+func (r *Coalescer[T]) TryFirst(try func(ctx context.Context) (T, error)) { r.try = try }
 
-// Wait returns the answer to a question that began after the call. Errors besides those of the question:
-// CodeOverloaded, and CodeNoQuorum when ctx ends, which is noticed within 100 ms.
-func (r *Rounds[T]) Wait(ctx context.Context) (T, error) {
+// Wait returns the result of a query that started after the call. Besides the query's errors, it returns
+// CodeOverloaded, or CodeNoQuorum within 100 ms after ctx is done.
+func (r *Coalescer[T]) Wait(ctx context.Context) (T, error) {
 	if ctx.Err() != nil {
 		var none T
 		return none, session.ErrNoQuorum()
 	}
 	if r.try != nil && r.begin() {
-		answer, err := r.try(ctx)
-		r.handOver()
+		result, err := r.try(ctx)
+		r.release()
 		if err == nil {
-			return answer, nil
+			return result, nil
 		}
 	}
-	done := make(chan reply[T], 2) // one that says slow and the answer, so that nobody waits for a caller
+	done := make(chan reply[T], 2) // holds the slow notice and the result, so sends never block
 	if !r.join(done) {
 		var none T
 		return none, &session.Error{
@@ -100,22 +100,22 @@ func (r *Rounds[T]) Wait(ctx context.Context) (T, error) {
 	}
 	a := <-done
 	if !a.slow {
-		return a.answer, a.err
+		return a.result, a.err
 	}
 	select {
 	case a := <-done:
-		return a.answer, a.err
+		return a.result, a.err
 	case <-ctx.Done():
 		var none T
 		return none, session.ErrNoQuorum()
 	}
 }
 
-// begin reports whether the caller may ask: nobody does, and no company is expected.
-func (r *Rounds[T]) begin() bool {
+// begin reports whether the caller may query directly: no query is running and no other callers are expected.
+func (r *Coalescer[T]) begin() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.running || r.linger.Enough() > 1 {
+	if r.running || r.linger.TargetSize() > 1 {
 		return false
 	}
 	r.running = true
@@ -123,8 +123,8 @@ func (r *Rounds[T]) begin() bool {
 	return true
 }
 
-// handOver lets those ask who came after begin.
-func (r *Rounds[T]) handOver() {
+// release starts a query for the callers that arrived after begin.
+func (r *Coalescer[T]) release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.running = len(r.waiting) > 0; r.running {
@@ -132,15 +132,15 @@ func (r *Rounds[T]) handOver() {
 	}
 }
 
-func (r *Rounds[T]) join(done chan<- reply[T]) bool {
+func (r *Coalescer[T]) join(done chan<- reply[T]) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.waiting) >= r.most {
+	if len(r.waiting) >= r.maxWaiting {
 		return false
 	}
 	c := caller[T]{done: done}
 	if r.slow {
-		c.tellSlow()
+		c.notifySlow()
 	}
 	r.waiting = append(r.waiting, c)
 	if r.gathering && r.hasEnough() {
@@ -154,8 +154,8 @@ func (r *Rounds[T]) join(done chan<- reply[T]) bool {
 	return true
 }
 
-// run goes on while callers wait.
-func (r *Rounds[T]) run() {
+// run runs queries while callers are waiting.
+func (r *Coalescer[T]) run() {
 	for {
 		r.gather()
 		round := r.next()
@@ -163,71 +163,73 @@ func (r *Rounds[T]) run() {
 			return
 		}
 		began := time.Now()
-		answer, err := r.ask(len(round))
+		result, err := r.query(len(round))
 		r.done(len(round), time.Since(began))
 		for i := range round {
-			round[i].done <- reply[T]{answer: answer, err: err}
+			round[i].done <- reply[T]{result: result, err: err}
 		}
 	}
 }
 
-// gather returns when the next question has enough company, or has waited for it long enough.
-func (r *Rounds[T]) gather() {
+// gather waits until the next query has enough callers or has lingered long enough.
+func (r *Coalescer[T]) gather() {
 	if !r.beginGathering() {
 		return
 	}
 	select {
 	case <-r.enough:
-		r.patience.Stop()
+		r.lingerTimer.Stop()
 		return
-	case <-r.patience.C:
+	case <-r.lingerTimer.C:
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.gathering { // the company came just now
+	if !r.gathering { // the target was reached just now
 		<-r.enough
 	}
 	r.gathering = false
 }
 
-func (r *Rounds[T]) beginGathering() bool {
+func (r *Coalescer[T]) beginGathering() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.waiting) == 0 || r.hasEnough() {
 		return false
 	}
-	if r.patience == nil {
-		r.patience = time.NewTimer(r.linger.Patience())
+	if r.lingerTimer == nil {
+		r.lingerTimer = time.NewTimer(r.linger.MaxDelay())
 	} else {
-		r.patience.Reset(r.linger.Patience())
+		r.lingerTimer.Reset(r.linger.MaxDelay())
 	}
 	r.gathering = true
 	return true
 }
 
-// hasEnough is called with Rounds.mu held. More than most never wait.
-func (r *Rounds[T]) hasEnough() bool { return len(r.waiting) >= min(r.linger.Enough(), r.most) }
+// hasEnough is called with Coalescer.mu held. No more than maxWaiting callers can wait.
+func (r *Coalescer[T]) hasEnough() bool {
+	return len(r.waiting) >= min(r.linger.TargetSize(), r.maxWaiting)
+}
 
-func (r *Rounds[T]) done(callers int, took time.Duration) {
+func (r *Coalescer[T]) done(callers int, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.linger.Done(callers, len(r.waiting), took)
-	r.linger.Most = max(1, min(roundLinger*took, maxRoundLinger)) // 0 would mean 10 ms
+	r.linger.Max = max(1, min(roundLingerFactor*took, maxRoundLinger)) // 0 would mean 10 ms
 }
 
 // next begins a round, and returns its callers.
-func (r *Rounds[T]) next() []caller[T] {
+func (r *Coalescer[T]) next() []caller[T] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.asked, r.waiting = r.waiting, nil
-	if r.running = len(r.asked) > 0; r.running {
+	r.inFlight, r.waiting = r.waiting, nil
+	if r.running = len(r.inFlight) > 0; r.running {
 		r.beginLocked()
 	}
-	return r.asked
+	return r.inFlight
 }
 
-// beginLocked notes that a question begins, and sees to it that somebody notices if it takes long.
-func (r *Rounds[T]) beginLocked() {
+// beginLocked records the start of a query and arms the slow-query timer.
+func (r *Coalescer[T]) beginLocked() {
 	r.number++
 	r.slow = false
 	if !r.watching {
@@ -236,16 +238,16 @@ func (r *Rounds[T]) beginLocked() {
 	}
 }
 
-func (r *Rounds[T]) watchLater() {
+func (r *Coalescer[T]) watchLater() {
 	if r.timer == nil {
-		r.timer = time.AfterFunc(roundPatience, r.watch)
+		r.timer = time.AfterFunc(slowRoundThreshold, r.watch)
 	} else {
-		r.timer.Reset(roundPatience)
+		r.timer.Reset(slowRoundThreshold)
 	}
 }
 
-// watch tells all callers when the question under way is still the one of the last look.
-func (r *Rounds[T]) watch() {
+// watch notifies all callers if the same query was already running when the timer last fired.
+func (r *Coalescer[T]) watch() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.watching = r.running; !r.running {
@@ -253,11 +255,11 @@ func (r *Rounds[T]) watch() {
 	}
 	if r.number == r.watched && !r.slow {
 		r.slow = true
-		for i := range r.asked {
-			r.asked[i].tellSlow()
+		for i := range r.inFlight {
+			r.inFlight[i].notifySlow()
 		}
 		for i := range r.waiting {
-			r.waiting[i].tellSlow()
+			r.waiting[i].notifySlow()
 		}
 	}
 	r.watched = r.number

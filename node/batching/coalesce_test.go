@@ -13,35 +13,35 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestALoneCallerIsAskedForAtOnce, by a question that began after the call.
-func TestALoneCallerIsAskedForAtOnce(t *testing.T) {
+// The query must start after the call.
+func TestCoalescer_LoneCallerQueriesImmediately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const way = time.Millisecond
-		r := batching.NewRounds(10, func(int) (time.Time, error) {
-			asked := time.Now()
+		r := batching.NewCoalescer(10, func(int) (time.Time, error) {
+			startedAt := time.Now()
 			time.Sleep(way)
-			return asked, nil
+			return startedAt, nil
 		})
 		for range 10 {
 			called := time.Now()
-			asked, err := r.Wait(t.Context())
-			if took := time.Since(called); err != nil || asked.Before(called) || took != way {
-				t.Errorf("got %v after %v, %v; want an answer after %v", asked, took, err, way)
+			startedAt, err := r.Wait(t.Context())
+			if took := time.Since(called); err != nil || startedAt.Before(called) || took != way {
+				t.Errorf("got %v after %v, %v; want a result after %v", startedAt, took, err, way)
 			}
 			time.Sleep(way)
 		}
 	})
 }
 
-// TestNoAnswerIsOlderThanItsCaller, although others have given up meanwhile.
-func TestNoAnswerIsOlderThanItsCaller(t *testing.T) {
+// No result predates its call, even if other callers gave up meanwhile.
+func TestCoalescer_QueryStartsAfterCall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := batching.NewRounds(1000, func(int) (time.Time, error) {
-			asked := time.Now()
+		r := batching.NewCoalescer(1000, func(int) (time.Time, error) {
+			startedAt := time.Now()
 			time.Sleep(time.Millisecond)
-			return asked, nil
+			return startedAt, nil
 		})
 		var all sync.WaitGroup
 		for i := range 30 {
@@ -49,8 +49,8 @@ func TestNoAnswerIsOlderThanItsCaller(t *testing.T) {
 				for range 100 {
 					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i+1)*100*time.Microsecond)
 					called := time.Now()
-					if asked, err := r.Wait(ctx); err == nil && asked.Before(called) {
-						t.Errorf("a question of %v answers a call of %v", asked, called)
+					if startedAt, err := r.Wait(ctx); err == nil && startedAt.Before(called) {
+						t.Errorf("a query at %v served a call at %v", startedAt, called)
 					}
 					cancel()
 				}
@@ -60,15 +60,15 @@ func TestNoAnswerIsOlderThanItsCaller(t *testing.T) {
 		if _, err := r.Wait(t.Context()); err != nil {
 			t.Error(err)
 		}
-		synctest.Wait() // the goroutine that asks has ended
+		synctest.Wait() // the query goroutine has exited
 	})
 }
 
-// TestCallersOfASlowQuestionGiveUp when their time is over, and the others still get its answer.
-func TestCallersOfASlowQuestionGiveUp(t *testing.T) {
+// Callers of a slow query return when they time out, and the others still get its result.
+func TestCoalescer_CallerTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := batching.NewRounds(10, func(int) (int, error) {
+		r := batching.NewCoalescer(10, func(int) (int, error) {
 			time.Sleep(time.Second)
 			return 7, nil
 		})
@@ -84,8 +84,8 @@ func TestCallersOfASlowQuestionGiveUp(t *testing.T) {
 				}
 			})
 			all.Go(func() {
-				if answer, err := r.Wait(t.Context()); err != nil || answer != 7 {
-					t.Errorf("caller %d: got %d, %v", i, answer, err)
+				if result, err := r.Wait(t.Context()); err != nil || result != 7 {
+					t.Errorf("caller %d: got %d, %v", i, result, err)
 				}
 			})
 			time.Sleep(time.Duration(i) * 50 * time.Millisecond)
@@ -94,19 +94,18 @@ func TestCallersOfASlowQuestionGiveUp(t *testing.T) {
 	})
 }
 
-// TestACrowdSharesItsQuestions, although its members come back one after the other. Who comes alone after it waits for
-// company once, and not for long.
-func TestACrowdSharesItsQuestions(t *testing.T) {
+// Concurrent callers share queries although they return one by one. A later lone caller lingers once, briefly.
+func TestCoalescer_SharesQueriesUnderLoad(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const (
 			crowd = 20
 			way   = time.Millisecond
 		)
-		questions, answers := 0, 0
-		r := batching.NewRounds(1000, func(callers int) (int, error) {
-			questions++
-			answers += callers
+		queries, results := 0, 0
+		r := batching.NewCoalescer(1000, func(callers int) (int, error) {
+			queries++
+			results += callers
 			time.Sleep(way)
 			return 0, nil
 		})
@@ -126,62 +125,61 @@ func TestACrowdSharesItsQuestions(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if answers < questions*crowd*3/4 {
-			t.Errorf("%d questions for %d calls of a crowd of %d", questions, answers, crowd)
+		if results < queries*crowd*3/4 {
+			t.Errorf("%d questions for %d calls of a crowd of %d", queries, results, crowd)
 		}
-		for _, most := range []time.Duration{5 * way, way, way} {
+		for _, limit := range []time.Duration{5 * way, way, way} {
 			time.Sleep(time.Second)
-			if took := wait(); took > most {
-				t.Errorf("a lone caller waited %v, want at most %v", took, most)
+			if took := wait(); took > limit {
+				t.Errorf("a lone caller waited %v, want at most %v", took, limit)
 			}
 		}
 	})
 }
 
-// TestAFullQueueWaitsForNoCompany: whoever comes is refused until the next question begins.
-func TestAFullQueueWaitsForNoCompany(t *testing.T) {
+// With a full queue, new callers are rejected until the next query starts.
+func TestCoalescer_FullQueueDoesNotLinger(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const (
-			most = 8
-			way  = time.Millisecond
+			limit = 8
+			way   = time.Millisecond
 		)
 		var began []time.Time
-		r := batching.NewRounds(most, func(int) (int, error) {
+		r := batching.NewCoalescer(limit, func(int) (int, error) {
 			began = append(began, time.Now())
 			time.Sleep(way)
 			return 0, nil
 		})
 		var all sync.WaitGroup
 		for end := time.Now().Add(20 * way); time.Now().Before(end); time.Sleep(way / 10) {
-			for range most {
+			for range limit {
 				all.Go(func() { _, _ = r.Wait(t.Context()) })
 			}
 		}
 		all.Wait()
 		for i := range began[1:] {
 			if pause := began[i+1].Sub(began[i]) - way; pause != 0 {
-				t.Errorf("question %d waited %v for callers who were refused", i+1, pause)
+				t.Errorf("query %d waited %v for callers that were rejected", i+1, pause)
 			}
 		}
 	})
 }
 
-// TestNobodyWaitsLongForCompany, whatever questions and callers do: a question begins at most 4 ms after the one before
-// has ended, if somebody waits for it.
-func TestNobodyWaitsLongForCompany(t *testing.T) {
+// If a caller is waiting, a query starts at most 4 ms after the previous one has finished.
+func TestCoalescer_LimitsLinger(t *testing.T) {
 	t.Parallel()
-	for _, most := range []int{5, 1000} {
+	for _, limit := range []int{5, 1000} {
 		for seed := range uint64(5) {
-			synctest.Test(t, func(t *testing.T) { crowds(t, most, rand.New(rand.NewPCG(seed, 0))) })
+			synctest.Test(t, func(t *testing.T) { runBursts(t, limit, rand.New(rand.NewPCG(seed, 0))) })
 		}
 	}
 }
 
-// question says when it was asked, and when the one before had ended.
-type question struct{ before, asked time.Time }
+// queryTimes records when a query started and when the previous one finished.
+type queryTimes struct{ before, started time.Time }
 
-func crowds(t *testing.T, most int, random *rand.Rand) {
+func runBursts(t *testing.T, limit int, random *rand.Rand) {
 	var (
 		mu    sync.Mutex
 		ended time.Time
@@ -191,23 +189,23 @@ func crowds(t *testing.T, most int, random *rand.Rand) {
 		defer mu.Unlock()
 		return random.IntN(n)
 	}
-	ask := func(way time.Duration) (question, error) {
+	query := func(way time.Duration) (queryTimes, error) {
 		mu.Lock()
-		q := question{ended, time.Now()}
+		q := queryTimes{ended, time.Now()}
 		mu.Unlock()
 		time.Sleep(way)
 		mu.Lock()
 		defer mu.Unlock()
 		ended = time.Now()
 		if random.IntN(10) == 0 {
-			return q, errors.New("no answer")
+			return q, errors.New("no response")
 		}
 		return q, nil
 	}
-	r := batching.NewRounds(most, func(int) (question, error) {
-		return ask(time.Duration(below(3)) * time.Millisecond)
+	r := batching.NewCoalescer(limit, func(int) (queryTimes, error) {
+		return query(time.Duration(below(3)) * time.Millisecond)
 	})
-	r.TryFirst(func(context.Context) (question, error) { return ask(time.Millisecond) })
+	r.TryFirst(func(context.Context) (queryTimes, error) { return query(time.Millisecond) })
 	call := func() {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(below(1000))*time.Millisecond)
 		defer cancel()
@@ -220,12 +218,12 @@ func crowds(t *testing.T, most int, random *rand.Rand) {
 		if q.before.After(called) {
 			free = q.before
 		}
-		if waited := q.asked.Sub(free); waited < 0 || waited > 4*time.Millisecond {
+		if waited := q.started.Sub(free); waited < 0 || waited > 4*time.Millisecond {
 			t.Errorf("a question began %v after it could", waited)
 		}
 	}
 	var all sync.WaitGroup
-	for range 10 { // crowds that come, stay for a while and leave
+	for range 10 { // bursts of callers that arrive, stay a while and leave
 		calls := below(20)
 		for range below(40) {
 			all.Go(func() {

@@ -1,3 +1,3 @@
-// Package batching gathers the commands of one server into batches, which share an entry of the log and an outcome. It
-// does not know what the log is: whoever delivers a batch says what became of it.
+// Package batching groups one server's commands into batches that share a log entry and an outcome. It is independent
+// of the log: the caller's deliver function sends each batch and reports its outcome.
 package batching

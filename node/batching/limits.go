@@ -1,18 +1,18 @@
 package batching
 
-// MaxCommandBytes is the longest command under these limits: three quarters of a batch. The longest one that is needed
-// is a log-in with all attributes that a session can have, or one of these sealed anew.
+// MaxCommandBytes returns the maximum size of a command: three quarters of a batch. The largest command needed is a
+// login with the maximum of attributes, or such a session sealed again.
 func (l Limits) MaxCommandBytes() int { return l.BatchBytes / 4 * 3 }
 
-// Limits bound what an outbox holds and sends. All numbers are positive.
+// Limits bounds what an Outbox queues and sends. All numbers must be positive.
 type Limits struct {
-	QueueCommands   int // commands that wait before others are refused
-	QueueBytes      int // bytes of those
+	QueueCommands   int // queued commands; further ones are rejected
+	QueueBytes      int // total size of queued commands
 	BatchCommands   int // commands in one batch
 	BatchBytes      int // bytes in one batch; a single command has at most MaxCommandBytes
-	BatchesInFlight int // batches under way at once; the next one fills meanwhile
+	BatchesInFlight int // concurrent batches; the next one fills meanwhile
 
-	// Patient makes batches wait longer for company. It is for a log whose entries cost much, whatever is in them: over
-	// three nodes of a Raft cluster one takes as much processor time as ten to twenty commands.
-	Patient bool
+	// ExtendedLinger makes batches wait longer for more commands. It is for logs with a high fixed cost per entry: on a
+	// three-node Raft cluster, an entry takes as much CPU time as ten to twenty commands.
+	ExtendedLinger bool
 }

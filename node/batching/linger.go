@@ -2,72 +2,70 @@ package batching
 
 import "time"
 
-// maxLinger and maxPatientLinger bound how long a batch waits for company.
+// maxLinger and maxExtendedLinger limit how long a batch waits for more commands.
 const (
-	maxLinger        = 3 * time.Millisecond
-	maxPatientLinger = 10 * time.Millisecond
+	maxLinger         = 3 * time.Millisecond
+	maxExtendedLinger = 10 * time.Millisecond
 )
 
-// Linger says how long a batch may wait for company before it goes.
+// Linger decides how long a batch waits for more commands before it is sent.
 //
-// When a batch is answered its callers come back one after the other. If the first of them started the next batch at
-// once, it would travel nearly alone and all others would wait for its whole way. Commands that came meanwhile would
-// make it half of what it could be: half of the callers would always travel while the other half waits. So a batch
-// waits until most of the callers are there: as many as were in the last one and queued behind it. But it waits for no
-// longer than half of what a batch takes, and a lone caller never does.
+// When a batch completes, its callers return one by one. If the first of them started the next batch immediately, that
+// batch would be nearly empty and all others would wait a full round trip. The callers would settle into two
+// alternating batches of half the possible size. A batch therefore waits for most of the expected callers: those in the
+// last batch and those queued behind it. It waits at most half a batch's latency, and a lone caller never waits.
 type Linger struct {
-	// PatientBelow makes batches of fewer callers wait for as long as the last one took: see Limits.Patient. While the
-	// callers do come back, the next batch waits even longer. One batch in probeEvery tries whether they would. With more
-	// callers patience does not pay: many share then what an entry costs.
-	PatientBelow int
-	// Most bounds how long a batch waits. 0 = 10 ms.
-	Most time.Duration
+	// ExtendBelow is the number of callers below which a batch waits for the full latency of the last one; see
+	// Limits.ExtendedLinger. As long as the callers do return, it waits even longer, and one batch in probeEvery tests
+	// whether they would. With more callers the extra wait does not pay, because they already share the entry's cost.
+	ExtendBelow int
+	// Max limits how long a batch waits. 0 means 10 ms.
+	Max time.Duration
 
-	callers  int           // in the last batch and queued behind it when it was done
-	took     time.Duration // by the last batch
-	complete bool          // the last batch had enough company
-	batches  int
+	callers       int           // in the last batch and queued behind it when it was done
+	took          time.Duration // latency of the last batch
+	reachedTarget bool          // by the last batch
+	batches       int
 }
 
-// probeEvery is how many patient batches go for one that waits longer than the last one took, although that had not
-// enough company.
+// probeEvery is how often an extended batch waits the maximum time although the previous one missed its target size.
 const probeEvery = 8
 
-// worthwhile is the size from which on waiting for company can pay.
-const worthwhile = 4
+// minLingerCallers is the number of callers from which waiting can pay off.
+const minLingerCallers = 4
 
-// Done takes in how the last batch went: its size, what was queued behind it at its end, and its time.
+// Done records the last batch's size, the commands queued behind it when it completed, and its latency.
 func (l *Linger) Done(size, queued int, took time.Duration) {
-	l.complete = size >= l.Enough()
+	l.reachedTarget = size >= l.TargetSize()
 	l.callers, l.took = size+queued, took
 	l.batches++
 }
 
-// Enough is the size at which a batch goes without waiting.
-func (l *Linger) Enough() int {
-	if l.callers < worthwhile {
+// TargetSize returns the size at which a batch is sent without waiting.
+func (l *Linger) TargetSize() int {
+	if l.callers < minLingerCallers {
 		return 1
 	}
-	if l.patient() {
+	if l.extended() {
 		return l.callers * 31 / 32
 	}
 	return l.callers * 7 / 8
 }
 
-// Patience is how long a batch may wait for that size.
-func (l *Linger) Patience() time.Duration {
-	most := maxPatientLinger
-	if l.Most > 0 {
-		most = l.Most
+// MaxDelay returns how long a batch waits to reach TargetSize.
+func (l *Linger) MaxDelay() time.Duration {
+	limit := maxExtendedLinger
+	if l.Max > 0 {
+		limit = l.Max
 	}
 	switch {
-	case !l.patient():
-		return min(l.took/2, maxLinger, most)
-	case l.complete, l.batches%probeEvery == 0:
-		return most
+	case !l.extended():
+		return min(l.took/2, maxLinger, limit)
+	case l.reachedTarget, l.batches%probeEvery == 0:
+		return limit
 	default:
-		return min(l.took, most)
+		return min(l.took, limit)
 	}
 }
 
-func (l *Linger) patient() bool { return l.callers < l.PatientBelow }
+func (l *Linger) extended() bool { return l.callers < l.ExtendBelow }

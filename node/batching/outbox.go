@@ -13,15 +13,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The stages of a pending command. Only in stageQueued may its caller withdraw it and say "certainly not done".
+// The stages of a pending command. Only a queued command can be withdrawn as definitely not executed.
 const (
 	stageQueued    int32 = iota // in no batch that a leader may have
 	stageSent                   // in a batch that may be in the log
-	stageWithdrawn              // the caller went away while it was queued
-	stageAbandoned              // the caller went away while it was sent: it was told that the outcome is unknown
+	stageWithdrawn              // the caller gave up while it was queued
+	stageAbandoned              // the caller gave up after it was sent, with an unknown outcome
 )
 
-// pending is one command on its way through the log.
+// pending is a submitted command that has not completed.
 type pending struct {
 	encoded []byte
 	stage   atomic.Int32
@@ -32,72 +32,72 @@ func newPending(encoded []byte) *pending {
 	return &pending{encoded: encoded, done: make(chan outcome, 1)}
 }
 
-// answer gives the command its outcome; the first one counts.
-func (p *pending) answer(o outcome) {
+// complete delivers the command's outcome. Only the first call has an effect.
+func (p *pending) complete(o outcome) {
 	select {
 	case p.done <- o:
 	default:
 	}
 }
 
-// outcome is what became of a command.
+// outcome is the result of a command.
 type outcome struct {
 	result *fsmpb.Result
 	index  uint64
 	err    error
 }
 
-// Outbox gathers the commands of this node into batches and sees each batch through to its outcome.
+// Outbox groups this node's commands into batches and drives each batch to completion.
 //
-// Batching is natural: while BatchesInFlight batches are under way, the next one fills.
+// While BatchesInFlight batches are pending, the next one fills.
 type Outbox struct {
-	deliver func(*Batch) // sees one batch through; on a goroutine of its own
-	slow    sandglass
+	deliver   func(*Batch) // completes one batch; runs on its own goroutine
+	slowTimer coarseTimer
 
-	mu      sync.Mutex
-	queue   []*pending
-	bytes   int // of the commands in the queue
-	active  int // batches under way
-	closed  bool
-	linger  Linger
-	timer   *time.Timer // a batch waits for company; nil = none does
-	idle    *sync.Cond  // signalled when active falls
-	limits  Limits
-	metrics metric.Set
-	sizes   prometheus.Histogram
-	refused prometheus.Counter
+	mu       sync.Mutex
+	queue    []*pending
+	bytes    int // of the commands in the queue
+	active   int // batches in flight
+	closed   bool
+	linger   Linger
+	timer    *time.Timer // non-nil while a batch lingers
+	idle     *sync.Cond  // signaled when active decreases
+	limits   Limits
+	metrics  metric.Set
+	sizes    prometheus.Histogram
+	rejected prometheus.Counter
 }
 
-// patientBelow is Linger.PatientBelow of one node.
-const patientBelow = 40
+// extendBelow is Linger.ExtendBelow for one node.
+const extendBelow = 40
 
-// New makes an outbox. deliver sees one batch through, on a goroutine of its own: it returns when each command is
-// answered, or withdrawn by its caller.
+// New returns an Outbox. deliver is called on its own goroutine for each batch, and must return once every command has
+// completed or was withdrawn by its caller.
 func New(l Limits, deliver func(*Batch)) *Outbox {
 	o := &Outbox{deliver: deliver, limits: l}
 	o.sizes = o.metrics.Counts("batch_commands", "Commands in a batch that this node sent to the leader.")
-	o.refused = o.metrics.Counter("writes_rejected_total", "Writes refused because the queue was full.")
-	if l.Patient {
-		o.linger.PatientBelow = patientBelow
+	o.rejected = o.metrics.Counter("writes_rejected_total", "Writes rejected because the queue was full.")
+	if l.ExtendedLinger {
+		o.linger.ExtendBelow = extendBelow
 	}
 	o.idle = sync.NewCond(&o.mu)
 	return o
 }
 
-// Collectors are the outbox's metrics.
+// Collectors returns the outbox's metrics.
 func (o *Outbox) Collectors() []prometheus.Collector { return o.metrics }
 
-// Submit sends one command through the log and waits for its result. It returns the index of its entry, too. Errors:
-// CodeOverloaded, CodeNoQuorum, CodeUnavailable and CodeTooLarge (certainly not done), CodeOutcomeUnknown. It notices
-// the end of ctx within 100 ms.
+// Submit appends one command to the log and returns its result and the index of its entry. After CodeOverloaded,
+// CodeNoQuorum, CodeUnavailable or CodeTooLarge the command was definitely not executed; after CodeOutcomeUnknown it
+// may have been. Submit notices that ctx is done within 100 ms.
 func (o *Outbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	encoded, err := c.MarshalVT()
 	if err != nil {
 		return nil, 0, session.ErrInternal("encode command", err)
 	}
-	if most := o.limits.MaxCommandBytes(); len(encoded) > most {
+	if limit := o.limits.MaxCommandBytes(); len(encoded) > limit {
 		return nil, 0, session.TooLarge(
-			"", "the request needs a log entry of %d bytes, at most %d are allowed", len(encoded), most,
+			"", "the request needs a log entry of %d bytes, at most %d are allowed", len(encoded), limit,
 		)
 	}
 	p := newPending(encoded)
@@ -107,30 +107,29 @@ func (o *Outbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, u
 	select {
 	case out := <-p.done:
 		return out.result, out.index, out.err
-	case <-o.slow.begin():
+	case <-o.slowTimer.after():
 	}
 	select {
 	case out := <-p.done:
 		return out.result, out.index, out.err
 	case <-ctx.Done():
-		return p.giveUp()
+		return p.abandon()
 	}
 }
 
-// giveUp answers for a caller whose time is over. A command that is on its way in this moment may be known to have gone
-// nowhere in the next, when the leader cannot be reached: a short while makes the difference between "not done" and
-// "unknown".
-func (p *pending) giveUp() (*fsmpb.Result, uint64, error) {
-	moment := time.NewTicker(lastMoment / 10)
-	defer moment.Stop()
-	for end := time.Now().Add(lastMoment); ; {
+// abandon returns the result for a caller whose context is done. It waits briefly, because an in-flight command may
+// turn out not to have reached the leader, which turns "unknown" into "not executed".
+func (p *pending) abandon() (*fsmpb.Result, uint64, error) {
+	poll := time.NewTicker(abandonGrace / 10)
+	defer poll.Stop()
+	for end := time.Now().Add(abandonGrace); ; {
 		if p.stage.CompareAndSwap(stageQueued, stageWithdrawn) {
 			return nil, 0, session.ErrNoQuorum()
 		}
 		select {
 		case out := <-p.done:
 			return out.result, out.index, out.err
-		case <-moment.C:
+		case <-poll.C:
 		}
 		if time.Now().After(end) && p.stage.CompareAndSwap(stageSent, stageAbandoned) {
 			return nil, 0, session.ErrOutcomeUnknown()
@@ -138,8 +137,8 @@ func (p *pending) giveUp() (*fsmpb.Result, uint64, error) {
 	}
 }
 
-// lastMoment is how long a caller whose time is over still waits for the outcome of a command on its way.
-const lastMoment = 50 * time.Millisecond
+// abandonGrace is how long a timed-out caller still waits for the outcome of an in-flight command.
+const abandonGrace = 50 * time.Millisecond
 
 func (o *Outbox) enqueue(p *pending) error {
 	o.mu.Lock()
@@ -148,7 +147,7 @@ func (o *Outbox) enqueue(p *pending) error {
 	case o.closed:
 		return session.ErrStopping()
 	case o.fullLocked(p) && !o.sweepLocked(p):
-		o.refused.Inc()
+		o.rejected.Inc()
 		return &session.Error{Code: session.CodeOverloaded, Message: "the queue of writes is full", RetryAfter: time.Second}
 	}
 	o.queue = append(o.queue, p)
@@ -161,8 +160,8 @@ func (o *Outbox) fullLocked(p *pending) bool {
 	return len(o.queue) >= o.limits.QueueCommands || o.bytes+len(p.encoded) > o.limits.QueueBytes
 }
 
-// sweepLocked drops commands whose callers have gone and reports whether there is room now. Without it a long loss of
-// the majority would fill the queue with the dead.
+// sweepLocked drops withdrawn commands and reports whether p fits now. Without it, a long loss of quorum would fill the
+// queue with withdrawn commands.
 func (o *Outbox) sweepLocked(p *pending) bool {
 	kept := o.queue[:0]
 	o.bytes = 0
@@ -177,12 +176,12 @@ func (o *Outbox) sweepLocked(p *pending) bool {
 	return !o.fullLocked(p)
 }
 
-// startLocked starts batches as long as there is work and room, the next one perhaps a little later: see linger.
+// startLocked starts batches while there are commands and free capacity. A small batch may be delayed; see Linger.
 func (o *Outbox) startLocked() {
 	for o.active < o.limits.BatchesInFlight && len(o.queue) > 0 {
-		if len(o.queue) < o.linger.Enough() {
+		if len(o.queue) < o.linger.TargetSize() {
 			if o.timer == nil {
-				o.timer = time.AfterFunc(o.linger.Patience(), o.lingered)
+				o.timer = time.AfterFunc(o.linger.MaxDelay(), o.onLingerTimeout)
 			}
 			return
 		}
@@ -190,8 +189,8 @@ func (o *Outbox) startLocked() {
 	}
 }
 
-// lingered starts the batch that has waited for company.
-func (o *Outbox) lingered() {
+// onLingerTimeout starts the batch that has been lingering.
+func (o *Outbox) onLingerTimeout() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.timer = nil
@@ -251,18 +250,17 @@ func (o *Outbox) run(b *Batch) {
 	o.idle.Broadcast()
 }
 
-// Waiting returns how many batches are on their way, and how many commands wait for one.
+// Waiting returns the number of batches in flight and of queued commands.
 func (o *Outbox) Waiting() (batches, commands int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.active, len(o.queue)
 }
 
-// Close refuses new commands and waits until the outcome of those under way is known. It returns early, with false,
-// when ctx ends.
+// Close rejects new commands and waits for the pending ones. It returns false if ctx is done first.
 func (o *Outbox) Close(ctx context.Context) (finished bool) {
 	stop := context.AfterFunc(ctx, func() {
-		o.mu.Lock() // or the wake-up could come between the look at ctx and the wait
+		o.mu.Lock() // or the wakeup could be lost between the ctx check and the wait
 		defer o.mu.Unlock()
 		o.idle.Broadcast()
 	})

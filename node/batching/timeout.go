@@ -5,45 +5,46 @@ import (
 	"time"
 )
 
-// patience is how long a caller waits for its command before it looks at its context, too: up to twice as long. A
-// context with a timeout makes a timer when somebody waits for it, and nearly every command is done much earlier.
-const patience = 50 * time.Millisecond
+// contextCheckDelay is how long a caller waits for its command before it also selects on its context (up to twice as
+// long). Waiting on a context with a timeout creates a timer, and nearly every command completes much sooner.
+const contextCheckDelay = 50 * time.Millisecond
 
-// sandglass gives out channels that close after patience. Callers who come at about the same time share one.
-type sandglass struct {
-	mu         sync.Mutex
-	young, old chan struct{} // given out since the last turn, and before it; nil = to nobody
-	timer      *time.Timer   // runs while there is one of them
+// coarseTimer hands out channels that are closed after contextCheckDelay. Callers that arrive at about the same time
+// share one.
+type coarseTimer struct {
+	mu                sync.Mutex
+	current, previous chan struct{} // handed out since and before the last rotation; nil if unused
+	timer             *time.Timer   // runs while either channel is set
 }
 
-// begin returns a channel that closes after patience, or up to twice that.
-func (s *sandglass) begin() <-chan struct{} {
+// after returns a channel that is closed after one to two times contextCheckDelay.
+func (s *coarseTimer) after() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.young == nil {
-		s.young = make(chan struct{})
-		if s.old == nil {
-			s.turnLater()
+	if s.current == nil {
+		s.current = make(chan struct{})
+		if s.previous == nil {
+			s.scheduleRotate()
 		}
 	}
-	return s.young
+	return s.current
 }
 
-func (s *sandglass) turnLater() {
+func (s *coarseTimer) scheduleRotate() {
 	if s.timer == nil {
-		s.timer = time.AfterFunc(patience, s.turn)
+		s.timer = time.AfterFunc(contextCheckDelay, s.rotate)
 	} else {
-		s.timer.Reset(patience)
+		s.timer.Reset(contextCheckDelay)
 	}
 }
 
-func (s *sandglass) turn() {
+func (s *coarseTimer) rotate() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.old != nil {
-		close(s.old)
+	if s.previous != nil {
+		close(s.previous)
 	}
-	if s.old, s.young = s.young, nil; s.old != nil {
-		s.turnLater()
+	if s.previous, s.current = s.current, nil; s.previous != nil {
+		s.scheduleRotate()
 	}
 }

@@ -2,9 +2,9 @@ package batching
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// Field numbers of fsmpb.Entry and fsmpb.Batch. Batches travel encoded from their origin into the entry: the leader
-// only puts them side by side, so that it neither decodes nor encodes the commands of others. wire_test.go holds
-// these against the generated code.
+// Field numbers of fsmpb.Entry and fsmpb.Batch. Batches stay encoded from their origin to the entry: the leader only
+// concatenates them and never decodes other nodes' commands. wire_test.go checks these numbers against the generated
+// code.
 const (
 	entryFormatLevel = 1
 	entryClockMS     = 2
@@ -43,9 +43,10 @@ func AppendEntry(dst []byte, level uint32, clockMS int64, epoch uint64, batches 
 	return dst
 }
 
-// AppendRemoval appends an encoded fsmpb.Entry that only ends sessions, at most so many, at a clock that moves nothing.
-func AppendRemoval(dst []byte, level uint32, clockMS int64, epoch uint64, ends int) []byte {
-	return appendUint(AppendEntry(dst, level, clockMS, epoch, nil), entryEnds, uint64(ends))
+// AppendRemoval appends an encoded fsmpb.Entry that only removes up to maxSessions expired sessions. clockMS should be
+// the current replicated clock, so that time does not advance.
+func AppendRemoval(dst []byte, level uint32, clockMS int64, epoch uint64, maxSessions int) []byte {
+	return appendUint(AppendEntry(dst, level, clockMS, epoch, nil), entryEnds, uint64(maxSessions))
 }
 
 func appendUint(dst []byte, field protowire.Number, value uint64) []byte {

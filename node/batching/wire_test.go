@@ -9,8 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/batching"
 )
 
-// The leader puts encoded batches side by side; the generated code must read them as what they are.
-func TestEntryIsWhatTheStateMachineReads(t *testing.T) {
+// The leader concatenates encoded batches. The generated code must decode the result correctly.
+func TestAppendEntry_MatchesGeneratedCode(t *testing.T) {
 	t.Parallel()
 	touch := &fsmpb.Command{
 		Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{KeyHash: make([]byte, 32)}},

@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/events"
 )
 
-// BenchmarkLogins applies log-ins and log-outs as a follower of the log does, with and without keeping their events.
-// Nobody follows them. On a machine that does other things, compare the processor time of the two:
+// BenchmarkLogins applies logins and logouts as a Raft follower does, with and without buffering their events. There
+// are no subscribers. On a busy machine, compare the CPU time of the two:
 //
 //	go test -c ./node/events && time ./events.test -test.run '^$' -test.bench Logins/events=true -test.benchtime 60000x
 func BenchmarkLogins(b *testing.B) {
@@ -23,7 +23,7 @@ func BenchmarkLogins(b *testing.B) {
 			b.ReportAllocs()
 			for i := 0; i < b.N; i += batch {
 				b.StopTimer()
-				entry := comeAndGo(b, i, batch)
+				entry := loginLogoutEntry(b, i, batch)
 				b.StartTimer()
 				applied, err := m.Apply(uint64(i+1), 1, entry)
 				if err != nil || applied.Batches[0].Results[0].Rejection != nil {
@@ -37,8 +37,8 @@ func BenchmarkLogins(b *testing.B) {
 	}
 }
 
-// comeAndGo is an entry in which n users log in and out.
-func comeAndGo(b *testing.B, first, n int) []byte {
+// loginLogoutEntry returns an entry in which n users log in and out.
+func loginLogoutEntry(b *testing.B, first, n int) []byte {
 	b.Helper()
 	system := &fsmpb.Caller{System: true}
 	var commands []*fsmpb.Command

@@ -1,8 +1,8 @@
-// Package events keeps the newest events of the log in memory, for those who follow them.
+// Package events buffers the log's most recent events in memory for subscribers.
 //
-// A Buffer stands beside the goroutine that applies the log. It holds records without pointers in blocks of fixed size,
-// and drops the oldest block for a new one. A Reader has a place of its own in the buffer, and the buffer knows of
-// none: a slow reader costs nothing, and misses what was dropped before it came there.
+// The apply goroutine writes to a Buffer, which stores pointer-free records in fixed-size blocks and drops the oldest
+// block when it is full. Each Reader keeps its own position, and the buffer does not track readers: a slow reader costs
+// nothing, and misses the events that were dropped before it reached them.
 package events
 
 import (
@@ -16,41 +16,42 @@ import (
 )
 
 const (
-	// DefaultBytes is the default of what a Buffer may take.
+	// DefaultBytes is the default size of a Buffer.
 	DefaultBytes = 16 << 20
-	// LeastBytes is the least that a Buffer works with.
-	LeastBytes = 64 << 10
+	// MinBytes is the minimum size of a Buffer.
+	MinBytes = 64 << 10
 
-	blocksAtLeast = 8        // so that a drop takes an eighth of the events at most
-	mostBlock     = 64 << 10 // bytes
+	minBlocks     = 8 // so that at most an eighth of the events is dropped at once
+	maxBlockBytes = 64 << 10
 )
 
-// Buffer keeps the newest events. Entry and Restart belong to the goroutine that applies; the rest is safe from any.
+// Buffer keeps the most recent events. Entry and Restart must be called from the apply goroutine; the other methods are
+// safe for concurrent use.
 type Buffer struct {
 	limit, blockBytes int
 
-	mu      sync.Mutex
-	blocks  []block
-	first   uint64        // number of blocks[0]
-	since   Place         // all events behind this place are here
-	last    uint64        // the newest entry
-	restart uint64        // how often Restart was called
-	wake    chan struct{} // closed at the next event; nil = nobody waits
+	mu       sync.Mutex
+	blocks   []block
+	first    uint64        // number of blocks[0]
+	since    Offset        // all events after this offset are buffered
+	last     uint64        // the newest entry
+	restarts uint64        // how often Restart was called
+	wake     chan struct{} // closed at the next event; nil if no reader waits
 }
 
-// block holds records one after the other. What is written never changes, so that readers need no lock for it.
+// block holds consecutive records. Written bytes never change, so readers decode them without a lock.
 type block struct {
 	data []byte
-	last Place
+	last Offset
 }
 
-// New makes a buffer of about so many bytes.
+// New returns a buffer of about limit bytes, at least MinBytes.
 func New(limit int) *Buffer {
-	limit = max(limit, LeastBytes)
-	return &Buffer{limit: limit, blockBytes: min(limit/blocksAtLeast, mostBlock)}
+	limit = max(limit, MinBytes)
+	return &Buffer{limit: limit, blockBytes: min(limit/minBlocks, maxBlockBytes)}
 }
 
-// Entry takes over what an entry has done. Without events for followers it costs a lock.
+// Entry adds the events of an applied entry. An entry without events for subscribers costs only a lock.
 func (b *Buffer) Entry(index uint64, clockMS int64, events []fsm.Event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -60,7 +61,7 @@ func (b *Buffer) Entry(index uint64, clockMS int64, events []fsm.Event) {
 	for i := range events {
 		if kind := slices.Index(kinds(), events[i].Kind); kind >= 0 {
 			e := Describe(&events[i])
-			record := newRecord(kind, events[i].Cause, Place{index, uint32(i)}, clockMS, &e, scratch[:])
+			record := newRecord(kind, events[i].Cause, Offset{index, uint32(i)}, clockMS, &e, scratch[:])
 			b.add(&record)
 			added = true
 		}
@@ -80,11 +81,11 @@ func (b *Buffer) add(record *nodepb.Event) {
 	}
 	newest := &b.blocks[len(b.blocks)-1]
 	data := protowire.AppendVarint(newest.data, uint64(size))
-	newest.data, newest.last = data[:len(data)+size], Place{record.Index, record.Position}
+	newest.data, newest.last = data[:len(data)+size], Offset{record.Index, record.Position}
 	_, _ = record.MarshalToSizedBufferVT(newest.data[len(data):]) // cannot fail: it has no nested messages
 }
 
-// addBlock drops the oldest block where there is no room for one more.
+// addBlock appends a block, dropping the oldest one if the buffer is full.
 func (b *Buffer) addBlock(size int) {
 	if (len(b.blocks)+1)*b.blockBytes > b.limit {
 		b.since = b.blocks[0].last
@@ -94,22 +95,22 @@ func (b *Buffer) addBlock(size int) {
 	b.blocks = append(b.blocks, block{data: make([]byte, 0, size)})
 }
 
-// Restart forgets all events: entries up to index were not seen one by one, or belong to another history. Readers hear
-// of it.
+// Restart drops all events, because the entries up to index were replaced by a snapshot or belong to another history.
+// Existing readers get Lost.
 func (b *Buffer) Restart(index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.first += uint64(len(b.blocks))
-	b.blocks, b.since, b.last = nil, Place{index, Whole}, index
-	b.restart++
+	b.blocks, b.since, b.last = nil, Offset{index, EndOfEntry}, index
+	b.restarts++
 	if b.wake != nil {
 		close(b.wake)
 		b.wake = nil
 	}
 }
 
-// Held is how many bytes the buffer takes, and since which entry it has all events.
-func (b *Buffer) Held() (bytes int, since uint64) {
+// Usage returns the buffer's size in bytes and the entry after which it has all events.
+func (b *Buffer) Usage() (bytes int, since uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, k := range b.blocks {

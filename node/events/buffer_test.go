@@ -17,29 +17,29 @@ import (
 
 const start = int64(1_700_000_000_000)
 
-// told is an event as a reader gets it.
-type told struct {
-	place events.Place
-	user  string
+// receivedEvent is an event as a reader gets it.
+type receivedEvent struct {
+	offset events.Offset
+	user   string
 }
 
-// entry is one whose events name where they stand. Every third is none for followers.
-func entry(r *rand.Rand, index uint64) (all []fsm.Event, want []told) {
+// entry returns events that encode their own offsets. Every third is not for subscribers.
+func entry(r *rand.Rand, index uint64) (all []fsm.Event, want []receivedEvent) {
 	for position := range r.IntN(5) {
 		e := fsm.Event{Kind: fsm.EventLogin, User: fmt.Sprint(index, "-", position)}
 		e.UserAgent = strings.Repeat("x", r.IntN(300))
 		if position%3 == 2 {
 			e.Kind = fsm.EventLoginFailed
 		} else {
-			want = append(want, told{events.Place{Index: index, Position: uint32(position)}, e.User})
+			want = append(want, receivedEvent{events.Offset{Index: index, Position: uint32(position)}, e.User})
 		}
 		all = append(all, e)
 	}
 	return all, want
 }
 
-// rest reads all that there is; false if some of it is lost.
-func rest(r *events.Reader) (got []told, ok bool) {
+// readAll reads all available events. It returns false if some were lost.
+func readAll(r *events.Reader) (got []receivedEvent, ok bool) {
 	for {
 		found := r.Next()
 		if found.Lost {
@@ -49,58 +49,57 @@ func rest(r *events.Reader) (got []told, ok bool) {
 			return got, true
 		}
 		for i, e := range found.Events {
-			got = append(got, told{found.Places[i], e.User})
+			got = append(got, receivedEvent{found.Offsets[i], e.User})
 		}
 	}
 }
 
-// TestReadersGetWhatComesBehindTheirPlace: from every place that the buffer still has, a reader gets exactly the rest.
-// From others it is refused.
-func TestReadersGetWhatComesBehindTheirPlace(t *testing.T) {
+// A reader gets exactly the events after any offset that is still buffered. Other offsets are rejected.
+func TestAfter_ReturnsLaterEvents(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		b := events.New(events.LeastBytes)
-		var all []told
+		b := events.New(events.MinBytes)
+		var all []receivedEvent
 		const entries = 900
 		for index := uint64(1); index <= entries; index++ {
 			list, want := entry(r, index)
 			b.Entry(index, start+int64(index), list)
 			all = append(all, want...)
 		}
-		held, since := b.Held()
-		if held > events.LeastBytes || since == 0 || since > entries-100 {
+		held, since := b.Usage()
+		if held > events.MinBytes || since == 0 || since > entries-100 {
 			t.Errorf("seed %d: %d bytes are held, of entries since %d", seed, held, since)
 		}
-		refused := 0
+		rejected := 0
 		for i := range all {
-			reader, kept := b.Behind(all[i].place)
+			reader, kept := b.After(all[i].offset)
 			if !kept {
-				refused++
-				if all[i].place.Index > since {
-					t.Fatalf("seed %d: %v is refused, and everything since %d is kept", seed, all[i].place, since)
+				rejected++
+				if all[i].offset.Index > since {
+					t.Fatalf("seed %d: %v is rejected, although everything since %d is kept", seed, all[i].offset, since)
 				}
 				continue
 			}
-			if got, ok := rest(reader); !ok || !reflect.DeepEqual(got, append([]told(nil), all[i+1:]...)) {
-				t.Fatalf("seed %d: behind %v: got %d events, want %d", seed, all[i].place, len(got), len(all)-i-1)
+			if got, ok := readAll(reader); !ok || !reflect.DeepEqual(got, append([]receivedEvent(nil), all[i+1:]...)) {
+				t.Fatalf("seed %d: behind %v: got %d events, want %d", seed, all[i].offset, len(got), len(all)-i-1)
 			}
 		}
-		if refused == 0 {
+		if rejected == 0 {
 			t.Errorf("seed %d: nothing was dropped", seed)
 		}
-		if _, kept := b.Behind(events.Place{Index: entries + 1}); kept {
+		if _, kept := b.After(events.Offset{Index: entries + 1}); kept {
 			t.Errorf("seed %d: a place that is not reached is taken", seed)
 		}
 	}
 }
 
-// TestAReaderFollowsWhatIsAdded beside it, and gets everything once.
-func TestAReaderFollowsWhatIsAdded(t *testing.T) {
+// A reader gets each concurrently added event once.
+func TestReader_SeesConcurrentAppends(t *testing.T) {
 	t.Parallel()
 	b := events.New(1 << 20)
 	const entries = 2000
-	var want []told
+	var want []receivedEvent
 	lists := make([][]fsm.Event, entries)
 	r := rand.New(rand.NewPCG(1, 2))
 	for i := range lists {
@@ -111,7 +110,7 @@ func TestAReaderFollowsWhatIsAdded(t *testing.T) {
 	for range 4 {
 		reader, _ := b.End()
 		readers.Go(func() {
-			var got []told
+			var got []receivedEvent
 			for len(got) < len(want) {
 				found := reader.Next()
 				if found.Lost {
@@ -119,7 +118,7 @@ func TestAReaderFollowsWhatIsAdded(t *testing.T) {
 					return
 				}
 				for i, e := range found.Events {
-					got = append(got, told{found.Places[i], e.User})
+					got = append(got, receivedEvent{found.Offsets[i], e.User})
 				}
 				if found.More != nil && len(got) < len(want) {
 					<-found.More
@@ -136,10 +135,10 @@ func TestAReaderFollowsWhatIsAdded(t *testing.T) {
 	readers.Wait()
 }
 
-// TestWhoIsOvertakenHearsOfIt: by newer events, and by a restart.
-func TestWhoIsOvertakenHearsOfIt(t *testing.T) {
+// A reader is told when it is overtaken by newer events or by a restart.
+func TestReader_ReportsLostEvents(t *testing.T) {
 	t.Parallel()
-	b := events.New(events.LeastBytes)
+	b := events.New(events.MinBytes)
 	slow, _ := b.End()
 	agent := strings.Repeat("x", 500)
 	for index := range uint64(1000) {
@@ -153,16 +152,16 @@ func TestWhoIsOvertakenHearsOfIt(t *testing.T) {
 	if found := reader.Next(); !found.Lost {
 		t.Error("a reader goes on over a restart")
 	}
-	if _, kept := b.Behind(events.Place{Index: last, Position: events.Whole}); kept {
+	if _, kept := b.After(events.Offset{Index: last, Position: events.EndOfEntry}); kept {
 		t.Error("a place before the restart is taken")
 	}
-	if _, kept := b.Behind(events.Place{Index: last + 5, Position: events.Whole}); !kept {
-		t.Error("the place of the restart is refused")
+	if _, kept := b.After(events.Offset{Index: last + 5, Position: events.EndOfEntry}); !kept {
+		t.Error("the offset of the restart is rejected")
 	}
 }
 
-// TestEventsComeBackWhole: every field that followers get survives the buffer.
-func TestEventsComeBackWhole(t *testing.T) {
+// Every field that subscribers receive survives the buffer.
+func TestBuffer_RoundTrip(t *testing.T) {
 	t.Parallel()
 	b := events.New(0)
 	reader, _ := b.End()
@@ -195,9 +194,9 @@ func TestEventsComeBackWhole(t *testing.T) {
 	}
 }
 
-func TestIDsAreReadBack(t *testing.T) {
+func TestParseID(t *testing.T) {
 	t.Parallel()
-	for _, p := range []events.Place{{0, 0}, {7, 3}, {7, events.Whole}, {1 << 63, 1}} {
+	for _, p := range []events.Offset{{0, 0}, {7, 3}, {7, events.EndOfEntry}, {1 << 63, 1}} {
 		history, got, err := events.ParseID(p.ID("1a2b-1"))
 		if err != nil || got != p || history != "1a2b-1" {
 			t.Errorf("%v: got %q %v, %v", p, history, got, err)

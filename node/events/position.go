@@ -10,23 +10,23 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Whole as a Position stands for the end of an entry.
-const Whole = math.MaxUint32
+// EndOfEntry is the Position after all events of an entry.
+const EndOfEntry = math.MaxUint32
 
-// Place is where an event stands in the log.
-type Place struct {
+// Offset locates an event in the log.
+type Offset struct {
 	Index    uint64
-	Position uint32 // among all that the entry reports, as audit lines have it
+	Position uint32 // among all events of the entry, as in audit lines
 }
 
-func (p Place) compare(o Place) int {
+func (p Offset) compare(o Offset) int {
 	return cmp.Or(cmp.Compare(p.Index, o.Index), cmp.Compare(p.Position, o.Position))
 }
 
-// ID names a place of a history.
-func (p Place) ID(history string) session.EventID {
+// ID returns the event id of an offset in a history.
+func (p Offset) ID(history string) session.EventID {
 	id := history + ":" + strconv.FormatUint(p.Index, 10)
-	if p.Position != Whole {
+	if p.Position != EndOfEntry {
 		id += ":" + strconv.FormatUint(uint64(p.Position), 10)
 	}
 	return session.EventID(id)
@@ -34,11 +34,11 @@ func (p Place) ID(history string) session.EventID {
 
 var errID = errors.New("must be the id of an event: <history>:<index>:<position>")
 
-// ParseID is the way back from Place.ID.
-func ParseID(id session.EventID) (history string, p Place, err error) {
+// ParseID is the inverse of Offset.ID.
+func ParseID(id session.EventID) (history string, p Offset, err error) {
 	history, rest, _ := strings.Cut(string(id), ":")
 	index, position, positioned := strings.Cut(rest, ":")
-	p.Position = Whole
+	p.Position = EndOfEntry
 	if p.Index, err = strconv.ParseUint(index, 10, 64); err != nil || history == "" {
 		return "", p, errID
 	}

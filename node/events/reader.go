@@ -6,19 +6,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Reader is a place in a Buffer. It is for one goroutine.
+// Reader reads a Buffer from a position. It is not safe for concurrent use.
 type Reader struct {
-	buffer  *Buffer
-	restart uint64
-	block   uint64 // its number
-	offset  int
+	buffer   *Buffer
+	restarts uint64
+	block    uint64 // its number
+	offset   int
 }
 
-// End gives a reader of what comes next, and the newest entry.
+// End returns a reader of future events, and the index of the newest entry.
 func (b *Buffer) End() (*Reader, uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	r := &Reader{buffer: b, restart: b.restart, block: b.first + uint64(len(b.blocks))}
+	r := &Reader{buffer: b, restarts: b.restarts, block: b.first + uint64(len(b.blocks))}
 	if n := len(b.blocks); n > 0 {
 		r.block--
 		r.offset = len(b.blocks[n-1].data)
@@ -26,21 +26,21 @@ func (b *Buffer) End() (*Reader, uint64) {
 	return r, b.last
 }
 
-// Behind gives a reader of what comes behind a place; false if some of that is not here any more, or the place is not
-// reached yet.
-func (b *Buffer) Behind(p Place) (*Reader, bool) {
+// After returns a reader of the events after p. It returns false if some of them were dropped or p has not been reached
+// yet.
+func (b *Buffer) After(p Offset) (*Reader, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if p.compare(b.since) < 0 || p.Index > b.last {
 		return nil, false
 	}
-	at, _ := slices.BinarySearchFunc(b.blocks, p, func(k block, p Place) int {
+	at, _ := slices.BinarySearchFunc(b.blocks, p, func(k block, p Offset) int {
 		if k.last.compare(p) <= 0 {
 			return -1
 		}
 		return 1
 	})
-	r := &Reader{buffer: b, restart: b.restart, block: b.first + uint64(at)}
+	r := &Reader{buffer: b, restarts: b.restarts, block: b.first + uint64(at)}
 	if at == len(b.blocks) {
 		if at > 0 {
 			r.block--
@@ -57,43 +57,43 @@ func (b *Buffer) Behind(p Place) (*Reader, bool) {
 	}
 }
 
-// Read is what a Reader finds.
-type Read struct {
-	Events []session.Event
-	Places []Place
-	// Lost: some of what comes next was dropped, or the buffer was restarted. The reader is of no use any more.
+// Batch is the result of Reader.Next.
+type Batch struct {
+	Events  []session.Event
+	Offsets []Offset
+	// Lost reports that unread events were dropped or the buffer was restarted. The reader is then unusable.
 	Lost bool
-	// Through is the newest entry when there was nothing more to read; then More is closed when there is. Otherwise More
-	// is nil.
+	// Through and More are set only if there was nothing to read. Through is the newest entry, and More is closed when
+	// there are new events.
 	Through uint64
 	More    <-chan struct{}
 }
 
-// Next reads up to the end of a block. It never waits.
-func (r *Reader) Next() (out Read) {
+// Next reads up to the end of a block. It never blocks.
+func (r *Reader) Next() (out Batch) {
 	var data []byte
 	if data, out = r.take(); len(data) == 0 {
 		return out
 	}
 	for len(data) > 0 {
 		e, at, rest := decode(data)
-		out.Events, out.Places, data = append(out.Events, e), append(out.Places, at), rest
+		out.Events, out.Offsets, data = append(out.Events, e), append(out.Offsets, at), rest
 	}
 	return out
 }
 
-// take returns records, or in their absence what there is to say.
-func (r *Reader) take() ([]byte, Read) {
+// take returns the next records or, if there are none, the reader's status.
+func (r *Reader) take() ([]byte, Batch) {
 	b := r.buffer
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if r.restart != b.restart || r.block < b.first {
-		return nil, Read{Lost: true}
+	if r.restarts != b.restarts || r.block < b.first {
+		return nil, Batch{Lost: true}
 	}
 	for at := int(r.block - b.first); at < len(b.blocks); at++ {
 		if data := b.blocks[at].data[r.offset:]; len(data) > 0 {
 			r.offset += len(data)
-			return data, Read{}
+			return data, Batch{}
 		}
 		if at+1 < len(b.blocks) {
 			r.block, r.offset = r.block+1, 0
@@ -102,5 +102,5 @@ func (r *Reader) take() ([]byte, Read) {
 	if b.wake == nil {
 		b.wake = make(chan struct{})
 	}
-	return nil, Read{Through: b.last, More: b.wake}
+	return nil, Batch{Through: b.last, More: b.wake}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// kinds are what followers are told. Their places are those in records, which stay in memory.
+// kinds lists the events that subscribers receive. Records store the index into this list; they are never persisted.
 func kinds() []fsm.EventKind {
 	return []fsm.EventKind{
 		fsm.EventLogin, fsm.EventLoginRepeated, fsm.EventKeyRotated, fsm.EventReauthenticated, fsm.EventSessionEnded,
@@ -22,7 +22,7 @@ func kinds() []fsm.EventKind {
 
 // newRecord returns the form in which a Buffer stores e: about 60 bytes, or 150 with a user agent. The record refers to
 // the ids in e and to scratch, so that the goroutine that applies the log does not allocate.
-func newRecord(kind int, cause fsm.Cause, p Place, timeMS int64, e *session.Event, scratch []byte) nodepb.Event {
+func newRecord(kind int, cause fsm.Cause, p Offset, timeMS int64, e *session.Event, scratch []byte) nodepb.Event {
 	address, _ := e.ClientAddress.Unmap().AppendBinary(scratch[:0]) // cannot fail
 	return nodepb.Event{
 		Index: p.Index, Position: p.Position, Kind: uint32(kind), Cause: uint32(cause), TimeMs: timeMS,
@@ -40,7 +40,7 @@ func idBytes(id *session.ID) []byte {
 }
 
 // decode reads the first length-prefixed record of a block and returns the bytes that follow it.
-func decode(data []byte) (e session.Event, at Place, rest []byte) {
+func decode(data []byte) (e session.Event, at Offset, rest []byte) {
 	encoded, n := protowire.ConsumeBytes(data)
 	var r nodepb.Event
 	_ = r.UnmarshalVT(encoded) // cannot fail: Buffer.add wrote it
@@ -55,10 +55,10 @@ func decode(data []byte) (e session.Event, at Place, rest []byte) {
 	if r.Cause != 0 {
 		e.Cause = fsm.Cause(r.Cause).String()
 	}
-	return e, Place{r.Index, r.Position}, data[n:]
+	return e, Offset{r.Index, r.Position}, data[n:]
 }
 
-// Describe gives what followers are told of an event of the state machine. Kind, time and id are the caller's.
+// Describe converts a state machine event to its public form. The caller sets the kind, time and id.
 func Describe(e *fsm.Event) session.Event {
 	out := session.Event{
 		User: e.User, Session: e.Session, Number: e.Number, Policy: e.Policy, Application: e.Application,

@@ -55,7 +55,7 @@ func (s *Service) newSeed() ([]byte, error) {
 	return seed, nil
 }
 
-// confirm waits for a read index and returns the log's time. Now and then it records the use of the key.
+// confirm waits for a read index and returns the log's time. It periodically touches the key.
 func (k *applicationKey) confirm(ctx context.Context) (nowMS int64, err error) {
 	s := k.service
 	point, err := s.core.Read(ctx, session.Call{})
@@ -70,31 +70,31 @@ func (k *applicationKey) confirm(ctx context.Context) (nowMS int64, err error) {
 		return 0, session.ErrUnauthenticated()
 	}
 	if record.Permanent {
-		s.applicationKeys.rest(k.hash, point.TimeMS)
+		s.applicationKeys.postpone(k.hash, point.TimeMS)
 	}
 	return point.TimeMS, s.config.TouchKey(ctx, k.call, point, record)
 }
 
-// keyUses knows when the uses of applications' keys were looked at. The zero value is ready.
-type keyUses struct {
-	mu     sync.RWMutex
-	lookMS map[session.KeyHash]int64 // when to look again
+// keyTouchSchedule records when to check next whether an application key needs a touch. The zero value is ready.
+type keyTouchSchedule struct {
+	mu          sync.RWMutex
+	nextCheckMS map[session.KeyHash]int64 // Unix milliseconds
 }
 
-// mostKeyUses bounds keyUses: with more keys it begins anew.
-const mostKeyUses = 1 << 10
+// maxScheduledKeys bounds keyTouchSchedule, which is cleared when full.
+const maxScheduledKeys = 1 << 10
 
-func (k *keyUses) due(key session.KeyHash, nowMS int64) bool {
+func (k *keyTouchSchedule) due(key session.KeyHash, nowMS int64) bool {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	return nowMS >= k.lookMS[key]
+	return nowMS >= k.nextCheckMS[key]
 }
 
-func (k *keyUses) rest(key session.KeyHash, nowMS int64) {
+func (k *keyTouchSchedule) postpone(key session.KeyHash, nowMS int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.lookMS == nil || len(k.lookMS) >= mostKeyUses {
-		k.lookMS = map[session.KeyHash]int64{}
+	if k.nextCheckMS == nil || len(k.nextCheckMS) >= maxScheduledKeys {
+		k.nextCheckMS = map[session.KeyHash]int64{}
 	}
-	k.lookMS[key] = nowMS + core.LastSeenWindow.Milliseconds()/2
+	k.nextCheckMS[key] = nowMS + core.LastSeenWindow.Milliseconds()/2
 }

@@ -14,9 +14,9 @@ import (
 // the key's hash, and a MAC under the application's key, without which a stolen disk yields no handle. It has only
 // letters and digits, because applications filter listed names.
 const (
-	handleMark     = "handle"
+	handleMarker   = "handle"
 	handleMACBytes = 16
-	handleLength   = len(handleMark) + 2*(len(session.KeyHash{})+handleMACBytes)
+	handleLength   = len(handleMarker) + 2*(len(session.KeyHash{})+handleMACBytes)
 )
 
 // keyName returns the name of an encoded key for the client.
@@ -26,18 +26,18 @@ func (k *applicationKey) keyName(key string) string {
 		return name
 	}
 	// Without the suffix, HMAC would reduce a long key to the hash that the cluster stores.
-	mac := hmac.New(sha256.New, []byte(k.call.Key.Reveal()+handleMark))
+	mac := hmac.New(sha256.New, []byte(k.call.Key.Reveal()+handleMarker))
 	mac.Write(hash[:])
-	return name + handleMark + hex.EncodeToString(mac.Sum(hash[:])[:len(hash)+handleMACBytes])
+	return name + handleMarker + hex.EncodeToString(mac.Sum(hash[:])[:len(hash)+handleMACBytes])
 }
 
 // parseHandle is the inverse of keyName for session keys.
 func (k *applicationKey) parseHandle(name string) (key string, ok bool) {
 	start := len(name) - handleLength
-	if start < 0 || name[start:start+len(handleMark)] != handleMark {
+	if start < 0 || name[start:start+len(handleMarker)] != handleMarker {
 		return "", false
 	}
-	raw, err := hex.DecodeString(name[start+len(handleMark):])
+	raw, err := hex.DecodeString(name[start+len(handleMarker):])
 	if err != nil {
 		return "", false
 	}

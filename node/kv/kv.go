@@ -35,7 +35,7 @@ type Service struct {
 	log    core.Log
 
 	classifiers     sync.Map // application name → *classifier
-	applicationKeys keyUses
+	applicationKeys keyTouchSchedule
 	incidents       pendingIncidents
 	scriptQueues    scriptQueues
 	compiled        scriptCache

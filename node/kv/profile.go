@@ -59,7 +59,7 @@ func (c *classifier) hint(content profile.Content) *fsmpb.OwnerHint {
 	case profile.Unchanged:
 		return &fsmpb.OwnerHint{Partial: true, FreshIds: c.Profile().FreshIDs}
 	case profile.User:
-		hint.Owner = c.settings.Person(owner.ID)
+		hint.Owner = c.settings.AppUser(owner.ID)
 	}
 	hint.Unreadable = hint.Owner == "" && owner.Kind != profile.Anonymous
 	if p := c.Profile(); p != nil {

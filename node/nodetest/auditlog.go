@@ -9,42 +9,42 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// trail is the audit trail of a Server; nil = it keeps none.
-type trail struct {
+// auditLog is a Server's audit log; nil = none.
+type auditLog struct {
 	file string
-	*audit.Trail
+	*audit.Log
 }
 
-func openTrail(t T, file string, logger *slog.Logger) *trail {
+func openAuditLog(t T, file string, logger *slog.Logger) *auditLog {
 	t.Helper()
 	if file == "" {
 		return nil
 	}
-	opened, err := audit.Open(audit.Config{File: file, Mark: file + ".mark", Node: nodeID, Logger: logger})
+	opened, err := audit.Open(audit.Config{File: file, CheckpointFile: file + ".mark", Node: nodeID, Logger: logger})
 	if err != nil {
-		t.Fatalf("open the audit trail: %v", err)
+		t.Fatalf("open the audit log: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := opened.Close(context.Background()); err != nil {
-			t.Errorf("close the audit trail: %v", err)
+			t.Errorf("close the audit log: %v", err)
 		}
 	})
-	return &trail{file, opened}
+	return &auditLog{file, opened}
 }
 
-func (l *trail) entry(a *fsm.Applied) {
+func (l *auditLog) entry(a *fsm.Applied) {
 	if l != nil {
 		l.Entry(a.Index, a.ClockMS, a.Events)
 	}
 }
 
-// history reads what is written, as a node does.
-func (l *trail) history() func(context.Context, session.HistoryQuery) (session.History, error) {
+// history returns a function that queries the audit log as a node does.
+func (l *auditLog) history() func(context.Context, session.HistoryQuery) (session.History, error) {
 	if l == nil {
 		return nil
 	}
 	return func(ctx context.Context, q session.HistoryQuery) (session.History, error) {
-		if err := l.Written(ctx); err != nil {
+		if err := l.WaitWritten(ctx); err != nil {
 			return session.History{}, err
 		}
 		return audit.History(ctx, l.file, q)

@@ -6,10 +6,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Hook sees a call before the service carries it out. Its error becomes the call's. It may block, and may panic.
+// Hook intercepts a call before the service executes it. If it returns an error, the call fails with it. It may block
+// or panic.
 type Hook func(ctx context.Context, method string, c session.Call) error
 
-// SetHook sets what sees the calls of the methods in this file; nil = nothing.
+// SetHook sets the hook for the methods in this file; nil = none.
 func (s *Server) SetHook(h Hook) { s.hook.Store(&h) }
 
 func (s *Server) before(ctx context.Context, method string, c session.Call) error {
@@ -19,7 +20,7 @@ func (s *Server) before(ctx context.Context, method string, c session.Call) erro
 	return nil
 }
 
-// SetReady sets what Ready answers in place of the service; nil = the service's own answer.
+// SetReady overrides the result of Ready; nil restores the service's own.
 func (s *Server) SetReady(err error) { s.ready.Store(&err) }
 
 // Ready implements Service.
@@ -46,10 +47,10 @@ func (s *Server) Check(ctx context.Context, c session.Call) (r session.Checked, 
 	return r, err
 }
 
-// Look implements Service.
-func (s *Server) Look(ctx context.Context, c session.Call) (r session.Checked, err error) {
-	if err = s.before(ctx, "Look", c); err == nil {
-		r, err = s.Service.Look(ctx, c)
+// Peek implements Service.
+func (s *Server) Peek(ctx context.Context, c session.Call) (r session.Checked, err error) {
+	if err = s.before(ctx, "Peek", c); err == nil {
+		r, err = s.Service.Peek(ctx, c)
 	}
 	return r, err
 }
@@ -86,12 +87,12 @@ func (s *Server) Delegate(ctx context.Context, c session.Call, d session.Delegat
 	return r, err
 }
 
-// EndIdentity implements Service.
-func (s *Server) EndIdentity(
-	ctx context.Context, c session.Call, e session.IdentityEnd,
+// RevokeIdentity implements Service.
+func (s *Server) RevokeIdentity(
+	ctx context.Context, c session.Call, e session.IdentityLogout,
 ) (r session.Revoked, err error) {
-	if err = s.before(ctx, "EndIdentity", c); err == nil {
-		r, err = s.Service.EndIdentity(ctx, c, e)
+	if err = s.before(ctx, "RevokeIdentity", c); err == nil {
+		r, err = s.Service.RevokeIdentity(ctx, c, e)
 	}
 	return r, err
 }
@@ -155,7 +156,7 @@ func (s *Server) RefreshDevice(
 	ctx context.Context,
 	c session.Call,
 	p session.DeviceProof,
-) (r session.DeviceAnswer, err error) {
+) (r session.DeviceResponse, err error) {
 	if err = s.before(ctx, "RefreshDevice", c); err == nil {
 		r, err = s.Service.RefreshDevice(ctx, c, p)
 	}

@@ -19,19 +19,18 @@ const (
 	term   = 1
 )
 
-// Log is a log that one server keeps in memory and nowhere else. It implements service.Log and service.Cluster. Each
-// entry has one command.
+// Log is a single-server, in-memory service.Log and service.Cluster. Each entry has one command.
 type Log struct {
-	machine *fsm.Machine
-	hook    func(*fsm.Applied)
-	outbox  *batching.Outbox
-	age     time.Duration
-	nowMS   atomic.Int64
-	lateMS  atomic.Int64 // by which entries come later than their commands
-	applied atomic.Uint64
-	losses  atomic.Int64  // how often the log has lost entries
-	good    atomic.Int64  // commands that still come through
-	silence chan struct{} // closed when the others fail
+	machine   *fsm.Machine
+	hook      func(*fsm.Applied)
+	outbox    *batching.Outbox
+	age       time.Duration
+	nowMS     atomic.Int64
+	delayMS   atomic.Int64 // added to the time of each entry
+	applied   atomic.Uint64
+	losses    atomic.Int64  // how often the log has lost entries
+	remaining atomic.Int64  // commands that still succeed
+	release   chan struct{} // closed to fail the blocked commands
 
 	entry   sync.Mutex // held while an entry is applied
 	members []session.Member
@@ -42,16 +41,16 @@ var (
 	_ service.Cluster = (*Log)(nil)
 )
 
-// newLog makes a log. It goes on where before has stopped, if that is not nil.
+// newLog returns a log, which continues before if that is not nil.
 func newLog(o Options, applied func(*fsm.Applied), before *Log) *Log {
-	l := &Log{hook: applied, age: o.Age, silence: make(chan struct{})}
+	l := &Log{hook: applied, age: o.Age, release: make(chan struct{})}
 	self := session.Member{
 		ID: nodeID, Name: "one", PeerAddress: "127.0.0.1:8701", APIAddress: "127.0.0.1:8700", GossipAddress: "127.0.0.1:8702",
 		Role: "leader", Healthy: true, State: session.Alive, LastContact: -1, Version: "1",
 		FormatLevel: fsm.SupportedFormatLevel,
 	}
 	l.members = append([]session.Member{self}, o.Others...)
-	l.good.Store(1 << 62)
+	l.remaining.Store(1 << 62)
 	l.outbox = batching.New(batching.Limits{
 		QueueCommands: 1 << 10, QueueBytes: 1 << 24, BatchCommands: 1, BatchBytes: 1 << 20, BatchesInFlight: 1,
 	}, l.deliver)
@@ -66,11 +65,11 @@ func newLog(o Options, applied func(*fsm.Applied), before *Log) *Log {
 	return l
 }
 
-// deliver makes an entry of a command and applies it.
+// deliver applies a command as one entry.
 func (l *Log) deliver(b *batching.Batch) {
 	commands := b.Begin()
-	if l.good.Add(-1) < 0 {
-		<-l.silence
+	if l.remaining.Add(-1) < 0 {
+		<-l.release
 		commands.Fail(session.ErrOutcomeUnknown())
 		return
 	}
@@ -78,13 +77,13 @@ func (l *Log) deliver(b *batching.Batch) {
 	l.entry.Lock()
 	defer l.entry.Unlock()
 	applied, err := l.apply(
-		batching.AppendEntry(nil, l.machine.FormatLevel(), l.NowMS()+l.lateMS.Load(), term, [][]byte{batch}),
+		batching.AppendEntry(nil, l.machine.FormatLevel(), l.NowMS()+l.delayMS.Load(), term, [][]byte{batch}),
 	)
 	if err != nil {
 		commands.Fail(err)
 		return
 	}
-	commands.Answer(applied.Index, applied.Batches[0].Results)
+	commands.Complete(applied.Index, applied.Batches[0].Results)
 }
 
 // apply applies an entry. The caller holds l.entry.
@@ -98,14 +97,14 @@ func (l *Log) apply(entry []byte) (*fsm.Applied, error) {
 	return applied, nil
 }
 
-// Advance moves the log's time on, and ends the sessions that are due then.
+// Advance advances the log's time and expires the sessions that are then due.
 func (l *Log) Advance(d time.Duration) error {
 	l.entry.Lock()
 	defer l.entry.Unlock()
 	now := l.nowMS.Add(d.Milliseconds())
 	for {
-		deadline, some := l.machine.NextDeadlineMS()
-		if !some || deadline > now {
+		deadline, found := l.machine.NextDeadlineMS()
+		if !found || deadline > now {
 			return nil
 		}
 		if _, err := l.apply(batching.AppendEntry(nil, l.machine.FormatLevel(), now, term, nil)); err != nil {
@@ -114,22 +113,23 @@ func (l *Log) Advance(d time.Duration) error {
 	}
 }
 
-// Stall moves the log's time on while no entry brings it to the machine, as when the disks of a majority hang.
+// Stall advances the log's time without an entry, as when the disks of a majority hang.
 func (l *Log) Stall(d time.Duration) { l.nowMS.Add(d.Milliseconds()) }
 
-// Delay makes entries come later than their commands, as when a leader is lost in between.
-func (l *Log) Delay(d time.Duration) { l.lateMS.Store(d.Milliseconds()) }
+// Delay stamps entries d later than their commands, as during a leader change.
+func (l *Log) Delay(d time.Duration) { l.delayMS.Store(d.Milliseconds()) }
 
-// LoseCommands lets some more commands come through and then none: nothing is heard of the others until hear is called.
-func (l *Log) LoseCommands(good int) (hear func()) {
-	l.good.Store(int64(good))
-	return sync.OnceFunc(func() { close(l.silence) })
+// LoseCommands lets the next allowed commands succeed. Later ones block until release is called, and then fail with
+// CodeOutcomeUnknown.
+func (l *Log) LoseCommands(allowed int) (release func()) {
+	l.remaining.Store(int64(allowed))
+	return sync.OnceFunc(func() { close(l.release) })
 }
 
-// LoseEntries makes the log one that has lost acknowledged entries.
+// LoseEntries changes the log's id, as if it had lost acknowledged entries.
 func (l *Log) LoseEntries() { l.losses.Add(1) }
 
-// Waiting returns how many commands were sent and wait for an answer, and how many wait to be sent.
+// Waiting returns the numbers of commands in flight and queued.
 func (l *Log) Waiting() (sent, queued int) { return l.outbox.Waiting() }
 
 // Submit implements service.Log.
@@ -137,8 +137,8 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 	return l.outbox.Submit(ctx, c)
 }
 
-// Between implements service.Log.
-func (l *Log) Between(_ context.Context, f func()) error {
+// AtBarrier implements service.Log.
+func (l *Log) AtBarrier(_ context.Context, f func()) error {
 	l.entry.Lock()
 	defer l.entry.Unlock()
 	f()
@@ -163,10 +163,10 @@ func (l *Log) NowMS() int64 { return l.nowMS.Load() }
 // ID implements service.Log.
 func (l *Log) ID() string { return "memory" + string(rune('0'+l.losses.Load())) }
 
-// WaitsFor implements service.Log.
-func (l *Log) WaitsFor() string { return "" }
+// WaitReason implements service.Log.
+func (l *Log) WaitReason() string { return "" }
 
-// NodeID names the one server.
+// NodeID returns the server's id.
 func (l *Log) NodeID() string { return nodeID }
 
 // Members implements service.Cluster.
@@ -186,7 +186,7 @@ func (l *Log) Status(context.Context) session.ClusterStatus {
 	}
 }
 
-// Join implements service.Cluster: the list of members gets one more.
+// Join implements service.Cluster by adding a non-voter to the member list.
 func (l *Log) Join(_ context.Context, address string) error {
 	l.entry.Lock()
 	defer l.entry.Unlock()
@@ -194,7 +194,7 @@ func (l *Log) Join(_ context.Context, address string) error {
 	return nil
 }
 
-// Remove implements service.Cluster: the list of members loses one.
+// Remove implements service.Cluster by deleting from the member list.
 func (l *Log) Remove(_ context.Context, id string) error {
 	l.entry.Lock()
 	defer l.entry.Unlock()
@@ -206,5 +206,5 @@ func (l *Log) Remove(_ context.Context, id string) error {
 	return nil
 }
 
-// Transfer implements service.Cluster: nothing changes.
+// Transfer implements service.Cluster and does nothing.
 func (l *Log) Transfer(context.Context, string) error { return nil }

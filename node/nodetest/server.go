@@ -1,5 +1,5 @@
-// Package nodetest starts the service over a log in memory, for tests of whatever speaks to a service. The rules are
-// those of the product. Time stands still until a test moves it on.
+// Package nodetest runs the real service over an in-memory log, for tests of the protocols and other callers. Time
+// advances only when a test advances it.
 package nodetest
 
 import (
@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	patience = time.Minute // bound of every wait; a good run needs far less
-	look     = 100 * time.Microsecond
+	waitTimeout  = time.Minute // bounds every wait; a passing test needs far less
+	pollInterval = 100 * time.Microsecond
 )
 
-// T is what a Server needs of *testing.T.
+// T is the part of *testing.T that a Server needs.
 type T interface {
 	Helper()
 	Errorf(format string, args ...any)
@@ -31,24 +31,24 @@ type T interface {
 	Cleanup(func())
 }
 
-// Options of a Server. The zero value is fine.
+// Options configures a Server. The zero value is valid.
 type Options struct {
-	SafePassword         string           // seals attributes and credentials; "" = none can be sealed
-	PreviousSafePassword []string         // whose seals can still be opened
-	AdminPassword        string           // of the user "admin"; "" = there is none
-	Policies             []session.Policy // beside "default"
-	Others               []session.Member
-	Age                  time.Duration // how old the data of local reads is said to be
-	OwnSessions          bool          // it serves no sessions but its own, as with storage.shared_sessions: false
-	// Before is a server whose log this one goes on with; it is stopped. nil = a new log.
+	Passphrase          string           // seals attributes and credentials; "" = no sealing
+	PreviousPassphrases []string         // whose sealed values can still be opened
+	AdminPassword       string           // of the user "admin"; "" = there is none
+	Policies            []session.Policy // in addition to "default"
+	Others              []session.Member
+	Age                 time.Duration // the data age that local reads report
+	NodeLocalSessions   bool          // it serves no sessions but its own, as with storage.shared_sessions: false
+	// Before is a server to stop and whose log to continue; nil = a new log.
 	Before *Server
-	// AuditFile is where an audit trail goes, from which histories are read; "" = there is none.
+	// AuditFile is the path of the audit log that History reads; "" = none.
 	AuditFile string
-	// History answers in place of the audit trail; nil = AuditFile does.
+	// History replaces the audit log for history queries; nil = use AuditFile.
 	History func(context.Context, session.HistoryQuery) (session.History, error)
 }
 
-// Server is a service over a log in memory.
+// Server is a service over an in-memory log.
 type Server struct {
 	*service.Service
 	Log  *Log
@@ -58,18 +58,18 @@ type Server struct {
 	ready atomic.Pointer[error]
 }
 
-// Start is the moment at which every new log begins.
+// Start returns the initial time of every new log.
 func Start() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 678_000_000, time.UTC) }
 
-// Cheap costs of deriving keep passwords out of the way of what is tested.
-func Cheap() auth.Params { return auth.Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1} }
+// CheapParams returns minimal hashing costs, to keep tests fast.
+func CheapParams() auth.Params { return auth.Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1} }
 
 // New starts a server and waits until it is ready. It stops when the test ends.
 func New(t T, o Options) *Server {
 	t.Helper()
-	hasher, err := auth.NewHasher(auth.Config{Params: Cheap()})
+	hasher, err := auth.NewHasher(auth.Config{Params: CheapParams()})
 	if err != nil {
-		t.Fatalf("make a hasher: %v", err)
+		t.Fatalf("create a hasher: %v", err)
 	}
 	s := &Server{}
 	var before *Log
@@ -78,27 +78,28 @@ func New(t T, o Options) *Server {
 		before = o.Before.Log
 	}
 	logger := slog.New(slog.DiscardHandler)
-	trail := openTrail(t, o.AuditFile, logger)
+	auditor := openAuditLog(t, o.AuditFile, logger)
 	s.Log = newLog(o, func(a *fsm.Applied) {
-		s.Applied(a)
-		trail.entry(a)
+		s.OnApply(a)
+		auditor.entry(a)
 	}, before)
 	if o.History == nil {
-		o.History = trail.history()
+		o.History = auditor.history()
 	}
 	ring := sealing.New(sealing.Config{
-		Sealing: auth.Sealing{Password: o.SafePassword, Previous: o.PreviousSafePassword, Params: Cheap()},
-		Random:  rand.Reader, Timeout: patience, Logger: logger,
+		Sealing: auth.Sealing{Password: o.Passphrase, Previous: o.PreviousPassphrases, Params: CheapParams()},
+		Random:  rand.Reader, Timeout: waitTimeout, Logger: logger,
 		Fatal: func(err error) { t.Errorf("the service must stop: %v", err) },
 	}, s.Log.machine, s.Log, s.Log)
 	owner := ""
-	if o.OwnSessions {
+	if o.NodeLocalSessions {
 		owner = nodeID
 	}
 	s.Service = service.New(service.Config{
 		Owner:          owner,
-		RequestTimeout: patience, MaxStale: patience, CommandBytes: 1 << 19, AsyncTouches: 1, LocalAttributeBytes: 1 << 20,
-		EventBytes: events.LeastBytes, Followers: 4,
+		RequestTimeout: waitTimeout, MaxStale: waitTimeout, CommandBytes: 1 << 19, AsyncTouches: 1,
+		LocalAttributeBytes: 1 << 20,
+		EventBytes:          events.MinBytes, MaxSubscribers: 4,
 		Attributes: session.DefaultAttributeLimits(),
 		Policies:   append([]session.Policy{session.DefaultPolicy()}, o.Policies...), AdminPassword: o.AdminPassword,
 		Hasher: hasher, Throttle: auth.DefaultThrottle(),
@@ -109,7 +110,7 @@ func New(t T, o Options) *Server {
 	return s
 }
 
-// run does in the background what a node does there.
+// run starts the background work of a node and waits until the service is ready.
 func (s *Server) run(t T, ring *sealing.Ring) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -123,17 +124,17 @@ func (s *Server) run(t T, ring *sealing.Ring) {
 		s.Close()
 	})
 	t.Cleanup(s.stop)
-	for end := time.Now().Add(patience); s.Service.Ready(false) != nil; time.Sleep(look) {
+	for end := time.Now().Add(waitTimeout); s.Service.Ready(false) != nil; time.Sleep(pollInterval) {
 		if time.Now().After(end) {
-			t.Fatalf("the service is not ready after %v: %v", patience, s.Service.Ready(false))
+			t.Fatalf("the service is not ready after %v: %v", waitTimeout, s.Service.Ready(false))
 		}
 	}
 }
 
-// Now is the log's time.
+// Now returns the log's time.
 func (s *Server) Now() time.Time { return time.UnixMilli(s.Log.NowMS()).UTC() }
 
-// AddUser makes a user, who may log in under every policy, and logs it in under "default".
+// AddUser creates a user who may use every policy, logs in under "default" and returns the key.
 func (s *Server) AddUser(t T, name, password string, roles ...session.Role) session.Key {
 	t.Helper()
 	ctx := context.Background()
@@ -153,16 +154,16 @@ func (s *Server) AddUser(t T, name, password string, roles ...session.Role) sess
 	return issued.Key
 }
 
-// Live returns how many sessions live.
-func (s *Server) Live() int { return s.Log.machine.Stats().Sessions }
+// SessionCount returns the number of sessions.
+func (s *Server) SessionCount() int { return s.Log.machine.Stats().Sessions }
 
-// Opens reports whether a key opens a session.
-func (s *Server) Opens(k session.Key) bool {
+// HasSession reports whether a key belongs to a session.
+func (s *Server) HasSession(k session.Key) bool {
 	_, ok := s.Log.machine.SessionByKey(k.Hash())
 	return ok
 }
 
-// LastUse is the recorded last use of the session that a key opens; zero when it opens none.
+// LastUse returns the recorded last use of a key's session, or zero if there is none.
 func (s *Server) LastUse(k session.Key) time.Time {
 	r, ok := s.Log.machine.SessionByKey(k.Hash())
 	if !ok {

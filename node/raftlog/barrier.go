@@ -8,27 +8,27 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
-// between holds functions that are to run on the applying goroutine, between two entries.
-type between struct {
+// barrierQueue holds functions to run on the apply goroutine between two entries.
+type barrierQueue struct {
 	mu      sync.Mutex
-	waiting []*pause
+	waiting []*barrierTask
 }
 
-type pause struct {
+type barrierTask struct {
 	run  func()
 	done chan struct{} // closed when run has returned
 }
 
-func (b *between) add(f func()) *pause {
+func (b *barrierQueue) add(f func()) *barrierTask {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	p := &pause{run: f, done: make(chan struct{})}
+	p := &barrierTask{run: f, done: make(chan struct{})}
 	b.waiting = append(b.waiting, p)
 	return p
 }
 
-// withdraw returns false when the function has run, or is running.
-func (b *between) withdraw(p *pause) bool {
+// withdraw removes p from the queue. It returns false if p has already started.
+func (b *barrierQueue) withdraw(p *barrierTask) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	i := slices.Index(b.waiting, p)
@@ -38,8 +38,8 @@ func (b *between) withdraw(p *pause) bool {
 	return i >= 0
 }
 
-// run is called by the applying goroutine after each entry.
-func (b *between) run() {
+// run runs the queued functions. The apply goroutine calls it after each entry.
+func (b *barrierQueue) run() {
 	b.mu.Lock()
 	waiting := b.waiting
 	b.waiting = nil
@@ -50,28 +50,28 @@ func (b *between) run() {
 	}
 }
 
-// Between runs f between two entries, when this node has applied everything that was acknowledged anywhere before the
-// call. No entry is applied while f runs, so f must be quick. After an error f has not run and will not.
-func (l *Log) Between(ctx context.Context, f func()) error {
-	if err := l.submitNothing(ctx); err != nil { // also brings the replicated clock up to date
+// AtBarrier runs f between two entries, once this node has applied every write acknowledged before the call. f blocks
+// the apply loop, so it must be quick. If AtBarrier returns an error, f has not run and will not run.
+func (l *Log) AtBarrier(ctx context.Context, f func()) error {
+	if err := l.submitNoOp(ctx); err != nil { // also advances the replicated clock
 		return err
 	}
 	for {
-		p := l.between.add(f)
-		err := l.submitNothing(ctx) // f must not wait for somebody else's entry
-		if !l.between.withdraw(p) {
+		p := l.barriers.add(f)
+		err := l.submitNoOp(ctx) // f must not depend on other traffic
+		if !l.barriers.withdraw(p) {
 			<-p.done
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		// A snapshot has taken the place of the entry: this node has not applied it.
+		// A snapshot replaced the entry, so f did not run. Retry.
 	}
 }
 
-// submitNothing returns when this node has applied a new entry that changes nothing.
-func (l *Log) submitNothing(ctx context.Context) error {
+// submitNoOp submits a no-op and waits until this node has applied it.
+func (l *Log) submitNoOp(ctx context.Context) error {
 	_, index, err := l.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_NoOp{NoOp: &fsmpb.NoOp{}}})
 	if err != nil {
 		return err

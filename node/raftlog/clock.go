@@ -2,12 +2,12 @@ package raftlog
 
 import "time"
 
-// Clock is a node's own sense of time, replaced in tests. Nothing that is decided in the state machine looks at it:
-// it only feeds the time that a leader writes into the log (see timekeeper).
+// Clock is a node's local time source, which tests replace. The state machine never reads it; it only feeds the time
+// that a leader writes to the log (see timekeeper).
 type Clock interface {
 	// Wall returns the time of day; it may be wrong and may jump.
 	Wall() time.Time
-	// Monotonic returns the time since some fixed moment; it never goes back.
+	// Monotonic returns the time since an arbitrary fixed point. It never decreases.
 	Monotonic() time.Duration
 }
 

@@ -8,33 +8,33 @@ import (
 	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
-// What the tests of this package look at from outside.
+// Internals exported for the external tests.
 
-// Timekeeper exposes the continuation of leader time.
+// Timekeeper exposes the estimate of leader time.
 type Timekeeper = timekeeper
 
-// NewTimekeeper makes one.
+// NewTimekeeper exposes newTimekeeper.
 var NewTimekeeper = newTimekeeper
 
-// Hear, Continuation, Lead, Now and Steer expose its methods.
-func (t *timekeeper) Hear(epoch uint64, us int64) { t.hear(epoch, us) }
-func (t *timekeeper) Continuation() (int64, bool) {
-	us, _, ok := t.continuation()
+// Observe, Estimate, Lead, Now and Slew expose its methods.
+func (t *timekeeper) Observe(epoch uint64, us int64) { t.observe(epoch, us) }
+func (t *timekeeper) Estimate() (int64, bool) {
+	us, _, ok := t.estimate()
 	return us, ok
 }
 func (t *timekeeper) Lead(epoch uint64, us int64)    { t.lead(epoch, us) }
 func (t *timekeeper) Now(epoch uint64) (int64, bool) { return t.now(epoch) }
-func (t *timekeeper) Steer(epoch uint64, offset int64, interval time.Duration) {
-	t.steer(epoch, offset, interval)
+func (t *timekeeper) Slew(epoch uint64, offset int64, interval time.Duration) {
+	t.slew(epoch, offset, interval)
 }
 
-// WallOffset exposes what a heartbeat's round trip tells of a wall clock.
+// WallOffset exposes wallOffset.
 var WallOffset = wallOffset
 
 // Freshness exposes the age of a node's data.
 type Freshness = freshness
 
-// NewFreshness makes one.
+// NewFreshness exposes newFreshness.
 var NewFreshness = newFreshness
 
 // Confirm and Age expose its methods.
@@ -44,23 +44,23 @@ func (f *freshness) Age() (time.Duration, bool)              { return f.age() }
 // Inbox exposes the leader's side of batches.
 type Inbox = inbox
 
-// NewInbox makes one; Conclude answers what an entry's end leaves open.
+// NewInbox and FinishSubmissions expose the functions of the same names.
 var (
-	NewInbox = newInbox
-	Conclude = conclude
+	NewInbox          = newInbox
+	FinishSubmissions = finishSubmissions
 )
 
 // Open, Close, Submit, Take and Applied expose its methods.
-func (b *inbox) Open(epoch uint64)                                 { b.open(epoch) }
-func (b *inbox) Close()                                            { b.close() }
-func (b *inbox) Submit(from string, r *nodepb.SubmitRequest) *item { return b.submit(from, r) }
-func (b *inbox) Take() []*item                                     { return b.take() }
+func (b *inbox) Open(epoch uint64)                                       { b.open(epoch) }
+func (b *inbox) Close()                                                  { b.close() }
+func (b *inbox) Submit(from string, r *nodepb.SubmitRequest) *submission { return b.submit(from, r) }
+func (b *inbox) Take() []*submission                                     { return b.take() }
 func (b *inbox) Applied(epoch uint64, from string, incarnation, number, index uint64, results []*fsmpb.Result) {
 	b.applied(epoch, from, incarnation, number, index, results)
 }
 
-// Outcome is an item's answer; false while there is none.
-func (i *item) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
+// Outcome returns a submission's outcome, or false while it is pending.
+func (i *submission) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
 	select {
 	case <-i.done:
 		return i.outcome, true
@@ -69,16 +69,16 @@ func (i *item) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
 	}
 }
 
-// Tracker exposes what a node knows of its batches in the log.
+// Tracker exposes the tracking of this node's batches.
 type Tracker = tracker
 
-// NewTracker makes one.
+// NewTracker exposes newTracker.
 var NewTracker = newTracker
 
 // The outcomes of an attempt.
 const (
-	OutcomeAnswered = outcomeAnswered
-	OutcomeNothing  = outcomeNothing
+	OutcomeCompleted = outcomeCompleted
+	OutcomeNoEffect  = outcomeNoEffect
 )
 
 // Begin starts an attempt and returns its number, 0 for none, and a function that waits for its outcome.
@@ -98,14 +98,16 @@ func (t *tracker) Established(epoch uint64) { t.established(epoch) }
 func (t *tracker) Restored()                { t.restored() }
 func (t *tracker) Oldest() uint64           { return t.oldest() }
 
-// Pace exposes how removal is paced.
-type Pace = pace
+// Pacer exposes the pacing of removals.
+type Pacer = pacer
 
-// LongestRest bounds a rest of it.
-const LongestRest = longestRest
+// MaxPause exposes maxPause.
+const MaxPause = maxPause
 
-// Rest exposes its method.
-func (p *pace) Rest(took time.Duration, others bool) time.Duration { return p.rest(took, others) }
+// NextPause exposes nextPause.
+func (p *pacer) NextPause(took time.Duration, contended bool) time.Duration {
+	return p.nextPause(took, contended)
+}
 
-// Portion exposes its method.
-func (p *pace) Portion(now time.Time) int { return p.portion(now) }
+// BatchSize exposes batchSize.
+func (p *pacer) BatchSize(now time.Time) int { return p.batchSize(now) }

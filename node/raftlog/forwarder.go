@@ -15,28 +15,28 @@ import (
 )
 
 const (
-	// submitTimeout bounds one question about a batch; then it is asked again under the same number.
+	// submitTimeout limits one submit RPC. The batch is then resubmitted under the same number.
 	submitTimeout = 2 * time.Second
-	// retryMin and retryMax bound the wait between two questions.
+	// retryMin and retryMax bound the backoff between retries.
 	retryMin = 2 * time.Millisecond
 	retryMax = 50 * time.Millisecond
 )
 
-// forwarder sees the batches of this node through to their outcome: it brings each to the leader, asks again when an
-// answer is lost, and brings it to the next leader when it is certain that the last one had no effect.
+// forwarder drives this node's batches to completion. It sends each to the leader, retries when a response is lost, and
+// sends it to the next leader once the previous attempt is known to have had no effect.
 type forwarder struct {
 	log     *Log
 	tracker *tracker
 }
 
-// deliver returns when every command of b is answered, or withdrawn by its caller.
+// deliver returns when every command of b has completed or was withdrawn by its caller.
 func (f *forwarder) deliver(b *batching.Batch) {
 	pause := retryMin
 	for {
 		lead, changed := f.log.cluster.Leadership()
 		if lead.NodeID != "" {
 			if a := f.tracker.begin(b, lead.Epoch); a != nil {
-				if f.try(a, lead) == outcomeAnswered {
+				if f.try(a, lead) == outcomeCompleted {
 					return
 				}
 				b.Retract()
@@ -62,12 +62,12 @@ func (f *forwarder) try(a *attempt, lead cluster.Leadership) outcome {
 	request := f.request(a)
 	uncertain := false
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
-		switch f.ask(lead, a, request) {
-		case verdictUnknown:
-			uncertain = true // it may be in the log: only the log, or the same leader, can tell now
-		case verdictUnsent, verdictRefused:
+		switch f.submit(lead, a, request) {
+		case statusUnknown:
+			uncertain = true // it may be in the log; only the log or the same leader can decide now
+		case statusUnsent, statusRejected:
 			if !uncertain {
-				decided, _ := f.tracker.decide(a, outcomeNothing)
+				decided, _ := f.tracker.decide(a, outcomeNoEffect)
 				return decided
 			}
 		}
@@ -82,24 +82,24 @@ func (f *forwarder) try(a *attempt, lead cluster.Leadership) outcome {
 	}
 }
 
-type verdict int
+type submitStatus int
 
 const (
-	verdictUnsent  verdict = iota // it did not reach the leader
-	verdictRefused                // it reached the leader and is not in the log by this question
-	verdictUnknown                // it may be in the log
-	verdictApplied                // the commands are answered
+	statusUnsent   submitStatus = iota // it did not reach the leader
+	statusRejected                     // the leader did not append it in this request
+	statusUnknown                      // it may be in the log
+	statusApplied                      // the commands have completed
 )
 
-// ask asks the leader once for the outcome of a.
-func (f *forwarder) ask(lead cluster.Leadership, a *attempt, request *nodepb.SubmitRequest) verdict {
+// submit sends a to the leader once.
+func (f *forwarder) submit(lead cluster.Leadership, a *attempt, request *nodepb.SubmitRequest) submitStatus {
 	request.OldestPending = f.tracker.oldest()
 	if lead.Self {
-		return f.askSelf(a, request)
+		return f.submitLocal(a, request)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), submitTimeout)
 	defer cancel()
-	go func() { // the own log may know first, or know that nobody will
+	go func() { // the local log may decide the outcome first
 		select {
 		case <-a.decided:
 		case <-f.log.stopped:
@@ -109,62 +109,62 @@ func (f *forwarder) ask(lead cluster.Leadership, a *attempt, request *nodepb.Sub
 	}()
 	payload, err := proto.Marshal(request)
 	if err != nil {
-		return verdictUnsent
+		return statusUnsent
 	}
 	answer, err := f.log.cluster.Call(ctx, lead.NodeID, methodSubmit, payload)
 	switch {
 	case errors.Is(err, cluster.ErrUnreachable), errors.Is(err, cluster.ErrUnknownNode):
-		return verdictUnsent
+		return statusUnsent
 	case err != nil:
-		return verdictUnknown
+		return statusUnknown
 	}
 	var response nodepb.SubmitResponse
 	if err := proto.Unmarshal(answer, &response); err != nil {
-		return verdictUnknown
+		return statusUnknown
 	}
 	return f.accept(a, &response)
 }
 
-func (f *forwarder) accept(a *attempt, r *nodepb.SubmitResponse) verdict {
+func (f *forwarder) accept(a *attempt, r *nodepb.SubmitResponse) submitStatus {
 	switch r.Outcome {
 	case nodepb.SubmitResponse_OUTCOME_REJECTED:
-		return verdictRefused
+		return statusRejected
 	case nodepb.SubmitResponse_OUTCOME_APPLIED:
 		results := make([]*fsmpb.Result, len(r.Results))
 		for i, encoded := range r.Results {
 			results[i] = new(fsmpb.Result)
 			if err := results[i].UnmarshalVT(encoded); err != nil {
-				return verdictUnknown
+				return statusUnknown
 			}
 		}
 		if len(results) != len(a.commands) {
-			return verdictUnknown
+			return statusUnknown
 		}
 		f.tracker.resolve(a, r.Index, results)
-		return verdictApplied
+		return statusApplied
 	default:
-		return verdictUnknown
+		return statusUnknown
 	}
 }
 
-// askSelf is ask for the leader's own batches, without encoding.
-func (f *forwarder) askSelf(a *attempt, request *nodepb.SubmitRequest) verdict {
+// submitLocal is submit for the leader's own batches, without an RPC.
+func (f *forwarder) submitLocal(a *attempt, request *nodepb.SubmitRequest) submitStatus {
 	item := f.log.inbox.submit(f.log.cluster.NodeID(), request)
 	select {
 	case <-item.done:
 	case <-a.decided:
-		return verdictUnknown
+		return statusUnknown
 	case <-f.log.stopped:
-		return verdictUnknown
+		return statusUnknown
 	}
 	switch item.outcome {
 	case nodepb.SubmitResponse_OUTCOME_APPLIED:
 		f.tracker.resolve(a, item.index, item.results)
-		return verdictApplied
+		return statusApplied
 	case nodepb.SubmitResponse_OUTCOME_REJECTED:
-		return verdictRefused
+		return statusRejected
 	default:
-		return verdictUnknown
+		return statusUnknown
 	}
 }
 

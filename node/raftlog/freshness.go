@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// maxPoints bounds the confirmations that wait for their index to be applied; the newest replaces the last beyond that.
+// maxPoints limits the confirmations that wait for their index to be applied. Beyond it, a new one replaces the last.
 const maxPoints = 64
 
-// freshness knows how old this node's data is at most: the time since a leader was known to lead, with everything
-// committed at that moment applied here.
+// freshness tracks the maximum staleness of this node's data: the time since the last leadership confirmation whose
+// commit index is applied locally.
 type freshness struct {
 	clock   Clock
 	applied func() uint64
 
 	mu     sync.Mutex
-	points []point // ascending in both fields; the first is the newest that is applied, if any is
-	any    bool    // points[0] is applied
+	points []point // ascending in both fields; only the first can be applied
+	valid  bool    // points[0] is applied
 }
 
-// point says that everything up to commit was all there was at the moment at.
+// point records that commit was the highest committed index at time at.
 type point struct {
 	at     time.Duration
 	commit uint64
@@ -29,7 +29,7 @@ func newFreshness(c Clock, applied func() uint64) *freshness {
 	return &freshness{clock: c, applied: applied}
 }
 
-// confirm tells that at a moment of this node's monotonic clock a leader led and had committed everything up to commit.
+// confirm records that a confirmed leader had commit index commit at the given local monotonic time.
 func (f *freshness) confirm(at time.Duration, commit uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -43,12 +43,12 @@ func (f *freshness) confirm(at time.Duration, commit uint64) {
 	f.advanceLocked()
 }
 
-// age returns the greatest possible age of this node's data; false if that is unknown since the start.
+// age returns the maximum staleness of this node's data, or false if there has been no confirmation since the start.
 func (f *freshness) age() (time.Duration, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.advanceLocked()
-	if !f.any {
+	if !f.valid {
 		return 0, false
 	}
 	return max(0, f.clock.Monotonic()-f.points[0].at), true
@@ -58,7 +58,7 @@ func (f *freshness) advanceLocked() {
 	applied := f.applied()
 	for i := len(f.points) - 1; i >= 0; i-- {
 		if f.points[i].commit <= applied {
-			f.points, f.any = append(f.points[:0], f.points[i:]...), true
+			f.points, f.valid = append(f.points[:0], f.points[i:]...), true
 			return
 		}
 	}

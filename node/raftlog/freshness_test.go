@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/raftlog"
 )
 
-func TestAgeCountsFromTheNewestAppliedConfirmation(t *testing.T) {
+func TestFreshness_UsesNewestAppliedConfirmation(t *testing.T) {
 	t.Parallel()
 	clock := newFrozenClock()
 	applied := uint64(0)
@@ -36,7 +36,7 @@ func TestAgeCountsFromTheNewestAppliedConfirmation(t *testing.T) {
 	}
 }
 
-func TestManyUnappliedConfirmationsAreBounded(t *testing.T) {
+func TestFreshness_LimitsPendingConfirmations(t *testing.T) {
 	t.Parallel()
 	clock := newFrozenClock()
 	applied := uint64(1)

@@ -8,12 +8,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// fullDiskPause is when a client may try again after it was refused because of a full disk.
-const fullDiskPause = 10 * time.Second
+// fullDiskRetryAfter is the retry delay suggested to clients when the disk is full.
+const fullDiskRetryAfter = 10 * time.Second
 
-// noSpace refuses a command that brings new data when the disk is full; nil = it may be written.
-func (l *Log) noSpace(c *fsmpb.Command) error {
-	if !bringsData(c) {
+// checkSpace rejects a command that adds data while the disk is full.
+func (l *Log) checkSpace(c *fsmpb.Command) error {
+	if !growsData(c) {
 		return nil
 	}
 	full := l.cluster.FullDisk()
@@ -21,14 +21,15 @@ func (l *Log) noSpace(c *fsmpb.Command) error {
 		return nil
 	}
 	return &session.Error{
-		Code: session.CodeUnavailable, RetryAfter: fullDiskPause,
-		Message: fmt.Sprintf("nothing new can be stored: %v; reads and log-outs go on; free some space on that disk", full),
+		Code: session.CodeUnavailable, RetryAfter: fullDiskRetryAfter,
+		Message: fmt.Sprintf("nothing new can be stored: %v; reads and logouts still work; free some space on that disk",
+			full),
 	}
 }
 
-// bringsData reports whether a command can make the data much larger. Accounts and policies are few, and operators must
-// be able to change them.
-func bringsData(c *fsmpb.Command) bool {
+// growsData reports whether a command can grow the data significantly. Accounts and policies are exempt: they are few,
+// and operators must be able to change them.
+func growsData(c *fsmpb.Command) bool {
 	switch c.Kind.(type) {
 	case *fsmpb.Command_CreateSession, *fsmpb.Command_PatchAttributes, *fsmpb.Command_AlterSession,
 		*fsmpb.Command_PatchPreferences, *fsmpb.Command_BeginImport, *fsmpb.Command_ImportUsers,

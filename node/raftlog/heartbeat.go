@@ -15,43 +15,42 @@ import (
 )
 
 const (
-	// heartbeatInterval is how often the leader tells every node its time and how far it has committed.
+	// heartbeatInterval is how often the leader sends its time and commit index to every node.
 	heartbeatInterval = 100 * time.Millisecond
 	heartbeatTimeout  = 2 * time.Second
-	// steerInterval is how often leader time is pulled towards the voters' wall clocks.
-	steerInterval = 10 * time.Second
+	// slewInterval is how often leader time is slewed toward the voters' wall clocks.
+	slewInterval = 10 * time.Second
 )
 
-// heartbeats sends the leader's heartbeats and learns from the replies: that it still leads, and what the nodes' clocks
-// say.
+// heartbeats sends the leader's heartbeats. The replies confirm its leadership and report the nodes' clocks.
 type heartbeats struct {
 	log *Log
 
 	mu        sync.Mutex
-	inFlight  map[string]bool // nodes that have not answered the last heartbeat
+	inFlight  map[string]bool // nodes with a pending heartbeat
 	confirmed confirmation
-	offsets   map[string]int64       // how far the wall clock is ahead of leader time, µs, by voter
-	clocks    map[string]remoteClock // as last heard
+	offsets   map[string]int64       // wall clock minus leader time in µs, by voter
+	clocks    map[string]remoteClock // from the last reply
 
-	wrong map[string]bool // voters of whose clocks operators were told; only run's goroutine uses it
+	skewed map[string]bool // voters already warned about; used only by run's goroutine
 }
 
-// confirmation says that this node led at a moment, what was committed then, and what the other nodes' clocks had shown
-// before.
+// confirmation records a time at which this node was the leader, the commit index then, and the other nodes' clock
+// readings from before it.
 type confirmation struct {
-	at     time.Duration // own monotonic clock
+	at     time.Duration // local monotonic clock
 	commit uint64
 	clocks map[string]remoteClock
 	ok     bool
 }
 
-// remoteClock is a node's monotonic clock as it showed in an answer.
+// remoteClock is a reading of another node's monotonic clock, from its reply.
 type remoteClock struct {
 	incarnation uint64
 	us          int64
 }
 
-// round is one moment at which all nodes were sent a heartbeat.
+// round is one broadcast of heartbeats.
 type round struct {
 	confirmation
 	voters int
@@ -65,17 +64,17 @@ func (b *heartbeats) run(ctx context.Context, epoch uint64) {
 	b.inFlight, b.offsets, b.clocks, b.confirmed = map[string]bool{}, map[string]int64{}, map[string]remoteClock{},
 		confirmation{}
 	b.mu.Unlock()
-	b.wrong = map[string]bool{}
+	b.skewed = map[string]bool{}
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
-	steered := b.log.config.Clock.Monotonic()
+	lastSlew := b.log.config.Clock.Monotonic()
 	for {
 		b.send(ctx, epoch, &sending)
-		if now := b.log.config.Clock.Monotonic(); now-steered >= steerInterval {
-			steered = now
-			b.steer(epoch)
+		if now := b.log.config.Clock.Monotonic(); now-lastSlew >= slewInterval {
+			lastSlew = now
+			b.slew(epoch)
 		}
 		select {
 		case <-ticker.C:
@@ -85,7 +84,7 @@ func (b *heartbeats) run(ctx context.Context, epoch uint64) {
 	}
 }
 
-// send sends one heartbeat to every node that has answered its last one.
+// send sends a heartbeat to every node without a pending one.
 func (b *heartbeats) send(ctx context.Context, epoch uint64, sending *sync.WaitGroup) {
 	nowMS, ok := b.log.time.now(epoch)
 	if !ok {
@@ -93,10 +92,10 @@ func (b *heartbeats) send(ctx context.Context, epoch uint64, sending *sync.WaitG
 	}
 	members := b.log.cluster.Members()
 	alive, tolerated := 1+b.log.peers.alive(b.log.config.Clock.Monotonic()), failuresTolerated(members)
-	b.log.alive.hear(alive, tolerated)
+	b.log.liveness.update(alive, tolerated)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.forgetLocked(members)
+	b.pruneLocked(members)
 	r := &round{confirmation: confirmation{
 		at: b.log.config.Clock.Monotonic(), commit: b.log.cluster.CommitIndex(), clocks: maps.Clone(b.clocks), ok: true,
 	}}
@@ -123,14 +122,14 @@ func (b *heartbeats) send(ctx context.Context, epoch uint64, sending *sync.WaitG
 	}
 }
 
-// forgetLocked drops what is remembered of nodes that are no members any more.
-func (b *heartbeats) forgetLocked(members []cluster.Member) {
+// pruneLocked drops the state of nodes that are no longer members.
+func (b *heartbeats) pruneLocked(members []cluster.Member) {
 	gone := func(id string) bool {
 		return !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id })
 	}
 	maps.DeleteFunc(b.offsets, func(id string, _ int64) bool { return gone(id) })
 	maps.DeleteFunc(b.clocks, func(id string, _ remoteClock) bool { return gone(id) })
-	b.log.peers.keep(func(id string) bool { return !gone(id) })
+	b.log.peers.retain(func(id string) bool { return !gone(id) })
 }
 
 func (b *heartbeats) sendOne(
@@ -138,40 +137,40 @@ func (b *heartbeats) sendOne(
 ) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
-	asked, _, _ := b.log.time.continuation()
-	reply, err := b.ask(ctx, m.ID, heartbeat)
+	sentAt, _, _ := b.log.time.estimate()
+	reply, err := b.call(ctx, m.ID, heartbeat)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.inFlight, m.ID)
 	if err != nil {
 		return
 	}
-	if answered, _, ok := b.log.time.continuation(); ok && m.Suffrage == cluster.Voter {
-		b.offsets[m.ID] = wallOffset(reply.WallUs, asked, answered)
+	if receivedAt, _, ok := b.log.time.estimate(); ok && m.Suffrage == cluster.Voter {
+		b.offsets[m.ID] = wallOffset(reply.WallUs, sentAt, receivedAt)
 	}
 	b.clocks[m.ID] = remoteClock{incarnation: reply.Incarnation, us: reply.ClockUs}
-	b.log.peers.heard(m.ID, reply, b.log.config.Clock.Monotonic())
+	b.log.peers.recordReply(m.ID, reply, b.log.config.Clock.Monotonic())
 	if reply.Term == epoch {
 		b.countLocked(r, epoch, m)
 	}
 }
 
-func (b *heartbeats) ask(
+func (b *heartbeats) call(
 	ctx context.Context, id string, heartbeat *nodepb.Heartbeat,
 ) (*nodepb.HeartbeatResponse, error) {
 	payload, err := proto.Marshal(heartbeat)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := b.log.cluster.Call(ctx, id, methodHeartbeat, payload)
+	response, err := b.log.cluster.Call(ctx, id, methodHeartbeat, payload)
 	if err != nil {
 		return nil, err
 	}
 	reply := new(nodepb.HeartbeatResponse)
-	return reply, proto.Unmarshal(answer, reply)
+	return reply, proto.Unmarshal(response, reply)
 }
 
-// countLocked counts a voter's word, given after the round began, that no later leader was elected.
+// countLocked counts a voter's confirmation, given after the round began, that no later leader was elected.
 func (b *heartbeats) countLocked(r *round, epoch uint64, m cluster.Member) {
 	if m.Suffrage != cluster.Voter {
 		return
@@ -185,23 +184,22 @@ func (b *heartbeats) countLocked(r *round, epoch uint64, m cluster.Member) {
 	}
 }
 
-// wallOffset tells how far a wall clock is certainly ahead of leader time, or behind when negative. It was read between
-// asked and answered, of leader time, in µs: what it showed may have been right at any moment between the two. Taking
-// the answer's for the moment of reading would call every clock late, the more so the busier the nodes are, and slow
-// time down.
-func wallOffset(wall, asked, answered int64) int64 {
+// wallOffset returns how far a wall clock is definitely ahead of leader time (negative if behind), in µs. The clock was
+// read between sentAt and receivedAt in leader time, so any value in that range counts as correct. Comparing with
+// receivedAt alone would make every clock look late, more so under load, and slow time down.
+func wallOffset(wall, sentAt, receivedAt int64) int64 {
 	switch {
-	case wall < asked:
-		return wall - asked
-	case wall > answered:
-		return wall - answered
+	case wall < sentAt:
+		return wall - sentAt
+	case wall > receivedAt:
+		return wall - receivedAt
 	}
 	return 0
 }
 
-// steer pulls leader time towards the median of the voters' wall clocks, this node's own included.
-func (b *heartbeats) steer(epoch uint64) {
-	us, _, ok := b.log.time.continuation()
+// slew adjusts leader time toward the median of the voters' wall clocks, including this node's.
+func (b *heartbeats) slew(epoch uint64) {
+	us, _, ok := b.log.time.estimate()
 	if !ok {
 		return
 	}
@@ -211,30 +209,30 @@ func (b *heartbeats) steer(epoch uint64) {
 	b.mu.Unlock()
 	all := slices.Sorted(maps.Values(offsets))
 	median := all[(len(all)-1)/2]
-	b.log.time.steer(epoch, median, steerInterval)
+	b.log.time.slew(epoch, median, slewInterval)
 	b.log.metrics.clockSpread.Set((time.Duration(all[len(all)-1]-all[0]) * time.Microsecond).Seconds())
-	b.tellWrongClocks(offsets, median)
+	b.warnSkewedClocks(offsets, median)
 }
 
-// tellWrongClocks warns of each voter whose wall clock is far from the median, once until it is right again.
-func (b *heartbeats) tellWrongClocks(offsets map[string]int64, median int64) {
+// warnSkewedClocks logs each voter whose wall clock is far from the median, once until it recovers.
+func (b *heartbeats) warnSkewedClocks(offsets map[string]int64, median int64) {
 	for id, offset := range offsets {
 		ahead := time.Duration(offset-median) * time.Microsecond
-		wrong := ahead.Abs() > wallDisagreement
-		if wrong && !b.wrong[id] {
-			b.log.logger.Warn("the clock of a node is wrong: check NTP there; sessions end by the time of the other nodes",
+		wrong := ahead.Abs() > maxClockSkew
+		if wrong && !b.skewed[id] {
+			b.log.logger.Warn("the clock of a node is wrong: check NTP there; sessions expire by the time of the other nodes",
 				slog.String("member", id), slog.Duration("ahead", ahead.Round(time.Second)))
 		}
-		b.wrong[id] = wrong
+		b.skewed[id] = wrong
 	}
 }
 
-// handleHeartbeat takes the leader's heartbeat. How fresh it makes this node's data is measured by this node's own
-// clock over a round trip: the heartbeat gives back what this clock showed before the leader was confirmed. So a
-// heartbeat that was held up on its way, or by a process that stood still, makes nothing look fresher than it is.
+// handleHeartbeat handles the leader's heartbeat. Freshness is measured on this node's own clock, over a round trip:
+// the heartbeat echoes a reading of that clock from before the leader was confirmed. A delayed heartbeat or a paused
+// process therefore cannot make the data look fresher than it is.
 func (l *Log) handleHeartbeat(heartbeat *nodepb.Heartbeat) *nodepb.HeartbeatResponse {
-	l.time.hear(heartbeat.Epoch, heartbeat.TimeMs*1000)
-	l.alive.hear(int(heartbeat.MembersAlive), int(heartbeat.FailuresTolerated))
+	l.time.observe(heartbeat.Epoch, heartbeat.TimeMs*1000)
+	l.liveness.update(int(heartbeat.MembersAlive), int(heartbeat.FailuresTolerated))
 	if heartbeat.Confirmed && heartbeat.Incarnation == l.cluster.Incarnation() {
 		l.freshness.confirm(time.Duration(heartbeat.ClockUs)*time.Microsecond, heartbeat.CommitIndex)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
-// item is one origin's batch at the leader.
-type item struct {
+// submission is one node's batch at the leader.
+type submission struct {
 	origin      string
 	incarnation uint64
 	number      uint64
@@ -22,15 +22,15 @@ type item struct {
 	results []*fsmpb.Result
 }
 
-func (i *item) answer(o nodepb.SubmitResponse_Outcome, index uint64, results []*fsmpb.Result) {
+func (i *submission) complete(o nodepb.SubmitResponse_Outcome, index uint64, results []*fsmpb.Result) {
 	i.once.Do(func() {
 		i.outcome, i.index, i.results = o, index, results
 		close(i.done)
 	})
 }
 
-// refused tells whether the item was refused, and so is in no entry.
-func (i *item) refused() bool {
+// rejected reports whether the batch was rejected, and so is in no entry.
+func (i *submission) rejected() bool {
 	select {
 	case <-i.done:
 		return i.outcome == nodepb.SubmitResponse_OUTCOME_REJECTED
@@ -39,81 +39,81 @@ func (i *item) refused() bool {
 	}
 }
 
-// origin is what the leader remembers of one node in its epoch, so that a question asked again is not a second batch.
-type origin struct {
+// originState is the leader's per-epoch record of one node's batches, for deduplicating retries.
+type originState struct {
 	incarnation uint64
-	oldest      uint64 // numbers below are finished at the origin
-	items       map[uint64]*item
+	oldest      uint64 // lower numbers are finished at the origin
+	items       map[uint64]*submission
 }
 
-// inbox is where a leader receives batches: its own and those of the other nodes. It belongs to one epoch at a time.
+// inbox receives all nodes' batches on the leader, including its own. It serves one epoch at a time.
 type inbox struct {
 	limits  Limits
 	mu      sync.Mutex
-	epoch   uint64 // the present one, or the last one while closed
+	epoch   uint64 // current, or the last one while closed
 	closed  bool
-	queue   []*item
-	origins map[string]*origin
-	ready   chan struct{} // capacity 1: work came
+	queue   []*submission
+	origins map[string]*originState
+	ready   chan struct{} // capacity 1: signals new batches
 }
 
 func newInbox(l Limits) *inbox {
-	return &inbox{limits: l, closed: true, origins: map[string]*origin{}, ready: make(chan struct{}, 1)}
+	return &inbox{limits: l, closed: true, origins: map[string]*originState{}, ready: make(chan struct{}, 1)}
 }
 
-// open begins an epoch, or goes on with the last one: what is remembered of that stays.
+// open starts an epoch. Reopening the same epoch keeps its deduplication state.
 func (b *inbox) open(epoch uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.refuseQueueLocked()
+	b.rejectQueueLocked()
 	if epoch != b.epoch {
-		b.epoch, b.origins = epoch, map[string]*origin{}
+		b.epoch, b.origins = epoch, map[string]*originState{}
 	}
 	b.closed = false
 }
 
-// close ends the epoch. What waits is refused: it is in no entry. What is in an entry is still answered when that is
-// applied: entries that were committed just before leadership was lost are applied after.
+// close ends the epoch and rejects the queued batches, which are in no entry. Proposed batches still complete when
+// applied, because entries committed just before leadership was lost are applied afterward.
 func (b *inbox) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.refuseQueueLocked()
+	b.rejectQueueLocked()
 	b.closed = true
 }
 
-func (b *inbox) refuseQueueLocked() {
+func (b *inbox) rejectQueueLocked() {
 	for _, i := range b.queue {
-		refuse(i)
+		reject(i)
 	}
 	b.queue = nil
 }
 
-// submit takes a batch, or finds the one that was submitted before under the same number.
-func (b *inbox) submit(from string, r *nodepb.SubmitRequest) *item {
-	fresh := &item{
+// submit queues a batch, or returns the earlier submission with the same number.
+func (b *inbox) submit(from string, r *nodepb.SubmitRequest) *submission {
+	fresh := &submission{
 		origin: from, incarnation: r.Incarnation, number: r.Number, commands: int(r.Commands), encoded: r.Batch,
 		done: make(chan struct{}),
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// A refusal stands for "not in the log by this question": asked again, the batch may be taken.
+	// A rejection means only that this request did not append the batch. A retry may be accepted.
 	if b.closed || r.Epoch != b.epoch || len(b.queue) >= b.limits.InboxBatches {
-		return refuse(fresh)
+		return reject(fresh)
 	}
 	o := b.origins[from]
 	if o == nil || o.incarnation < r.Incarnation {
-		o = &origin{incarnation: r.Incarnation, items: map[uint64]*item{}}
+		o = &originState{incarnation: r.Incarnation, items: map[uint64]*submission{}}
 		b.origins[from] = o
 	}
 	if o.incarnation > r.Incarnation {
-		return refuse(fresh) // from before the origin's restart: nobody waits for it
+		return reject(fresh) // from before the origin's restart; no caller is waiting
 	}
-	if known := o.items[r.Number]; known != nil && !known.refused() {
+	if known := o.items[r.Number]; known != nil && !known.rejected() {
 		return known
 	}
-	o.forget(r.OldestPending)
+	o.pruneBelow(r.OldestPending)
 	if r.Number < o.oldest || len(o.items) >= b.limits.InboxBatches {
-		return refuse(fresh) // a late copy of a question whose answer was taken
+		return reject(fresh) // a late duplicate of a finished request
 	}
 	o.items[r.Number] = fresh
 	b.queue = append(b.queue, fresh)
@@ -124,12 +124,12 @@ func (b *inbox) submit(from string, r *nodepb.SubmitRequest) *item {
 	return fresh
 }
 
-func refuse(i *item) *item {
-	i.answer(nodepb.SubmitResponse_OUTCOME_REJECTED, 0, nil)
+func reject(i *submission) *submission {
+	i.complete(nodepb.SubmitResponse_OUTCOME_REJECTED, 0, nil)
 	return i
 }
 
-func (o *origin) forget(oldest uint64) {
+func (o *originState) pruneBelow(oldest uint64) {
 	if oldest <= o.oldest {
 		return
 	}
@@ -141,14 +141,14 @@ func (o *origin) forget(oldest uint64) {
 	}
 }
 
-// serves tells whether batches of an epoch were submitted here.
-func (b *inbox) serves(epoch uint64) bool {
+// hasEpoch reports whether this inbox received the batches of epoch.
+func (b *inbox) hasEpoch(epoch uint64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.epoch == epoch
 }
 
-// waiting returns how many batches wait, and how many commands are in them.
+// waiting returns the number of queued batches and of their commands.
 func (b *inbox) waiting() (batches, commands int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -158,9 +158,9 @@ func (b *inbox) waiting() (batches, commands int) {
 	return len(b.queue), commands
 }
 
-// writers returns how many nodes have a batch among items, or one that waits. A node that was answered a moment ago may
-// have both.
-func (b *inbox) writers(items []*item) int {
+// writers returns the number of distinct nodes with a batch in items or in the queue. A node whose batch has just
+// completed may be in both.
+func (b *inbox) writers(items []*submission) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	nodes := make(map[string]bool, len(items))
@@ -174,7 +174,7 @@ func (b *inbox) writers(items []*item) int {
 }
 
 // take removes the head of the queue, within the limits of one entry.
-func (b *inbox) take() (items []*item) {
+func (b *inbox) take() (items []*submission) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n, commands, bytes := 0, 0, 0
@@ -202,7 +202,7 @@ func (b *inbox) applied(epoch uint64, from string, incarnation, number, index ui
 	}
 	if o := b.origins[from]; o != nil && o.incarnation == incarnation {
 		if i := o.items[number]; i != nil {
-			i.answer(nodepb.SubmitResponse_OUTCOME_APPLIED, index, results)
+			i.complete(nodepb.SubmitResponse_OUTCOME_APPLIED, index, results)
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	applied = nodepb.SubmitResponse_OUTCOME_APPLIED
-	refused = nodepb.SubmitResponse_OUTCOME_REJECTED
-	unknown = nodepb.SubmitResponse_OUTCOME_UNKNOWN
+	applied  = nodepb.SubmitResponse_OUTCOME_APPLIED
+	rejected = nodepb.SubmitResponse_OUTCOME_REJECTED
+	unknown  = nodepb.SubmitResponse_OUTCOME_UNKNOWN
 )
 
 func limits() raftlog.Limits {
@@ -41,27 +41,27 @@ func request(epoch, incarnation, number, oldest uint64) *nodepb.SubmitRequest {
 	}
 }
 
-func TestTheSameNumberIsOneBatch(t *testing.T) {
+func TestInbox_DeduplicatesByNumber(t *testing.T) {
 	t.Parallel()
 	b := raftlog.NewInbox(limits())
 	b.Open(5)
 	first := b.Submit("a", request(5, 1, 7, 7))
 	if again := b.Submit("a", request(5, 1, 7, 7)); again != first {
-		t.Error("a question asked again is a second batch")
+		t.Error("a retry created a second batch")
 	}
 	if items := b.Take(); len(items) != 1 {
 		t.Fatalf("took %d batches, want 1", len(items))
 	}
 	b.Applied(5, "a", 1, 7, 42, []*fsmpb.Result{{}})
 	if got, _ := b.Submit("a", request(5, 1, 7, 7)).Outcome(); got != applied {
-		t.Errorf("asked again after the end: %v, want applied", got)
+		t.Errorf("retry after completion: %v, want applied", got)
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestInbox_Rejections(t *testing.T) {
 	t.Parallel()
 	b := raftlog.NewInbox(limits())
-	if got, _ := b.Submit("a", request(5, 1, 1, 1)).Outcome(); got != refused {
+	if got, _ := b.Submit("a", request(5, 1, 1, 1)).Outcome(); got != rejected {
 		t.Errorf("before any epoch: %v", got)
 	}
 	b.Open(5)
@@ -76,15 +76,15 @@ func TestRefusals(t *testing.T) {
 		for _, r := range c.before {
 			b.Submit(name, r)
 		}
-		if got, _ := b.Submit(name, c.r).Outcome(); got != refused {
-			t.Errorf("%s: %v, want refused", name, got)
+		if got, _ := b.Submit(name, c.r).Outcome(); got != rejected {
+			t.Errorf("%s: %v, want rejected", name, got)
 		}
 	}
 }
 
-// An entry that was committed just before leadership was lost is applied after. Its batches must not be refused: their
-// origins would send them again, and they would be applied twice.
-func TestWhatIsInAnEntryIsNeverRefusedAtTheEndOfATerm(t *testing.T) {
+// An entry committed just before leadership was lost is applied afterward. Its batches must not be rejected, or their
+// origins would resend them and they would be applied twice.
+func TestInbox_CloseKeepsProposedBatches(t *testing.T) {
 	t.Parallel()
 	b := raftlog.NewInbox(limits())
 	b.Open(5)
@@ -92,57 +92,57 @@ func TestWhatIsInAnEntryIsNeverRefusedAtTheEndOfATerm(t *testing.T) {
 	items := b.Take()
 	waiting := b.Submit("a", request(5, 1, 2, 1))
 	b.Close()
-	if got, _ := waiting.Outcome(); got != refused {
-		t.Errorf("what is in no entry: %v, want refused", got)
+	if got, _ := waiting.Outcome(); got != rejected {
+		t.Errorf("batch in no entry: %v, want rejected", got)
 	}
 	b.Applied(5, "a", 1, 1, 42, []*fsmpb.Result{{}})
-	raftlog.Conclude(items, nil)
+	raftlog.FinishSubmissions(items, nil)
 	if got, _ := flying.Outcome(); got != applied {
 		t.Errorf("applied after the term: %v, want applied", got)
 	}
 	if got, _ := lost.Outcome(); got != unknown {
-		t.Errorf("committed, but its results went to nobody: %v, want unknown", got)
+		t.Errorf("committed, but results not delivered: %v, want unknown", got)
 	}
 }
 
-func TestOnlyWhatIsCertainlyNotInTheLogIsRefused(t *testing.T) {
+func TestFinishSubmissions_RejectsOnlyIfNotInLog(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		err  error
 		want nodepb.SubmitResponse_Outcome
 	}{
-		{cluster.ErrNotLeader, refused}, {fmt.Errorf("propose: %w", cluster.ErrNotLeader), refused},
+		{cluster.ErrNotLeader, rejected}, {fmt.Errorf("propose: %w", cluster.ErrNotLeader), rejected},
 		{cluster.ErrOutcomeUnknown, unknown}, {cluster.ErrClosed, unknown}, {nil, unknown},
 	} {
 		b := raftlog.NewInbox(limits())
 		b.Open(5)
 		item := b.Submit("a", request(5, 1, 1, 1))
 		items := b.Take()
-		raftlog.Conclude(items, c.err)
+		raftlog.FinishSubmissions(items, c.err)
 		if got, _ := item.Outcome(); got != c.want {
 			t.Errorf("%v: %v, want %v", c.err, got, c.want)
 		}
 	}
 }
 
-// A refusal says "not by this question"; the same batch asked for again, under the same number, is taken.
-func TestARefusedNumberMayBeTakenLater(t *testing.T) {
+// A rejection applies to one request only. A retry under the same number is accepted.
+func TestInbox_AcceptsRetryAfterRejection(t *testing.T) {
 	t.Parallel()
 	b := raftlog.NewInbox(limits())
 	b.Open(5)
 	b.Submit("a", request(5, 1, 1, 1))
-	raftlog.Conclude(b.Take(), cluster.ErrNotLeader)
+	raftlog.FinishSubmissions(b.Take(), cluster.ErrNotLeader)
 	again := b.Submit("a", request(5, 1, 1, 1))
 	if _, answered := again.Outcome(); answered {
-		t.Error("the repetition got the old refusal")
+		t.Error("the retry got the old rejection")
 	}
 	if items := b.Take(); len(items) != 1 {
 		t.Errorf("%d batches wait, want 1", len(items))
 	}
 }
 
-// Leading on in the same epoch, after a moment of doubt, keeps what is remembered.
-func TestTheSameEpochAgainKeepsItsNumbers(t *testing.T) {
+// Reopening the inbox in the same epoch keeps its deduplication state.
+func TestInbox_ReopenKeepsNumbers(t *testing.T) {
 	t.Parallel()
 	b := raftlog.NewInbox(limits())
 	b.Open(5)
@@ -155,7 +155,7 @@ func TestTheSameEpochAgainKeepsItsNumbers(t *testing.T) {
 	}
 }
 
-func TestTakeKeepsToTheLimitsOfAnEntry(t *testing.T) {
+func TestInbox_TakeRespectsEntryLimits(t *testing.T) {
 	t.Parallel()
 	l := limits()
 	l.BatchCommands = 2

@@ -13,36 +13,36 @@ import (
 	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
-// leader is what a node does while it leads: keep time, turn batches into log entries, tick, and send heartbeats. Every
-// step names the epoch that it belongs to, so that a leader which was deposed without noticing does no harm.
+// leader runs a node's leader duties: it keeps time, turns batches into log entries, ticks, and sends heartbeats. Every
+// step names its epoch, so a leader that was deposed without noticing does no harm.
 type leader struct {
 	log *Log
 
-	epoch    atomic.Uint64 // in which this node leads and keeps time; 0 = not leading
-	inFlight chan struct{} // a place for each entry under way
-	kick     chan struct{} // capacity 1: tick now, something is overdue
+	epoch    atomic.Uint64 // in which this node leads and keeps time; 0 = not the leader
+	inFlight chan struct{} // semaphore for entries in flight
+	kick     chan struct{} // capacity 1: requests a tick for an overdue deadline
 
 	heartbeats *heartbeats
-	pace       pace          // of removal; of tick alone
-	asked      atomic.Uint64 // how many read indexes and writes others have asked for
+	pacer      pacer         // of removals; used only by tick
+	requests   atomic.Uint64 // count of read index requests and write entries
 
-	mu      sync.Mutex
-	company company
+	mu          sync.Mutex
+	entryLinger entryLinger
 }
 
 func newLeader(log *Log) *leader {
 	return &leader{
 		log: log, inFlight: make(chan struct{}, log.config.Limits.EntriesInFlight), kick: make(chan struct{}, 1),
-		heartbeats: newHeartbeats(log), company: newCompany(log.config.Limits.Patient),
+		heartbeats: newHeartbeats(log), entryLinger: newEntryLinger(log.config.Limits.ExtendedLinger),
 	}
 }
 
-// run follows the changes of leadership until ctx ends.
+// run follows leadership changes until ctx is done.
 func (l *leader) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		_, changed := l.log.cluster.Leadership()
 		if epoch, ok := l.log.cluster.Leading(); ok {
-			l.term(ctx, epoch, changed)
+			l.leadEpoch(ctx, epoch, changed)
 		}
 		select {
 		case <-changed:
@@ -51,8 +51,8 @@ func (l *leader) run(ctx context.Context) {
 	}
 }
 
-// term leads one epoch, until leadership changes.
-func (l *leader) term(ctx context.Context, epoch uint64, changed <-chan struct{}) {
+// leadEpoch runs the leader's duties for one epoch, until leadership changes.
+func (l *leader) leadEpoch(ctx context.Context, epoch uint64, changed <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -62,12 +62,12 @@ func (l *leader) term(ctx context.Context, epoch uint64, changed <-chan struct{}
 		case <-ctx.Done():
 		}
 	}()
-	start, err := l.agreeOnTime(ctx, epoch)
+	start, err := l.syncClock(ctx, epoch)
 	if err != nil {
 		return
 	}
 	l.log.time.lead(epoch, start)
-	if !l.carryTime(ctx, epoch) {
+	if !l.commitStartTime(ctx, epoch) {
 		return
 	}
 	l.log.inbox.open(epoch)
@@ -86,9 +86,9 @@ func (l *leader) term(ctx context.Context, epoch uint64, changed <-chan struct{}
 	work.Wait()
 }
 
-// carryTime brings the epoch's time into the log before anything is read or written in it: after a long loss of the
-// majority the replicated clock stands where it stood, and readers would see what should have ended meanwhile.
-func (l *leader) carryTime(ctx context.Context, epoch uint64) bool {
+// commitStartTime commits the epoch's time before any read or write is served. After a long loss of quorum the
+// replicated clock is stale, and readers would see sessions that have expired since.
+func (l *leader) commitStartTime(ctx context.Context, epoch uint64) bool {
 	for ctx.Err() == nil {
 		if l.tickOnce(ctx, epoch) {
 			return true
@@ -101,7 +101,7 @@ func (l *leader) carryTime(ctx context.Context, epoch uint64) bool {
 	return false
 }
 
-// propose turns what is in the inbox into entries: while EntriesInFlight are under way, the next one fills.
+// propose turns queued batches into entries. While EntriesInFlight entries are pending, the next one fills.
 func (l *leader) propose(ctx context.Context, epoch uint64) {
 	for {
 		select {
@@ -115,7 +115,7 @@ func (l *leader) propose(ctx context.Context, epoch uint64) {
 			case <-ctx.Done():
 				return
 			}
-			l.awaitCompany(ctx)
+			l.awaitBatches(ctx)
 			items := l.log.inbox.take()
 			if len(items) == 0 {
 				<-l.inFlight
@@ -126,17 +126,17 @@ func (l *leader) propose(ctx context.Context, epoch uint64) {
 	}
 }
 
-// awaitCompany lets an entry wait a moment for the batches of the other nodes: see company.
-func (l *leader) awaitCompany(ctx context.Context) {
+// awaitBatches delays an entry briefly for the other nodes' batches; see entryLinger.
+func (l *leader) awaitBatches(ctx context.Context) {
 	l.mu.Lock()
-	company := l.company
+	linger := l.entryLinger
 	l.mu.Unlock()
-	if batches, commands := l.log.inbox.waiting(); batches == 0 || company.complete(batches, commands) {
+	if batches, commands := l.log.inbox.waiting(); batches == 0 || linger.complete(batches, commands) {
 		return
 	}
-	timer := time.NewTimer(company.linger.Patience())
+	timer := time.NewTimer(linger.linger.MaxDelay())
 	defer timer.Stop()
-	for !company.complete(l.log.inbox.waiting()) {
+	for !linger.complete(l.log.inbox.waiting()) {
 		select {
 		case <-l.log.inbox.ready:
 		case <-timer.C:
@@ -147,54 +147,54 @@ func (l *leader) awaitCompany(ctx context.Context) {
 	}
 }
 
-// proposeEntry hands one entry to Raft and answers its batches when their outcome is known.
-func (l *leader) proposeEntry(epoch uint64, items []*item) {
+// proposeEntry proposes one entry and completes its batches once the outcome is known.
+func (l *leader) proposeEntry(epoch uint64, items []*submission) {
 	batches := make([][]byte, len(items))
 	commands := 0
 	for i, it := range items {
 		batches[i] = it.encoded
-		it.encoded = nil // the entry has it now; the item stays for questions asked again
+		it.encoded = nil // the entry holds the data; the submission stays for deduplication
 		commands += it.commands
 	}
 	proposal, ok := l.send(epoch, batches)
 	if !ok {
 		<-l.inFlight
-		refuseAll(items)
+		rejectAll(items)
 		return
 	}
-	l.asked.Add(1)
+	l.requests.Add(1)
 	l.log.metrics.entryCommands.Observe(float64(commands))
 	go func() {
 		started := time.Now()
 		select {
 		case <-proposal.Done():
-		case <-l.log.stopped: // Raft has stopped, perhaps without a word about what was in its queue
+		case <-l.log.stopped: // Raft may have stopped without resolving its queue
 		}
 		took := time.Since(started)
 		l.mu.Lock()
 		_, behind := l.log.inbox.waiting()
-		l.company.done(l.log.inbox.writers(items), commands, behind, took)
+		l.entryLinger.done(l.log.inbox.writers(items), commands, behind, took)
 		l.mu.Unlock()
 		<-l.inFlight
 		l.log.metrics.commitSeconds.Observe(took.Seconds())
-		conclude(items, proposal.Err())
+		finishSubmissions(items, proposal.Err())
 	}()
 }
 
-// conclude answers what the state machine has not answered when an entry's proposal is over. Only an entry that is
-// certainly not in the log may be refused: a refused batch is sent again under another number. One that is there and
-// was ignored, or whose results went to nobody, is for its origin to find in the log.
-func conclude(items []*item, err error) {
+// finishSubmissions completes the batches that the state machine has not completed when their proposal finishes. They
+// are rejected only if the entry is definitely not in the log, because a rejected batch is resent under a new number.
+// If the entry was ignored or its results were not delivered, the origin learns the outcome from the log.
+func finishSubmissions(items []*submission, err error) {
 	outcome := nodepb.SubmitResponse_OUTCOME_UNKNOWN
 	if errors.Is(err, cluster.ErrNotLeader) {
 		outcome = nodepb.SubmitResponse_OUTCOME_REJECTED
 	}
 	for _, it := range items {
-		it.answer(outcome, 0, nil)
+		it.complete(outcome, 0, nil)
 	}
 }
 
-// send proposes an entry stamped with the leader's time. It returns false if this node does not lead the epoch.
+// send proposes an entry stamped with leader time. It returns false if this node is not the leader of epoch.
 func (l *leader) send(epoch uint64, batches [][]byte) (*cluster.Proposal, bool) {
 	now, ok := l.now(epoch)
 	if !ok {
@@ -203,15 +203,15 @@ func (l *leader) send(epoch uint64, batches [][]byte) (*cluster.Proposal, bool) 
 	return l.log.cluster.Propose(batching.AppendEntry(nil, l.log.machine.FormatLevel(), now, epoch, batches)), true
 }
 
-// now returns leader time; false if this node does not lead the epoch.
+// now returns leader time, or false if this node is not the leader of epoch.
 func (l *leader) now(epoch uint64) (ms int64, ok bool) {
 	now, ok := l.log.time.now(epoch)
 	current, leads := l.log.cluster.Leading()
 	return now, ok && leads && current == epoch
 }
 
-func refuseAll(items []*item) {
+func rejectAll(items []*submission) {
 	for _, it := range items {
-		refuse(it)
+		reject(it)
 	}
 }

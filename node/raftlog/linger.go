@@ -6,33 +6,33 @@ import (
 	"github.com/hydrastore/hydrastore/node/batching"
 )
 
-// company says for which batches an entry waits, and how long.
+// entryLinger decides which batches an entry waits for, and for how long.
 //
-// A node sends its next batch only when the one before is answered. So an entry has all that it can get when a batch of
-// each node waits that wrote lately: in one of the last two entries, or behind it.
-type company struct {
-	linger  batching.Linger // in commands
-	writers int             // nodes with a batch in the last entry, or behind it when it was done
-	before  int             // the same of the entry before
+// A node sends its next batch only after the previous one has completed. An entry is therefore complete once it has a
+// batch from every recent writer: every node with a batch in, or queued behind, one of the last two entries.
+type entryLinger struct {
+	linger      batching.Linger // in commands
+	writers     int             // nodes with a batch in the last entry or queued behind it
+	prevWriters int             // the same for the entry before it
 }
 
-// patientBelow is batching.Linger.PatientBelow of all nodes together.
-const patientBelow = 100
+// extendBelow is batching.Linger.ExtendBelow for all nodes together.
+const extendBelow = 100
 
-func newCompany(patient bool) company {
-	if !patient {
-		return company{}
+func newEntryLinger(extended bool) entryLinger {
+	if !extended {
+		return entryLinger{}
 	}
-	return company{linger: batching.Linger{PatientBelow: patientBelow}}
+	return entryLinger{linger: batching.Linger{ExtendBelow: extendBelow}}
 }
 
-// complete reports whether an entry of so many batches and commands goes without waiting.
-func (c *company) complete(batches, commands int) bool {
-	return batches >= max(c.writers, c.before) || commands >= c.linger.Enough()
+// complete reports whether an entry of this size should be proposed without waiting.
+func (c *entryLinger) complete(batches, commands int) bool {
+	return batches >= max(c.writers, c.prevWriters) || commands >= c.linger.TargetSize()
 }
 
-// done takes in how the last entry went: the nodes that wrote, its commands, those behind it, and its time.
-func (c *company) done(writers, commands, behind int, took time.Duration) {
-	c.writers, c.before = writers, c.writers
+// done records the last entry's writers, its commands, the commands queued behind it, and its latency.
+func (c *entryLinger) done(writers, commands, behind int, took time.Duration) {
+	c.writers, c.prevWriters = writers, c.writers
 	c.linger.Done(commands, behind, took)
 }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-func TestEntryWaitsForTheNodesThatWroteLately(t *testing.T) {
+func TestEntryLinger_WaitsForRecentWriters(t *testing.T) {
 	t.Parallel()
-	c := newCompany(true)
+	c := newEntryLinger(true)
 	if !c.complete(1, 1) {
 		t.Error("the first entry waits")
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/cluster"
 )
 
-// alive is how many members the leader hears, and how many may still fail, as it last said.
-type alive struct {
+// liveness holds the leader's last report of how many members are alive and how many more may fail.
+type liveness struct {
 	clock Clock
 
 	mu        sync.Mutex
@@ -17,34 +17,34 @@ type alive struct {
 	at        time.Duration // by the node's monotonic clock
 }
 
-func (a *alive) hear(n, tolerated int) {
+func (a *liveness) update(n, tolerated int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.n, a.tolerated, a.at = n, tolerated, a.clock.Monotonic()
 }
 
-// count is 1, for this node, while no leader says otherwise.
-func (a *alive) count() int {
+// count returns the number of live members, or 1 without a recent report.
+func (a *liveness) count() int {
 	n, _ := a.last()
 	return n
 }
 
-// failures is how many servers may still fail; 0 while no leader says otherwise.
-func (a *alive) failures() int {
+// failures returns how many more servers may fail, or 0 without a recent report.
+func (a *liveness) failures() int {
 	_, tolerated := a.last()
 	return tolerated
 }
 
-func (a *alive) last() (n, tolerated int) {
+func (a *liveness) last() (n, tolerated int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.n == 0 || a.clock.Monotonic()-a.at >= answerWithin {
+	if a.n == 0 || a.clock.Monotonic()-a.at >= livenessWindow {
 		return 1, 0
 	}
 	return a.n, a.tolerated
 }
 
-// failuresTolerated is how many servers may still fail while a majority of healthy voters stays.
+// failuresTolerated returns how many more servers may fail while a majority of voters stays healthy.
 func failuresTolerated(members []cluster.Member) int {
 	voters, healthy := 0, 0
 	for _, m := range members {
@@ -55,8 +55,8 @@ func failuresTolerated(members []cluster.Member) int {
 			}
 		}
 	}
-	return spare(voters, healthy)
+	return spareVoters(voters, healthy)
 }
 
-// spare is how many healthy voters there are beyond a majority.
-func spare(voters, healthy int) int { return max(0, healthy-(voters/2+1)) }
+// spareVoters returns the number of healthy voters beyond a majority.
+func spareVoters(voters, healthy int) int { return max(0, healthy-(voters/2+1)) }

@@ -1,6 +1,6 @@
-// Package raftlog is a log over a Raft cluster. It batches the commands of its node, forwards them to the leader and
-// learns their outcome. It confirms reads, keeps time from leader to leader, and writes the entries that only carry
-// time or remove what has ended.
+// Package raftlog implements the replicated log on a Raft cluster. It batches this node's commands, forwards them to
+// the leader and tracks their outcome. It also confirms reads, carries time across leader changes, and writes the
+// entries that only advance time or remove expired sessions.
 package raftlog
 
 import (
@@ -17,34 +17,34 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Config of a Log. It is copied by New and not changed after. All fields are needed.
+// Config configures a Log. New copies it. All fields are required.
 type Config struct {
-	Cluster        cluster.Config // as cluster.Open takes it
+	Cluster        cluster.Config // passed to cluster.Open
 	Version        string         // of the software, shown to operators
-	RequestTimeout time.Duration  // bounds how long a read waits for a leader
+	RequestTimeout time.Duration  // how long a read waits for a leader
 	Limits         Limits
 	Clock          Clock
 	Logger         *slog.Logger
 }
 
-// Limits bound what a Log holds for others. All of them are positive.
+// Limits bounds the queues of a Log. All values must be positive.
 type Limits struct {
 	batching.Limits     // an entry has the limits of a batch
-	WaitingReads    int // reads that wait for one read index before others are refused
-	EntriesInFlight int // log entries of the leader on their way at once
-	InboxBatches    int // batches that wait at the leader
+	WaitingReads    int // reads waiting for a read index; further reads are rejected
+	EntriesInFlight int // concurrent proposals of the leader
+	InboxBatches    int // batches queued at the leader
 }
 
-// Hooks are called when something has happened to the state machine. The first three run on the one goroutine that
-// applies entries, in the order of the log: they must not block.
+// Hooks are callbacks for state machine events. The first three run on the apply goroutine, in log order, and must not
+// block.
 type Hooks struct {
-	// Applied is called for each entry, before the callers whose commands it held have their results.
+	// Applied is called for each entry, before its commands' callers get their results.
 	Applied func(*fsm.Applied)
-	// Restored is called when a snapshot has taken the place of the state.
+	// Restored is called after a snapshot has replaced the state.
 	Restored func()
-	// Established is called when a new leader's first entry is applied. self says whether this node is the leader.
+	// Established is called when a new leader's first entry is applied. self is true if this node is the leader.
 	Established func(self bool)
-	// Leading runs while this node leads, until ctx ends.
+	// Leading runs while this node is the leader, until ctx is done.
 	Leading func(ctx context.Context)
 	// Snapshot is called before the state up to index is written as a snapshot. It may block.
 	Snapshot func(index uint64)
@@ -67,21 +67,21 @@ type Log struct {
 	leader    *leader
 	reads     *readGate
 	peers     *peers
-	alive     *alive
-	between   between
+	liveness  *liveness
+	barriers  barrierQueue
 
-	stopped  chan struct{} // closed when waiting is over for everybody
+	stopped  chan struct{} // closed at shutdown to release all waiters
 	stopOnce sync.Once
 	cancel   context.CancelFunc
 	work     sync.WaitGroup
 }
 
-// New makes a log that is not open yet: the state machine must know Awaits before.
+// New returns an unopened log. Opening is separate because the state machine needs Awaits first.
 func New(c Config) *Log {
 	l := &Log{
 		config: c, logger: c.Logger, metrics: newMetrics(), stopped: make(chan struct{}),
 		time: newTimekeeper(c.Clock), tracker: newTracker(), inbox: newInbox(c.Limits), peers: newPeers(),
-		alive: &alive{clock: c.Clock},
+		liveness: &liveness{clock: c.Clock},
 	}
 	l.outbox = batching.New(c.Limits.Limits, (&forwarder{log: l, tracker: l.tracker}).deliver)
 	l.reads = newReadGate(l)
@@ -89,7 +89,7 @@ func New(c Config) *Log {
 	return l
 }
 
-// Open opens the node's data folder and peer port. Nothing is applied, sent or answered before Start.
+// Open opens the node's data directory and peer port. Nothing is applied, sent or served before Start.
 func (l *Log) Open(m *fsm.Machine, h Hooks) (err error) {
 	l.machine, l.hooks = m, h
 	if l.cluster, err = cluster.Open(l.config.Cluster, &machine{log: l, fsm: m}); err != nil {
@@ -97,11 +97,11 @@ func (l *Log) Open(m *fsm.Machine, h Hooks) (err error) {
 	}
 	l.logger = l.logger.With(slog.String("node", l.cluster.NodeID()))
 	l.freshness = newFreshness(l.config.Clock, l.cluster.AppliedIndex)
-	l.handleCalls()
+	l.registerHandlers()
 	return nil
 }
 
-// Start begins to take part in the cluster. It returns when the work in the background runs. ctx bounds Start alone.
+// Start starts the cluster node and returns once the background work is running. ctx applies to Start only.
 func (l *Log) Start(ctx context.Context) error {
 	if err := l.cluster.Start(ctx); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
@@ -112,15 +112,15 @@ func (l *Log) Start(ctx context.Context) error {
 	return nil
 }
 
-// Close refuses new writes, sees those under way through, hands leadership over and closes everything. ctx bounds the
-// graceful part; the rest always happens.
+// Close rejects new writes, waits for pending ones, transfers leadership and closes everything. ctx limits the graceful
+// part; the rest always runs.
 func (l *Log) Close(ctx context.Context) error {
 	if !l.outbox.Close(ctx) {
 		batches, commands := l.Waiting()
-		l.logger.Warn("stopping with writes under way: their outcome stays unknown to their callers",
+		l.logger.Warn("stopping with pending writes: their outcome is unknown to their callers",
 			slog.Int("batches", batches), slog.Int("queued", commands))
 	}
-	// The leader's own loops go on until leadership has been handed over: other nodes' batches may be in the inbox.
+	// Keep the leader's loops running until leadership is transferred, because the inbox may hold other nodes' batches.
 	err := l.cluster.Shutdown(ctx)
 	l.stopOnce.Do(func() { close(l.stopped) })
 	if l.cancel != nil {
@@ -130,68 +130,69 @@ func (l *Log) Close(ctx context.Context) error {
 	return err
 }
 
-// Submit sends one command through the log and waits for its result. It returns the index of its entry, too. Errors:
-// see batching.Outbox. CodeUnavailable also stands for a disk that hangs or is full.
+// Submit appends one command to the log and returns its result and the index of its entry. For errors, see
+// batching.Outbox.Submit. CodeUnavailable is also returned for a hung or full disk.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
-	if err := l.refusal(); err != nil {
+	if err := l.checkDisk(); err != nil {
 		return nil, 0, err
 	}
-	if err := l.noSpace(c); err != nil {
+	if err := l.checkSpace(c); err != nil {
 		return nil, 0, err
 	}
 	result, index, err := l.outbox.Submit(ctx, c)
 	if err != nil {
-		err = l.explain(err)
+		err = l.annotateHungDisk(err)
 	}
 	return result, index, err
 }
 
-// Confirm returns when this node has applied everything that was acknowledged anywhere before the call. It returns the
-// index of that, and leader time. Errors: CodeNoQuorum, CodeOverloaded, CodeUnavailable.
+// Confirm waits until this node has applied every write acknowledged before the call, and returns that index and leader
+// time. Errors: CodeNoQuorum, CodeOverloaded, CodeUnavailable.
 func (l *Log) Confirm(ctx context.Context) (index uint64, timeMS int64, err error) {
 	if l.ID() == "" {
-		return 0, 0, session.ErrStarting(l.WaitsFor())
+		return 0, 0, session.ErrStarting(l.WaitReason())
 	}
-	if err := l.refusal(); err != nil {
+	if err := l.checkDisk(); err != nil {
 		return 0, 0, err
 	}
 	point, err := l.reads.wait(ctx)
 	if err != nil {
-		err = l.explain(err)
+		err = l.annotateHungDisk(err)
 	}
 	return point.index, point.timeMS, err
 }
 
-// Waiting returns how many batches of this node are on their way, and how many commands wait for one.
+// Waiting returns the number of this node's batches in flight and of its queued commands.
 func (l *Log) Waiting() (batches, commands int) { return l.outbox.Waiting() }
 
-// Age returns the greatest possible age of this node's data; false if that is unknown since the start.
+// Age returns the maximum staleness of this node's data, or false if it is unknown since the start.
 func (l *Log) Age() (time.Duration, bool) { return l.freshness.age() }
 
 // Applied returns the index of the last entry that this node has applied.
 func (l *Log) Applied() uint64 { return l.cluster.AppliedIndex() }
 
-// WaitApplied returns when this node has applied the entry at index, or with an error when ctx ends.
+// WaitApplied waits until this node has applied the entry at index, or returns an error when ctx is done.
 func (l *Log) WaitApplied(ctx context.Context, index uint64) error {
 	return l.cluster.WaitApplied(ctx, index)
 }
 
-// NowMS is leader time as this node continues it; 0 when it has heard of no leader since its start.
+// NowMS returns this node's estimate of leader time in Unix milliseconds, or 0 if it has had no leader contact since it
+// started.
 func (l *Log) NowMS() int64 {
-	us, _, heard := l.time.continuation()
-	if !heard {
+	us, _, synced := l.time.estimate()
+	if !synced {
 		return 0
 	}
 	return us / 1000
 }
 
-// ID names the cluster whose log this is; "" before it belongs to one.
+// ID returns the cluster id, or "" before this node belongs to a cluster.
 func (l *Log) ID() string { return l.cluster.ClusterID() }
 
-// NodeID returns the node's id: random, made once, kept with its data.
+// NodeID returns the node's id, which is generated randomly once and stored with its data.
 func (l *Log) NodeID() string { return l.cluster.NodeID() }
 
-// PeerAddress returns the address of the peer port, for the join lists of others.
+// PeerAddress returns the address of the peer port, for other nodes' join lists.
 func (l *Log) PeerAddress() string { return l.cluster.PeerAddress() }
 
 // Term returns Raft's current term; 0 before the cluster was bootstrapped.

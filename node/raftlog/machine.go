@@ -8,8 +8,8 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
-// machine joins the replicated state to the cluster, and tells the waiting batches of this node what became of them.
-// Its methods run on the one goroutine of cluster.StateMachine.
+// machine adapts the replicated state to cluster.StateMachine and delivers results to the waiting batches. Its methods
+// run on the apply goroutine.
 type machine struct {
 	log *Log
 	fsm *fsm.Machine
@@ -24,21 +24,21 @@ func (m *machine) Apply(entries []cluster.Entry) error {
 		}
 		m.log.metrics.applySeconds.Observe(time.Since(started).Seconds())
 		m.log.hooks.Applied(applied)
-		m.announce(e, applied)
-		m.log.between.run()
+		m.deliverResults(e, applied)
+		m.log.barriers.run()
 	}
 	return nil
 }
 
-// Awaits reports whether a batch has somebody who waits for its results here: its origin, or the leader that proposed
-// it. The state machine asks.
+// Awaits reports whether this node needs a batch's results, as its origin or as the leader that proposed it. The state
+// machine calls it.
 func (l *Log) Awaits(term uint64, origin string, incarnation uint64) bool {
-	return l.inbox.serves(term) || origin == l.cluster.NodeID() && incarnation == l.cluster.Incarnation()
+	return l.inbox.hasEpoch(term) || origin == l.cluster.NodeID() && incarnation == l.cluster.Incarnation()
 }
 
-func (m *machine) announce(e cluster.Entry, applied *fsm.Applied) {
+func (m *machine) deliverResults(e cluster.Entry, applied *fsm.Applied) {
 	if applied.Ignored {
-		return // meant for another epoch: its batches are sent again by their origins
+		return // stamped with another epoch; the origins resend its batches
 	}
 	commands := 0
 	defer func() { m.log.cluster.AddCommands(commands) }()
@@ -61,7 +61,7 @@ func (m *machine) Snapshot() (cluster.Snapshot, error) {
 	return snapshot{Snapshot: m.fsm.Snapshot(), before: m.log.hooks.Snapshot}, nil
 }
 
-// snapshot is written when the hook has returned.
+// snapshot calls the Snapshot hook before it is written.
 type snapshot struct {
 	*fsm.Snapshot
 	before func(index uint64)

@@ -14,7 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Members are those of the cluster as this node knows them, without asking anybody.
+// Members returns the cluster's members from local state, without any RPC.
 func (l *Log) Members() []session.Member {
 	members := l.cluster.Members()
 	out := make([]session.Member, len(members))
@@ -24,8 +24,7 @@ func (l *Log) Members() []session.Member {
 	return out
 }
 
-// Status shows the cluster. It asks the others and waits for nobody for long, so that it also answers without a
-// majority.
+// Status returns the cluster's status. It queries other nodes with a short timeout, so it also works without a quorum.
 func (l *Log) Status(ctx context.Context) session.ClusterStatus {
 	s := l.cluster.Status()
 	status := session.ClusterStatus{
@@ -33,12 +32,12 @@ func (l *Log) Status(ctx context.Context) session.ClusterStatus {
 		Applied: s.AppliedIndex,
 	}
 	voters, healthy := 0, 0
-	reports, led := l.peerReports(ctx, s)
+	reports, hasLeader := l.peerReports(ctx, s)
 	for _, m := range s.Members {
 		report := reports[m.ID]
-		// Without a leader nobody gets the log, so nobody is healthy. It still shows who answers this node.
-		m.Healthy = led && report != nil && !report.Lagging
-		m.Alive = m.Self || report != nil && (!led || answers(report))
+		// Without a leader no member is replicating, so none is healthy. Alive still shows which ones respond.
+		m.Healthy = hasLeader && report != nil && !report.Lagging
+		m.Alive = m.Self || report != nil && (!hasLeader || isResponsive(report))
 		status.Members = append(status.Members, l.member(m, s, report))
 		if m.Suffrage == cluster.Voter {
 			voters++
@@ -47,14 +46,14 @@ func (l *Log) Status(ctx context.Context) session.ClusterStatus {
 			}
 		}
 	}
-	if led {
-		status.Failures = spare(voters, healthy)
+	if hasLeader {
+		status.Failures = spareVoters(voters, healthy)
 		status.Healthy = healthy == voters && voters > 0
 	}
 	return status
 }
 
-// Join lets the node that listens for peers at an address join the cluster.
+// Join adds the node at peerAddress to the cluster.
 func (l *Log) Join(ctx context.Context, peerAddress string) error {
 	return clusterError(l.cluster.Join(ctx, peerAddress))
 }
@@ -69,29 +68,28 @@ func (l *Log) Transfer(ctx context.Context, nodeID string) error {
 	return clusterError(l.cluster.TransferLeadership(ctx, nodeID))
 }
 
-// Leads reports whether this node leads.
+// Leads reports whether this node is the leader.
 func (l *Log) Leads() bool {
 	_, leading := l.cluster.Leading()
 	return leading
 }
 
-// Disagreeing names the other living members that have announced other terms than this one.
+// Disagreeing returns the names of the other live members whose shared settings differ from this node's.
 func (l *Log) Disagreeing() (names []string) {
 	for _, m := range l.cluster.Members() {
-		if !m.Self && m.Alive && m.Terms != "" && m.Terms != l.config.Cluster.Terms {
+		if !m.Self && m.Alive && m.SharedSettings != "" && m.SharedSettings != l.config.Cluster.SharedSettings {
 			names = append(names, m.Name)
 		}
 	}
 	return names
 }
 
-// peerReports is what the leader knows of the members, asked for where this node does not lead, and whether there is a
-// leader that says so. Where there is none it is what each member says of itself, so that the page shows without a
-// majority, too, who is missing.
+// peerReports returns the leader's view of the members, querying it if necessary, and whether a leader provided it.
+// Without a leader it returns each member's own report, so that the status shows missing nodes even without a quorum.
 func (l *Log) peerReports(
 	ctx context.Context,
 	s cluster.Status,
-) (reports map[string]*nodepb.PeersResponse_Peer, led bool) {
+) (reports map[string]*nodepb.PeersResponse_Peer, hasLeader bool) {
 	reports = map[string]*nodepb.PeersResponse_Peer{}
 	if s.LeaderID == s.NodeID {
 		for _, p := range l.reportPeers().Peers {
@@ -100,9 +98,9 @@ func (l *Log) peerReports(
 		return reports, true
 	}
 	if s.LeaderID != "" {
-		asking, cancel := context.WithTimeout(ctx, peerReportTimeout)
+		queryCtx, cancel := context.WithTimeout(ctx, peerReportTimeout)
 		defer cancel()
-		if reply := l.askPeers(asking, s.LeaderID); reply != nil {
+		if reply := l.queryPeers(queryCtx, s.LeaderID); reply != nil {
 			for _, p := range reply.Peers {
 				reports[p.Id] = p
 			}
@@ -115,32 +113,32 @@ func (l *Log) peerReports(
 	return reports, false
 }
 
-// selfReports asks all members at once what they are, and returns the answers that came.
+// selfReports queries all other members concurrently and returns the reports that arrive.
 func (l *Log) selfReports(ctx context.Context, s cluster.Status) []*nodepb.PeersResponse_Peer {
 	ctx, cancel := context.WithTimeout(ctx, peerReportTimeout)
 	defer cancel()
-	answers := make([]*nodepb.PeersResponse_Peer, len(s.Members))
-	var asking sync.WaitGroup
+	reports := make([]*nodepb.PeersResponse_Peer, len(s.Members))
+	var wg sync.WaitGroup
 	for i, m := range s.Members {
 		if m.Self {
 			continue
 		}
-		asking.Go(func() {
-			for _, p := range l.askPeers(ctx, m.ID).GetPeers() {
+		wg.Go(func() {
+			for _, p := range l.queryPeers(ctx, m.ID).GetPeers() {
 				if p.Id == m.ID {
-					answers[i] = &nodepb.PeersResponse_Peer{
+					reports[i] = &nodepb.PeersResponse_Peer{
 						Id: p.Id, AppliedIndex: p.AppliedIndex, Version: p.Version, LastContactUs: -1, DiskFree: p.DiskFree,
 					}
 				}
 			}
 		})
 	}
-	asking.Wait()
-	return slices.DeleteFunc(answers, func(p *nodepb.PeersResponse_Peer) bool { return p == nil })
+	wg.Wait()
+	return slices.DeleteFunc(reports, func(p *nodepb.PeersResponse_Peer) bool { return p == nil })
 }
 
-// askPeers returns what node id reports of the members; nil without an answer.
-func (l *Log) askPeers(ctx context.Context, id string) *nodepb.PeersResponse {
+// queryPeers returns node id's report on the members, or nil on failure.
+func (l *Log) queryPeers(ctx context.Context, id string) *nodepb.PeersResponse {
 	reply := &nodepb.PeersResponse{}
 	if payload, err := l.cluster.Call(ctx, id, methodPeers, nil); err != nil || proto.Unmarshal(payload, reply) != nil {
 		return nil
@@ -148,7 +146,7 @@ func (l *Log) askPeers(ctx context.Context, id string) *nodepb.PeersResponse {
 	return reply
 }
 
-// reportPeers is what this node, leading, knows of all nodes and itself.
+// reportPeers returns this node's report on itself and, as leader, on all other nodes.
 func (l *Log) reportPeers() *nodepb.PeersResponse {
 	reply := l.peers.report(l.config.Clock.Monotonic())
 	reply.Peers = append(reply.Peers, &nodepb.PeersResponse_Peer{
@@ -170,16 +168,17 @@ func (l *Log) reportPeers() *nodepb.PeersResponse {
 	return reply
 }
 
-// answerWithin is how long a member's last answer to the leader's heartbeat counts. Heartbeats come each
+// livenessWindow is how long a member counts as alive after its last heartbeat reply. Heartbeats are sent every
 // heartbeatInterval.
-const answerWithin = 3 * time.Second
+const livenessWindow = 3 * time.Second
 
-// answers reports whether a member has answered the leader lately, or is the leader.
-func answers(p *nodepb.PeersResponse_Peer) bool {
-	return p.LastContactUs >= 0 && p.LastContactUs < answerWithin.Microseconds()
+// isResponsive reports whether a member is the leader or has replied to it recently.
+func isResponsive(p *nodepb.PeersResponse_Peer) bool {
+	return p.LastContactUs >= 0 && p.LastContactUs < livenessWindow.Microseconds()
 }
 
-// peerReportTimeout bounds the question to the leader, and then to all, for a page that must come in any case.
+// peerReportTimeout limits the query of the leader, and then that of all members, so that Status always returns
+// promptly.
 const peerReportTimeout = time.Second
 
 func (l *Log) member(m cluster.Member, s cluster.Status, report *nodepb.PeersResponse_Peer) session.Member {
@@ -213,7 +212,7 @@ func memberFrom(m cluster.Member) session.Member {
 	return out
 }
 
-// roleOf names a member's role as the API spells it.
+// roleOf returns the API name of a member's role.
 func roleOf(m cluster.Member) string {
 	switch {
 	case m.Leader:

@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 )
 
-// metrics are the log's figures for operators. docs/metrics.md explains each.
+// metrics holds the log's metrics. docs/metrics.md explains each.
 type metrics struct {
 	metric.Set
 
@@ -26,10 +26,10 @@ func newMetrics() *metrics {
 	m.entryCommands = m.Counts("entry_commands", "Commands in a log entry that this node proposed as leader.")
 	m.applySeconds = m.Seconds("apply_seconds", "Time to apply one log entry.")
 	m.commitSeconds = m.Seconds("commit_seconds", "Time from proposing a log entry to having applied it, at the leader.")
-	m.readsPerRound = m.Counts("read_index_reads", "Reads that shared one question to the leader or the store.")
-	m.readRounds = m.Counter("read_index_rounds_total", "Questions to the leader for a read index.")
+	m.readsPerRound = m.Counts("read_index_reads", "Reads that shared one request to the leader or the store.")
+	m.readRounds = m.Counter("read_index_rounds_total", "Read index requests to the leader.")
 	m.ticks = m.Counter("ticks_total", "Log entries that this node wrote to carry time, without a command.")
-	m.removals = m.Counter("removals_total", "Log entries written only to remove ended sessions, at the leader.")
+	m.removals = m.Counter("removals_total", "Log entries written only to remove expired sessions, at the leader.")
 	m.clockSpread = m.Gauge("clock_skew_seconds", "Difference between the voters' wall clocks as the leader last saw it.")
 	return m
 }
@@ -47,10 +47,11 @@ func (l *Log) collectRaft(out metric.Scrape) {
 	out.Gauge("raft_applied_index", "Last index applied.", float64(l.cluster.AppliedIndex()))
 	out.Gauge("raft_leader", "1 when this node leads.", boolFloat(l.leader.epoch.Load() != 0))
 	out.Gauge("members", "Members of the cluster.", float64(len(l.cluster.Members())))
-	out.Gauge("members_alive", "Members that answer the leader; 1 at a node that hears no leader.",
-		float64(l.alive.count()))
+	out.Gauge("members_alive", "Members that respond to the leader; 1 on a node without leader contact.",
+		float64(l.liveness.count()))
 	out.Gauge("failures_tolerated",
-		"Servers that may still fail while the cluster works; 0 at a node that hears no leader.", float64(l.alive.failures()))
+		"Servers that may still fail while the cluster works; 0 on a node without leader contact.",
+		float64(l.liveness.failures()))
 }
 
 func (l *Log) collectDisk(out metric.Scrape) {
@@ -85,7 +86,8 @@ func (l *Log) collectPeers(out metric.Scrape) {
 	} {
 		out.Gauge("gossip_members", "Members as this node's gossip sees them.", float64(members), "state", state)
 	}
-	out.Gauge("gossip_health", "This node's own slowness in gossip: 0 none, 8 severe.", float64(gossip.Health))
+	out.Gauge("gossip_health", "Local health score in gossip, a measure of this node's slowness: 0 none, 8 severe.",
+		float64(gossip.Health))
 }
 
 func (l *Log) ageSeconds() float64 {

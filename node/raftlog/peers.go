@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
-// peers remembers, at the leader, what the other nodes last answered to its heartbeats.
+// peers holds, on the leader, each node's last heartbeat reply.
 type peers struct {
 	mu   sync.Mutex
 	last map[string]peer
@@ -18,18 +18,18 @@ type peer struct {
 	applied uint64
 	version string
 	free    *uint64
-	at      time.Duration // of the answer, by the leader's monotonic clock
+	at      time.Duration // of the reply, by the leader's monotonic clock
 }
 
 func newPeers() *peers { return &peers{last: map[string]peer{}} }
 
-func (p *peers) heard(id string, r *nodepb.HeartbeatResponse, at time.Duration) {
+func (p *peers) recordReply(id string, r *nodepb.HeartbeatResponse, at time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.last[id] = peer{applied: r.AppliedIndex, version: r.Version, free: r.DiskFree, at: at}
 }
 
-// report lists what is known at the given moment.
+// report lists the peers' state as of now.
 func (p *peers) report(now time.Duration) *nodepb.PeersResponse {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -43,20 +43,20 @@ func (p *peers) report(now time.Duration) *nodepb.PeersResponse {
 	return reply
 }
 
-// alive counts the nodes that have answered lately.
+// alive counts the nodes that have replied recently.
 func (p *peers) alive(now time.Duration) (n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, known := range p.last {
-		if now-known.at < answerWithin {
+		if now-known.at < livenessWindow {
 			n++
 		}
 	}
 	return n
 }
 
-// keep forgets the nodes for which it is false.
-func (p *peers) keep(member func(id string) bool) {
+// retain drops the nodes for which member returns false.
+func (p *peers) retain(member func(id string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	maps.DeleteFunc(p.last, func(id string, _ peer) bool { return !member(id) })

@@ -13,36 +13,36 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// readPoint is what a read may rely on.
+// readPoint is the index and time at which a linearizable read may be served.
 type readPoint struct {
 	index  uint64 // applied by this node
 	timeMS int64  // leader time
 }
 
-// readGate gives linearizable reads their read index. One question to the leader serves all reads that wait.
+// readGate obtains read indexes for linearizable reads. One request to the leader serves all waiting reads.
 type readGate struct {
-	log    *Log
-	rounds *batching.Rounds[readPoint]
-	asking asking // of rounds, which follow one another
+	log       *Log
+	coalescer *batching.Coalescer[readPoint]
+	queryCtx  sharedContext // needs no lock, because rounds are sequential
 }
 
 func newReadGate(l *Log) *readGate {
-	g := &readGate{log: l, asking: asking{stopped: l.stopped}}
-	g.rounds = batching.NewRounds(l.config.Limits.WaitingReads, func(reads int) (readPoint, error) {
+	g := &readGate{log: l, queryCtx: sharedContext{stopped: l.stopped}}
+	g.coalescer = batching.NewCoalescer(l.config.Limits.WaitingReads, func(reads int) (readPoint, error) {
 		l.metrics.readsPerRound.Observe(float64(reads))
 		return g.round()
 	})
-	g.rounds.TryFirst(func(ctx context.Context) (readPoint, error) {
+	g.coalescer.TryFirst(func(ctx context.Context) (readPoint, error) {
 		l.metrics.readsPerRound.Observe(1)
-		point, _, err := g.askLeader(ctx)
+		point, _, err := g.queryLeader(ctx)
 		return point, err
 	})
 	return g
 }
 
-// wait returns when this node has applied everything that was acknowledged anywhere before the call.
+// wait blocks until this node has applied every write acknowledged before the call.
 func (g *readGate) wait(ctx context.Context) (readPoint, error) {
-	point, err := g.rounds.Wait(ctx)
+	point, err := g.coalescer.Wait(ctx)
 	if err != nil {
 		return readPoint{}, err
 	}
@@ -52,12 +52,12 @@ func (g *readGate) wait(ctx context.Context) (readPoint, error) {
 	return point, nil
 }
 
-// round asks until there is an answer, through changes of leader. It begins no question after the request timeout:
-// every read of the round has begun before it, and waits no longer.
+// round retries across leader changes until it gets a read index. It stops after the request timeout, since all reads
+// of the round began earlier and have timed out by then.
 func (g *readGate) round() (readPoint, error) {
 	began := time.Now()
-	point, changed, err := g.askLeader(context.Background())
-	if err == nil { // nearly always, so this way makes no timer
+	point, changed, err := g.queryLeader(context.Background())
+	if err == nil { // the common case, which needs no timer
 		return point, nil
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), began.Add(g.log.config.RequestTimeout))
@@ -73,35 +73,35 @@ func (g *readGate) round() (readPoint, error) {
 		case <-g.log.stopped:
 			return readPoint{}, session.ErrStopping()
 		}
-		if point, changed, err = g.askLeader(ctx); err == nil {
+		if point, changed, err = g.queryLeader(ctx); err == nil {
 			return point, nil
 		}
 	}
 }
 
-// askLeader asks whoever leads now, at most until the deadline of ctx. changed closes when that has changed.
-func (g *readGate) askLeader(ctx context.Context) (point readPoint, changed <-chan struct{}, err error) {
+// queryLeader queries the current leader, at most until ctx's deadline. changed is closed when the leader changes.
+func (g *readGate) queryLeader(ctx context.Context) (point readPoint, changed <-chan struct{}, err error) {
 	lead, changed := g.log.cluster.Leadership()
 	if lead.NodeID == "" {
 		return readPoint{}, changed, errNotLeading
 	}
-	limited := g.asking.until(changed, g.log.config.RequestTimeout/questions)
-	if by, ok := ctx.Deadline(); ok && by.Before(g.asking.by) {
+	limited := g.queryCtx.get(changed, g.log.config.RequestTimeout/attemptsPerRequest)
+	if by, ok := ctx.Deadline(); ok && by.Before(g.queryCtx.deadline) {
 		limited = ctx
 	}
-	point, err = g.ask(limited, lead)
+	point, err = g.query(limited, lead)
 	return point, changed, err
 }
 
-// ask asks the leader once. A follower sends its own term along, read now, after its reads began: that is its vote.
-func (g *readGate) ask(ctx context.Context, lead cluster.Leadership) (readPoint, error) {
+// query queries the leader once. A follower includes its current term, read after its reads began, as its vote.
+func (g *readGate) query(ctx context.Context, lead cluster.Leadership) (readPoint, error) {
 	g.log.metrics.readRounds.Inc()
 	if lead.Self {
-		answer, err := g.log.leaderReadIndex(ctx)
+		response, err := g.log.leaderReadIndex(ctx)
 		if err != nil {
 			return readPoint{}, err
 		}
-		return readPoint{index: answer.Index, timeMS: answer.TimeMs}, nil
+		return readPoint{index: response.Index, timeMS: response.TimeMs}, nil
 	}
 	payload, err := proto.Marshal(&nodepb.ReadIndexRequest{Term: g.log.cluster.Term()})
 	if err != nil {
@@ -111,34 +111,34 @@ func (g *readGate) ask(ctx context.Context, lead cluster.Leadership) (readPoint,
 	if err != nil {
 		return readPoint{}, err
 	}
-	var answer nodepb.ReadIndexResponse
-	if err := proto.Unmarshal(encoded, &answer); err != nil {
+	var response nodepb.ReadIndexResponse
+	if err := proto.Unmarshal(encoded, &response); err != nil {
 		return readPoint{}, err
 	}
-	g.log.time.hear(answer.Epoch, answer.TimeMs*1000)
-	return readPoint{index: answer.Index, timeMS: answer.TimeMs}, nil
+	g.log.time.observe(response.Epoch, response.TimeMs*1000)
+	return readPoint{index: response.Index, timeMS: response.TimeMs}, nil
 }
 
-// questions is how many questions that get no answer fit into the time of a request.
-const questions = 5
+// attemptsPerRequest is how many timed-out queries fit into the request timeout.
+const attemptsPerRequest = 5
 
-// asking bounds questions: by a part of the request's time, and by the next change of leadership. A leader that hangs
-// is asked no longer than until another one leads. One context serves many questions, as its timer and its goroutine
-// cost more than a question.
-type asking struct {
-	ctx     context.Context
-	changed <-chan struct{} // ends ctx, as stopped does
-	stopped <-chan struct{}
-	by      time.Time
+// sharedContext provides the context for queries. It expires after a fraction of the request timeout or on a leader
+// change, so a hung leader is abandoned as soon as another is elected. Many queries share one context, because its
+// timer and goroutine cost more than a query.
+type sharedContext struct {
+	ctx      context.Context
+	changed  <-chan struct{} // cancels ctx, as does stopped
+	stopped  <-chan struct{}
+	deadline time.Time
 }
 
-// until returns a context that ends with changed, and after most, or up to a quarter earlier.
-func (a *asking) until(changed <-chan struct{}, most time.Duration) context.Context {
+// get returns a context that is canceled by changed, and expires after between 3/4 of limit and limit.
+func (a *sharedContext) get(changed <-chan struct{}, limit time.Duration) context.Context {
 	now := time.Now()
-	if a.changed == changed && a.by.Sub(now) > most*3/4 {
+	if a.changed == changed && a.deadline.Sub(now) > limit*3/4 {
 		return a.ctx
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), most)
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	go func() {
 		defer cancel()
 		select {
@@ -147,13 +147,13 @@ func (a *asking) until(changed <-chan struct{}, most time.Duration) context.Cont
 		case <-ctx.Done():
 		}
 	}()
-	a.ctx, a.changed, a.by = ctx, changed, now.Add(most)
+	a.ctx, a.changed, a.deadline = ctx, changed, now.Add(limit)
 	return ctx
 }
 
-var errNotLeading = errors.New("this node does not lead")
+var errNotLeading = errors.New("this node is not the leader")
 
-// readIndexNow is leaderReadIndex without waiting; nil where that has to.
+// readIndexNow is a non-blocking leaderReadIndex. It returns nil if it would have to wait.
 func (l *Log) readIndexNow(votes ...cluster.Vote) *nodepb.ReadIndexResponse {
 	epoch := l.leader.epoch.Load()
 	nowMS, ok := l.time.now(epoch)
@@ -164,13 +164,13 @@ func (l *Log) readIndexNow(votes ...cluster.Vote) *nodepb.ReadIndexResponse {
 	if !ok || confirmed != epoch {
 		return nil
 	}
-	l.leader.asked.Add(1)
+	l.leader.requests.Add(1)
 	return &nodepb.ReadIndexResponse{Index: index, Epoch: epoch, TimeMs: nowMS}
 }
 
-// leaderReadIndex answers a reader, local or remote, at the leader.
+// leaderReadIndex serves a local or remote read index request on the leader.
 func (l *Log) leaderReadIndex(ctx context.Context, votes ...cluster.Vote) (*nodepb.ReadIndexResponse, error) {
-	l.leader.asked.Add(1)
+	l.leader.requests.Add(1)
 	epoch := l.leader.epoch.Load()
 	nowMS, ok := l.time.now(epoch)
 	if epoch == 0 || !ok {

@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Ready says why this node should get no requests; nil = it should, as far as the log knows.
+// Ready returns an error if, as far as the log is concerned, this node should not receive requests.
 func (l *Log) Ready() error {
 	if hung := l.cluster.HungDisk(); hung != nil {
 		return errHungDisk(hung)
@@ -15,12 +15,12 @@ func (l *Log) Ready() error {
 	return nil
 }
 
-// WaitsFor says what a node without a cluster waits for, if that is known.
-func (l *Log) WaitsFor() string { return l.cluster.Status().Reason }
+// WaitReason returns what a node without a cluster is waiting for, if known.
+func (l *Log) WaitReason() string { return l.cluster.Status().Reason }
 
-// refusal is why this node can bring nothing to the log: it takes itself for the leader, and its disk hangs. A follower
-// sends its commands to the leader all the same.
-func (l *Log) refusal() error {
+// checkDisk returns an error if this node believes it is the leader and its disk is hung. A follower with a hung disk
+// still forwards its commands.
+func (l *Log) checkDisk() error {
 	if hung := l.cluster.HungDisk(); hung != nil && l.Leads() {
 		return errHungDisk(hung)
 	}
@@ -29,13 +29,14 @@ func (l *Log) refusal() error {
 
 func errHungDisk(hung error) *session.Error {
 	return &session.Error{
-		Code: session.CodeUnavailable, RetryAfter: session.ElectionPause,
-		Message: fmt.Sprintf("this node cannot write: %v; ask another node", hung),
+		Code: session.CodeUnavailable, RetryAfter: session.ElectionRetryAfter,
+		Message: fmt.Sprintf("this node cannot write: %v; retry on another node", hung),
 	}
 }
 
-// explain adds to an error that a hung disk may have caused what the disk does. The code stays: it says what was done.
-func (l *Log) explain(err error) error {
+// annotateHungDisk adds the disk's state to an error that a hung disk may have caused. The code is unchanged, because
+// it describes the outcome.
+func (l *Log) annotateHungDisk(err error) error {
 	code := session.CodeOf(err)
 	if code != session.CodeNoQuorum && code != session.CodeOutcomeUnknown {
 		return err
@@ -44,11 +45,11 @@ func (l *Log) explain(err error) error {
 	if hung == nil {
 		return err
 	}
-	var told *session.Error
-	if !errors.As(err, &told) {
+	var original *session.Error
+	if !errors.As(err, &original) {
 		return err
 	}
-	explained := *told
-	explained.Message = fmt.Sprintf("%s. The cause is this node: %v", told.Message, hung)
+	explained := *original
+	explained.Message = fmt.Sprintf("%s. The cause is this node: %v", original.Message, hung)
 	return &explained
 }

@@ -7,53 +7,51 @@ import (
 	"github.com/hydrastore/hydrastore/node/batching"
 )
 
-// Removal of what is dead already. Sessions that are due are dead by the replicated clock, whether they are still
-// recorded or not; a million that end at once are removed by entries that carry no time and no command. Nothing that
-// anybody reads changes by them, so that no read waits for one (cluster.ProposeMaintenance).
+// Removal of expired sessions. A session is expired once the replicated clock passes its deadline, whether or not it is
+// still stored. A mass expiry is cleaned up by entries without a new time or commands. They do not affect any read, so
+// reads do not wait for them (cluster.ProposeMaintenance).
 
 const (
-	// removalsPerSecond is how many sessions such entries remove together at most, for a tenth of a processor of each
-	// node. A removal takes 4 µs. While others use the cluster, a million sessions take about a minute.
+	// removalsPerSecond limits the removal rate to a tenth of a CPU on each node, at 4 µs per removal. Under load, a
+	// million sessions take about a minute.
 	removalsPerSecond = 25_000
-	// One entry removes what this rate has come to since the one before, between these two. An entry itself costs a
-	// cluster 3 ms of processor time, whatever it removes.
-	leastRemoved, mostRemoved = 128, 1024
-	// longestRest bounds the pause between two of them.
-	longestRest = 32 * time.Millisecond
+	// Each entry removes the sessions that the rate has accrued since the previous one, within these bounds. An entry
+	// itself costs the cluster 3 ms of CPU time, regardless of its size.
+	minRemovals, maxRemovals = 128, 1024
+	// maxPause limits the pause between two removal entries.
+	maxPause = 32 * time.Millisecond
 )
 
-// remove writes such entries, one after the other, while the replicated clock has passed a deadline whose session is
-// still there. Between them it brings leader time into the log. Readers wait for that while there are such sessions:
-// nobody knows then whether others are due.
+// remove writes removal entries in sequence while expired sessions remain. Between them it commits leader time. Readers
+// wait for that during a backlog, because it is then unknown whether further sessions are due.
 func (l *leader) remove(ctx context.Context, epoch uint64) {
 	for {
 		clock := l.log.machine.ClockMS()
-		deadline, some := l.log.machine.NextDeadlineMS()
+		deadline, exists := l.log.machine.NextDeadlineMS()
 		now, leads := l.now(epoch)
-		if !leads || !some || deadline > clock {
+		if !leads || !exists || deadline > clock {
 			return
 		}
-		untilTick := backlogTick - time.Duration(now-clock)*time.Millisecond
+		untilTick := backlogTickInterval - time.Duration(now-clock)*time.Millisecond
 		if untilTick <= 0 {
 			if !l.tickOnce(ctx, epoch) {
 				return
 			}
 			continue
 		}
-		asked, started := l.asked.Load(), time.Now()
+		requests, started := l.requests.Load(), time.Now()
 		if !l.removeOnce(ctx, epoch, clock) {
 			return
 		}
-		rest := l.pace.rest(time.Since(started), l.asked.Load() != asked)
-		if !l.restOrTick(ctx, epoch, min(rest, untilTick)) {
+		rest := l.pacer.nextPause(time.Since(started), l.requests.Load() != requests)
+		if !l.pauseOrTick(ctx, epoch, min(rest, untilTick)) {
 			return
 		}
 	}
 }
 
-// restOrTick rests, or brings leader time into the log as soon as a reader waits for it. It returns false when removal
-// is over.
-func (l *leader) restOrTick(ctx context.Context, epoch uint64, d time.Duration) bool {
+// pauseOrTick pauses for d, or commits leader time as soon as a reader needs it. It returns false if removal must stop.
+func (l *leader) pauseOrTick(ctx context.Context, epoch uint64, d time.Duration) bool {
 	rest := time.NewTimer(d)
 	defer rest.Stop()
 	select {
@@ -66,50 +64,49 @@ func (l *leader) restOrTick(ctx context.Context, epoch uint64, d time.Duration) 
 	}
 }
 
-// removeOnce writes one entry. It carries the clock as it stands, which moves nothing.
+// removeOnce writes one removal entry. It carries the current replicated clock, so time does not advance.
 func (l *leader) removeOnce(ctx context.Context, epoch uint64, clockMS int64) bool {
 	l.log.metrics.removals.Inc()
-	entry := batching.AppendRemoval(nil, l.log.machine.FormatLevel(), clockMS, epoch, l.pace.portion(time.Now()))
+	entry := batching.AppendRemoval(nil, l.log.machine.FormatLevel(), clockMS, epoch, l.pacer.batchSize(time.Now()))
 	return succeeded(ctx, l.log.cluster.ProposeMaintenance(entry))
 }
 
-// pace says how much an entry removes, and how long removal rests after it. While nobody else asks anything of the
-// leader it hardly rests. Otherwise most of the time belongs to the others, and the more of it the busier they are:
-// that shows in how much longer an entry takes on its way through the disks and processors of a majority than one that
-// meets nobody.
-type pace struct {
-	least time.Duration // about what an entry takes that meets nobody; 0 = not known
-	last  time.Time     // when the last portion was asked for
+// pacer determines the size of removal entries and the pause after each. On an idle leader it barely pauses. Otherwise
+// it leaves most of the time to other requests, and more as load grows. It estimates the load from how much longer an
+// entry takes to commit than an uncontended one.
+type pacer struct {
+	baseline time.Duration // approximate latency of an uncontended entry; 0 = unknown
+	last     time.Time     // time of the last batchSize call
 }
 
 const (
-	// yield is how many times longer than an entry the rest after it is, when there are others.
-	yield = 3
-	// leastRest is the shortest rest when there are others: so entries are few.
-	leastRest = 25 * time.Millisecond
-	// leastDrift is by which part the least time is forgotten with each entry, so that a disk that has become slower is
-	// not taken for a busy one for ever.
-	leastDrift = 64
+	// pauseFactor is the ratio of the pause to an entry's latency under load.
+	pauseFactor = 3
+	// minPause is the shortest pause under load, which keeps the number of entries low.
+	minPause = 25 * time.Millisecond
+	// baselineDecay raises the baseline by this fraction (1/n) per entry, so that a disk that has become slower is not
+	// considered busy forever.
+	baselineDecay = 64
 )
 
-// rest takes in how long an entry took, and whether others asked anything meanwhile.
-func (p *pace) rest(took time.Duration, others bool) time.Duration {
+// nextPause records an entry's latency and whether other requests arrived meanwhile, and returns the pause.
+func (p *pacer) nextPause(took time.Duration, contended bool) time.Duration {
 	took = max(took, time.Microsecond)
-	if p.least += p.least / leastDrift; p.least == 0 || took < p.least {
-		p.least = took
+	if p.baseline += p.baseline / baselineDecay; p.baseline == 0 || took < p.baseline {
+		p.baseline = took
 	}
-	if !others {
-		return min(took/4, longestRest)
+	if !contended {
+		return min(took/4, maxPause)
 	}
-	return min(max(yield*took+yield*(took-p.least), leastRest), longestRest)
+	return min(max(pauseFactor*took+pauseFactor*(took-p.baseline), minPause), maxPause)
 }
 
-// portion says how many sessions the next entry removes.
-func (p *pace) portion(now time.Time) int {
+// batchSize returns how many sessions the next entry removes.
+func (p *pacer) batchSize(now time.Time) int {
 	since := now.Sub(p.last)
 	p.last = now
-	if since > time.Second { // it has just begun
-		return leastRemoved
+	if since > time.Second { // removal has just started
+		return minRemovals
 	}
-	return min(max(int(removalsPerSecond*since.Seconds()), leastRemoved), mostRemoved)
+	return min(max(int(removalsPerSecond*since.Seconds()), minRemovals), maxRemovals)
 }

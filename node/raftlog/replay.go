@@ -9,15 +9,15 @@ import (
 	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
-// Replay gives m all that the data folder of a stopped node holds. See cluster.Replay.
-func Replay(dir string, keys encryption.Keyring, m *fsm.Machine) (cluster.Replayed, error) {
-	return cluster.Replay(dir, keys, replayed{m})
+// Replay applies a stopped node's data directory to m. See cluster.Replay.
+func Replay(dir string, keys encryption.Keyring, m *fsm.Machine) (cluster.ReplayResult, error) {
+	return cluster.Replay(dir, keys, replayMachine{m})
 }
 
-// replayed is a machine whose results nobody waits for.
-type replayed struct{ fsm *fsm.Machine }
+// replayMachine applies entries and discards their results.
+type replayMachine struct{ fsm *fsm.Machine }
 
-func (m replayed) Apply(entries []cluster.Entry) error {
+func (m replayMachine) Apply(entries []cluster.Entry) error {
 	for _, e := range entries {
 		if _, err := m.fsm.Apply(e.Index, e.Term, e.Data); err != nil {
 			return err
@@ -26,6 +26,6 @@ func (m replayed) Apply(entries []cluster.Entry) error {
 	return nil
 }
 
-func (m replayed) Established(cluster.Leadership)         {}
-func (m replayed) Snapshot() (cluster.Snapshot, error)    { return nil, errors.ErrUnsupported }
-func (m replayed) Restore(r io.Reader, _, _ uint64) error { return m.fsm.Restore(r) }
+func (m replayMachine) Established(cluster.Leadership)         {}
+func (m replayMachine) Snapshot() (cluster.Snapshot, error)    { return nil, errors.ErrUnsupported }
+func (m replayMachine) Restore(r io.Reader, _, _ uint64) error { return m.fsm.Restore(r) }

@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
-// The methods that nodes call at each other.
+// The RPC methods between nodes.
 const (
 	methodSubmit    = "node.submit"
 	methodReadIndex = "node.read_index"
@@ -19,13 +19,13 @@ const (
 	methodPeers     = "node.peers"
 )
 
-// codeNotLeading is the link code of a refusal by a node that does not lead.
+// codeNotLeading is the link error code of a node that is not the leader.
 const codeNotLeading = "not_leading"
 
-func (l *Log) handleCalls() {
+func (l *Log) registerHandlers() {
 	l.cluster.Handle(methodSubmit, l.handleSubmit)
 	l.cluster.Handle(methodReadIndex, l.handleReadIndex)
-	l.cluster.HandleQuickly(methodReadIndex, l.answerReadIndex)
+	l.cluster.HandleInline(methodReadIndex, l.handleReadIndexInline)
 	l.cluster.Handle(methodHeartbeat, func(_ context.Context, _ cluster.Identity, payload []byte) ([]byte, error) {
 		var heartbeat nodepb.Heartbeat
 		if err := proto.Unmarshal(payload, &heartbeat); err != nil {
@@ -70,26 +70,27 @@ func (l *Log) handleReadIndex(ctx context.Context, from cluster.Identity, payloa
 	if err := proto.Unmarshal(payload, &request); err != nil {
 		return nil, err
 	}
-	answer, err := l.leaderReadIndex(ctx, cluster.Vote{NodeID: from.NodeID, Term: request.Term})
+	response, err := l.leaderReadIndex(ctx, cluster.Vote{NodeID: from.NodeID, Term: request.Term})
 	if errors.Is(err, errNotLeading) || errors.Is(err, cluster.ErrNotLeader) {
-		return nil, cluster.RPCError(codeNotLeading, "this node does not lead")
+		return nil, cluster.RPCError(codeNotLeading, "this node is not the leader")
 	}
 	if err != nil {
 		return nil, err
 	}
-	return proto.Marshal(answer)
+	return proto.Marshal(response)
 }
 
-// answerReadIndex is handleReadIndex where the follower's vote is enough, and nothing else has to be waited for.
-func (l *Log) answerReadIndex(from cluster.Identity, payload []byte) ([]byte, bool) {
+// handleReadIndexInline is the non-blocking path of handleReadIndex, for when the follower's vote completes the
+// majority.
+func (l *Log) handleReadIndexInline(from cluster.Identity, payload []byte) ([]byte, bool) {
 	var request nodepb.ReadIndexRequest
 	if err := proto.Unmarshal(payload, &request); err != nil {
 		return nil, false
 	}
-	answer := l.readIndexNow(cluster.Vote{NodeID: from.NodeID, Term: request.Term})
-	if answer == nil {
+	response := l.readIndexNow(cluster.Vote{NodeID: from.NodeID, Term: request.Term})
+	if response == nil {
 		return nil, false
 	}
-	encoded, err := proto.Marshal(answer)
+	encoded, err := proto.Marshal(response)
 	return encoded, err == nil
 }

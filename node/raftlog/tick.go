@@ -8,18 +8,19 @@ import (
 )
 
 const (
-	// tickInterval is how often, at most, an entry is written only to carry time.
+	// tickInterval is the minimum interval between entries that only advance time.
 	tickInterval = 100 * time.Millisecond
-	// backlogTick is the same while removals follow one another: rarer, because readers wait for such entries.
-	backlogTick = 3 * tickInterval
-	// overdue is how far leader time may be past a deadline before a reader waits for the replicated clock to follow. It
-	// stays below the second that G4 allows. While removals follow one another every reader would wait: so an entry has
-	// the rest of this time after a backlogTick, also on a busy disk.
-	overdue = 600 * time.Millisecond
+	// backlogTickInterval replaces tickInterval during a removal backlog. It is longer, because readers wait for these
+	// entries.
+	backlogTickInterval = 3 * tickInterval
+	// maxOverdue is how far leader time may pass a deadline before a reader waits for the replicated clock to catch up. It
+	// stays below the one second that G4 allows. It exceeds backlogTickInterval by enough to commit an entry on a busy
+	// disk; otherwise every reader would wait during a removal backlog.
+	maxOverdue = 600 * time.Millisecond
 )
 
-// tick writes an entry that carries time whenever something is due and no other entry has done so, and then removes
-// what it has left over.
+// tick writes an entry that advances time whenever a deadline is due and no other entry has passed it, and then removes
+// the remaining expired sessions.
 func (l *leader) tick(ctx context.Context, epoch uint64) {
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
@@ -36,14 +37,14 @@ func (l *leader) tick(ctx context.Context, epoch uint64) {
 	}
 }
 
-// due tells whether leader time has passed a deadline whose session is still there.
+// due reports whether leader time has passed the deadline of a stored session.
 func (l *leader) due(epoch uint64) bool {
 	now, ok := l.now(epoch)
-	deadline, some := l.log.machine.NextDeadlineMS()
-	return ok && some && deadline <= now
+	deadline, exists := l.log.machine.NextDeadlineMS()
+	return ok && exists && deadline <= now
 }
 
-// tickOnce brings leader time into the log.
+// tickOnce commits leader time to the log.
 func (l *leader) tickOnce(ctx context.Context, epoch uint64) bool {
 	proposal, ok := l.send(epoch, nil)
 	if !ok {
@@ -62,17 +63,17 @@ func succeeded(ctx context.Context, proposal *cluster.Proposal) bool {
 	}
 }
 
-// catchUp makes sure that the replicated clock has passed every deadline that leader time now passed by more than
-// overdue, so that no reader sees a session for longer than G4 allows: after an election, say.
+// catchUp waits until the replicated clock has passed every deadline that is overdue by more than maxOverdue, for
+// example after an election. No reader then sees a session for longer than G4 allows.
 func (l *leader) catchUp(ctx context.Context, nowMS int64) error {
-	limit := nowMS - overdue.Milliseconds()
-	if l.log.machine.ClockMS() < limit { // what is committed and not applied here yet may hold deadlines that have passed
+	limit := nowMS - maxOverdue.Milliseconds()
+	if l.log.machine.ClockMS() < limit { // committed but unapplied entries may hold past deadlines
 		if err := l.log.cluster.WaitApplied(ctx, l.log.cluster.CommitIndex()); err != nil {
 			return err
 		}
 	}
 	for {
-		if l.nothingBefore(limit) {
+		if l.noDeadlineBefore(limit) {
 			return nil
 		}
 		select {
@@ -89,12 +90,12 @@ func (l *leader) catchUp(ctx context.Context, nowMS int64) error {
 
 // caughtUp reports whether catchUp has nothing to wait for.
 func (l *leader) caughtUp(nowMS int64) bool {
-	limit, commit := nowMS-overdue.Milliseconds(), l.log.cluster.CommitIndex()
-	return l.log.machine.ClockMS() >= limit || l.log.cluster.AppliedIndex() >= commit && l.nothingBefore(limit)
+	limit, commit := nowMS-maxOverdue.Milliseconds(), l.log.cluster.CommitIndex()
+	return l.log.machine.ClockMS() >= limit || l.log.cluster.AppliedIndex() >= commit && l.noDeadlineBefore(limit)
 }
 
-// nothingBefore reports whether the replicated clock has passed every deadline up to limit.
-func (l *leader) nothingBefore(limit int64) bool {
-	deadline, some := l.log.machine.NextDeadlineMS()
-	return !some || deadline > limit || l.log.machine.ClockMS() >= limit
+// noDeadlineBefore reports whether the replicated clock has passed every deadline up to limit.
+func (l *leader) noDeadlineBefore(limit int64) bool {
+	deadline, exists := l.log.machine.NextDeadlineMS()
+	return !exists || deadline > limit || l.log.machine.ClockMS() >= limit
 }

@@ -8,40 +8,40 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// attempt is one way of a batch to the log: under one number, in one epoch. Its fields but the last three never change.
+// attempt is one submission of a batch, under one number and in one epoch. Only the last three fields change.
 type attempt struct {
 	number   uint64
 	epoch    uint64
 	commands batching.Commands
 
-	blind   bool          // a snapshot hid a part of the log: whether it was applied cannot be known any more
-	outcome outcome       // set before decided is closed, once
-	decided chan struct{} // closed when the outcome is known
+	unverifiable bool          // a snapshot skipped part of the log, which may have included it
+	outcome      outcome       // set before decided is closed, once
+	decided      chan struct{} // closed when the outcome is known
 }
 
-// outcome is what became of an attempt.
+// outcome is the result of an attempt.
 type outcome int
 
 const (
-	outcomeOpen     outcome = iota
-	outcomeAnswered         // the commands have their answers
-	outcomeNothing          // it certainly had and will have no effect: the batch may be sent again
+	outcomePending   outcome = iota
+	outcomeCompleted         // the commands have their results or errors
+	outcomeNoEffect          // it definitely has no effect, so the batch may be resent
 )
 
-// tracker knows the batches of this node that may be in the log, and learns their outcome from the log itself.
+// tracker tracks this node's batches that may be in the log, and learns their outcome from the log itself.
 //
-// Terms only grow along the log. So when this node applies the established entry of a later epoch, every batch of an
-// earlier one that it has not seen applied never will be, and may be sent again.
+// Terms never decrease along the log. Once this node applies the established entry of a later epoch, any earlier batch
+// that it has not seen applied never will be, and may be resent.
 type tracker struct {
-	mu      sync.Mutex
-	epoch   uint64 // newest established epoch applied by this node
-	numbers uint64 // last number given
-	waiting map[uint64]*attempt
+	mu         sync.Mutex
+	epoch      uint64 // newest established epoch applied by this node
+	lastNumber uint64 // last number assigned
+	waiting    map[uint64]*attempt
 }
 
 func newTracker() *tracker { return &tracker{waiting: map[uint64]*attempt{}} }
 
-// begin makes an attempt for b in epoch; nil when a later epoch is known already or nobody wants b any more.
+// begin starts an attempt for b in epoch. It returns nil if a later epoch is known or all callers have withdrawn.
 func (t *tracker) begin(b *batching.Batch, epoch uint64) *attempt {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -52,13 +52,13 @@ func (t *tracker) begin(b *batching.Batch, epoch uint64) *attempt {
 	if len(commands) == 0 {
 		return nil
 	}
-	t.numbers++
-	a := &attempt{number: t.numbers, epoch: epoch, commands: commands, decided: make(chan struct{})}
+	t.lastNumber++
+	a := &attempt{number: t.lastNumber, epoch: epoch, commands: commands, decided: make(chan struct{})}
 	t.waiting[a.number] = a
 	return a
 }
 
-// decide gives a its outcome, unless it has one, and returns the one it has.
+// decide sets the outcome of a unless it is already set, and returns the effective outcome.
 func (t *tracker) decide(a *attempt, f outcome) (decided outcome, first bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -66,7 +66,7 @@ func (t *tracker) decide(a *attempt, f outcome) (decided outcome, first bool) {
 }
 
 func (t *tracker) decideLocked(a *attempt, f outcome) (decided outcome, first bool) {
-	if a.outcome != outcomeOpen {
+	if a.outcome != outcomePending {
 		return a.outcome, false
 	}
 	a.outcome = f
@@ -75,25 +75,25 @@ func (t *tracker) decideLocked(a *attempt, f outcome) (decided outcome, first bo
 	return f, true
 }
 
-// resolve answers the commands of a with their results.
+// resolve completes the commands of a with their results.
 func (t *tracker) resolve(a *attempt, index uint64, results []*fsmpb.Result) {
-	if _, first := t.decide(a, outcomeAnswered); first {
-		a.commands.Answer(index, results)
+	if _, first := t.decide(a, outcomeCompleted); first {
+		a.commands.Complete(index, results)
 	}
 }
 
-// fail answers the commands of a with err.
+// fail completes the commands of a with err.
 func (t *tracker) fail(a *attempt, err error) {
-	if _, first := t.decide(a, outcomeAnswered); first {
+	if _, first := t.decide(a, outcomeCompleted); first {
 		a.commands.Fail(err)
 	}
 }
 
-// oldest returns the smallest number still waiting: the leader may forget all below it.
+// oldest returns the lowest pending number. The leader may prune all below it.
 func (t *tracker) oldest() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	oldest := t.numbers + 1
+	oldest := t.lastNumber + 1
 	for number := range t.waiting {
 		oldest = min(oldest, number)
 	}
@@ -118,20 +118,20 @@ func (t *tracker) established(epoch uint64) {
 	for _, a := range t.waiting {
 		switch {
 		case a.epoch >= epoch:
-		case a.blind:
-			t.decideLocked(a, outcomeAnswered)
+		case a.unverifiable:
+			t.decideLocked(a, outcomeCompleted)
 			a.commands.Fail(session.ErrOutcomeUnknown())
 		default:
-			t.decideLocked(a, outcomeNothing)
+			t.decideLocked(a, outcomeNoEffect)
 		}
 	}
 }
 
-// restored is called by the state machine when a snapshot is to stand in for a part of the log.
+// restored is called by the state machine before a snapshot replaces part of the log.
 func (t *tracker) restored() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, a := range t.waiting {
-		a.blind = true
+		a.unverifiable = true
 	}
 }

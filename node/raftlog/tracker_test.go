@@ -9,53 +9,53 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// oneCommand makes a batch of one command, and a function that waits for that command's answer.
-func oneCommand(t *testing.T) (b *batching.Batch, answer func() (uint64, error)) {
+// oneCommand returns a batch of one command and a function that waits for its result.
+func oneCommand(t *testing.T) (b *batching.Batch, response func() (uint64, error)) {
 	t.Helper()
 	type answered struct {
 		index uint64
 		err   error
 	}
-	batches, answers, over := make(chan *batching.Batch, 1), make(chan answered, 1), make(chan struct{})
+	batches, reports, over := make(chan *batching.Batch, 1), make(chan answered, 1), make(chan struct{})
 	outbox := batching.New(limits().Limits, func(b *batching.Batch) { batches <- b; <-over })
 	t.Cleanup(func() { close(over) })
 	go func() {
 		_, index, err := outbox.Submit(t.Context(), &fsmpb.Command{})
-		answers <- answered{index, err}
+		reports <- answered{index, err}
 	}()
 	return <-batches, func() (uint64, error) {
-		a := <-answers
+		a := <-reports
 		return a.index, a.err
 	}
 }
 
-// A batch that was applied and then overtaken by a later epoch has one outcome: it was applied.
-func TestAnAppliedBatchIsNeverSentAgain(t *testing.T) {
+// An applied batch stays applied when a later epoch begins.
+func TestTracker_NeverResendsAppliedBatch(t *testing.T) {
 	t.Parallel()
 	tr := raftlog.NewTracker()
 	b, outcome := oneCommand(t)
 	number, decided := tr.Begin(b, 1)
 	tr.Applied(number, 10, []*fsmpb.Result{{}})
 	tr.Established(2)
-	if got := decided(); got != raftlog.OutcomeAnswered {
-		t.Errorf("outcome %v, want answered", got)
+	if got := decided(); got != raftlog.OutcomeCompleted {
+		t.Errorf("outcome %v, want completed", got)
 	}
 	if index, err := outcome(); err != nil || index != 10 {
 		t.Errorf("outcome: index %d, %v", index, err)
 	}
 }
 
-func TestABatchOfAnEarlierEpochMayBeSentAgain(t *testing.T) {
+func TestTracker_ResendsBatchOfEarlierEpoch(t *testing.T) {
 	t.Parallel()
 	tr := raftlog.NewTracker()
 	b, outcome := oneCommand(t)
 	number, decided := tr.Begin(b, 1)
 	tr.Established(1)
 	tr.Established(2)
-	if got := decided(); got != raftlog.OutcomeNothing {
+	if got := decided(); got != raftlog.OutcomeNoEffect {
 		t.Errorf("outcome %v, want none", got)
 	}
-	tr.Applied(number, 10, []*fsmpb.Result{{}}) // cannot come; if it did it must not answer
+	tr.Applied(number, 10, []*fsmpb.Result{{}}) // impossible, and must be ignored
 	b.Retract()
 	if again, _ := tr.Begin(b, 1); again != 0 {
 		t.Error("an attempt in an epoch that is over")
@@ -65,28 +65,28 @@ func TestABatchOfAnEarlierEpochMayBeSentAgain(t *testing.T) {
 		t.Errorf("number %d after %d", again, number)
 	}
 	tr.Applied(again, 20, []*fsmpb.Result{{}})
-	if index, err := outcome(); decided() != raftlog.OutcomeAnswered || err != nil || index != 20 {
+	if index, err := outcome(); decided() != raftlog.OutcomeCompleted || err != nil || index != 20 {
 		t.Errorf("outcome: index %d, %v", index, err)
 	}
 }
 
-// When a snapshot stood in for a part of the log, nobody can say whether the batch was in it.
-func TestBehindASnapshotTheOutcomeIsUnknown(t *testing.T) {
+// If a snapshot replaced part of the log, it is unknown whether the batch was in it.
+func TestTracker_OutcomeUnknownAfterSnapshot(t *testing.T) {
 	t.Parallel()
 	tr := raftlog.NewTracker()
 	b, outcome := oneCommand(t)
 	_, decided := tr.Begin(b, 1)
 	tr.Restored()
 	tr.Established(2)
-	if got := decided(); got != raftlog.OutcomeAnswered {
-		t.Errorf("outcome %v, want answered", got)
+	if got := decided(); got != raftlog.OutcomeCompleted {
+		t.Errorf("outcome %v, want completed", got)
 	}
 	if _, err := outcome(); session.CodeOf(err) != session.CodeOutcomeUnknown {
 		t.Errorf("outcome: %v, want outcome_unknown", err)
 	}
 }
 
-func TestOldestIsTheSmallestNumberWaiting(t *testing.T) {
+func TestTracker_Oldest(t *testing.T) {
 	t.Parallel()
 	tr := raftlog.NewTracker()
 	var numbers []uint64

@@ -7,43 +7,42 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxDerivations bounds how many are remembered: the keys of the cluster, and those of a home that is about to be moved
-// into it.
+// maxDerivations bounds the cache: the cluster's keys plus those of a cluster that is being migrated into it.
 const maxDerivations = 4 * session.MaxSealKeys
 
-// derivations derive seal keys from the node's passwords, each once: a move that begins anew brings the same ones
-// again.
-type derivations struct {
-	passwords []string
-	present   bool // the first password is the present one
+// keyDeriver derives seal keys from the node's passphrases. It caches the results, because a repeated migration
+// supplies the same keys again.
+type keyDeriver struct {
+	passwords  []string
+	hasCurrent bool // the first passphrase is the current one
 
-	mu   sync.Mutex
-	done map[auth.SealRecipe]derivation
+	mu    sync.Mutex
+	cache map[auth.SealRecipe]derivation
 }
 
-// derivation is what came of one: key is nil where no password fits, and present tells that it is the present one's.
+// derivation is a cached result. key is nil if no passphrase matches; current means that the current passphrase did.
 type derivation struct {
 	key     *auth.SealKey
-	present bool
+	current bool
 }
 
-// derive takes its time, unless the recipe was tried before.
-func (t *derivations) derive(r auth.SealRecipe) derivation {
+// derive is slow unless the result is cached.
+func (t *keyDeriver) derive(r auth.SealRecipe) derivation {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if known, done := t.done[r]; done {
+	if known, done := t.cache[r]; done {
 		return known
 	}
 	var result derivation
 	for i, password := range t.passwords {
 		if key, fits := r.Key(password); fits {
-			result = derivation{key, t.present && i == 0}
+			result = derivation{key, t.hasCurrent && i == 0}
 			break
 		}
 	}
-	if len(t.done) >= maxDerivations {
-		clear(t.done)
+	if len(t.cache) >= maxDerivations {
+		clear(t.cache)
 	}
-	t.done[r] = result
+	t.cache[r] = result
 	return result
 }

@@ -1,3 +1,3 @@
-// Package sealing seals values before they come into the log, and opens them for those who may see them. All nodes
-// derive the keys from their passwords; the log holds what is needed to compare them.
+// Package sealing encrypts values before they enter the log and decrypts them for authorized callers. Each node derives
+// the keys from its passphrases; the log holds only what is needed to verify them.
 package sealing

@@ -15,58 +15,59 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// configMismatch is why a node may not serve with the passwords that it has.
-type configMismatch struct{ text string }
+// configMismatch is the reason why a node cannot serve with its passphrases.
+type configMismatch struct{ message string }
 
-func (m *configMismatch) Error() string { return m.text }
+func (m *configMismatch) Error() string { return m.message }
 
 const (
-	sealRetry = 100 * time.Millisecond
-	// sealWatch is how often a node looks whether the cluster still knows what keys it holds.
-	sealWatch = time.Second
+	initRetryDelay = 100 * time.Millisecond
+	// keyCheckInterval is how often a node checks for new keys and that its own announcement is still recorded.
+	keyCheckInterval = time.Second
 )
 
-// Run initializes the ring, and then sees to it that the cluster remembers: it knows a bounded number of nodes, and
-// forgets the one that has said nothing for longest, which may be one that has run for long.
+// Run initializes the ring and then keeps it up to date until ctx is done. The cluster records the keys of a bounded
+// number of nodes and evicts the oldest announcement, which may be that of a long-running node, so Run repeats it when
+// needed.
 func (s *Ring) Run(ctx context.Context) {
-	s.begin(ctx)
+	s.initializeWithRetry(ctx)
 	if !s.ready.Load() {
 		return
 	}
-	for every := time.NewTicker(sealWatch); ; {
+	for ticker := time.NewTicker(keyCheckInterval); ; {
 		select {
-		case <-every.C:
-			s.lookAgain(ctx)
-			s.remind(ctx)
-		case q := <-s.questions:
-			s.answer(ctx, q)
+		case <-ticker.C:
+			s.deriveNewKeys(ctx)
+			s.reannounce(ctx)
+		case q := <-s.probes:
+			s.respondToProbe(ctx, q)
 		case <-ctx.Done():
-			every.Stop()
+			ticker.Stop()
 			return
 		}
 	}
 }
 
-// lookAgain derives what the node's passwords fit among keys that the cluster did not know before. A node that cannot
-// open values among them goes on: it says so, and for those values others must be asked.
-func (s *Ring) lookAgain(ctx context.Context) {
-	now := s.knownKeys()
-	if now == s.judged {
+// deriveNewKeys derives the keys that the cluster has gained since the last check. If it cannot, the node logs an error
+// and keeps running; other nodes must serve those values.
+func (s *Ring) deriveNewKeys(ctx context.Context) {
+	now := s.keySetFingerprint()
+	if now == s.checkedKeySet {
 		return
 	}
 	err := s.Initialize(ctx)
-	var bad *configMismatch
-	if errors.As(err, &bad) {
+	var mismatch *configMismatch
+	if errors.As(err, &mismatch) {
 		s.config.Logger.Error(
-			"this node cannot open what is sealed in sessions that were moved here",
-			slog.String("error", bad.text),
+			"this node cannot open the sealed values of migrated sessions",
+			slog.String("error", mismatch.message),
 		)
-		s.judged = now
+		s.checkedKeySet = now
 	}
 }
 
-// knownKeys changes when the cluster knows other keys, and when a move has come to its end.
-func (s *Ring) knownKeys() string {
+// keySetFingerprint changes when the cluster's keys change or a migration finishes.
+func (s *Ring) keySetFingerprint() string {
 	known, _ := s.machine.SealKeys()
 	ids := make([]uint32, len(known))
 	for i, k := range known {
@@ -75,61 +76,60 @@ func (s *Ring) knownKeys() string {
 	return fmt.Sprint(s.machine.History(), ids)
 }
 
-// remind says what this node holds if the cluster has forgotten it. What fails is tried again.
-func (s *Ring) remind(ctx context.Context) {
+// reannounce announces this node's keys if the cluster has no record of them. The next tick retries a failure.
+func (s *Ring) reannounce(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	_ = s.tell(ctx)
+	_ = s.announce(ctx)
 }
 
-// begin initializes the ring, trying again until the cluster can be read. A node whose passwords do not fit must stop.
-func (s *Ring) begin(ctx context.Context) {
+// initializeWithRetry initializes the ring, retrying until the cluster can be read. A passphrase mismatch is fatal.
+func (s *Ring) initializeWithRetry(ctx context.Context) {
 	for {
 		err := s.Initialize(ctx)
-		var bad *configMismatch
+		var mismatch *configMismatch
 		switch {
 		case err == nil:
 			s.ready.Store(true)
 			return
 		case ctx.Err() != nil:
 			return
-		case errors.As(err, &bad):
-			s.config.Fatal(bad)
+		case errors.As(err, &mismatch):
+			s.config.Fatal(mismatch)
 			return
 		}
 		select {
-		case <-time.After(sealRetry):
+		case <-time.After(initRetryDelay):
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// Initialize derives the keys that the cluster knows, makes one of the present password if it is new, and says what
-// this node holds. Deriving takes as long as it takes: what is asked of the cluster before and after it has its own
-// time each.
+// Initialize derives the cluster's keys, registers a key for the current passphrase if it is new, and announces this
+// node's keys. Derivation has no time limit; each cluster request before and after it has Config.Timeout.
 func (s *Ring) Initialize(ctx context.Context) error {
 	if err := s.catchUp(ctx); err != nil {
 		return err
 	}
-	now := s.knownKeys()
+	now := s.keySetFingerprint()
 	known, last := s.machine.SealKeys()
-	current, err := s.judge(ctx, known)
+	current, err := s.deriveKnownKeys(ctx, known)
 	if err != nil {
 		return err
 	}
-	s.judged = now
+	s.checkedKeySet = now
 	if s.config.Sealing.Password != "" && !current && s.machine.Phase() == fsm.PhaseOpen {
-		if err := s.add(ctx, last); err != nil {
+		if err := s.registerKey(ctx, last); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	return s.tell(ctx)
+	return s.announce(ctx)
 }
 
-// catchUp makes sure that this node knows what the cluster does.
+// catchUp waits for a read index.
 func (s *Ring) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
@@ -137,26 +137,26 @@ func (s *Ring) catchUp(ctx context.Context) error {
 	return err
 }
 
-// judge derives what the node's passwords fit, and tells whether the present one is among that. A key that the cluster
-// had before sessions were moved into it does not count: the newest key seals, and that is to be the present password's
-// and not one of the other cluster.
-func (s *Ring) judge(ctx context.Context, known []fsm.SealKey) (current bool, err error) {
-	passwords, before := s.config.Sealing.Passwords(), s.machine.Moving().SealOffset
-	s.forgetOthers(known)
+// deriveKnownKeys derives the keys that match the node's passphrases and reports whether one belongs to the current
+// passphrase. Keys that predate a migration into this cluster do not count: the newest key is used for sealing, and it
+// must be the current passphrase's rather than one of the source cluster.
+func (s *Ring) deriveKnownKeys(ctx context.Context, known []fsm.SealKey) (current bool, err error) {
+	passwords, before := s.config.Sealing.Passwords(), s.machine.MigrationStatus().SealOffset
+	s.pruneKeys(known)
 	for _, k := range known {
 		if !s.holds(k.ID) {
 			if ctx.Err() != nil {
 				return false, ctx.Err()
 			}
 			if t := s.derivations.derive(recipeOf(k)); t.key != nil {
-				s.put(k.ID, t.key, t.present)
+				s.put(k.ID, t.key, t.current)
 			}
 		}
-		current = current || s.isPresent(k.ID) && k.ID > before
+		current = current || s.isCurrent(k.ID) && k.ID > before
 	}
 	missing := slices.IndexFunc(known, func(k fsm.SealKey) bool { return k.Uses > 0 && !s.holds(k.ID) })
 	switch {
-	case len(passwords) > 0 && len(known) > 0 && s.Held() == 0:
+	case len(passwords) > 0 && len(known) > 0 && s.KeyCount() == 0:
 		return false, &configMismatch{
 			"encryption.passphrase is not the one that this cluster's attributes are sealed with, nor is any of " +
 				"encryption.previous_passphrases: give this node the other nodes' values",
@@ -180,8 +180,8 @@ func recipeOf(k fsm.SealKey) auth.SealRecipe {
 	}
 }
 
-// add makes the key of the present password known. Another node may have been faster: then it is judged anew.
-func (s *Ring) add(ctx context.Context, last uint32) error {
+// registerKey registers a key for the current passphrase. It fails if another node was faster; the caller then retries.
+func (s *Ring) registerKey(ctx context.Context, last uint32) error {
 	c := s.config
 	key, r, err := auth.NewSealKey(c.Random, c.Sealing.Password, c.Sealing.Params)
 	if err != nil {
@@ -196,8 +196,8 @@ func (s *Ring) add(ctx context.Context, last uint32) error {
 	if err != nil {
 		return err
 	}
-	refused := fsm.Refused(result)
-	if session.CodeOf(refused) == session.CodeTooLarge {
+	rejection := fsm.ResultError(result)
+	if session.CodeOf(rejection) == session.CodeTooLarge {
 		return &configMismatch{
 			fmt.Sprintf(
 				"this cluster has values sealed with %d different keys: bring them down with `hydrastore cluster reseal` before "+
@@ -206,8 +206,8 @@ func (s *Ring) add(ctx context.Context, last uint32) error {
 			),
 		}
 	}
-	if refused != nil {
-		return fmt.Errorf("make a seal key known: %w", refused)
+	if rejection != nil {
+		return fmt.Errorf("register a seal key: %w", rejection)
 	}
 	s.put(uint32(result.GetVersion()), key, true)
 	s.config.Logger.Info(
@@ -217,13 +217,13 @@ func (s *Ring) add(ctx context.Context, last uint32) error {
 	return nil
 }
 
-// tell says what this node holds, unless that is known.
-func (s *Ring) tell(ctx context.Context) error {
+// announce records this node's keys in the log, unless they are already recorded.
+func (s *Ring) announce(ctx context.Context) error {
 	s.mu.RLock()
 	ids := slices.Sorted(maps.Keys(s.keys))
 	s.mu.RUnlock()
 	self := s.nodes.NodeID()
-	if told, ok := s.HeldBy()[self]; slices.Equal(told, ids) && (ok || len(ids) == 0) {
+	if announced, ok := s.KeysByNode()[self]; slices.Equal(announced, ids) && (ok || len(ids) == 0) {
 		return nil
 	}
 	result, _, err := s.log.Submit(
@@ -233,14 +233,14 @@ func (s *Ring) tell(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := fsm.Refused(result); err != nil {
-		return fmt.Errorf("say which seal keys this node holds: %w", err)
+	if err := fsm.ResultError(result); err != nil {
+		return fmt.Errorf("announce this node's seal keys: %w", err)
 	}
 	return nil
 }
 
-// HeldBy tells which keys each node has said that it holds, by the nodes' ids.
-func (s *Ring) HeldBy() map[string][]uint32 {
+// KeysByNode returns the key ids that each node has announced, by node id.
+func (s *Ring) KeysByNode() map[string][]uint32 {
 	held := map[string][]uint32{}
 	for _, h := range s.machine.SealHolders() {
 		held[h.Node] = h.IDs

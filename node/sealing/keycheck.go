@@ -14,44 +14,44 @@ import (
 )
 
 const (
-	// questionAge is how old a question is that nobody waits for any more: a node that starts reads old ones again.
-	questionAge = 30 * time.Second
-	// maxQuestions bounds the questions that wait for this node. It is asked again where it has missed one.
-	maxQuestions = 4
+	// maxProbeAge is the age after which a probe is ignored. A starting node replays old ones.
+	maxProbeAge = 30 * time.Second
+	// maxQueuedProbes bounds the probes waiting at this node. The sender repeats a probe that was dropped.
+	maxQueuedProbes = 4
 )
 
-// OpensEverywhere asks all nodes, through the log, whether their passwords open what the keys have sealed. It returns
-// nil when all do. CodeConflict: a node lacks the password, or is down. CodeUnavailable: a node was still deriving keys
-// when ctx ended. It keeps what it has derived, so ask again.
-func (s *Ring) OpensEverywhere(ctx context.Context, keys []fsm.SealKey) error {
+// CheckAllNodes probes all nodes through the log and returns nil if each can derive all the keys. CodeConflict: a node
+// lacks the passphrase or is down. CodeUnavailable: a node was still deriving keys when ctx was done; it caches its
+// progress, so retry.
+func (s *Ring) CheckAllNodes(ctx context.Context, keys []fsm.SealKey) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	q := fsm.SealQuestion{ID: rand.Uint64(), Keys: keys}
-	answers := make(chan fsm.SealAnswer, session.MaxSealHolders)
-	s.asking.Store(q.ID, answers)
-	defer s.asking.Delete(q.ID)
+	q := fsm.SealQuery{ID: rand.Uint64(), Keys: keys}
+	responses := make(chan fsm.SealReply, session.MaxSealHolders)
+	s.pendingProbes.Store(q.ID, responses)
+	defer s.pendingProbes.Delete(q.ID)
 	result, _, err := s.log.Submit(ctx, q.Command())
 	if err != nil {
 		return err
 	}
-	if err := fsm.Refused(result); err != nil {
-		return fmt.Errorf("ask which seal keys the nodes can derive: %w", err)
+	if err := fsm.ResultError(result); err != nil {
+		return fmt.Errorf("probe which seal keys the nodes can derive: %w", err)
 	}
-	answered, cannot := map[string]bool{}, []string(nil)
+	responded, cannot := map[string]bool{}, []string(nil)
 	for {
 		members := s.nodes.Members()
-		i := slices.IndexFunc(members, func(m session.Member) bool { return !answered[m.ID] })
+		i := slices.IndexFunc(members, func(m session.Member) bool { return !responded[m.ID] })
 		if i < 0 {
 			return errCannotOpen(cannot)
 		}
 		select {
-		case a := <-answers:
-			if answered[a.Node] = true; !a.Opens {
+		case a := <-responses:
+			if responded[a.Node] = true; !a.Opens {
 				cannot = append(cannot, nameOf(members, a.Node))
 			}
 		case <-ctx.Done():
-			return cmp.Or(errCannotOpen(cannot), errSilent(members[i]))
+			return cmp.Or(errCannotOpen(cannot), errNoResponse(members[i]))
 		}
 	}
 }
@@ -63,7 +63,7 @@ func nameOf(members []session.Member, id string) string {
 	return id
 }
 
-// errCannotOpen is nil where there are no such nodes.
+// errCannotOpen returns nil if nodes is empty.
 func errCannotOpen(nodes []string) error {
 	if len(nodes) == 0 {
 		return nil
@@ -78,47 +78,47 @@ func errCannotOpen(nodes []string) error {
 	)
 }
 
-func errSilent(m session.Member) error {
+func errNoResponse(m session.Member) error {
 	if m.State != session.Alive {
 		return session.Errorf(
 			session.CodeConflict,
-			"node %s does not say whether it can open what is sealed there, for it is "+
-				"%s: start it, or remove it from the cluster",
+			"node %s cannot confirm that it can open the sealed values, because it is %s: start it, or remove it from the "+
+				"cluster",
 			m.Name,
 			m.State,
 		)
 	}
 	return &session.Error{
 		Code: session.CodeUnavailable, Field: session.SealsField, RetryAfter: time.Second,
-		Message: fmt.Sprintf("node %s is still looking whether it can open what is sealed there: ask again", m.Name),
+		Message: fmt.Sprintf("node %s is still checking whether it can open the sealed values; try again", m.Name),
 	}
 }
 
-// Applied is to be called for each entry that the state machine has applied. It does not block.
+// Applied must be called for each entry that the state machine has applied. It does not block.
 func (s *Ring) Applied(a *fsm.Applied) {
-	for _, q := range a.SealQuestions {
+	for _, q := range a.SealQueries {
 		select {
-		case s.questions <- q:
+		case s.probes <- q:
 		default:
 		}
 	}
-	for _, answer := range a.SealAnswers {
-		if waiting, ok := s.asking.Load(answer.Question); ok {
+	for _, response := range a.SealReplies {
+		if waiting, ok := s.pendingProbes.Load(response.QueryID); ok {
 			select {
-			case waiting.(chan fsm.SealAnswer) <- answer:
+			case waiting.(chan fsm.SealReply) <- response:
 			default:
 			}
 		}
 	}
 }
 
-// answer derives what a question asks for, and says what came of it. If that fails, the question comes again.
-func (s *Ring) answer(ctx context.Context, q fsm.SealQuestion) {
-	if s.machine.ClockMS()-q.AtMS > questionAge.Milliseconds() {
+// respondToProbe derives the keys of a probe and submits the result. If that fails, the sender repeats the probe.
+func (s *Ring) respondToProbe(ctx context.Context, q fsm.SealQuery) {
+	if s.machine.ClockMS()-q.AtMS > maxProbeAge.Milliseconds() {
 		return
 	}
 	opens := true
-	for _, k := range slices.Backward(q.Keys) { // the newest is the likeliest
+	for _, k := range slices.Backward(q.Keys) { // newest first
 		if ctx.Err() != nil {
 			return
 		}
@@ -128,5 +128,5 @@ func (s *Ring) answer(ctx context.Context, q fsm.SealQuestion) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	_, _, _ = s.log.Submit(ctx, fsm.SealAnswer{Question: q.ID, Node: s.nodes.NodeID(), Opens: opens}.Command())
+	_, _, _ = s.log.Submit(ctx, fsm.SealReply{QueryID: q.ID, Node: s.nodes.NodeID(), Opens: opens}.Command())
 }

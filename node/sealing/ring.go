@@ -17,30 +17,29 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Config of a Ring. All fields are needed.
+// Config configures a Ring. All fields are required.
 type Config struct {
 	Sealing auth.Sealing
 	Random  io.Reader
-	Timeout time.Duration // of each thing that is asked of the cluster
+	Timeout time.Duration // of each request to the cluster
 	Logger  *slog.Logger
-	Fatal   func(error) // called when the node may not serve with the passwords that it has
+	Fatal   func(error) // called if the node's passphrases do not match the cluster's keys
 }
 
-// Log is what a Ring needs of the log; see service.Log.
+// Log is the part of service.Log that a Ring uses.
 type Log interface {
 	Submit(context.Context, *fsmpb.Command) (*fsmpb.Result, uint64, error)
 	Confirm(context.Context) (index uint64, timeMS int64, err error)
 }
 
-// Nodes are those that must all have a key before anything is sealed with it.
+// Nodes lists the nodes that must all have a key before it is used for sealing.
 type Nodes interface {
-	NodeID() string // of this one
+	NodeID() string // of this node
 	Members() []session.Member
 }
 
-// Ring holds the seal keys that this node could derive. They are found when the node starts: Run compares its passwords
-// with what the cluster knows, and until then the node is not ready. A move of sessions into the cluster brings others,
-// which are looked at then.
+// Ring holds the seal keys that this node has derived. At startup, Run checks the node's passphrases against the
+// cluster's keys; the node is not ready until then. Keys added by a migration are derived when they appear.
 type Ring struct {
 	config  Config
 	machine *fsm.Machine
@@ -48,18 +47,18 @@ type Ring struct {
 	nodes   Nodes
 	ready   atomic.Bool
 
-	mu      sync.RWMutex
-	keys    map[uint32]*auth.SealKey
-	present uint32 // the one of the present password; 0 = not known yet
+	mu        sync.RWMutex
+	keys      map[uint32]*auth.SealKey
+	currentID uint32 // the key of the current passphrase; 0 = not known yet
 
-	judged      string // what was known when this was looked at; of Run alone
-	derivations derivations
+	checkedKeySet string // keySetFingerprint at the last check; owned by Run
+	derivations   keyDeriver
 
-	questions chan fsm.SealQuestion // that this node is to answer
-	asking    sync.Map              // the ids of its own questions, with a chan fsm.SealAnswer for each
+	probes        chan fsm.SealQuery // that this node must respond to
+	pendingProbes sync.Map           // id of a probe sent by this node → chan fsm.SealReply
 }
 
-// New makes a ring without keys.
+// New returns a ring without keys.
 func New(c Config, m *fsm.Machine, l Log, n Nodes) *Ring {
 	return &Ring{
 		config:  c,
@@ -67,28 +66,28 @@ func New(c Config, m *fsm.Machine, l Log, n Nodes) *Ring {
 		log:     l,
 		nodes:   n,
 		keys:    map[uint32]*auth.SealKey{},
-		derivations: derivations{
-			passwords: c.Sealing.Passwords(), present: c.Sealing.Password != "", done: map[auth.SealRecipe]derivation{},
+		derivations: keyDeriver{
+			passwords: c.Sealing.Passwords(), hasCurrent: c.Sealing.Password != "", cache: map[auth.SealRecipe]derivation{},
 		},
-		questions: make(chan fsm.SealQuestion, maxQuestions),
+		probes: make(chan fsm.SealQuery, maxQueuedProbes),
 	}
 }
 
-// Ready reports whether the node's passwords have been compared with what the cluster knows.
+// Ready reports whether the node's passphrases have been checked against the cluster's keys.
 func (s *Ring) Ready() bool { return s.ready.Load() }
 
-// put notes a key that was derived; present tells that it is the present password's.
-func (s *Ring) put(id uint32, k *auth.SealKey, present bool) {
+// put stores a derived key. isCurrent marks it as the current passphrase's.
+func (s *Ring) put(id uint32, k *auth.SealKey, isCurrent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.keys[id] = k; present {
-		s.present = id
+	if s.keys[id] = k; isCurrent {
+		s.currentID = id
 	}
 }
 
-// forgetOthers forgets keys that the cluster has forgotten: nothing is sealed with them, and a move that begins anew
-// brings the same ones under other ids.
-func (s *Ring) forgetOthers(known []fsm.SealKey) {
+// pruneKeys drops the keys that the cluster has dropped. Nothing is sealed with them, and a repeated migration supplies
+// them under new ids.
+func (s *Ring) pruneKeys(known []fsm.SealKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.keys, func(id uint32, _ *auth.SealKey) bool {
@@ -96,10 +95,10 @@ func (s *Ring) forgetOthers(known []fsm.SealKey) {
 	})
 }
 
-func (s *Ring) isPresent(id uint32) bool {
+func (s *Ring) isCurrent(id uint32) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.present == id
+	return s.currentID == id
 }
 
 func (s *Ring) key(id uint32) *auth.SealKey {
@@ -110,30 +109,30 @@ func (s *Ring) key(id uint32) *auth.SealKey {
 
 func (s *Ring) holds(id uint32) bool { return s.key(id) != nil }
 
-// Held returns how many keys this node has.
-func (s *Ring) Held() int {
+// KeyCount returns the number of keys that this node has.
+func (s *Ring) KeyCount() int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return len(s.keys)
 }
 
-// Key is one that every node had when it was asked for.
+// Key is a seal key that every node had when Active returned it.
 type Key struct {
 	ID   uint32
 	key  *auth.SealKey
 	ring *Ring
 }
 
-// Active returns the newest key that every node has: voters, and others that have said anything. CodeConflict: there is
-// none.
+// Active returns the newest key held by all voters and by all non-voters that have announced keys. CodeConflict: there
+// is none.
 func (s *Ring) Active() (Key, error) {
 	known, _ := s.machine.SealKeys()
-	held := s.HeldBy()
+	held := s.KeysByNode()
 	for _, k := range slices.Backward(known) {
 		everywhere := true
 		for _, m := range s.nodes.Members() {
-			ids, told := held[m.ID]
-			everywhere = everywhere && (slices.Contains(ids, k.ID) || !told && m.Role == session.NonVoter)
+			ids, announced := held[m.ID]
+			everywhere = everywhere && (slices.Contains(ids, k.ID) || !announced && m.Role == session.NonVoter)
 		}
 		if key := s.key(k.ID); everywhere && key != nil {
 			return Key{k.ID, key, s}, nil
@@ -145,7 +144,7 @@ func (s *Ring) Active() (Key, error) {
 	}
 }
 
-// Seal turns values into sealed attributes of a session.
+// Seal encrypts values as sealed attributes of a session, sorted by name. Its errors include those of Active.
 func (s *Ring) Seal(id session.ID, values session.Attributes) ([]*fsmpb.Attribute, error) {
 	if len(values) == 0 {
 		return nil, nil
@@ -173,7 +172,7 @@ func (k Key) sealOne(id session.ID, name string, value []byte) ([]byte, error) {
 	return sealed, nil
 }
 
-// Open gives the sealed attributes of a session in the clear; nil when it has none.
+// Open decrypts the sealed attributes of a session; nil if it has none. CodeUnavailable: this node lacks the key.
 func (s *Ring) Open(id session.ID, list []fsm.Attribute) (session.Attributes, error) {
 	var out session.Attributes
 	for _, a := range list {
@@ -199,8 +198,8 @@ func (s *Ring) openOne(key uint32, id session.ID, a fsm.Attribute) (json.RawMess
 		return nil, &session.Error{
 			Code:       session.CodeUnavailable,
 			Field:      "sealed_attributes",
-			Message:    "this node has not the key that these attributes are sealed with; ask another one",
-			RetryAfter: session.ElectionPause,
+			Message:    "the encryption key of these attributes is unavailable on this node; retry on another node",
+			RetryAfter: session.ElectionRetryAfter,
 		}
 	}
 	_, sealed, _ := fsm.CutSealed(a.Value)

@@ -25,15 +25,15 @@ func (k Key) sealFor(owner []byte, name string, value []byte) ([]byte, error) {
 	return sealed, nil
 }
 
-// openFor is the way back.
+// openFor is the inverse of sealFor.
 func (s *Ring) openFor(owner []byte, name string, value []byte) ([]byte, error) {
 	key, sealed, _ := fsm.CutSealed(value)
 	k := s.key(key)
 	if k == nil {
 		return nil, &session.Error{
 			Code:       session.CodeUnavailable,
-			Message:    "this node has not the key that this log-in needs; ask another one",
-			RetryAfter: session.ElectionPause,
+			Message:    "encryption key unavailable on this node; retry on another node",
+			RetryAfter: session.ElectionRetryAfter,
 		}
 	}
 	opened, err := k.Open(sealed, owner, name)
@@ -48,22 +48,22 @@ func (s *Ring) SealSecret(hour time.Time, secret []byte) ([]byte, error) {
 	return s.sealFor(auth.SecretOwner(hour), auth.SealedSecret, secret)
 }
 
-// OpenSecret is the way back. CodeUnavailable: this node has not the key.
+// OpenSecret is the inverse of SealSecret. CodeUnavailable: this node lacks the key.
 func (s *Ring) OpenSecret(hour time.Time, sealed []byte) ([]byte, error) {
 	return s.openFor(auth.SecretOwner(hour), auth.SealedSecret, sealed)
 }
 
-// SealVerifier seals what is kept of a password for log-ins by its MD5.
+// SealVerifier seals the MD5 of a password, for MD5 logins.
 func (s *Ring) SealVerifier(user, password string) ([]byte, error) {
 	return s.sealFor(auth.VerifierOwner(user), auth.SealedMD5, auth.PasswordMD5(password))
 }
 
-// OpenVerifier is the way back, to the MD5. CodeUnavailable: this node has not the key.
+// OpenVerifier returns the MD5 that SealVerifier sealed. CodeUnavailable: this node lacks the key.
 func (s *Ring) OpenVerifier(user string, sealed []byte) ([]byte, error) {
 	return s.openFor(auth.VerifierOwner(user), auth.SealedMD5, sealed)
 }
 
-// RenameVerifier seals a user's verifier for another name of the user.
+// RenameVerifier reseals a verifier for a user's new name.
 func (s *Ring) RenameVerifier(from, to string, sealed []byte) ([]byte, error) {
 	value, err := s.OpenVerifier(from, sealed)
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *Ring) RenameVerifier(from, to string, sealed []byte) ([]byte, error) {
 	return s.sealFor(auth.VerifierOwner(to), auth.SealedMD5, value)
 }
 
-// ResealVerifier seals a verifier anew with k; nil when there is none, or k has sealed it.
+// ResealVerifier re-encrypts a verifier with k. It returns nil if there is none or it is already sealed with k.
 func (k Key) ResealVerifier(user string, verifier []byte) ([]byte, error) {
 	if with, _, isSealed := fsm.CutSealed(verifier); !isSealed || with == k.ID {
 		return nil, nil
@@ -84,7 +84,8 @@ func (k Key) ResealVerifier(user string, verifier []byte) ([]byte, error) {
 	return k.sealFor(auth.VerifierOwner(user), auth.SealedMD5, value)
 }
 
-// Reseal seals an attribute of a session anew with k; nil when it is not sealed, or by k.
+// Reseal re-encrypts a session's attribute with k. It returns nil if the attribute is not sealed or already sealed with
+// k.
 func (k Key) Reseal(id session.ID, a fsm.Attribute) ([]byte, error) {
 	with, _, isSealed := fsm.CutSealed(a.Value)
 	if !isSealed || with == k.ID {

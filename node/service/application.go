@@ -11,10 +11,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// deleteDraws bounds how often the sessions are ended anew that an application makes while it is being deleted.
-const deleteDraws = 5
+// maxDeleteAttempts bounds the retries for an application that keeps creating sessions while it is being deleted.
+const maxDeleteAttempts = 5
 
-// OpenKeyspace implements session.Applications.
+// OpenKeyspace authenticates a Redis connection by the application key in c.Key and returns its keyspace. name ""
+// accepts the application that the key belongs to. CodeUnauthenticated: the key belongs to no application, or to
+// another one.
 func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -34,7 +36,7 @@ func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string)
 			return nil, session.ErrNoApplicationKey()
 		}
 	}
-	if err := s.useCaller(ctx, p); err != nil {
+	if err := s.touchCaller(ctx, p); err != nil {
 		return nil, err
 	}
 	return s.kv.Open(application, c, addressBytes(c.Address)), nil
@@ -42,46 +44,49 @@ func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string)
 
 // touchApplicationKey implements kv.Config.TouchKey.
 func (s *Service) touchApplicationKey(ctx context.Context, c session.Call, point core.ReadPoint, r fsm.Record) error {
-	return s.useCaller(ctx, &principal{call: c, point: point, record: r, hash: c.Key.Hash()})
+	return s.touchCaller(ctx, &principal{call: c, point: point, record: r, hash: c.Key.Hash()})
 }
 
-// CreateApplication implements session.Applications. The account, the application and its key are one log entry.
+// CreateApplication creates an application, its account and its first key in one log entry. The key is returned only
+// here. It requires role admin.
 func (s *Service) CreateApplication(
 	ctx context.Context, c session.Call, a session.Application,
-) (made session.NewApplication, err error) {
+) (created session.NewApplication, err error) {
 	salt := make([]byte, len(fsm.Settings{}.Salt))
 	if _, err := io.ReadFull(s.config.Random, salt); err != nil {
-		return made, session.ErrInternal("make an application", err)
+		return created, session.ErrInternal("create application", err)
 	}
 	put := &fsmpb.PutApplication{Create: true, Salt: salt}
-	if made.Key, put.Key, err = s.newApplicationKey(); err != nil {
-		return made, err
+	if created.Key, put.Key, err = s.newApplicationKey(); err != nil {
+		return created, err
 	}
-	made.Application, made.Meta, err = s.putApplication(ctx, c, a, put)
-	return made, err
+	created.Application, created.Meta, err = s.putApplication(ctx, c, a, put)
+	return created, err
 }
 
-// newApplicationKey draws a key, and what makes its session.
-func (s *Service) newApplicationKey() (key session.Key, made *fsmpb.CreateSession, err error) {
+// newApplicationKey generates a key and the command that creates its session.
+func (s *Service) newApplicationKey() (key session.Key, create *fsmpb.CreateSession, err error) {
 	if key, err = session.NewKeyFor("", session.KeyNative, s.config.Random); err != nil {
-		return key, nil, session.ErrInternal("make a key", err)
+		return key, nil, session.ErrInternal("generate key", err)
 	}
 	id, err := session.NewID(s.config.Random)
 	if err != nil {
-		return key, nil, session.ErrInternal("make a key", err)
+		return key, nil, session.ErrInternal("generate key", err)
 	}
 	hash := key.Hash()
 	return key, &fsmpb.CreateSession{KeyHash: hash[:], Id: id[:]}, nil
 }
 
-// UpdateApplication implements session.Applications.
+// UpdateApplication replaces all settings of an application except its name and reclassifies the stored keys, in the
+// background if there are many. It requires role admin.
 func (s *Service) UpdateApplication(
 	ctx context.Context, c session.Call, a session.Application,
 ) (session.Application, session.Meta, error) {
 	return s.putApplication(ctx, c, a, &fsmpb.PutApplication{})
 }
 
-// IssueApplicationKey implements session.Applications.
+// IssueApplicationKey issues an additional key for an application. Earlier keys stay valid until they are revoked. It
+// requires role admin.
 func (s *Service) IssueApplicationKey(
 	ctx context.Context, c session.Call, name string,
 ) (issued session.NewApplication, err error) {
@@ -97,13 +102,13 @@ func (s *Service) IssueApplicationKey(
 	return issued, err
 }
 
-// putApplication fills in what an application is to be like, and writes it.
+// putApplication validates the settings, adds them to put and submits it.
 func (s *Service) putApplication(
 	ctx context.Context, c session.Call, a session.Application, put *fsmpb.PutApplication,
 ) (session.Application, session.Meta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	a, err := a.Normal()
+	a, err := a.Normalize()
 	if err != nil {
 		return a, session.Meta{}, err
 	}
@@ -120,27 +125,27 @@ func (s *Service) putApplication(
 		}
 	}
 	put.Name, put.Settings = a.Name, fsm.SettingsToProto(a)
-	put.Caller = p.authority(false, fsmpb.Role_ROLE_ADMIN)
+	put.Caller = p.logCaller(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: put}})
 	if err != nil {
 		return a, session.Meta{}, err
 	}
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return a, session.Meta{}, session.ErrOutcomeUnknown() // written, but what it looks like now is not known
+		return a, session.Meta{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
 	s.kv.AwaitReclassification(ctx, a.Name)
-	a, err = s.applicationNow(a.Name)
+	a, err = s.currentApplication(a.Name)
 	return a, s.core.WriteMeta(index), err
 }
 
-// ensureApplicationPolicy gives the policy of applications that name none its first values.
+// ensureApplicationPolicy creates the default policy for applications if it does not exist.
 func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) error {
 	if _, known := s.fsm.Policy(session.PresetApplication); known {
 		return nil
 	}
 	policy, _ := session.Preset(session.PresetApplication)
 	put := fsm.PutWholePolicy(policy)
-	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.authority(false, fsmpb.Role_ROLE_ADMIN)
+	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.logCaller(false, fsmpb.Role_ROLE_ADMIN)
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if session.CodeOf(err) == session.CodeExists {
 		return nil
@@ -148,11 +153,11 @@ func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) err
 	return err
 }
 
-// ListApplications implements session.Applications.
+// ListApplications returns all applications with their usage and warnings. It requires role admin.
 func (s *Service) ListApplications(ctx context.Context, c session.Call) ([]session.Application, session.Meta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.reader(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return nil, session.Meta{}, err
 	}
@@ -163,7 +168,8 @@ func (s *Service) ListApplications(ctx context.Context, c session.Call) ([]sessi
 	return all, s.core.ReadMeta(c, p.point), nil
 }
 
-// GetApplication implements session.Applications.
+// GetApplication returns an application with its usage and warnings. It requires role admin. An unknown name is
+// session.ErrNoSuchApplication.
 func (s *Service) GetApplication(
 	ctx context.Context, c session.Call, name string,
 ) (session.Application, session.Meta, error) {
@@ -173,15 +179,15 @@ func (s *Service) GetApplication(
 	if err != nil {
 		return session.Application{}, session.Meta{}, err
 	}
-	p, err := s.reader(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.Application{}, session.Meta{}, err
 	}
-	a, err := s.applicationNow(folded)
+	a, err := s.currentApplication(folded)
 	return a, s.core.ReadMeta(c, p.point), err
 }
 
-func (s *Service) applicationNow(name string) (session.Application, error) {
+func (s *Service) currentApplication(name string) (session.Application, error) {
 	a, ok := s.fsm.Application(name)
 	if !ok {
 		return session.Application{}, session.ErrNoSuchApplication()
@@ -189,8 +195,8 @@ func (s *Service) applicationNow(name string) (session.Application, error) {
 	return s.kv.WithWarnings(a), nil
 }
 
-// DeleteApplication implements session.Applications. The keys end first, so that the application makes no more
-// sessions. If a later step fails, asking again does the rest.
+// DeleteApplication revokes an application's keys, then its sessions, and deletes it. The keys go first so that it
+// creates no more sessions. If a later step fails, repeating the call completes the deletion. It requires role admin.
 func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name string) (session.Revoked, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -202,42 +208,42 @@ func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name st
 	if err != nil {
 		return session.Revoked{}, err
 	}
-	if _, err := s.applicationNow(folded); err != nil {
+	if _, err := s.currentApplication(folded); err != nil {
 		return session.Revoked{}, err
 	}
 	for _, permanent := range []bool{true, false} {
 		if _, err := s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
 			RevokeUserSessions: &fsmpb.RevokeUserSessions{
-				User: folded, Permanent: permanent, Caller: p.authority(false, fsmpb.Role_ROLE_ADMIN),
+				User: folded, Permanent: permanent, Caller: p.logCaller(false, fsmpb.Role_ROLE_ADMIN),
 			},
 		}}); err != nil {
 			return session.Revoked{}, err
 		}
 	}
-	return s.deleteEmptied(ctx, p, folded)
+	return s.drainAndDelete(ctx, p, folded)
 }
 
-// deleteEmptied ends an application's sessions and removes it. A session that was on its way when the keys ended may
-// come after the list.
-func (s *Service) deleteEmptied(ctx context.Context, p *principal, name string) (ended session.Revoked, err error) {
+// drainAndDelete revokes an application's sessions and deletes it. It retries because a write that was in flight when
+// the keys were revoked may add a session after the listing.
+func (s *Service) drainAndDelete(ctx context.Context, p *principal, name string) (revoked session.Revoked, err error) {
 	remove := &fsmpb.Command{Kind: &fsmpb.Command_DeleteApplication{DeleteApplication: &fsmpb.DeleteApplication{
-		Name: name, Caller: p.authority(false, fsmpb.Role_ROLE_ADMIN),
+		Name: name, Caller: p.logCaller(false, fsmpb.Role_ROLE_ADMIN),
 	}}}
-	for range deleteDraws {
+	for range maxDeleteAttempts {
 		ids, _, err := s.selectIDs(
 			ctx, session.Filter{Application: name}, session.ID{}, func(fsm.Record) bool { return true },
 		)
 		if err != nil {
-			return session.Revoked{}, session.ErrPartlyRevoked(err, ended.Count)
+			return session.Revoked{}, session.ErrPartlyRevoked(err, revoked.Count)
 		}
 		part, err := s.revokeIDs(ctx, p, ids, false, session.Meta{})
 		if err != nil {
-			return session.Revoked{}, session.ErrPartlyRevoked(err, ended.Count)
+			return session.Revoked{}, session.ErrPartlyRevoked(err, revoked.Count)
 		}
-		ended.Count += part.Count
-		if ended.Meta, err = s.write(ctx, remove); session.CodeOf(err) != session.CodeConflict {
-			return ended, err
+		revoked.Count += part.Count
+		if revoked.Meta, err = s.write(ctx, remove); session.CodeOf(err) != session.CodeConflict {
+			return revoked, err
 		}
 	}
-	return session.Revoked{}, session.ErrPartlyRevoked(session.ErrApplicationBusy(), ended.Count)
+	return session.Revoked{}, session.ErrPartlyRevoked(session.ErrApplicationBusy(), revoked.Count)
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// sealsCredentials tells whether the session that a log-in makes keeps its credentials sealed. A policy that is the
-// user's own is the one that its password was verified with, or apply refuses the log-in.
-func (s *Service) sealsCredentials(create *fsmpb.CreateSession, terms fsm.LoginTerms) bool {
+// sealsCredentials reports whether the session that a login creates stores its credentials sealed. The user's default
+// policy is the one at the time of the password check; otherwise the state machine rejects the login.
+func (s *Service) sealsCredentials(create *fsmpb.CreateSession, params fsm.LoginParams) bool {
 	method := session.MethodPassword
 	switch {
 	case create.Trusted:
@@ -19,16 +19,15 @@ func (s *Service) sealsCredentials(create *fsmpb.CreateSession, terms fsm.LoginT
 	case create.External != nil:
 		method = session.MethodDirectory
 	}
-	return !s.config.PlainCredentials && session.SealsCredentials(terms.Policy, []session.Method{method})
+	return !s.config.PlainCredentials && session.SealsCredentials(params.Policy, []session.Method{method})
 }
 
-// keepsCredentialsSealed tells the same of a living session.
+// keepsCredentialsSealed is sealsCredentials for an existing session.
 func (s *Service) keepsCredentialsSealed(r fsm.Record) bool {
 	return !s.config.PlainCredentials && session.SealsCredentials(r.Policy, r.Methods)
 }
 
-// sealCredentials seals the credentials that a patch gives the called session, if it keeps them sealed, before they
-// come into the log.
+// sealCredentials seals the credentials in a patch before they reach the log, if the target session stores them sealed.
 func (s *Service) sealCredentials(ctx context.Context, c session.Call, command *fsmpb.PatchAttributes) error {
 	i := slices.IndexFunc(
 		command.Changes,
@@ -41,11 +40,11 @@ func (s *Service) sealCredentials(ctx context.Context, c session.Call, command *
 	if _, _, sealed := fsm.CutSealed(change.Value); sealed {
 		return nil
 	}
-	r, err := s.calledUnder(ctx, c, session.PresetTokenizer)
+	r, err := s.targetForPolicy(ctx, c, session.PresetTokenizer)
 	if err != nil || !s.keepsCredentialsSealed(r) {
 		return err
 	}
-	if err := s.takesCredentials(change.Value); err != nil {
+	if err := s.validateCredentials(change.Value); err != nil {
 		return err
 	}
 	sealed, err := s.sealing.Seal(r.ID, session.Attributes{change.Name: change.Value})
@@ -56,17 +55,17 @@ func (s *Service) sealCredentials(ctx context.Context, c session.Call, command *
 	return nil
 }
 
-// takesCredentials judges credentials that are to be sealed.
-func (s *Service) takesCredentials(value []byte) error {
+// validateCredentials checks that credentials can be sealed.
+func (s *Service) validateCredentials(value []byte) error {
 	if _, err := s.sealing.Active(); err != nil {
 		return session.ErrCredentialsUnsealed()
 	}
 	return session.CheckCredentials(value, s.config.Attributes)
 }
 
-// calledUnder finds the called session: as this node knows it if it is under another policy, which it keeps, and
-// otherwise as it is now.
-func (s *Service) calledUnder(ctx context.Context, c session.Call, policy string) (fsm.Record, error) {
+// targetForPolicy finds the target session. Local state suffices if the session has another policy, which never
+// changes, or already seals its credentials. Otherwise it waits for a read index.
+func (s *Service) targetForPolicy(ctx context.Context, c session.Call, policy string) (fsm.Record, error) {
 	key, unknown := c.Key, session.ErrUnauthenticated()
 	if c.Subject != nil {
 		key, unknown = c.Subject.Key, session.ErrSubject()

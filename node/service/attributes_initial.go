@@ -10,72 +10,74 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// firstAttributes are those of a session that is to be made.
-type firstAttributes struct {
-	open, reserved session.Attributes
-	sealed         session.Attributes // the log-in's own
-	taken          session.Attributes // the sealed ones that it carries over
-	carried        json.RawMessage    // the credentials in the clear that it carries over; nil = none
+// initialAttributes are the attributes of a session that is being created.
+type initialAttributes struct {
+	plain, reserved    session.Attributes
+	sealed             session.Attributes // supplied by the login
+	carriedSealed      session.Attributes // sealed attributes of the replaced session
+	carriedCredentials json.RawMessage    // plaintext credentials of the replaced session; nil = none
 
-	sealing     bool // the log-in asks for sealed ones
-	unasked     bool // credentials are among the sealed ones without being asked for
-	credentials bool // those are the log-in's own
-	deadCaller  bool // the log-in came with a key that opens nothing
+	wantsSealed      bool // the login supplies sealed attributes
+	implicitSeal     bool // the credentials are sealed although the caller did not request it
+	newCredentials   bool // the login supplies those credentials
+	invalidCallerKey bool // the login came with an invalid key
 }
 
-// place puts a session's first attributes into the command, or where its policy says so into this node's memory, where
-// those of the session that it replaces may be already.
-func (s *Service) place(id session.ID, create *fsmpb.CreateSession, terms fsm.LoginTerms, first firstAttributes) error {
-	seals := s.sealsCredentials(create, terms)
+// storeInitialAttributes puts a new session's attributes into the command or, if the policy makes them node-local, into
+// this node's memory, merged with those of the replaced session.
+func (s *Service) storeInitialAttributes(
+	id session.ID, create *fsmpb.CreateSession, params fsm.LoginParams, initial initialAttributes,
+) error {
+	seals := s.sealsCredentials(create, params)
 	if seals {
-		first = first.withCredentialsSealed()
+		initial = initial.withCredentialsSealed()
 	}
-	create.AttributesLocal = terms.Attributes == session.AttributesLocal
-	create.Attributes, create.Carried = newReserved(first.reserved), nil
-	create.WritesLocal = create.AttributesLocal && len(first.open) > 0
+	create.AttributesLocal = params.Attributes == session.AttributesLocal
+	create.Attributes, create.Carried = newReserved(initial.reserved), nil
+	create.WritesLocal = create.AttributesLocal && len(initial.plain) > 0
 	s.local.drop(id)
 	switch {
 	case !create.AttributesLocal:
-		return s.sealFirst(id, create, first)
-	case first.sealing:
+		return s.sealInitialAttributes(id, create, initial)
+	case initial.wantsSealed:
 		return errSealLocal()
-	case first.credentials:
+	case initial.newCredentials:
 		return session.ErrCredentialsLocal()
 	}
 	all := session.Attributes{}
-	if takesAlong(create) {
+	if replacesSession(create) {
 		if old, ok := s.fsm.SessionByKey(session.KeyHash(create.Replaces)); ok && old.AttributesLocal &&
 			carriesOver(
 				old,
 				create.User,
 				addressFrom(create.Address),
-			) && fsm.CarriesAttributes(old.AttributesWrite, terms.AttributesWrite) {
+			) && fsm.CarriesAttributes(old.AttributesWrite, params.AttributesWrite) {
 			all = s.local.get(old.ID)
 		}
 	}
 	if seals {
 		delete(all, session.CredentialsAttribute)
 	}
-	maps.Copy(all, first.open)
-	return s.local.change(id, session.AttributePatch(all))
+	maps.Copy(all, initial.plain)
+	return s.local.patch(id, session.AttributePatch(all))
 }
 
-// withCredentialsSealed moves the credentials to what is sealed: the log-in's own, or those that it carries over.
-func (f firstAttributes) withCredentialsSealed() firstAttributes {
-	value, own := f.open[session.CredentialsAttribute]
+// withCredentialsSealed moves the supplied or carried-over credentials to the sealed attributes.
+func (f initialAttributes) withCredentialsSealed() initialAttributes {
+	value, own := f.plain[session.CredentialsAttribute]
 	if !own {
-		value = f.carried
+		value = f.carriedCredentials
 	}
 	if value == nil {
 		return f
 	}
-	f.unasked, f.credentials = true, own
+	f.implicitSeal, f.newCredentials = true, own
 	if !own {
-		f.taken = withCredentials(f.taken, value)
+		f.carriedSealed = withCredentials(f.carriedSealed, value)
 		return f
 	}
-	f.open, f.sealed = maps.Clone(f.open), withCredentials(f.sealed, value)
-	delete(f.open, session.CredentialsAttribute)
+	f.plain, f.sealed = maps.Clone(f.plain), withCredentials(f.sealed, value)
+	delete(f.plain, session.CredentialsAttribute)
 	return f
 }
 
@@ -86,25 +88,25 @@ func withCredentials(a session.Attributes, value json.RawMessage) session.Attrib
 	return out
 }
 
-// sealFirst puts the first attributes into the command, sealed where they are to be.
-func (s *Service) sealFirst(id session.ID, create *fsmpb.CreateSession, first firstAttributes) error {
-	if first.unasked {
-		credentials, own := first.sealed[session.CredentialsAttribute]
+// sealInitialAttributes puts the initial attributes into the command, sealing them where required.
+func (s *Service) sealInitialAttributes(id session.ID, create *fsmpb.CreateSession, initial initialAttributes) error {
+	if initial.implicitSeal {
+		credentials, own := initial.sealed[session.CredentialsAttribute]
 		if !own {
-			credentials = first.taken[session.CredentialsAttribute]
+			credentials = initial.carriedSealed[session.CredentialsAttribute]
 		}
-		if err := s.takesCredentials(credentials); err != nil {
+		if err := s.validateCredentials(credentials); err != nil {
 			return err
 		}
 	}
-	if err := s.config.Attributes.CheckSealed(first.sealed); err != nil {
+	if err := s.config.Attributes.CheckSealed(initial.sealed); err != nil {
 		return err
 	}
-	sealed, err := s.sealing.Seal(id, first.sealed)
+	sealed, err := s.sealing.Seal(id, initial.sealed)
 	if err != nil {
 		return err
 	}
-	create.Attributes = slices.Concat(newAttributes(first.open), create.Attributes, sealed)
-	create.Carried, err = s.sealing.Seal(id, first.taken)
+	create.Attributes = slices.Concat(newAttributes(initial.plain), create.Attributes, sealed)
+	create.Carried, err = s.sealing.Seal(id, initial.carriedSealed)
 	return err
 }

@@ -13,77 +13,80 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// localAttributes are the attributes that sessions have at this node alone: those under a policy with
-// session.AttributesLocal. They go with their session, however it ends, and with the node.
+// localAttributes stores the node-local attributes of sessions whose policy has session.AttributesLocal. They are
+// dropped when the session is removed and lost when the node stops.
 type localAttributes struct {
-	most      int // bytes
-	ofSession int // of them, the most that one may have
+	maxBytes        int // for all sessions
+	maxSessionBytes int
 
-	count atomic.Int64 // sessions: where there are none, nothing is locked for all that end
-	mu    sync.Mutex
-	used  int
-	of    map[session.ID]session.Attributes // maps that are never changed
+	count     atomic.Int64 // of sessions; lets drop skip the lock when there are none
+	mu        sync.Mutex
+	used      int
+	bySession map[session.ID]session.Attributes // the inner maps are immutable
 }
 
-// localOverheadBytes is roughly what a session's attributes and each of them take beside their text.
+// localOverheadBytes approximates the memory overhead per session and per attribute.
 const localOverheadBytes = 128
 
-func newLocalAttributes(most, ofSession int) *localAttributes {
-	return &localAttributes{most: most, ofSession: ofSession, of: map[session.ID]session.Attributes{}}
+func newLocalAttributes(limit, maxSessionBytes int) *localAttributes {
+	return &localAttributes{
+		maxBytes: limit, maxSessionBytes: maxSessionBytes, bySession: map[session.ID]session.Attributes{},
+	}
 }
 
 // get returns a session's attributes; never nil.
 func (l *localAttributes) get(id session.ID) session.Attributes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return maps.Clone(l.orNone(id))
+	return maps.Clone(l.getLocked(id))
 }
 
-func (l *localAttributes) orNone(id session.ID) session.Attributes {
-	if a, some := l.of[id]; some {
+func (l *localAttributes) getLocked(id session.ID) session.Attributes {
+	if a, found := l.bySession[id]; found {
 		return a
 	}
 	return session.Attributes{}
 }
 
-// change merges a canonical patch into a session's attributes. CodeTooLarge, CodeOverloaded: nothing has changed.
-func (l *localAttributes) change(id session.ID, patch session.AttributePatch) error {
+// patch merges a canonical patch into a session's attributes. After CodeTooLarge or CodeOverloaded nothing has changed.
+func (l *localAttributes) patch(id session.ID, patch session.AttributePatch) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.orNone(id)
+	before := l.getLocked(id)
 	after := maps.Clone(before)
 	maps.Copy(after, session.Attributes(patch))
 	maps.DeleteFunc(after, func(_ string, value json.RawMessage) bool { return session.IsDeletion(value) })
-	if err := l.fits(before, after); err != nil {
+	if err := l.checkLimits(before, after); err != nil {
 		return err
 	}
 	grown := l.used - localBytes(before) + localBytes(after)
-	if grown > l.most && grown > l.used {
+	if grown > l.maxBytes && grown > l.used {
 		return session.Errorf(
 			session.CodeOverloaded,
-			"this node holds as many local attributes as it may (%d bytes); nothing was changed. They go with their sessions",
-			l.most,
+			"this node's memory limit for local attributes is reached (%d bytes); nothing was changed. Memory is freed as "+
+				"sessions end",
+			l.maxBytes,
 		)
 	}
 	l.used = grown
 	if len(after) == 0 {
-		delete(l.of, id)
+		delete(l.bySession, id)
 	} else {
-		l.of[id] = after
+		l.bySession[id] = after
 	}
-	l.count.Store(int64(len(l.of)))
+	l.count.Store(int64(len(l.bySession)))
 	return nil
 }
 
-// fits holds a session's attributes to the limits that those in the log have.
-func (l *localAttributes) fits(before, after session.Attributes) error {
-	if len(after) > session.MaxAttributes || textBytes(after) > max(l.ofSession, textBytes(before)) {
-		return session.ErrAttributesFull(l.ofSession)
+// checkLimits applies the limits of replicated attributes.
+func (l *localAttributes) checkLimits(before, after session.Attributes) error {
+	if len(after) > session.MaxAttributes || payloadBytes(after) > max(l.maxSessionBytes, payloadBytes(before)) {
+		return session.ErrAttributesFull(l.maxSessionBytes)
 	}
 	return nil
 }
 
-func textBytes(a session.Attributes) (n int) {
+func payloadBytes(a session.Attributes) (n int) {
 	for name, value := range a {
 		n += len(name) + len(value)
 	}
@@ -101,23 +104,23 @@ func localBytes(a session.Attributes) (n int) {
 	return n
 }
 
-// drop forgets a session's attributes.
+// drop deletes a session's attributes.
 func (l *localAttributes) drop(id session.ID) {
 	if l.count.Load() == 0 {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.used -= localBytes(l.of[id])
-	delete(l.of, id)
-	l.count.Store(int64(len(l.of)))
+	l.used -= localBytes(l.bySession[id])
+	delete(l.bySession, id)
+	l.count.Store(int64(len(l.bySession)))
 }
 
-// keep forgets those of all sessions that are not alive.
-func (l *localAttributes) keep(alive func(session.ID) bool) {
+// retain deletes the attributes of all sessions that no longer exist.
+func (l *localAttributes) retain(alive func(session.ID) bool) {
 	l.mu.Lock()
-	ids := make([]session.ID, 0, len(l.of))
-	for id := range l.of {
+	ids := make([]session.ID, 0, len(l.bySession))
+	for id := range l.bySession {
 		ids = append(ids, id)
 	}
 	l.mu.Unlock()
@@ -128,28 +131,28 @@ func (l *localAttributes) keep(alive func(session.ID) bool) {
 	}
 }
 
-// held tells of how many sessions there are attributes, and how many bytes they take.
-func (l *localAttributes) held() (sessions, bytes int) {
+// usage returns the number of sessions with local attributes and their size in bytes.
+func (l *localAttributes) usage() (sessions, bytes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.of), l.used
+	return len(l.bySession), l.used
 }
 
-func (s *Service) alive(id session.ID) bool {
+func (s *Service) sessionExists(id session.ID) bool {
 	_, ok := s.fsm.SessionByID(id)
 	return ok
 }
 
-// attributesOf gives the attributes of a session that are neither sealed nor reserved, wherever they are.
+// attributesOf returns a session's attributes, local or replicated, except sealed and reserved ones.
 func (s *Service) attributesOf(r fsm.Record) session.Attributes {
 	if r.AttributesLocal {
 		return s.local.get(r.ID)
 	}
-	return attributes(r.Attributes)
+	return plainAttributes(r.Attributes)
 }
 
-// patchLocal changes attributes that are at this node. The session and the right to change it are judged by a
-// linearizable read, and the use of the key counts like any other. errOtherPlacement: they are in the log by now.
+// patchLocal patches node-local attributes. It authorizes the caller with a linearizable read and touches the session.
+// It returns errWrongStorage if the attributes are now replicated.
 func (s *Service) patchLocal(
 	ctx context.Context,
 	c session.Call,
@@ -157,39 +160,38 @@ func (s *Service) patchLocal(
 	ifMatch *uint64,
 ) (session.Checked, error) {
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.target(ctx, c)
+	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
 	switch {
 	case !t.record.AttributesLocal:
-		return session.Checked{}, errOtherPlacement
+		return session.Checked{}, errWrongStorage
 	case ifMatch != nil:
 		return session.Checked{}, errNoLocalVersions()
 	}
 	if !t.byService && !t.record.MayWriteAttributes(t.principal.record.Roles) {
 		return session.Checked{}, session.ErrAttributesForbidden()
 	}
-	if value, some := p[session.CredentialsAttribute]; some && !session.IsDeletion(value) &&
+	if value, found := p[session.CredentialsAttribute]; found && !session.IsDeletion(value) &&
 		s.keepsCredentialsSealed(*t.record) {
 		return session.Checked{}, session.ErrCredentialsLocal()
 	}
-	r, index, err := s.useTarget(ctx, t, false)
+	r, index, err := s.touchTarget(ctx, t, false)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	if err := s.local.change(r.ID, p); err != nil {
+	if err := s.local.patch(r.ID, p); err != nil {
 		return session.Checked{}, err
 	}
-	if !s.alive(r.ID) { // it has ended meanwhile, perhaps before it was there to be dropped
+	if !s.sessionExists(r.ID) { // it was removed concurrently, possibly before the patch was stored
 		s.local.drop(r.ID)
 	}
-	return s.shown(r, s.core.WriteMeta(index), t.maySeeSealed())
+	return s.renderWithSealed(r, s.core.WriteMeta(index), t.maySeeSealed())
 }
 
-// isLocal tells, by what this node knows, whether the called session has its attributes at nodes. Before it says no of
-// a session that it has not heard of it asks: what goes to the log by mistake is refused there, but is on disks until
-// the log is compacted.
+// isLocal reports whether the target session's attributes are node-local. For an unknown session it first waits for a
+// read index: attributes sent to the log by mistake are rejected, but stay on disk until the log is compacted.
 func (s *Service) isLocal(ctx context.Context, c session.Call) (bool, error) {
 	key := c.Key
 	if c.Subject != nil {
@@ -205,10 +207,10 @@ func (s *Service) isLocal(ctx context.Context, c session.Call) (bool, error) {
 	return known && r.AttributesLocal, nil
 }
 
-// hearOf waits until this node knows what was acknowledged of a policy before a log-in under it, if it has not heard of
-// the policy at all: otherwise it would send attributes to the log that are to stay at nodes (see isLocal).
-func (s *Service) hearOf(ctx context.Context, create *fsmpb.CreateSession) error {
-	if create.Policy == "" || s.fsm.LoginTerms(create.User, create.Policy).Policy == create.Policy {
+// awaitPolicy waits for a read index if this node does not know the login's policy. Otherwise it could send node-local
+// attributes to the log (see isLocal).
+func (s *Service) awaitPolicy(ctx context.Context, create *fsmpb.CreateSession) error {
+	if create.Policy == "" || s.fsm.LoginParams(create.User, create.Policy).Policy == create.Policy {
 		return nil
 	}
 	if _, err := s.core.Read(ctx, session.Call{}); err != nil {
@@ -217,28 +219,28 @@ func (s *Service) hearOf(ctx context.Context, create *fsmpb.CreateSession) error
 	return nil
 }
 
-// errOtherPlacement says that a patch is for the log and not for this node's memory, or the other way round. It never
+// errWrongStorage means that a patch assumed node-local attributes but they are replicated, or vice versa. It never
 // leaves the node.
-var errOtherPlacement = errors.New("the session's attributes are elsewhere")
+var errWrongStorage = errors.New("the session's attributes are elsewhere")
 
-func errPlaceChanges() error {
+func errStorageChanging() error {
 	return &session.Error{
 		Code:    session.CodeConflict,
 		Field:   "attributes",
-		Message: "the policy's attributes are being changed; ask again",
+		Message: "the policy's attributes setting is being changed; try again",
 	}
 }
 
 func errNoLocalVersions() error {
 	return session.Invalid(
 		"If-Match",
-		"the attributes of this session are each node's own (attributes: local), and have no version to compare",
+		"this session's attributes are node-local (attributes: local) and have no version to compare",
 	)
 }
 
 func errSealLocal() error {
 	return session.Invalid(
 		"sealed_attributes",
-		"the policy keeps attributes in the memory of nodes (attributes: local): nothing is written that could be sealed",
+		"the policy keeps attributes in node memory (attributes: local), so they cannot be sealed",
 	)
 }

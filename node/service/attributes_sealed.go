@@ -13,7 +13,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// SealAttributes implements session.Sessions.
+// SealAttributes is PatchAttributes for values that are stored encrypted and returned only to the session's bearer and
+// to services. The last patch that names an attribute decides whether it is sealed. Errors: CodeConflict (the cluster
+// has no seal key), CodeInvalid (the policy keeps attributes node-local).
 func (s *Service) SealAttributes(
 	ctx context.Context,
 	c session.Call,
@@ -24,13 +26,13 @@ func (s *Service) SealAttributes(
 	defer cancel()
 	patch, err := p.Canonical(s.config.Attributes)
 	if err != nil {
-		return session.Checked{}, session.OfSealed(err)
+		return session.Checked{}, session.WithSealedField(err)
 	}
-	id, err := s.calledID(ctx, c)
+	id, err := s.targetID(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	command := &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: changes(patch)}
+	command := &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: attributeChanges(patch)}
 	values := maps.Clone(session.Attributes(patch))
 	maps.DeleteFunc(values, func(_ string, value json.RawMessage) bool { return session.IsDeletion(value) })
 	if err := s.config.Attributes.CheckSealed(values); err != nil {
@@ -46,69 +48,69 @@ func (s *Service) SealAttributes(
 		}
 	}
 	checked, err := s.patch(ctx, c, command)
-	if errors.Is(err, errOtherPlacement) {
+	if errors.Is(err, errWrongStorage) {
 		return session.Checked{}, errSealLocal()
 	}
 	return checked, err
 }
 
-// carryOver adds to a log-in the sealed attributes of the same user's session in whose place it comes, as apply does
-// with those in the clear: what is sealed opens in its own session only. The log-in's own win. Where that session's key
-// opens nothing, nothing is carried. The credentials that it has in the clear are told apart, for the new session may
-// keep them sealed. Apply refuses the log-in where either was changed since.
+// carryOver copies the sealed attributes of the replaced session into a login. The state machine copies plaintext
+// attributes itself, but a sealed value opens only in its own session. The login's attributes take precedence, and
+// nothing is copied if the old key is invalid. Plaintext credentials are tracked separately, because the new session
+// may seal them. The state machine rejects the login if either has changed since.
 func (s *Service) carryOver(
 	ctx context.Context,
 	create *fsmpb.CreateSession,
-	first firstAttributes,
-) (firstAttributes, error) {
+	initial initialAttributes,
+) (initialAttributes, error) {
 	create.CarriedDigest = nil
-	if !takesAlong(create) || s.sealing.Held() == 0 && s.config.PlainCredentials {
-		return first, nil
+	if !replacesSession(create) || s.sealing.KeyCount() == 0 && s.config.PlainCredentials {
+		return initial, nil
 	}
 	hash := session.KeyHash(create.Replaces)
 	old, ok := s.fsm.SessionByKey(hash)
-	if !ok { // perhaps made a moment ago at another node
+	if !ok { // it may just have been created on another node
 		if _, err := s.core.Read(ctx, session.Call{}); err != nil {
-			return first, session.AsError("read", err)
+			return initial, session.AsError("read", err)
 		}
 		old, ok = s.fsm.SessionByKey(hash)
 	}
 	if !ok || !carriesOver(old, create.User, addressFrom(create.Address)) {
-		return first, nil
+		return initial, nil
 	}
 	digest := fsm.CarriedDigest(old.Attributes)
 	create.CarriedDigest = digest[:]
-	if _, own := first.sealed[session.CredentialsAttribute]; !own && !old.AttributesLocal {
-		first.carried = attributes(old.Attributes)[session.CredentialsAttribute]
+	if _, own := initial.sealed[session.CredentialsAttribute]; !own && !old.AttributesLocal {
+		initial.carriedCredentials = plainAttributes(old.Attributes)[session.CredentialsAttribute]
 	}
 	before, err := s.sealing.Open(old.ID, old.Attributes)
 	if err != nil || before == nil {
-		return first, err
+		return initial, err
 	}
 	maps.DeleteFunc(before, func(name string, _ json.RawMessage) bool {
-		_, inTheClear := first.open[name]
-		_, sealed := first.sealed[name]
+		_, inTheClear := initial.plain[name]
+		_, sealed := initial.sealed[name]
 		return inTheClear || sealed
 	})
-	first.taken = before
-	return first, nil
+	initial.carriedSealed = before
+	return initial, nil
 }
 
-// takesAlong tells whether a log-in may come in the place of a session: apply lets a permanent one replace none.
-func takesAlong(create *fsmpb.CreateSession) bool {
+// replacesSession reports whether a login may replace a session. A permanent session replaces none.
+func replacesSession(create *fsmpb.CreateSession) bool {
 	return len(create.Replaces) > 0 && !create.Permanent
 }
 
-// carriesOver tells, as apply does, whether a user's log-in at an address gets the attributes of the session in whose
-// place it comes.
+// carriesOver reports whether a login inherits the attributes of the session that it replaces. It mirrors the state
+// machine's rule.
 func carriesOver(old fsm.Record, user string, address netip.Addr) bool {
-	return session.TakesAlong(user, old.User) && !old.Permanent &&
+	return session.InheritsAttributes(user, old.User) && !old.Permanent &&
 		(old.BindAddress != session.BindStrict || !addressMismatch(old, address))
 }
 
-// calledID finds the id of the called session, by which its values are sealed. A key that this node does not know may
-// have been issued a moment ago at another one, or it is spent, and then this is a use of it.
-func (s *Service) calledID(ctx context.Context, c session.Call) (session.ID, error) {
+// targetID returns the id of the target session, to which sealed values are bound. A key unknown to this node may just
+// have been issued on another one, or be superseded, in which case this counts as reuse.
+func (s *Service) targetID(ctx context.Context, c session.Call) (session.ID, error) {
 	key := c.Key
 	if c.Subject != nil {
 		key = c.Subject.Key
@@ -117,7 +119,7 @@ func (s *Service) calledID(ctx context.Context, c session.Call) (session.ID, err
 		return record.ID, nil
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.target(ctx, c)
+	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
 		return session.ID{}, err
 	}

@@ -11,19 +11,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// principal is an authenticated caller, judged on one read point. Commands that it causes carry its authority, so that
-// apply judges it again at the entry's clock.
+// principal is a caller authenticated at one read point. Its commands carry its identity, so that the state machine
+// authorizes it again at the entry's time.
 type principal struct {
-	call   session.Call
-	point  core.ReadPoint
-	record fsm.Record // of the caller's own session; zero for the operator, and with verified only its user and roles
-	hash   session.KeyHash
-	spent  spentKeys // when the request came
-	// verified tells that it was a password that proved who calls: nil = a key did.
+	call       session.Call
+	point      core.ReadPoint
+	record     fsm.Record // the caller's session; zero for the operator; only user and roles if verified is set
+	hash       session.KeyHash
+	superseded supersededKeys // as of the request's arrival
+	// verified is set if the caller authenticated with a password, and nil if it used a key.
 	verified *fsmpb.VerifiedUser
 }
 
-// authenticate reads at the consistency that c asks for and finds the caller's session.
+// authenticate reads at the consistency of c and finds the caller's session.
 func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal, error) {
 	if c.Credentials != nil {
 		return s.authenticateByPassword(ctx, c)
@@ -31,81 +31,82 @@ func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 	if !c.Operator && c.Key.IsZero() {
 		return nil, session.ErrKeyMissing()
 	}
-	spent := s.spentOf(ctx, c)
+	superseded := s.supersededAtArrival(ctx, c)
 	point, err := s.core.Read(ctx, c)
 	if err != nil {
 		return nil, session.AsError("read", err)
 	}
-	p := &principal{call: c, point: point, spent: spent}
+	p := &principal{call: c, point: point, superseded: superseded}
 	if c.Operator {
 		return p, nil
 	}
 	p.hash = c.Key.Hash()
-	record, ok, err := s.open(ctx, c, session.Presented{Key: c.Key, Address: c.Address}, spent.own)
+	record, ok, err := s.resolveKey(ctx, c, session.Presented{Key: c.Key, Address: c.Address}, superseded.caller)
 	if err != nil {
 		return nil, err
 	}
 	if !ok {
 		return nil, session.ErrUnauthenticated()
 	}
-	p.record, p.spent.own = record, false // whatever this node's clock said
+	p.record, p.superseded.caller = record, false // the key is valid, regardless of this node's clock
 	return p, nil
 }
 
-// authenticateAs authenticates a caller that needs one of the roles, by a linearizable read, and counts the use of its
-// key.
+// authenticateAs authenticates the caller with a linearizable read, requires one of the roles and touches its session.
 func (s *Service) authenticateAs(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	return s.reader(ctx, c, roles...)
+	return s.authorizeRead(ctx, c, roles...)
 }
 
-// reader is authenticateAs for a request that only reads: at the consistency that c asks for. A local read is no use.
-func (s *Service) reader(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
+// authorizeRead is authenticateAs at the consistency of c, for read-only requests. A local read touches nothing.
+func (s *Service) authorizeRead(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if !p.has(roles...) {
+	if !p.hasAnyRole(roles...) {
 		return nil, session.ErrNeedsRole(roles[len(roles)-1])
 	}
-	if err := s.useUnlessLocal(ctx, p); err != nil {
+	if err := s.touchUnlessLocal(ctx, p); err != nil {
 		return nil, err
 	}
 	return p, nil
 }
 
-// writer is authenticateAs for a request that is one write with the caller's authority. Apply judges that authority at
-// the entry's clock and counts the use of the key, so a caller whom this node knows needs no read before; one whom it
-// does not know, or not with such a role, may have changed a moment ago at another node, and is read, as is one at
-// another address than its log-in's.
-func (s *Service) writer(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
+// authorizeWrite is authenticateAs for a request that consists of one command. The state machine authorizes the caller
+// at the entry's time and touches its session, so a caller known to this node needs no read index. It falls back to a
+// read if the caller is unknown or lacks the role here (it may just have changed on another node), or if its address
+// differs from the login address.
+func (s *Service) authorizeWrite(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
 	if c.Operator {
 		return &principal{call: c}, nil
 	}
 	if record, ok := s.sessionOf(c.Key); ok && !addressMismatch(record, c.Address) {
-		if p := (&principal{call: c, record: record, hash: c.Key.Hash(), spent: s.spentOf(ctx, c)}); p.has(roles...) {
+		if p := (&principal{
+			call: c, record: record, hash: c.Key.Hash(), superseded: s.supersededAtArrival(ctx, c),
+		}); p.hasAnyRole(roles...) {
 			return p, nil
 		}
 	}
 	return s.authenticateAs(ctx, c, roles...)
 }
 
-// has tells whether the caller has one of the roles; the operator has all.
-func (p *principal) has(roles ...session.Role) bool {
+// hasAnyRole reports whether the caller has one of the roles. The operator has all.
+func (p *principal) hasAnyRole(roles ...session.Role) bool {
 	return p.call.Operator ||
 		slices.ContainsFunc(roles, func(r session.Role) bool { return slices.Contains(p.record.Roles, r) })
 }
 
-// serves tells whether the caller is a service itself; an admin, who may do the same, is none.
-func (p *principal) serves() bool { return slices.Contains(p.record.Roles, session.RoleService) }
+// isService reports whether the caller has role service. Role admin does not imply it.
+func (p *principal) isService() bool { return slices.Contains(p.record.Roles, session.RoleService) }
 
-// extends tells whether the call may count as a use: local and min_index reads extend nothing.
-func (p *principal) extends() bool {
+// touchesSession reports whether the call counts as a use. Local and min_index reads do not.
+func (p *principal) touchesSession() bool {
 	return p.call.Consistency == session.Linearizable && p.call.MinIndex == ""
 }
 
-// authority is what goes into the log with a command.
-func (p *principal) authority(orOwner bool, anyOf ...fsmpb.Role) *fsmpb.Caller {
+// logCaller returns the caller's identity and required roles for a command.
+func (p *principal) logCaller(orOwner bool, anyOf ...fsmpb.Role) *fsmpb.Caller {
 	if p.call.Operator {
 		return &fsmpb.Caller{System: true}
 	}
@@ -117,65 +118,64 @@ func (p *principal) authority(orOwner bool, anyOf ...fsmpb.Role) *fsmpb.Caller {
 		Address:   addressBytes(p.call.Address),
 		AnyOf:     anyOf,
 		OrOwner:   orOwner,
-		Validated: !p.spent.own,
+		Validated: !p.superseded.caller,
 	}
 }
 
-// target is the session that a call to a /session route is about: the caller's own, or the one that a service presents.
+// target is the session that a call acts on: the caller's own, or the one that a service presents.
 type target struct {
 	principal *principal
-	record    *fsm.Record // not changed: it may be the principal's
+	record    *fsm.Record // read-only: it may alias the principal's
 	presented session.Presented
 	byService bool
 }
 
-// target finds the called session. The use of a service's own key is counted here, unless the read is local.
-func (s *Service) target(ctx context.Context, c session.Call) (*target, error) {
+// resolveTarget finds the target session. It touches a presenting service's own session unless the read is local.
+func (s *Service) resolveTarget(ctx context.Context, c session.Call) (*target, error) {
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	if c.Subject == nil {
 		if p.verified != nil {
-			return nil, session.Invalid("Credentials", "make no session; log in for one")
+			return nil, session.Invalid("Credentials", "do not create a session; log in first")
 		}
 		if c.Operator {
-			return nil, session.Invalid("Hydrastore-Session", "the operator has no session of its own; present a user's key")
+			return nil, session.Invalid("Hydrastore-Session", "the operator has no session; present a user's key")
 		}
 		own := session.Presented{Key: c.Key, Address: c.Address, UserAgent: c.UserAgent}
 		return &target{principal: p, record: &p.record, presented: own}, nil
 	}
-	if !p.has(session.RoleService, session.RoleAdmin) {
+	if !p.hasAnyRole(session.RoleService, session.RoleAdmin) {
 		return nil, session.ErrMayNotPresent()
 	}
-	record, ok, err := s.open(ctx, c, *c.Subject, p.spent.subject)
+	record, ok, err := s.resolveKey(ctx, c, *c.Subject, p.superseded.subject)
 	if err != nil {
 		return nil, err
 	}
 	if !ok {
 		return nil, session.ErrSubject()
 	}
-	if p.extends() {
-		if err := s.useCaller(ctx, p); err != nil {
+	if p.touchesSession() {
+		if err := s.touchCaller(ctx, p); err != nil {
 			return nil, err
 		}
 	}
 	return &target{principal: p, record: &record, presented: *c.Subject, byService: true}, nil
 }
 
-// maySeeSealed tells whether the caller may see sealed attributes: the session's own bearer, or a service.
-func (t *target) maySeeSealed() bool { return !t.byService || t.principal.serves() }
+// maySeeSealed reports whether the caller may read sealed attributes. Only the session's bearer and services may.
+func (t *target) maySeeSealed() bool { return !t.byService || t.principal.isService() }
 
-// authority of the service that presents the key; nil when the bearer itself asks.
-func (t *target) authority() *fsmpb.Caller {
+// logCaller returns the identity of the service that presents the key, or nil if the bearer is the caller.
+func (t *target) logCaller() *fsmpb.Caller {
 	if !t.byService {
 		return nil
 	}
-	return t.principal.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	return t.principal.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 }
 
-// addressBytes gives the form that an address has in the log: 16 bytes, empty for an unknown one. The unspecified
-// address is nobody's.
+// addressBytes returns the log form of an address: 16 bytes, or nil for an invalid or unspecified one.
 func addressBytes(a netip.Addr) []byte {
 	if !a.IsValid() || a.Unmap().IsUnspecified() {
 		return nil

@@ -14,15 +14,15 @@ import (
 // firstAdmin is the name of the user that AdminPassword creates.
 const firstAdmin = "admin"
 
-// Seed writes, at a new leader, what the cluster should have and does not: first policies, the first admin, and the
-// format level that all members support. Each is a create that fails when it is there. It does so again after sessions
-// were moved into the cluster, which begins a new history.
+// Seed runs on a new leader until ctx is done. It creates what the cluster lacks: the initial policies, the first
+// admin, and the format level that all members support. Existing records are never overwritten. It seeds again when a
+// migration or restore starts a new history.
 func (s *Service) Seed(ctx context.Context) {
-	serves, warn := true, time.Duration(0)
+	isOpen, warn := true, time.Duration(0)
 	for seeded := uint64(0); ctx.Err() == nil; {
-		if refusal := s.core.CheckOpen(); (refusal == nil) != serves {
-			serves = refusal == nil
-			s.tellWhetherItServes(refusal)
+		if rejection := s.core.CheckOpen(); (rejection == nil) != isOpen {
+			isOpen = rejection == nil
+			s.logPhaseChange(rejection)
 		}
 		if history := s.fsm.History(); history != seeded && s.core.CheckOpen() == nil {
 			err := s.seedOnce(ctx)
@@ -30,12 +30,12 @@ func (s *Service) Seed(ctx context.Context) {
 				seeded = history
 			}
 			if err != nil && ctx.Err() == nil {
-				s.logger.Warn("the first policies and the first admin are not written yet, so nobody may be able to log in; "+
-					"trying again", slog.Any("error", err))
+				s.logger.Warn("the initial policies and the first admin are not written yet, so logins may fail; retrying",
+					slog.Any("error", err))
 			}
 		}
 		if seeded != 0 && seeded == s.fsm.History() {
-			warn = s.warnOfNoAdmin(warn)
+			warn = s.warnIfNoAdmin(warn)
 		}
 		select {
 		case <-time.After(time.Second):
@@ -44,8 +44,8 @@ func (s *Service) Seed(ctx context.Context) {
 	}
 }
 
-// seedOnce writes the policy "default" last: Ready takes it for the sign that all is there, so that nobody who waited
-// for that finds no admin.
+// seedOnce writes the policy "default" last. Ready treats it as the sign that seeding is complete, so a ready node
+// always has its admin.
 func (s *Service) seedOnce(ctx context.Context) error {
 	if err := s.seedAdmin(ctx); err != nil {
 		return err
@@ -79,13 +79,13 @@ func rank(p session.Policy) int {
 	return 0
 }
 
-// tellWhetherItServes tells operators that sessions are being moved, and that this is over.
-func (s *Service) tellWhetherItServes(refusal error) {
-	if refusal == nil {
+// logPhaseChange logs that the cluster has stopped or resumed serving.
+func (s *Service) logPhaseChange(rejection error) {
+	if rejection == nil {
 		s.logger.Info("the cluster serves its sessions again")
 		return
 	}
-	s.logger.Warn("the cluster serves nobody", slog.Any("cause", refusal))
+	s.logger.Warn("the cluster rejects all requests", slog.Any("cause", rejection))
 }
 
 func (s *Service) seedAdmin(ctx context.Context) error {
@@ -102,13 +102,13 @@ func (s *Service) seedAdmin(ctx context.Context) error {
 	}}})
 }
 
-// raiseFormat raises the format level to what all members have announced, so that an old node never meets an entry that
-// it cannot apply.
+// raiseFormat raises the format level to the lowest one that the members have announced, so that an old node never
+// receives an entry that it cannot apply.
 func (s *Service) raiseFormat(ctx context.Context) error {
 	level := uint32(fsm.SupportedFormatLevel)
 	for _, m := range s.cluster.Members() {
 		if m.FormatLevel == 0 {
-			return nil // not announced yet; seed asks again
+			return nil // not announced yet; Seed retries
 		}
 		level = min(level, m.FormatLevel)
 	}

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// adminPause is how long an operator is left alone between two warnings that there is no admin.
-const adminPause = 10 * time.Minute
+// noAdminWarnInterval is the time between two warnings that the cluster has no admin.
+const noAdminWarnInterval = 10 * time.Minute
 
-// warnOfNoAdmin says that the cluster has no admin, and how to make one. It returns when to look again, by the
-// service's monotonic clock. Directories can give their users the role, so nothing is said where there are any.
-func (s *Service) warnOfNoAdmin(next time.Duration) time.Duration {
+// warnIfNoAdmin logs that the cluster has no admin and how to create one. It returns the monotonic time of the next
+// check. It is silent if a directory is configured, because that can grant the role.
+func (s *Service) warnIfNoAdmin(next time.Duration) time.Duration {
 	now := s.config.Monotonic()
 	if now < next || s.fsm.HasAdmin() || len(s.config.Authenticators) > 0 {
 		return next
 	}
-	s.logger.Warn("the cluster has no admin: nobody can manage its users and policies",
+	s.logger.Warn("the cluster has no admin to manage its users and policies",
 		slog.String("make_one", "hydrastore user add admin --role admin --socket "+s.config.Socket))
-	return now + adminPause
+	return now + noAdminWarnInterval
 }

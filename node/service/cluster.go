@@ -11,83 +11,85 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Cluster is what operators see and change of the servers that share the log.
+// Cluster reports and changes the set of servers that share the log.
 type Cluster interface {
-	// Members are the servers as this one knows them. It asks nobody.
+	// Members returns the servers that this one knows, without network access.
 	Members() []session.Member
-	// Status is all that the log knows of them and of itself. It may ask them, and waits for nobody for long.
+	// Status returns the state of the log and its servers. It may query them, but waits only briefly.
 	Status(context.Context) session.ClusterStatus
-	// Join lets the server at an address join. Remove ends a membership. Transfer hands leadership over. Their errors
-	// are fit for callers.
+	// Join adds the server at an address, Remove removes a member, and Transfer transfers leadership. Their errors can be
+	// returned to clients.
 	Join(ctx context.Context, address string) error
 	Remove(ctx context.Context, id string) error
 	Transfer(ctx context.Context, id string) error
 }
 
-// ClusterStatus implements session.Cluster. It waits for nobody for long, so that it also answers without a majority.
+// ClusterStatus returns this node's view of the cluster: members, leader, indexes, phase and memory. It requires role
+// admin. It waits only briefly for other nodes, so it also works without a quorum.
 func (s *Service) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
-	if err := s.mayInspect(ctx, c); err != nil {
+	if err := s.authorizeStatus(ctx, c); err != nil {
 		return session.ClusterStatus{}, err
 	}
 	if err := s.core.CheckLog(); err != nil {
 		return session.ClusterStatus{}, err
 	}
 	status := s.cluster.Status(ctx)
-	status.FormatLevel, status.Time, status.Sessions = s.fsm.FormatLevel(), instant(s.fsm.ClockMS()),
+	status.FormatLevel, status.Time, status.Sessions = s.fsm.FormatLevel(), timeFromMS(s.fsm.ClockMS()),
 		s.fsm.Stats().Sessions
 	status.MemoryBytes, status.MemoryBudgetBytes = s.fsm.MemoryBytes(), s.fsm.SmallestNode().Budget()
 	status.SessionsOf = s.config.Owner
-	status.Phase, status.PhaseSince = backup.PhaseOf(s.fsm.Moving())
+	status.Phase, status.PhaseSince = backup.PhaseOf(s.fsm.MigrationStatus())
 	return status, nil
 }
 
-// mayInspect lets admins see the cluster's state by this node's own knowledge: an admin's key that this node knows is
-// enough, so that the page also works when no majority does.
-func (s *Service) mayInspect(ctx context.Context, c session.Call) error {
+// authorizeStatus authorizes an admin from this node's local state, so that the status is available without a quorum.
+func (s *Service) authorizeStatus(ctx context.Context, c session.Call) error {
 	if c.Operator {
 		return nil
 	}
 	if c.Key.IsZero() {
 		return session.ErrKeyMissing()
 	}
-	spent := s.spentOf(ctx, c).own
-	readable, cancel := context.WithTimeout(ctx, session.ElectionPause)
+	superseded := s.supersededAtArrival(ctx, c).caller
+	readable, cancel := context.WithTimeout(ctx, session.ElectionRetryAfter)
 	defer cancel()
-	_, _ = s.core.ReadLinearizable(readable) // the newest knowledge, if a majority is there to ask
+	_, _ = s.core.ReadLinearizable(readable) // catch up if there is a quorum
 	c.Consistency = session.Local
-	record, ok, _ := s.open(
-		ctx, c, session.Presented{Key: c.Key, Address: c.Address}, spent,
+	record, ok, _ := s.resolveKey(
+		ctx, c, session.Presented{Key: c.Key, Address: c.Address}, superseded,
 	) // a local read waits for no write
-	if !ok && s.fsm.Phase() == fsm.PhaseFilling {
-		return s.core.CheckOpen() // the key may be one of those that are on their way
+	if !ok && s.fsm.Phase() == fsm.PhaseRestoring {
+		return s.core.CheckOpen() // the key may not have been restored yet
 	}
 	if !ok {
 		return session.ErrUnauthenticated()
 	}
-	if p := (&principal{call: c, record: record}); !p.has(session.RoleAdmin) {
+	if p := (&principal{call: c, record: record}); !p.hasAnyRole(session.RoleAdmin) {
 		return session.ErrNeedsRole(session.RoleAdmin)
 	}
 	return nil
 }
 
-// AddMember implements session.Cluster.
+// AddMember adds the node that waits at peerAddress (host:port of its peer port) to the cluster. It requires role admin
+// and works on every node. A malformed address is CodeInvalid.
 func (s *Service) AddMember(ctx context.Context, c session.Call, peerAddress string) (session.Meta, error) {
 	host, port, err := net.SplitHostPort(peerAddress)
 	if number, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || host == "" || number == 0 {
 		return session.Meta{}, session.Invalid(
 			"peer_address",
-			"must be host:port, where the node that is to join listens for peers",
+			"must be the host:port of the joining node's peer listener",
 		)
 	}
 	return s.changeCluster(ctx, c, func(ctx context.Context) error { return s.cluster.Join(ctx, peerAddress) })
 }
 
-// RemoveMember implements session.Cluster.
+// RemoveMember removes a node from the cluster. It requires role admin and works on every node.
 func (s *Service) RemoveMember(ctx context.Context, c session.Call, nodeID string) (session.Meta, error) {
 	return s.changeCluster(ctx, c, func(ctx context.Context) error { return s.cluster.Remove(ctx, nodeID) })
 }
 
-// TransferLeadership implements session.Cluster.
+// TransferLeadership makes nodeID the leader; "" selects the most up-to-date voter. It requires role admin and works on
+// every node.
 func (s *Service) TransferLeadership(ctx context.Context, c session.Call, nodeID string) (session.Meta, error) {
 	return s.changeCluster(ctx, c, func(ctx context.Context) error { return s.cluster.Transfer(ctx, nodeID) })
 }
@@ -99,7 +101,7 @@ func (s *Service) changeCluster(
 ) (session.Meta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if err := s.mayChangeCluster(ctx, c); err != nil {
+	if err := s.authorizeClusterChange(ctx, c); err != nil {
 		return session.Meta{}, err
 	}
 	if err := change(ctx); err != nil {
@@ -108,9 +110,9 @@ func (s *Service) changeCluster(
 	return s.core.WriteMeta(s.log.Applied()), nil
 }
 
-// mayChangeCluster lets operators through while sessions are moved, too: nobody else could replace a member that is
-// lost then, and what is sealed is not served before each member can open it.
-func (s *Service) mayChangeCluster(ctx context.Context, c session.Call) error {
+// authorizeClusterChange admits operators during a migration too. No other caller could replace a lost member then, and
+// sealed values are not served until every member can open them.
+func (s *Service) authorizeClusterChange(ctx context.Context, c session.Call) error {
 	if c.Operator {
 		_, err := s.core.ReadDuringMigration(ctx, session.Call{})
 		return session.AsError("read", err)
@@ -124,15 +126,15 @@ func (s *Service) Ready(local bool) error {
 	if err := s.core.CheckLog(); err != nil {
 		return err
 	}
-	most := s.config.RequestTimeout // a shorter loss of the leader is waited out by requests
+	limit := s.config.RequestTimeout // requests wait out a shorter leader loss
 	if local {
-		most = s.config.MaxStale
+		limit = s.config.MaxStale
 	}
 	age, known := s.log.Age()
 	if !known {
 		return session.ErrStarting("it has not caught up with the cluster yet")
 	}
-	if err := s.core.CheckOpen(); err != nil { // before what is not written, or compared, while it does not
+	if err := s.core.CheckOpen(); err != nil { // first: seeding and the key check pause during a migration
 		return err
 	}
 	if _, seeded := s.fsm.Policy(session.DefaultPolicyName); !seeded {
@@ -141,24 +143,24 @@ func (s *Service) Ready(local bool) error {
 	if !s.sealing.Ready() {
 		return session.ErrStarting("its encryption.passphrase is compared with the cluster's")
 	}
-	if age > most {
+	if age > limit {
 		return &session.Error{
 			Code:       session.CodeNoQuorum,
-			RetryAfter: session.ElectionPause,
-			Message:    "no leader with a majority has been heard of for longer than requests wait",
+			RetryAfter: session.ElectionRetryAfter,
+			Message:    "no contact with a leader that has a quorum for longer than the request timeout",
 		}
 	}
 	return nil
 }
 
-// backupAuthority admits an operator even while the cluster is closed for a move.
-func (s *Service) backupAuthority(ctx context.Context, c session.Call) (*fsmpb.Caller, error) {
+// authorizeBackup admits an operator even while the cluster is closed for a migration.
+func (s *Service) authorizeBackup(ctx context.Context, c session.Call) (*fsmpb.Caller, error) {
 	if c.Operator {
-		return &fsmpb.Caller{System: true}, s.mayChangeCluster(ctx, c)
+		return &fsmpb.Caller{System: true}, s.authorizeClusterChange(ctx, c)
 	}
 	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return nil, err
 	}
-	return p.authority(false, fsmpb.Role_ROLE_ADMIN), nil
+	return p.logCaller(false, fsmpb.Role_ROLE_ADMIN), nil
 }

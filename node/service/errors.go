@@ -4,9 +4,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// worse returns the error that a request of several writes answers with, after a and b. That one of them may have been
-// done outweighs that another was not.
-func worse(a, b error) error {
+// worseError returns the error to report for a request of several writes. An unknown outcome takes precedence over a
+// definite failure.
+func worseError(a, b error) error {
 	if a == nil || session.CodeOf(b) == session.CodeOutcomeUnknown {
 		return b
 	}

@@ -7,17 +7,18 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
-// Lease makes this server, whose id is given, the only one that has a lease, until d from now. While another one has it
-// nothing is written. note is kept with the lease for whoever has it next; nil leaves the present one. It returns that.
-func (s *Service) Lease(
+// AcquireLease acquires or renews the lease name for the server with id self, for the duration d. While another server
+// holds it, AcquireLease returns false and writes nothing. note is stored with the lease for the next holder; nil keeps
+// the stored note. On success it returns the stored note.
+func (s *Service) AcquireLease(
 	ctx context.Context, self, name string, d time.Duration, note []byte,
-) (held bool, noted []byte, err error) {
+) (held bool, currentNote []byte, err error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if err := s.core.CheckOpen(); err != nil {
 		return false, nil, err
 	}
-	if now := s.fsm.Lease(name); now.Node != self && now.EndMS > s.core.NowMS() {
+	if now := s.fsm.Lease(name); now.Node != self && now.ExpiryMS > s.core.NowMS() {
 		return false, nil, nil
 	}
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_HoldLease{

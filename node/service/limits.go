@@ -8,18 +8,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// GetLimits implements session.Policies.
+// GetLimits returns the cluster-wide session limits. It requires role admin.
 func (s *Service) GetLimits(ctx context.Context, c session.Call) (session.ClusterLimitsResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.reader(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
 	return session.ClusterLimitsResult{ClusterLimits: s.fsm.Limits(), Meta: s.core.ReadMeta(c, p.point)}, nil
 }
 
-// PatchLimits implements session.Policies.
+// PatchLimits changes the cluster-wide session limits; nil fields are left unchanged. It requires role admin. Errors:
+// CodeInvalid, CodeVersionMismatch (ch.IfMatch).
 func (s *Service) PatchLimits(
 	ctx context.Context,
 	c session.Call,
@@ -31,17 +32,17 @@ func (s *Service) PatchLimits(
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
-	if err := ch.Over(s.fsm.Limits()).Validate(); err != nil {
+	if err := ch.ApplyTo(s.fsm.Limits()).Validate(); err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
 	put := fsm.MergeLimits(ch.MaxSessions, ch.OnLimit)
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.authority(false, fsmpb.Role_ROLE_ADMIN)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.logCaller(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return session.ClusterLimitsResult{}, session.ErrOutcomeUnknown() // written, but what they are now is not known
+		return session.ClusterLimitsResult{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
 	return session.ClusterLimitsResult{ClusterLimits: s.fsm.Limits(), Meta: s.core.WriteMeta(index)}, nil
 }

@@ -9,111 +9,120 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Login implements session.Sessions.
+// Login creates a session and returns its key. The user is authenticated by password or digest; for a trusted or
+// anonymous login the caller needs role service or admin instead. The session of a key that comes with the call is
+// replaced, as described at session.Login. A retry with the same IdempotencyKey creates no second session.
+//
+// Errors: CodeUnauthenticated (any wrong credentials), CodeForbidden, CodeInvalid, CodeTooLarge, CodeConflict (the user
+// changed concurrently; retry), CodeIdempotencyMismatch, CodeThrottled (too many wrong passwords), CodeSessionLimit.
 func (s *Service) Login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
-	issued, err := s.logIn(ctx, c, l)
+	issued, err := s.login(ctx, c, l)
 	s.metrics.loggedIn(err)
 	return issued, err
 }
 
-func (s *Service) logIn(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
+func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	spent := s.spentOf(ctx, c)
-	l, err := l.Normal(s.config.Attributes)
+	superseded := s.supersededAtArrival(ctx, c)
+	l, err := l.Normalize(s.config.Attributes)
 	if err != nil {
 		return session.Issued{}, err
 	}
-	asked := l // before the connection's address fills in: a repetition may come over another one
+	original := l // without the connection's address: a retry may come from another one
 	create := &fsmpb.CreateSession{
 		User: l.User, Policy: l.Policy, UserAgent: l.UserAgent, Permanent: l.Permanent,
 		BindAddress: l.BindAddress, MaxAttributesBytes: s.attributeQuota(), NodeOnly: s.config.Owner != "",
 		Label: l.Label,
 	}
 	if i := l.Identity; i != nil {
-		create.SubjectHash, create.SidHash = orNone(i.SubjectHash()), orNone(i.SIDHash())
+		create.SubjectHash, create.SidHash = hashOrNil(i.SubjectHash()), hashOrNil(i.SIDHash())
 	}
-	if !l.Ends.IsZero() {
-		create.RevokeId = l.Ends[:]
+	if !l.Revokes.IsZero() {
+		create.RevokeId = l.Revokes[:]
 	}
 	if l.IdleTimeout != nil {
 		create.IdleMs = ptr(l.IdleTimeout.Milliseconds())
 	}
-	proof, err := s.vouchOrVerify(ctx, c, &l, create)
+	proof, err := s.authenticateLogin(ctx, c, &l, create)
 	if err != nil {
 		return session.Issued{}, err
 	}
-	first := firstAttributes{open: l.Attributes, reserved: l.Reserved, sealed: l.Sealed, sealing: len(l.Sealed) > 0}
-	brings := len(l.Attributes)+len(l.Sealed) > 0 || l.Identity != nil // what a service may, whatever the user may
-	if create.Replaces, err = s.replaced(ctx, c, l); err == nil && !l.Vouched && brings {
-		create.Caller, first.deadCaller, err = s.attributesWriter(ctx, c, l.User)
+	initial := initialAttributes{
+		plain: l.Attributes, reserved: l.Reserved, sealed: l.Sealed, wantsSealed: len(l.Sealed) > 0,
+	}
+	// a service may supply these even if the user may not
+	imports := len(l.Attributes)+len(l.Sealed) > 0 || l.Identity != nil
+	if create.Replaces, err = s.replacedKeyHash(ctx, c, l); err == nil && !l.Trusted && imports {
+		create.Caller, initial.invalidCallerKey, err = s.attributesWriter(ctx, c, l.User)
 	}
 	if err != nil {
 		s.releaseAttempt(ctx, create.Attempt)
 		return session.Issued{}, err
 	}
-	create.ReplacesValidated = len(create.Replaces) > 0 && !spent.called(c)
+	create.ReplacesValidated = len(create.Replaces) > 0 && !superseded.target(c)
 	create.Address = addressBytes(l.ClientAddress)
-	create.Idempotency = idempotency(proof.subject, asked)
-	issued, err := s.create(ctx, create, first)
-	if err == nil && !l.Vouched && l.Digest == nil {
+	create.Idempotency = idempotency(proof.subject, original)
+	issued, err := s.create(ctx, create, initial)
+	if err == nil && !l.Trusted && l.Digest == nil {
 		s.rehashIfNeeded(ctx, l.Password, proof.checked)
 	}
 	return issued, err
 }
 
-// vouchOrVerify makes sure that the user may log in, fills in what the command needs of it, and returns what proves
-// that.
-func (s *Service) vouchOrVerify(
+// authenticateLogin checks that the user may log in, records the result in create and returns it.
+func (s *Service) authenticateLogin(
 	ctx context.Context,
 	c session.Call,
 	l *session.Login,
 	create *fsmpb.CreateSession,
-) (proof, error) {
-	if l.Vouched {
-		proof, err := s.vouch(ctx, c, create)
-		if err == nil && l.Visitor {
-			create.User, err = s.newVisitor(proof.service, *l)
+) (loginAuth, error) {
+	if l.Trusted {
+		proof, err := s.trustLogin(ctx, c, create)
+		if err == nil && l.Anonymous {
+			create.User, err = s.newAnonymousUser(proof.service, *l)
 		}
 		return proof, err
 	}
 	if c.Subject != nil || l.ClientAddress.IsValid() || l.UserAgent != "" {
-		if err := s.mayNameClient(ctx, c); err != nil {
-			return proof{}, err
+		if err := s.authorizeClientInfo(ctx, c); err != nil {
+			return loginAuth{}, err
 		}
 	} else {
-		l.ClientAddress, create.UserAgent = c.Address, session.CutUserAgent(c.UserAgent)
+		l.ClientAddress, create.UserAgent = c.Address, session.TruncateUserAgent(c.UserAgent)
 	}
 	return s.verify(ctx, c, *l, create)
 }
 
-// vouch lets a service answer for the user.
-func (s *Service) vouch(ctx context.Context, c session.Call, create *fsmpb.CreateSession) (proof, error) {
+// trustLogin authorizes a trusted login, in which a service asserts the user's identity.
+func (s *Service) trustLogin(ctx context.Context, c session.Call, create *fsmpb.CreateSession) (loginAuth, error) {
 	if c.Key.IsZero() && !c.Operator {
-		return proof{}, session.ErrPasswordMissing()
+		return loginAuth{}, session.ErrPasswordMissing()
 	}
-	p, err := s.writer(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
 	if err != nil {
-		return proof{}, err
+		return loginAuth{}, err
 	}
-	create.Trusted, create.Caller = true, p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
-	return proof{subject: "service " + p.record.User, service: p.record.User}, nil
+	create.Trusted, create.Caller = true, p.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	return loginAuth{subject: "service " + p.record.User, service: p.record.User}, nil
 }
 
-// newVisitor names the visitor of a service. A repeated request is about the same one.
-func (s *Service) newVisitor(service string, l session.Login) (string, error) {
+// newAnonymousUser returns the internal user name for a service's anonymous session. A retried request gets the same
+// name.
+func (s *Service) newAnonymousUser(service string, l session.Login) (string, error) {
 	id, err := session.NewID(s.config.Random)
 	if err != nil {
-		return "", session.ErrInternal("name a visitor", err)
+		return "", session.ErrInternal("generate anonymous user name", err)
 	}
 	if h, repeatable := l.RequestHash("service " + service); repeatable {
 		copy(id[:], h.Scope[:])
 	}
-	return session.VisitorOf(service, id)
+	return session.AnonymousName(service, id)
 }
 
-// mayNameClient tells whether the caller may say on whose behalf it logs in: services and admins.
-func (s *Service) mayNameClient(ctx context.Context, c session.Call) error {
+// authorizeClientInfo checks that the caller may supply the client's key, address or user agent. Only services and
+// admins may.
+func (s *Service) authorizeClientInfo(ctx context.Context, c session.Call) error {
 	forbidden := session.ErrMayNotNameClient()
 	if c.Subject != nil {
 		forbidden = session.ErrMayNotPresent()
@@ -128,41 +137,41 @@ func (s *Service) mayNameClient(ctx context.Context, c session.Call) error {
 	return err
 }
 
-// replaced is the hash of the key of the session in whose place a log-in comes, nil when there is none. Apply judges
-// what it opens. A service that sends its own key says who asks, and nothing about its user's session.
-func (s *Service) replaced(ctx context.Context, c session.Call, l session.Login) ([]byte, error) {
+// replacedKeyHash returns the key hash of the session that a login replaces, or nil. The state machine validates it. A
+// service's own key only authenticates the service and replaces nothing.
+func (s *Service) replacedKeyHash(ctx context.Context, c session.Call, l session.Login) ([]byte, error) {
 	key := c.Key
 	switch {
 	case c.Subject != nil:
 		key = c.Subject.Key
-	case l.Vouched || key.IsZero():
+	case l.Trusted || key.IsZero():
 		return nil, nil
 	default:
 		caller, ok := s.sessionOf(key)
 		p := principal{call: c, record: caller}
-		if ok && caller.User != l.User && p.has(session.RoleService, session.RoleAdmin) {
+		if ok && caller.User != l.User && p.hasAnyRole(session.RoleService, session.RoleAdmin) {
 			return nil, nil
 		}
 	}
-	if known, err := s.namesItsSession(ctx, key); err != nil || !known {
+	if known, err := s.keyMatchesSession(ctx, key); err != nil || !known {
 		return nil, err
 	}
 	hash := key.Hash()
 	return hash[:], nil
 }
 
-// attributesWriter is the authority of a service that logs a user in with the user's password. On its word the log-in
-// brings attributes; nil = the user is alone, and apply judges what it may. dead tells that the caller's key opens
-// nothing: it may be the user's earlier one, or a service's.
+// attributesWriter returns the identity of a service that logs a user in with the user's password and supplies
+// attributes. It returns nil if there is no such service; the state machine then applies the user's own permissions.
+// invalidKey reports that the caller's key is invalid: it may be the user's previous key or a service's.
 func (s *Service) attributesWriter(
 	ctx context.Context,
 	c session.Call,
 	user string,
-) (a *fsmpb.Caller, dead bool, err error) {
+) (a *fsmpb.Caller, invalidKey bool, err error) {
 	if c.Key.IsZero() && !c.Operator {
 		return nil, false, nil
 	}
-	p, err := s.writer(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
 	switch session.CodeOf(err) {
 	case "":
 	case session.CodeUnauthenticated:
@@ -172,40 +181,40 @@ func (s *Service) attributesWriter(
 	default:
 		return nil, false, err
 	}
-	if p.record.User == user { // its account says what it may
+	if p.record.User == user { // the user's own permissions apply
 		return nil, false, nil
 	}
-	return p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN), false, nil
+	return p.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN), false, nil
 }
 
 const (
-	// termDraws bounds how often a log-in is written anew while its policy's terms change.
-	termDraws = 3
-	// carryDraws bounds how often, while the sealed attributes change that it takes along.
-	carryDraws = 32
+	// maxPolicyAttempts bounds the attempts of a write while the policy's parameters keep changing.
+	maxPolicyAttempts = 3
+	// maxCarryAttempts bounds the attempts of a login while the sealed attributes that it carries over keep changing.
+	maxCarryAttempts = 32
 )
 
-// create draws the id, seals, and writes the session.
+// create generates the id, seals the attributes and writes the session.
 func (s *Service) create(
 	ctx context.Context,
 	create *fsmpb.CreateSession,
-	first firstAttributes,
+	initial initialAttributes,
 ) (session.Issued, error) {
 	id, err := session.NewID(s.config.Random)
 	if err != nil {
 		return session.Issued{}, session.ErrInternal("create session", err)
 	}
 	create.Id = id[:]
-	key, result, index, err := s.createOnTerms(ctx, id, create, first)
+	key, result, index, err := s.createWithRetry(ctx, id, create, initial)
 	if err != nil {
 		s.local.drop(id)
 		return session.Issued{}, err
 	}
 	if result.Repeated {
-		s.local.drop(id) // it is not the one that was made
+		s.local.drop(id) // the first request created the session under another id
 	}
 	r := fsm.RecordOf(result)
-	issued, err := s.issued(key, r, index)
+	issued, err := s.newIssued(key, r, index)
 	if err != nil {
 		return session.Issued{}, err
 	}
@@ -215,27 +224,27 @@ func (s *Service) create(
 	return issued, err
 }
 
-// createOnTerms writes the session on the terms of its policy as this node knows them: with a key of its format, and
-// the attributes where it has them. Where the log knows better, the node reads that and writes anew.
-func (s *Service) createOnTerms(
+// createWithRetry writes the session using the policy parameters known to this node: the key format and the attribute
+// storage. If the state machine reports that they are outdated, it catches up and retries.
+func (s *Service) createWithRetry(
 	ctx context.Context,
 	id session.ID,
 	create *fsmpb.CreateSession,
-	first firstAttributes,
+	initial initialAttributes,
 ) (key session.Key, result *fsmpb.Result, index uint64, err error) {
-	if err := s.hearOf(ctx, create); err != nil {
+	if err := s.awaitPolicy(ctx, create); err != nil {
 		s.releaseAttempt(ctx, create.Attempt)
 		return key, nil, 0, err
 	}
-	var refused error
-	for terms, carries := 0, 0; terms < termDraws && carries < carryDraws; {
-		all, err := s.carryOver(ctx, create, first)
+	var rejection error
+	for params, carries := 0, 0; params < maxPolicyAttempts && carries < maxCarryAttempts; {
+		all, err := s.carryOver(ctx, create, initial)
 		if err != nil {
 			s.releaseAttempt(ctx, create.Attempt)
 			return key, nil, 0, err
 		}
-		known := s.fsm.LoginTerms(create.User, create.Policy)
-		if err := s.place(id, create, known, all); err != nil {
+		known := s.fsm.LoginParams(create.User, create.Policy)
+		if err := s.storeInitialAttributes(id, create, known, all); err != nil {
 			s.releaseAttempt(ctx, create.Attempt)
 			return key, nil, 0, err
 		}
@@ -250,28 +259,28 @@ func (s *Service) createOnTerms(
 		result, index, err = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_CreateSession{CreateSession: create}})
 		switch {
 		case errors.Is(err, fsm.OutdatedPolicy):
-			terms++
+			params++
 		case errors.Is(err, fsm.OutdatedCarried):
 			carries++
 		default:
-			if err != nil && result != nil { // refused
+			if err != nil && result != nil { // rejected by the state machine
 				s.releaseAttempt(ctx, create.Attempt)
 			}
-			if first.deadCaller && errors.Is(err, session.ErrAttributesForbidden()) {
-				err = session.ErrCaller() // a service must learn that its session has ended, not that it lacks a role
+			if initial.invalidCallerKey && errors.Is(err, session.ErrAttributesForbidden()) {
+				err = session.ErrCaller() // a service must learn that its session is gone, not that it lacks a role
 			}
 			return key, result, index, err
 		}
-		refused = err
+		rejection = err
 		if err = s.log.WaitApplied(ctx, index); err != nil {
 			return key, nil, 0, session.AsError("read policy", err)
 		}
 	}
 	s.releaseAttempt(ctx, create.Attempt)
-	return key, nil, 0, refused
+	return key, nil, 0, rejection
 }
 
-// idempotency is what the log keeps of an Idempotency-Key.
+// idempotency returns the log form of an Idempotency-Key.
 func idempotency(subject string, l session.Login) *fsmpb.Idempotency {
 	h, ok := l.RequestHash(subject)
 	if !ok {

@@ -13,8 +13,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// IssueChallenge implements session.Proofs. The replicated clock dates the challenge, and a secret signs it that all
-// nodes have, so that any of them can check it. It is written to the log once an hour, when it is first needed.
+// IssueChallenge returns a challenge for a digest login, valid for session.ChallengeLifetime. It needs no
+// authentication. The challenge is dated by the replicated clock and signed with a shared secret, so any node can
+// verify it. Only that secret is written to the log, on first use in each hour. CodeConflict: see
+// session.ErrNoMD5Login.
 func (s *Service) IssueChallenge(ctx context.Context, _ session.Call) (session.Challenge, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -23,7 +25,7 @@ func (s *Service) IssueChallenge(ctx context.Context, _ session.Call) (session.C
 		return session.Challenge{}, session.AsError("read", err)
 	}
 	now := time.UnixMilli(max(point.TimeMS, s.fsm.ClockMS())).UTC()
-	secret, err := s.secretToSign(ctx, auth.ChallengeHour(now))
+	secret, err := s.signingSecret(ctx, auth.ChallengeHour(now))
 	if err != nil {
 		return session.Challenge{}, err
 	}
@@ -39,16 +41,16 @@ func (s *Service) IssueChallenge(ctx context.Context, _ session.Call) (session.C
 	}, nil
 }
 
-// secretToSign returns the secret of the present hour, and draws it if the cluster has none, or one that this node
-// cannot open: its safe password was changed, and then perhaps nobody can.
-func (s *Service) secretToSign(ctx context.Context, hour time.Time) ([]byte, error) {
+// signingSecret returns the current hour's secret. It generates one if the cluster has none or this node cannot open
+// it: after a passphrase change, possibly no node can.
+func (s *Service) signingSecret(ctx context.Context, hour time.Time) ([]byte, error) {
 	secret, err := s.hourSecret(hour)
 	if lost := session.CodeOf(err) == session.CodeUnavailable; secret != nil || err != nil && !lost {
 		return secret, err
 	}
 	secret = make([]byte, auth.ChallengeSecretBytes)
 	if _, err := io.ReadFull(s.config.Random, secret); err != nil {
-		return nil, session.ErrInternal("draw the secret of challenges", err)
+		return nil, session.ErrInternal("generate challenge secret", err)
 	}
 	sealed, err := s.sealing.SealSecret(hour, secret)
 	if err != nil {
@@ -63,13 +65,13 @@ func (s *Service) secretToSign(ctx context.Context, hour time.Time) ([]byte, err
 	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return nil, session.ErrNoQuorum()
 	}
-	if secret, err = s.hourSecret(hour); secret == nil && err == nil { // another node's, if that came first
-		err = session.ErrNoQuorum() // the hour has passed meanwhile
+	if secret, err = s.hourSecret(hour); secret == nil && err == nil { // another node's secret may have won
+		err = session.ErrNoQuorum() // the hour has passed
 	}
 	return secret, err
 }
 
-// hourSecret opens the secret of an hour; nil when this node knows of none.
+// hourSecret decrypts the secret of an hour. It returns nil if this node has none.
 func (s *Service) hourSecret(hour time.Time) ([]byte, error) {
 	sealed, ok := s.fsm.ChallengeSecret(hour.UnixMilli())
 	if !ok {
@@ -78,14 +80,14 @@ func (s *Service) hourSecret(hour time.Time) ([]byte, error) {
 	return s.sealing.OpenSecret(hour, sealed)
 }
 
-// checkDigest is haveTurn for somebody who knows the password and does not send it. A challenge is judged before
-// anything is written for it, and used up before anybody looks at the answer to it.
+// checkDigest is verifyPassword for a digest login. It validates a challenge before it writes anything, and consumes
+// the challenge before it compares the response.
 func (s *Service) checkDigest(ctx context.Context, c passwordCheck) (checkedPassword, error) {
 	byChallenge := c.digest.MD5 == ""
 	var challenge auth.Challenge
 	if byChallenge {
 		var err error
-		if challenge, err = s.judgeChallenge(ctx, c.digest.Challenge); err != nil {
+		if challenge, err = s.validateChallenge(ctx, c.digest.Challenge); err != nil {
 			s.reportChallenge(c, err)
 			return checkedPassword{}, err
 		}
@@ -95,25 +97,25 @@ func (s *Service) checkDigest(ctx context.Context, c passwordCheck) (checkedPass
 		return checkedPassword{}, err
 	}
 	if byChallenge {
-		if err := s.useChallenge(ctx, challenge, attempt); err != nil {
+		if err := s.consumeChallenge(ctx, challenge, attempt); err != nil {
 			s.reportChallenge(c, err)
 			return checkedPassword{}, err
 		}
 	}
 	user, _ := s.account(c.user)
-	right, err := s.rightDigest(user, c.digest)
+	correct, err := s.digestMatches(user, c.digest)
 	switch {
 	case err != nil:
-		s.releaseAttempt(ctx, attempt) // nobody has looked at it
+		s.releaseAttempt(ctx, attempt) // the digest was not compared
 		return checkedPassword{}, err
-	case !right || user.Disabled:
-		s.failures.report(user.Name, c.address, whyDigestRefused(user, right))
+	case !correct || user.Disabled:
+		s.failures.report(user.Name, c.address, digestFailureReason(user, correct))
 		return checkedPassword{}, session.ErrWrongCredentials()
 	}
-	return checkedPassword{Verdict: auth.Verdict{Judged: true}, account: user, attempt: attempt}, nil
+	return checkedPassword{Result: auth.Result{Checked: true}, account: user, attempt: attempt}, nil
 }
 
-// reportChallenge tells the audit trail of a challenge that was refused.
+// reportChallenge records a rejected challenge in the audit log.
 func (s *Service) reportChallenge(c passwordCheck, err error) {
 	if session.CodeOf(err) == session.CodeUnauthenticated {
 		known, _ := s.account(c.user)
@@ -121,9 +123,9 @@ func (s *Service) reportChallenge(c passwordCheck, err error) {
 	}
 }
 
-func whyDigestRefused(user fsm.UserRecord, right bool) fsmpb.LoginFailed_Reason {
+func digestFailureReason(user fsm.UserRecord, correct bool) fsmpb.LoginFailed_Reason {
 	switch {
-	case right:
+	case correct:
 		return fsmpb.LoginFailed_REASON_DISABLED
 	case user.Name == "":
 		return fsmpb.LoginFailed_REASON_UNKNOWN_USER
@@ -133,8 +135,8 @@ func whyDigestRefused(user fsm.UserRecord, right bool) fsmpb.LoginFailed_Reason 
 	return fsmpb.LoginFailed_REASON_PASSWORD
 }
 
-// judgeChallenge tells whether a challenge is the cluster's own and young enough, by the leader's time.
-func (s *Service) judgeChallenge(ctx context.Context, text string) (auth.Challenge, error) {
+// validateChallenge checks that this cluster signed the challenge and that it has not expired by the leader's time.
+func (s *Service) validateChallenge(ctx context.Context, text string) (auth.Challenge, error) {
 	c, ok := auth.ParseChallenge(text)
 	if !ok {
 		return c, session.ErrWrongCredentials()
@@ -147,7 +149,7 @@ func (s *Service) judgeChallenge(ctx context.Context, text string) (auth.Challen
 	switch {
 	case err != nil:
 		return c, err
-	case secret == nil || !c.Signed(secret):
+	case secret == nil || !c.VerifySignature(secret):
 		return c, session.ErrWrongCredentials()
 	case max(point.TimeMS, s.fsm.ClockMS()) >= c.ExpiresAt.UnixMilli():
 		return c, session.ErrChallengeExpired()
@@ -155,9 +157,9 @@ func (s *Service) judgeChallenge(ctx context.Context, text string) (auth.Challen
 	return c, nil
 }
 
-// useChallenge uses a challenge up. The attempt of a client that was only too late is given back; one whose challenge
-// was used before counts.
-func (s *Service) useChallenge(ctx context.Context, c auth.Challenge, attempt *fsmpb.Attempt) error {
+// consumeChallenge marks a challenge as used. The attempt is refunded if the challenge merely expired, but counts if it
+// was replayed.
+func (s *Service) consumeChallenge(ctx context.Context, c auth.Challenge, attempt *fsmpb.Attempt) error {
 	hash := sha256.Sum256([]byte(c.Text))
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_UseChallenge{UseChallenge: &fsmpb.UseChallenge{
 		Hash: hash[:16], HourMs: c.Hour.UnixMilli(), ExpiryMs: c.ExpiresAt.UnixMilli(),
@@ -167,8 +169,8 @@ func (s *Service) useChallenge(ctx context.Context, c auth.Challenge, attempt *f
 		s.releaseAttempt(ctx, attempt)
 	case session.CodeOf(err) == session.CodeTooLarge:
 		s.releaseAttempt(ctx, attempt)
-		s.logger.Warn("log-ins by challenge are refused until older challenges have expired, because too many were used: " +
-			"look for a client that logs in all the time")
+		s.logger.Warn("too many used challenges: logins by challenge are rejected until older ones expire; look for a " +
+			"client that logs in continuously")
 		return session.ErrWrongCredentials()
 	}
 	return err

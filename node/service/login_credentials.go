@@ -10,14 +10,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// authenticateByPassword finds out who asks by credentials that are good for this call alone. They pass what log-ins
-// pass: throttle, queue, audit. Commands that follow carry the version of the user that was verified against, and apply
-// judges it again.
+// authenticateByPassword authenticates credentials that are valid for this call only. They go through the same
+// throttle, queue and audit as a login. Later commands carry the verified user version, which the state machine checks
+// again.
 func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*principal, error) {
 	if c.Operator || !c.Key.IsZero() || c.Subject != nil {
-		return nil, session.Invalid("Credentials", "stand in place of a key, and present no other")
+		return nil, session.Invalid("Credentials", "are used in place of a key and cannot be combined with one")
 	}
-	given, err := c.Credentials.Normal()
+	given, err := c.Credentials.Normalize()
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*
 	if err != nil {
 		return nil, err
 	}
-	s.passwordWasRight(ctx, checked.attempt)
+	s.confirmAttempt(ctx, checked.attempt)
 	if given.Digest == nil {
 		s.rehashIfNeeded(ctx, given.Password, checked)
 	}
@@ -39,11 +39,12 @@ func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*
 	return &principal{
 		call: c, point: core.ReadPoint{Index: s.log.Applied(), TimeMS: s.core.NowMS()},
 		record:   fsm.Record{User: given.User, Roles: roles},
-		verified: &fsmpb.VerifiedUser{User: given.User, UserVersion: checked.account.Version, External: checked.Outside},
+		verified: &fsmpb.VerifiedUser{User: given.User, UserVersion: checked.account.Version, External: checked.External},
 	}, nil
 }
 
-// Identify implements session.Proofs.
+// Identify returns the caller's user and roles, authenticated by c.Credentials or c.Key. It creates no session. For the
+// operator it returns CodeInvalid.
 func (s *Service) Identify(ctx context.Context, c session.Call) (session.Identified, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -52,18 +53,18 @@ func (s *Service) Identify(ctx context.Context, c session.Call) (session.Identif
 		return session.Identified{}, err
 	}
 	if c.Operator {
-		return session.Identified{}, session.Invalid("Credentials", "the operator is no user")
+		return session.Identified{}, session.Invalid("Credentials", "the operator is not a user")
 	}
-	if err := s.useUnlessLocal(ctx, p); err != nil {
+	if err := s.touchUnlessLocal(ctx, p); err != nil {
 		return session.Identified{}, err
 	}
 	meta := s.core.ReadMeta(c, p.point)
 	return session.Identified{User: p.record.User, Roles: slices.Clone(p.record.Roles), Meta: meta}, nil
 }
 
-// unrecorded tells whether the caller has proved by a password to be a user of whom the cluster has no record, and so
-// no session.
-func (s *Service) unrecorded(p *principal, name string) bool {
+// isExternalWithoutRecord reports whether the caller authenticated by password as name, a user who has no record in the
+// cluster and therefore no session.
+func (s *Service) isExternalWithoutRecord(p *principal, name string) bool {
 	if p.verified == nil || p.record.User != name {
 		return false
 	}

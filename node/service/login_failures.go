@@ -11,35 +11,35 @@ import (
 )
 
 const (
-	// LoginFailuresPerSecond and LoginFailuresAtOnce bound the failed log-ins of this node that get a log entry of their
-	// own: a flood of wrong passwords must not fill the log. The others are counted, and reported together.
+	// LoginFailuresPerSecond and LoginFailuresBurst rate-limit the failed logins on this node that get their own log
+	// entry, so that a flood of wrong passwords cannot fill the log. The rest are reported as one count.
 	LoginFailuresPerSecond = 10
-	LoginFailuresAtOnce    = 50
+	LoginFailuresBurst     = 50
 )
 
-// loginFailures brings failed log-ins into the log, for the audit trail, without letting anybody wait.
+// loginFailures submits failed logins to the log for the audit log, without blocking requests.
 type loginFailures struct {
 	send func(context.Context, *fsmpb.Command) // waits for the outcome
 	now  func() time.Duration                  // monotonic
 
 	mu         sync.Mutex
-	left       float64 // reports that may be sent at once
-	filled     time.Duration
+	tokens     float64 // token bucket
+	refilledAt time.Duration
 	unreported uint64
-	timer      *time.Timer    // while some are unreported
-	closed     bool           // the node stops, and has begun to wait for sending
-	sending    sync.WaitGroup // reports under way
+	timer      *time.Timer    // set while unreported > 0
+	closed     bool           // the node is stopping and waits for sending
+	sending    sync.WaitGroup // reports in flight
 }
 
 func newLoginFailures(s *Service) *loginFailures {
-	f := &loginFailures{now: s.config.Monotonic, left: LoginFailuresAtOnce}
-	f.filled = f.now()
+	f := &loginFailures{now: s.config.Monotonic, tokens: LoginFailuresBurst}
+	f.refilledAt = f.now()
 	f.send = func(ctx context.Context, c *fsmpb.Command) {
 		ctx, cancel := context.WithTimeout(ctx, s.config.RequestTimeout)
 		defer cancel()
 		if _, _, err := s.core.Submit(ctx, c); err != nil {
 			s.logger.Warn(
-				"failed log-ins are missing in the audit trail, because the log took no writes", "count",
+				"failed logins are missing from the audit log because the write failed", "count",
 				max(1, c.GetLoginFailed().Count), "error", err,
 			)
 		}
@@ -47,7 +47,7 @@ func newLoginFailures(s *Service) *loginFailures {
 	return f
 }
 
-// report tells of one failed log-in. user is "" when no account has the name.
+// report records one failed login. user is "" if no such account exists.
 func (f *loginFailures) report(user string, from netip.Addr, reason fsmpb.LoginFailed_Reason) {
 	if f == nil {
 		return
@@ -64,29 +64,29 @@ func (f *loginFailures) report(user string, from netip.Addr, reason fsmpb.LoginF
 	}
 }
 
-// startLocked sends a report and waits for nothing.
+// startLocked sends a report in the background.
 func (f *loginFailures) startLocked(c *fsmpb.LoginFailed) {
 	send := func() { f.send(context.Background(), loginFailed(c)) }
 	if f.closed {
-		go send() // nobody waits for it any more
+		go send() // close is already waiting
 		return
 	}
 	f.sending.Go(send)
 }
 
-// allowLocked takes from what was saved up.
+// allowLocked takes a token from the bucket.
 func (f *loginFailures) allowLocked() bool {
 	now := f.now()
-	f.left = min(LoginFailuresAtOnce, f.left+(now-f.filled).Seconds()*LoginFailuresPerSecond)
-	f.filled = now
-	if f.left < 1 {
+	f.tokens = min(LoginFailuresBurst, f.tokens+(now-f.refilledAt).Seconds()*LoginFailuresPerSecond)
+	f.refilledAt = now
+	if f.tokens < 1 {
 		return false
 	}
-	f.left--
+	f.tokens--
 	return true
 }
 
-// reportRest reports those that were only counted: one entry a second, however many they are.
+// reportRest reports the rate-limited failures as one count, at most once per second.
 func (f *loginFailures) reportRest() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -103,8 +103,8 @@ func (f *loginFailures) reportRestLocked() {
 	f.unreported, f.timer = 0, nil
 }
 
-// close reports the rest and waits until all reports have ended, at most until ctx does. The node calls it before it
-// refuses writes.
+// close reports the remaining failures and waits for all reports, or until ctx is done. The node calls it before it
+// stops accepting writes.
 func (f *loginFailures) close(ctx context.Context) {
 	if f == nil {
 		return
@@ -128,8 +128,8 @@ func loginFailed(c *fsmpb.LoginFailed) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_LoginFailed{LoginFailed: c}}
 }
 
-// whyRefused tells the audit trail what the caller is never told.
-func (s *Service) whyRefused(user fsm.UserRecord, wrong bool) fsmpb.LoginFailed_Reason {
+// failureReason returns the reason for the audit log. The caller never sees it.
+func (s *Service) failureReason(user fsm.UserRecord, wrong bool) fsmpb.LoginFailed_Reason {
 	switch {
 	case wrong && user.PasswordHash == "" && len(s.config.Authenticators) > 0:
 		return fsmpb.LoginFailed_REASON_DIRECTORY

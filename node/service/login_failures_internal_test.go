@@ -11,25 +11,25 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
-// TestAStoppingNodeWaitsForItsReports: they need the log, which takes nothing after that.
-func TestAStoppingNodeWaitsForItsReports(t *testing.T) {
+// The reports need the log, which accepts nothing after the node has stopped.
+func TestLoginFailures_CloseWaitsForReports(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		atOnce float64
 		before time.Duration // from the last failure to the stop
 	}{
-		"reports of their own":        {LoginFailuresAtOnce, 0},
+		"reports of their own":        {LoginFailuresBurst, 0},
 		"counted":                     {0, 0},
 		"counted, and on its way now": {0, time.Second + time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				var told atomic.Uint64
-				f := &loginFailures{left: c.atOnce, now: func() time.Duration { return 0 }}
+				var reported atomic.Uint64
+				f := &loginFailures{tokens: c.atOnce, now: func() time.Duration { return 0 }}
 				f.send = func(_ context.Context, c *fsmpb.Command) {
 					time.Sleep(time.Second) // a busy machine
-					told.Add(max(1, c.GetLoginFailed().Count))
+					reported.Add(max(1, c.GetLoginFailed().Count))
 				}
 				const failures = 20
 				for range failures {
@@ -37,8 +37,8 @@ func TestAStoppingNodeWaitsForItsReports(t *testing.T) {
 				}
 				time.Sleep(c.before)
 				f.close(t.Context())
-				if got := told.Load(); got != failures {
-					t.Errorf("%d of %d failures were told when the node stopped", got, failures)
+				if got := reported.Load(); got != failures {
+					t.Errorf("%d of %d failures were reported when the node stopped", got, failures)
 				}
 			})
 		})

@@ -21,46 +21,46 @@ func perAddress(t auth.Throttle) fsm.AttemptLimit {
 	return fsm.AttemptLimit{Attempts: t.PerAddress, Window: t.Window}
 }
 
-// queueFor guesses, by what this node knows, who will judge the password.
+// queueFor predicts from local state whether this node or a directory will check the password.
 func (s *Service) queueFor(c passwordCheck) *auth.FairQueue {
 	account, _ := s.account(c.user)
 	if account.HasPassword || c.digest != nil || len(s.config.Authenticators) == 0 {
-		return s.checks
+		return s.localChecks
 	}
-	return s.remote
+	return s.remoteChecks
 }
 
-// passwordCheck is one try of a password.
+// passwordCheck is one password attempt.
 type passwordCheck struct {
 	user     string // folded
 	password string
-	digest   *session.Digest // in place of the password; nil = none
+	digest   *session.Digest // instead of the password; nil = none
 	address  netip.Addr      // invalid = unknown
 }
 
-// triedFrom is where a password comes from: the client that a service names, or else the caller. All who log in through
-// a service that names none are counted together.
-func triedFrom(c session.Call, client netip.Addr) netip.Addr {
+// attemptAddress returns the address that a password attempt is counted for: the client that a service names, or else
+// the caller. All users of a service that names no client share one counter.
+func attemptAddress(c session.Call, client netip.Addr) netip.Addr {
 	if client.IsValid() {
 		return client
 	}
 	return c.Address
 }
 
-// checkedPassword is a password that was right.
+// checkedPassword is the result of a successful password check.
 type checkedPassword struct {
-	auth.Verdict
-	account fsm.UserRecord // that it was checked against; zero = none
-	attempt *fsmpb.Attempt // to be given back; nil = none was taken
+	auth.Result
+	account fsm.UserRecord // the record it was checked against; zero = none
+	attempt *fsmpb.Attempt // to be refunded; nil = none was counted
 }
 
-// checkPassword wants a context that ends with the request. It counts the attempt in the log, then reads the user and
-// compares, or has it judged outside. A right password's attempt is returned: it is given back with the command that
-// the password is good for, or by releaseAttempt. Unknown and disabled users cost what others cost. Errors:
-// CodeThrottled and CodeOverloaded, for which nothing was compared, CodeUnauthenticated.
+// checkPassword counts the attempt in the log, reads the user, and compares the password or passes it to a directory.
+// ctx must end with the request. On success the attempt is returned, to be refunded by the next command or by
+// releaseAttempt. Unknown and disabled users take the same time as others. Errors: CodeUnauthenticated; CodeThrottled
+// and CodeOverloaded, for which nothing was compared.
 func (s *Service) checkPassword(ctx context.Context, c passwordCheck) (checkedPassword, error) {
 	checked, err := s.tryPassword(ctx, c)
-	s.metrics.passwordTried(err)
+	s.metrics.passwordAttempt(err)
 	if session.CodeOf(err) == session.CodeThrottled {
 		known, _ := s.account(c.user)
 		s.failures.report(known.Name, c.address, fsmpb.LoginFailed_REASON_THROTTLED)
@@ -70,29 +70,29 @@ func (s *Service) checkPassword(ctx context.Context, c passwordCheck) (checkedPa
 
 func (s *Service) tryPassword(ctx context.Context, c passwordCheck) (checkedPassword, error) {
 	queue := s.queueFor(c)
-	if !queue.Busy(c.address, c.user) { // else the check that goes on is counted, and may be right
+	if !queue.Busy(c.address, c.user) { // otherwise the running check is still counted and may succeed
 		if err := s.checkThrottle(ctx, c); err != nil {
 			return checkedPassword{}, err
 		}
 	}
 	done, err := queue.Wait(ctx, auth.Caller{Address: c.address, User: c.user, Known: s.fsm.KnownNetwork(c.address)})
 	if err != nil {
-		return checkedPassword{}, session.AsError("wait for a turn", err)
+		return checkedPassword{}, session.AsError("wait in password queue", err)
 	}
-	checked, err := s.haveTurn(ctx, c)
+	checked, err := s.verifyPassword(ctx, c)
 	if err != nil {
 		done()
 		return checkedPassword{}, err
 	}
-	// A right password's attempt counts until the request gives it back: the turn ends with the request, or the next one
-	// would count beside it.
+	// A successful attempt counts until the request refunds it. Hold the queue slot until then, or the next check would be
+	// counted on top of it.
 	context.AfterFunc(ctx, done)
 	return checked, nil
 }
 
-// haveTurn is tryPassword for whom it is the turn of.
-func (s *Service) haveTurn(ctx context.Context, c passwordCheck) (checkedPassword, error) {
-	if err := s.checkThrottle(ctx, c); err != nil { // of what has come meanwhile
+// verifyPassword is the part of tryPassword that runs while holding the queue slot.
+func (s *Service) verifyPassword(ctx context.Context, c passwordCheck) (checkedPassword, error) {
+	if err := s.checkThrottle(ctx, c); err != nil { // again, for attempts made while queued
 		return checkedPassword{}, err
 	}
 	if c.digest != nil {
@@ -107,36 +107,35 @@ func (s *Service) haveTurn(ctx context.Context, c passwordCheck) (checkedPasswor
 	wrong := session.CodeOf(err) == session.CodeUnauthenticated
 	switch {
 	case wrong, err == nil && user.Disabled:
-		s.failures.report(user.Name, c.address, s.whyRefused(user, wrong))
+		s.failures.report(user.Name, c.address, s.failureReason(user, wrong))
 		return checkedPassword{}, session.ErrWrongCredentials()
-	case !verdict.Judged && (session.CodeOf(err) == session.CodeUnavailable ||
+	case !verdict.Checked && (session.CodeOf(err) == session.CodeUnavailable ||
 		session.CodeOf(err) == session.CodeOverloaded):
-		// Nobody has looked at the password. Where one directory has refused it and another is down, the attempt counts: with
-		// the first alone, anybody could guess on and on.
+		// The password was not checked. If one directory rejected it and another is down, the attempt still counts; otherwise
+		// an attacker could guess against the first without limit.
 		s.releaseAttempt(ctx, attempt)
 	}
 	if err != nil {
 		return checkedPassword{}, session.AsError("verify password", err)
 	}
-	return checkedPassword{Verdict: verdict, account: user, attempt: attempt}, nil
+	return checkedPassword{Result: verdict, account: user, attempt: attempt}, nil
 }
 
-// checkThrottle refuses what the log would refuse, so that a flood writes nothing. What this node knows may be of a
-// moment ago, and a right password at another node may have given its attempt back since: so before it refuses, it
-// reads.
+// checkThrottle rejects what the state machine would reject, so that a flood writes nothing. Local state may miss a
+// refund made on another node, so it waits for a read index before it rejects.
 func (s *Service) checkThrottle(ctx context.Context, c passwordCheck) error {
-	refused := s.throttledHere(c)
-	if refused == nil {
+	rejection := s.checkThrottleLocally(c)
+	if rejection == nil {
 		return nil
 	}
 	if _, err := s.core.Read(ctx, session.Call{}); err != nil {
-		return refused
+		return rejection
 	}
-	return s.throttledHere(c)
+	return s.checkThrottleLocally(c)
 }
 
-// throttledHere tells whether an attempt would be refused as far as this node knows.
-func (s *Service) throttledHere(c passwordCheck) error {
+// checkThrottleLocally returns an error if local state shows that an attempt would be throttled.
+func (s *Service) checkThrottleLocally(c passwordCheck) error {
 	now := s.log.NowMS()
 	if now == 0 {
 		return nil
@@ -149,8 +148,8 @@ func (s *Service) throttledHere(c passwordCheck) error {
 	return s.errThrottled(field, wait)
 }
 
-// takeAttempt counts the attempt. After it this node has applied at least what was acknowledged before the request
-// began. Without limits nothing is counted, and the node reads.
+// takeAttempt counts the attempt. Afterwards this node has applied everything acknowledged before the request. Without
+// limits it only waits for a read index.
 func (s *Service) takeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Attempt, error) {
 	if err := s.core.CheckLog(); err != nil {
 		return nil, err
@@ -174,26 +173,25 @@ func (s *Service) takeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Atte
 	return result.GetAttempt(), nil
 }
 
-// releaseAttempt uncounts the attempt of a password that nobody has looked at, or of a right one with which nothing
-// could be done. It may fail: then the attempt comes back with time.
+// releaseAttempt refunds the attempt of a password that was not checked, or that was correct but could not be used. If
+// that fails, the attempt expires over time.
 func (s *Service) releaseAttempt(ctx context.Context, attempt *fsmpb.Attempt) {
-	s.uncount(ctx, &fsmpb.RefundAttempt{Attempt: attempt})
+	s.refundAttempt(ctx, &fsmpb.RefundAttempt{Attempt: attempt})
 }
 
-// passwordWasRight is releaseAttempt for a right password that has served its purpose: the network that it came from is
-// known from then on.
-func (s *Service) passwordWasRight(ctx context.Context, attempt *fsmpb.Attempt) {
-	s.uncount(ctx, &fsmpb.RefundAttempt{Attempt: attempt, Correct: true})
+// confirmAttempt is releaseAttempt for a successful authentication. It also marks the client's network as known.
+func (s *Service) confirmAttempt(ctx context.Context, attempt *fsmpb.Attempt) {
+	s.refundAttempt(ctx, &fsmpb.RefundAttempt{Attempt: attempt, Correct: true})
 }
 
-func (s *Service) uncount(ctx context.Context, c *fsmpb.RefundAttempt) {
+func (s *Service) refundAttempt(ctx context.Context, c *fsmpb.RefundAttempt) {
 	if c.Attempt != nil {
 		_, _, _ = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: c}})
 	}
 }
 
-// attemptHash is what the log keeps of the name. People type their password where their name belongs, so it is only
-// enough to tell the users of one address apart, and not to find a password by its hash.
+// attemptHash returns the log form of a user name. Users sometimes type their password into the name field, so the hash
+// is just long enough to distinguish the users of one address and too short to recover a password.
 func (s *Service) attemptHash(user string) uint16 {
 	h := sha256.New()
 	session.WriteParts(h, "attempt", s.log.ID(), user)
@@ -201,5 +199,5 @@ func (s *Service) attemptHash(user string) uint16 {
 }
 
 func (s *Service) errThrottled(by string, wait time.Duration) *session.Error {
-	return s.config.Throttle.Refusal(by == "user", wait)
+	return s.config.Throttle.Rejection(by == "user", wait)
 }

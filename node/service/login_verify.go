@@ -12,46 +12,46 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// proof is what makes a log-in believed.
-type proof struct {
-	subject string          // who asks
-	service string          // the one that vouches; "" = none, or the operator
-	checked checkedPassword // zero for a service
+// loginAuth is the result of authenticating a login.
+type loginAuth struct {
+	subject string          // identifies the caller
+	service string          // the service of a trusted login; "" = none, or the operator
+	checked checkedPassword // zero for a trusted login
 }
 
-// verify finds out whether the user may log in with its password, and fills in what the command needs of that: what it
-// was verified against, which apply judges again.
+// verify checks the user's password and records in create the user version that it was checked against, which the state
+// machine checks again.
 func (s *Service) verify(
 	ctx context.Context,
 	c session.Call,
 	l session.Login,
 	create *fsmpb.CreateSession,
-) (proof, error) {
+) (loginAuth, error) {
 	checked, err := s.checkPassword(
 		ctx,
-		passwordCheck{user: l.User, password: l.Password, digest: l.Digest, address: triedFrom(c, l.ClientAddress)},
+		passwordCheck{user: l.User, password: l.Password, digest: l.Digest, address: attemptAddress(c, l.ClientAddress)},
 	)
 	if err != nil {
-		return proof{}, err
+		return loginAuth{}, err
 	}
 	create.UserVersion, create.Attempt = checked.account.Version, checked.attempt
-	if checked.Outside {
-		create.External = &fsmpb.ExternalLogin{Roles: grantedRoles(checked.Verdict)}
+	if checked.External {
+		create.External = &fsmpb.ExternalLogin{Roles: grantedRoles(checked.Result)}
 		grantPolicy(checked.Policies, create)
 	}
-	return proof{subject: "user " + l.User, checked: checked}, nil
+	return loginAuth{subject: "user " + l.User, checked: checked}, nil
 }
 
-// grantedRoles are what the user's groups give, for a user without account; nil = they say nothing.
-func grantedRoles(v auth.Verdict) *fsmpb.RoleList {
-	if !v.Outside || len(v.Roles) == 0 {
+// grantedRoles returns the roles that directory groups grant to a user without an account, or nil.
+func grantedRoles(v auth.Result) *fsmpb.RoleList {
+	if !v.External || len(v.Roles) == 0 {
 		return nil
 	}
 	return fsm.RolesToProto(v.Roles)
 }
 
-// grantPolicy lets the user have one of the policies that its groups give: the one that it asks for, or the first.
-// Without any, its account decides.
+// grantPolicy selects one of the policies that directory groups grant: the requested one, or else the first. If there
+// are none, the account decides.
 func grantPolicy(granted []string, create *fsmpb.CreateSession) {
 	if create.Policy == "" && len(granted) > 0 {
 		create.Policy = granted[0]
@@ -59,15 +59,15 @@ func grantPolicy(granted []string, create *fsmpb.CreateSession) {
 	create.External.GrantsPolicy = slices.Contains(
 		granted,
 		create.Policy,
-	) // otherwise the account may allow it: apply knows
+	) // otherwise the state machine checks the account
 }
 
-// authenticated counts what authenticators answer, and logs why one could not judge.
-func (s *Service) authenticated(authenticator string, o auth.Outcome, err error) {
+// recordAuthentication counts an authenticator's outcome and logs why it was unavailable.
+func (s *Service) recordAuthentication(authenticator string, o auth.Outcome, err error) {
 	s.metrics.authenticated.WithLabelValues(authenticator, string(o)).Inc()
 	if o == auth.OutcomeUnavailable && session.CodeOf(err) != session.CodeOverloaded && !errors.Is(err, context.Canceled) {
 		s.logger.Warn(
-			"a log-in failed, because its password could not be checked: look at the load of this node and at the authenticator",
+			"a login failed because its password could not be checked; check the load of this node and the authenticator",
 			slog.String("authenticator", authenticator),
 			slog.Any("error", err),
 		)

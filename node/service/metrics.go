@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// metrics are the node's figures for operators. docs/metrics.md explains each.
+// metrics are the service's Prometheus metrics, documented in docs/metrics.md.
 type metrics struct {
 	metric.Set
 
@@ -19,61 +19,61 @@ type metrics struct {
 	passwords         *prometheus.CounterVec
 	addressMismatches *prometheus.CounterVec
 	authenticated     *prometheus.CounterVec
-	refusedKeys       prometheus.Counter
+	rejectedKeys      prometheus.Counter
 	backupPause       prometheus.Histogram
 }
 
-// newMetrics makes all series of the counters at once. A counter that appears with its first event already stands at 1:
-// an alarm on its growth would miss that event.
+// newMetrics creates all counter series at zero. A series that first appears at 1 would hide that event from an alert
+// on its increase.
 func newMetrics(outside []auth.Authenticator) *metrics {
 	m := &metrics{}
 	m.logins = m.CounterVec("logins_total",
 		"Log-ins at this node by outcome: success, rejected (the caller's fault), failed (the cluster's).", "outcome")
 	m.expired = m.CounterVec("sessions_ended_total",
-		"Ended sessions by cause, as in the audit trail. Every node counts those of the whole cluster.", "cause")
+		"Ended sessions by cause, as in the audit log. Every node counts those of the whole cluster.", "cause")
 	m.passwords = m.CounterVec("password_attempts_total", "Passwords tried at this node by outcome: success, invalid, "+
 		"throttled (not looked at), failed (overload or no majority).", "outcome")
-	m.addressMismatches = m.CounterVec("address_mismatches_total", "Session keys presented at another address than that "+
-		"of their log-in, by what their policy says of that: log, strict (refused).", "bind_address")
+	m.addressMismatches = m.CounterVec("address_mismatches_total", "Session keys presented from an address other than "+
+		"their login address, by policy: log, strict (rejected).", "bind_address")
 	m.authenticated = m.CounterVec("authentications_total",
 		"Passwords judged by each authenticator, by outcome: accepted, rejected, unavailable.", "authenticator", "outcome")
-	m.refusedKeys = m.Counter("device_bound_keys_rejected_total", "Keys of device-bound sessions that were presented at "+
-		"this node after their time: somebody may have copied a cookie.")
+	m.rejectedKeys = m.Counter("device_bound_keys_rejected_total",
+		"Expired keys of device-bound sessions presented at this node. A cookie may have been stolen.")
 	m.backupPause = m.Seconds("backup_pause_seconds",
-		"How long writes waited at this node while the moment of a backup was fixed.")
-	begin(m.logins, outcomeMade, outcomeRefused, outcomeFailed)
-	begin(m.passwords, "success", "invalid", "throttled", "failed")
-	begin(m.addressMismatches, string(session.BindLog), string(session.BindStrict))
+		"How long writes waited at this node while the snapshot for a backup was taken.")
+	initSeries(m.logins, outcomeCreated, outcomeRejected, outcomeFailed)
+	initSeries(m.passwords, "success", "invalid", "throttled", "failed")
+	initSeries(m.addressMismatches, string(session.BindLog), string(session.BindStrict))
 	for _, cause := range fsm.Causes() {
-		begin(m.expired, cause.String())
+		initSeries(m.expired, cause.String())
 	}
 	for _, name := range auth.Names(outside) {
-		for _, o := range []auth.Outcome{auth.OutcomeAccepted, auth.OutcomeRefused, auth.OutcomeUnavailable} {
+		for _, o := range []auth.Outcome{auth.OutcomeAccepted, auth.OutcomeRejected, auth.OutcomeUnavailable} {
 			m.authenticated.WithLabelValues(name, string(o))
 		}
 	}
 	return m
 }
 
-// begin lets the series of a counter with one label stand at 0.
-func begin(c *prometheus.CounterVec, values ...string) {
+// initSeries creates the series of a single-label counter at 0.
+func initSeries(c *prometheus.CounterVec, values ...string) {
 	for _, v := range values {
 		c.WithLabelValues(v)
 	}
 }
 
-// Outcomes of a log-in.
+// Outcomes of a login.
 const (
-	outcomeMade    = "success"
-	outcomeRefused = "rejected"
-	outcomeFailed  = "failed"
+	outcomeCreated  = "success"
+	outcomeRejected = "rejected"
+	outcomeFailed   = "failed"
 )
 
 func (m *metrics) loggedIn(err error) {
-	outcome := outcomeRefused
+	outcome := outcomeRejected
 	switch session.CodeOf(err) {
 	case "":
-		outcome = outcomeMade
+		outcome = outcomeCreated
 	case session.CodeNoQuorum,
 		session.CodeUnavailable,
 		session.CodeOverloaded,
@@ -89,7 +89,7 @@ func (m *metrics) loggedIn(err error) {
 
 func (m *metrics) ended(cause string) { m.expired.WithLabelValues(cause).Inc() }
 
-func (m *metrics) passwordTried(err error) {
+func (m *metrics) passwordAttempt(err error) {
 	outcome := "failed"
 	switch session.CodeOf(err) {
 	case "":
@@ -110,27 +110,27 @@ func (s *Service) Collectors() []prometheus.Collector {
 
 func (s *Service) collect(out metric.Scrape) {
 	stats := s.fsm.Stats()
-	eventBytes, _ := s.following.buffer.Held()
+	eventBytes, _ := s.subscriptions.buffer.Usage()
 	out.Gauge("sessions",
-		"Sessions; those due but not ended yet are among them. Those that another node alone serves are not.",
+		"Sessions, including expired ones not yet removed. Sessions local to another node are excluded.",
 		float64(stats.Sessions))
 	out.Gauge("session_limit_used",
-		"Greatest share in use of a limit that refuses log-ins when it is full: the cluster's, or a policy's max_sessions.",
+		"Highest used fraction of a limit that rejects logins when it is full: the cluster's, or a policy's max_sessions.",
 		s.fsm.LimitUsed())
 	out.Gauge("users", "User accounts.", float64(stats.Users))
 	out.Gauge("idempotency_records", "Remembered Idempotency-Keys.", float64(stats.IdempotencyRecords))
 	out.Gauge("used_challenges",
-		"Challenges of log-ins that are remembered as used; at most 100,000, beyond which log-ins by challenge fail.",
+		"Login challenges recorded as used; at most 100,000, beyond which logins by challenge fail.",
 		float64(stats.UsedChallenges))
 	out.Gauge("password_attempt_counters", "Counters of the login throttle; at most 100,000.",
 		float64(stats.AttemptCounters))
-	out.Gauge("password_attempts_queued", "Password checks that wait for their turn at this node.",
-		float64(s.checks.Waiting()+s.remote.Waiting()))
+	out.Gauge("password_attempts_queued", "Password checks queued at this node.",
+		float64(s.localChecks.Waiting()+s.remoteChecks.Waiting()))
 	out.Gauge("attribute_bytes", "Memory of names, user agents, password hashes and attributes.", float64(stats.BlobBytes))
-	out.Gauge("local_attribute_bytes", "Memory of attributes under policies that leave them to nodes.",
-		float64(s.Held().LocalAttributeBytes))
-	out.Gauge("event_subscribers", "Open streams of events at this node.", float64(len(s.following.places)))
-	out.Gauge("event_bytes", "Memory of the newest events, for those who follow them.", float64(eventBytes))
+	out.Gauge("local_attribute_bytes", "Memory of node-local attributes.",
+		float64(s.Usage().LocalAttributeBytes))
+	out.Gauge("event_subscribers", "Open streams of events at this node.", float64(len(s.subscriptions.slots)))
+	out.Gauge("event_bytes", "Memory of the recent events buffered for subscribers.", float64(eventBytes))
 	out.Gauge("replicated_clock_seconds", "The replicated clock, seconds since the Unix epoch.",
 		float64(s.fsm.ClockMS())/1000)
 }

@@ -6,11 +6,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Activity implements session.Overview.
+// Activity returns session statistics for the last day, in steps of session.ActivityStepLength. It requires role admin.
 func (s *Service) Activity(ctx context.Context, c session.Call) (session.Activity, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.reader(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.Activity{}, err
 	}
@@ -19,7 +19,8 @@ func (s *Service) Activity(ctx context.Context, c session.Call) (session.Activit
 	}, nil
 }
 
-// History implements session.Overview.
+// History returns the events of a user or a session from this node's audit log, newest first. Off is set if the node
+// has no readable audit log. It requires role admin.
 func (s *Service) History(ctx context.Context, c session.Call, q session.HistoryQuery) (session.History, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -32,22 +33,23 @@ func (s *Service) History(ctx context.Context, c session.Call, q session.History
 			return session.History{}, err
 		}
 	}
-	if _, err := s.reader(ctx, c, session.RoleAdmin); err != nil {
+	if _, err := s.authorizeRead(ctx, c, session.RoleAdmin); err != nil {
 		return session.History{}, err
 	}
 	if s.config.History == nil {
 		return session.History{Off: true}, nil
 	}
-	done, err := s.waitForHeavy(ctx)
+	done, err := s.acquireQuerySlot(ctx)
 	if err != nil {
 		return session.History{}, err
 	}
 	defer done()
 	history, err := s.config.History(ctx, q)
-	return history, session.AsError("read the audit trail", err)
+	return history, session.AsError("read audit log", err)
 }
 
-// PreviewPolicy implements session.Overview.
+// PreviewPolicy returns the effect that PatchPolicy would have on existing sessions, and changes nothing. Its role and
+// errors are those of PatchPolicy.
 func (s *Service) PreviewPolicy(
 	ctx context.Context, c session.Call, name string, ch session.PolicyChange,
 ) (session.PolicyPreview, error) {
@@ -60,11 +62,11 @@ func (s *Service) PreviewPolicy(
 	if ch.IfMatch != nil && *ch.IfMatch != preview.Version {
 		return session.PolicyPreview{}, session.ErrVersion("policy")
 	}
-	preview.Policy = ch.Over(preview.Policy)
+	preview.Policy = ch.ApplyTo(preview.Policy)
 	if err := preview.Validate(); err != nil {
 		return session.PolicyPreview{}, err
 	}
-	done, err := s.waitForHeavy(ctx)
+	done, err := s.acquireQuerySlot(ctx)
 	if err != nil {
 		return session.PolicyPreview{}, err
 	}

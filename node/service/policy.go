@@ -8,32 +8,32 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// ListPolicies implements session.Policies.
+// ListPolicies returns all policies sorted by name. It requires role admin.
 func (s *Service) ListPolicies(ctx context.Context, c session.Call) (session.PolicyList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.reader(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.PolicyList{}, err
 	}
 	return session.PolicyList{Items: s.fsm.Policies(), Meta: s.core.ReadMeta(c, p.point)}, nil
 }
 
-// GetPolicy implements session.Policies.
+// GetPolicy returns a policy. It requires role admin. An unknown name is session.ErrNoSuchPolicy.
 func (s *Service) GetPolicy(ctx context.Context, c session.Call, name string) (session.PolicyResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if err := session.ValidatePolicyName(name); err != nil {
 		return session.PolicyResult{}, err
 	}
-	p, err := s.reader(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
-	return s.policyNow(name, s.core.ReadMeta(c, p.point))
+	return s.currentPolicy(name, s.core.ReadMeta(c, p.point))
 }
 
-func (s *Service) policyNow(name string, m session.Meta) (session.PolicyResult, error) {
+func (s *Service) currentPolicy(name string, m session.Meta) (session.PolicyResult, error) {
 	policy, ok := s.fsm.Policy(name)
 	if !ok {
 		return session.PolicyResult{}, session.ErrNoSuchPolicy()
@@ -41,7 +41,8 @@ func (s *Service) policyNow(name string, m session.Meta) (session.PolicyResult, 
 	return session.PolicyResult{Policy: policy, Meta: m}, nil
 }
 
-// PutPolicy implements session.Policies.
+// PutPolicy creates or replaces a policy; nil fields of ch take their defaults. It requires role admin. Errors:
+// CodeInvalid, CodeVersionMismatch (ch.IfMatch).
 func (s *Service) PutPolicy(
 	ctx context.Context,
 	c session.Call,
@@ -53,7 +54,8 @@ func (s *Service) PutPolicy(
 	return s.changePolicy(ctx, c, policy, ch, fsmpb.PutPolicy_MODE_PUT)
 }
 
-// PatchPolicy implements session.Policies.
+// PatchPolicy merges ch into an existing policy; nil fields are left unchanged. It requires role admin. Errors:
+// session.ErrNoSuchPolicy, CodeInvalid, CodeVersionMismatch (ch.IfMatch).
 func (s *Service) PatchPolicy(
 	ctx context.Context,
 	c session.Call,
@@ -63,8 +65,8 @@ func (s *Service) PatchPolicy(
 	return s.changePolicy(ctx, c, session.Policy{Name: name}, ch, fsmpb.PutPolicy_MODE_MERGE)
 }
 
-// changePolicy writes the whole policy, or with MODE_MERGE only the given fields: apply merges them, so that two
-// changes at once lose nothing.
+// changePolicy writes the whole policy or, with MODE_MERGE, only the given fields. The state machine merges them, so
+// concurrent changes are not lost.
 func (s *Service) changePolicy(
 	ctx context.Context,
 	c session.Call,
@@ -82,13 +84,13 @@ func (s *Service) changePolicy(
 		return session.PolicyResult{}, err
 	}
 	if mode == fsmpb.PutPolicy_MODE_MERGE {
-		current, err := s.policyNow(base.Name, session.Meta{})
+		current, err := s.currentPolicy(base.Name, session.Meta{})
 		if err != nil {
 			return session.PolicyResult{}, err
 		}
 		base = current.Policy
 	}
-	whole := ch.Over(base)
+	whole := ch.ApplyTo(base)
 	if err := whole.Validate(); err != nil {
 		return session.PolicyResult{}, err
 	}
@@ -98,20 +100,20 @@ func (s *Service) changePolicy(
 	} else {
 		put = fsm.PutWholePolicy(whole)
 	}
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.authority(false, fsmpb.Role_ROLE_ADMIN)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.logCaller(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return session.PolicyResult{}, session.ErrOutcomeUnknown() // written, but what it looks like now is not known
+		return session.PolicyResult{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
-	return s.policyNow(base.Name, s.core.WriteMeta(index))
+	return s.currentPolicy(base.Name, s.core.WriteMeta(index))
 }
 
 func ptr[T any](v T) *T { return &v }
 
-// DeletePolicy implements session.Policies.
+// DeletePolicy deletes a policy. It requires role admin.
 func (s *Service) DeletePolicy(ctx context.Context, c session.Call, name string) (session.Meta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -123,6 +125,6 @@ func (s *Service) DeletePolicy(ctx context.Context, c session.Call, name string)
 		return session.Meta{}, err
 	}
 	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeletePolicy{DeletePolicy: &fsmpb.DeletePolicy{
-		Name: name, Caller: p.authority(false, fsmpb.Role_ROLE_ADMIN),
+		Name: name, Caller: p.logCaller(false, fsmpb.Role_ROLE_ADMIN),
 	}}})
 }

@@ -7,15 +7,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// newHeavy has a place for each search, history or preview that runs. Half of the processors are left to checks and
-// log-ins, however many admins ask at once.
-func newHeavy() chan struct{} { return make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)) }
+// newQuerySlots returns the semaphore for expensive queries: searches, histories and previews. It leaves half of the
+// processors to checks and logins.
+func newQuerySlots() chan struct{} { return make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)) }
 
-// waitForHeavy waits for a place, at most as long as the request may take. done must be called once after it.
-func (s *Service) waitForHeavy(ctx context.Context) (done func(), err error) {
+// acquireQuerySlot waits for a slot until ctx is done. On success the caller must call done once.
+func (s *Service) acquireQuerySlot(ctx context.Context) (done func(), err error) {
 	select {
-	case s.heavy <- struct{}{}:
-		return func() { <-s.heavy }, nil
+	case s.querySlots <- struct{}{}:
+		return func() { <-s.querySlots }, nil
 	case <-ctx.Done():
 		return nil, session.AsError("wait for other searches", ctx.Err())
 	}

@@ -10,9 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestSearchesLeaveRoomForChecks: however many histories, searches and previews are asked for, few run at once. All
-// else goes on.
-func TestSearchesLeaveRoomForChecks(t *testing.T) {
+// Only a few histories, searches and previews run at once, and other requests are not blocked.
+func TestQueryLimit_LeavesCapacityForChecks(t *testing.T) {
 	t.Parallel()
 	entered, release := make(chan struct{}, 100), make(chan struct{})
 	s := nodetest.New(t, nodetest.Options{
@@ -22,12 +21,12 @@ func TestSearchesLeaveRoomForChecks(t *testing.T) {
 			return session.History{}, nil
 		},
 	})
-	operator, places := session.Call{Operator: true}, max(1, runtime.GOMAXPROCS(0)/2)
-	answers := make(chan error, places)
-	for range places {
+	operator, slots := session.Call{Operator: true}, max(1, runtime.GOMAXPROCS(0)/2)
+	results := make(chan error, slots)
+	for range slots {
 		go func() {
 			_, err := s.History(t.Context(), operator, session.HistoryQuery{User: "ada"})
-			answers <- err
+			results <- err
 		}()
 		<-entered
 	}
@@ -41,8 +40,8 @@ func TestSearchesLeaveRoomForChecks(t *testing.T) {
 		t.Errorf("a list that needs no search: got %v", err)
 	}
 	close(release)
-	for range places {
-		if err := <-answers; err != nil {
+	for range slots {
+		if err := <-results; err != nil {
 			t.Error(err)
 		}
 	}

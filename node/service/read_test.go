@@ -9,8 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestEveryLocalReadTellsItsAge, and is no use of the key that came with it.
-func TestEveryLocalReadTellsItsAge(t *testing.T) {
+// Every local read reports its age and does not touch the caller's key.
+func TestLocalRead_ReportsAge(t *testing.T) {
 	t.Parallel()
 	const age = 700 * time.Millisecond
 	s, ctx := nodetest.New(t, nodetest.Options{Age: age}), t.Context()
@@ -53,26 +53,25 @@ func TestEveryLocalReadTellsItsAge(t *testing.T) {
 	}
 }
 
-// TestFreshDataWithALateClockOpensNothing: the leader's majority answers, but its disks hang, so the log's time stands
-// still.
-func TestFreshDataWithALateClockOpensNothing(t *testing.T) {
+// The leader has a quorum but the disks hang, so the log's time does not advance.
+func TestMinIndexRead_FailsWhileExpiryLags(t *testing.T) {
 	t.Parallel()
 	s := nodetest.New(t, nodetest.Options{})
 	admin := s.AddUser(t, "root", "a-long-password", session.RoleAdmin)
 	call := session.Call{Key: admin}
-	checked, err := s.Look(t.Context(), call)
+	checked, err := s.Peek(t.Context(), call)
 	if err != nil {
 		t.Fatal(err)
 	}
 	call.MinIndex = checked.Index
 	s.Log.Stall(checked.ExpiresAt.Sub(nodetest.Start()) - time.Second)
-	if _, err := s.Look(t.Context(), call); err != nil {
+	if _, err := s.Peek(t.Context(), call); err != nil {
 		t.Errorf("a second before the end: %v", err)
 	}
 	s.Log.Stall(time.Minute + 2*time.Second) // with the touch window
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if _, err := s.Look(ctx, call); session.CodeOf(err) != session.CodeIndexTimeout {
+	if _, err := s.Peek(ctx, call); session.CodeOf(err) != session.CodeIndexTimeout {
 		t.Errorf("after the end: %v, want %s", err, session.CodeIndexTimeout)
 	}
 }

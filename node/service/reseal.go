@@ -10,11 +10,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// resealing at once, so that they share log entries.
-const resealsAtOnce = 64
+// maxConcurrentReseals commands are in flight at once, so that they share log entries.
+const maxConcurrentReseals = 64
 
-// Reseal implements session.Cluster: it looks at one page of sessions and seals anew what an older key has sealed.
-// Whoever changes such a value meanwhile wins.
+// Reseal re-encrypts with the active seal key the values that older keys have sealed, for one page of sessions or
+// users. Start with from "" and pass NextCursor until it is empty. A concurrent write to a value wins. It requires role
+// admin and works on every node.
 func (s *Service) Reseal(ctx context.Context, c session.Call, from string) (session.Resealed, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -35,15 +36,15 @@ func (s *Service) Reseal(ctx context.Context, c session.Call, from string) (sess
 	}
 	out := session.Resealed{}
 	if out.Count, err = s.resealAll(ctx, commands); err != nil {
-		return session.Resealed{}, session.ErrPartlyDone(err, out.Count, "some of the values were sealed anew")
+		return session.Resealed{}, session.ErrPartlyDone(err, out.Count, "some of the values were resealed")
 	}
-	if out = s.resealed(key, out); out.Left > 0 || next.stage == at.stage {
+	if out = s.finishResealResult(key, out); out.Left > 0 || next.stage == at.stage {
 		out.NextCursor = next.String()
 	}
 	return out, nil
 }
 
-// resealPage makes the commands for one page and tells where the next one begins.
+// resealPage returns the commands for one page and the cursor of the next.
 func (s *Service) resealPage(
 	ctx context.Context,
 	key sealing.Key,
@@ -62,8 +63,8 @@ func (s *Service) resealPage(
 	return commands, next, err
 }
 
-// resealed completes an answer.
-func (s *Service) resealed(key sealing.Key, out session.Resealed) session.Resealed {
+// finishResealResult adds the remaining count and the metadata.
+func (s *Service) finishResealResult(key sealing.Key, out session.Resealed) session.Resealed {
 	known, _ := s.fsm.SealKeys()
 	for _, k := range known {
 		if k.ID != key.ID {
@@ -74,30 +75,30 @@ func (s *Service) resealed(key sealing.Key, out session.Resealed) session.Reseal
 	return out
 }
 
-// resealCommands makes the commands for those sessions that need one.
+// resealCommands returns the commands for the sessions that need resealing.
 func resealCommands(key sealing.Key, records []fsm.Record) (commands []*fsmpb.Command, err error) {
 	for _, r := range records {
-		some, err := resealSession(key, r)
+		found, err := resealSession(key, r)
 		if err != nil {
 			return nil, err
 		}
-		commands = append(commands, some...)
+		commands = append(commands, found...)
 	}
 	return commands, nil
 }
 
-// resealAll has several commands under way at once and returns how many values they replaced, and the worst error.
+// resealAll submits the commands concurrently. It returns the number of replaced values and the worst error.
 func (s *Service) resealAll(ctx context.Context, commands []*fsmpb.Command) (count int, err error) {
 	var mu sync.Mutex
 	var work sync.WaitGroup
-	places := make(chan struct{}, resealsAtOnce)
+	slots := make(chan struct{}, maxConcurrentReseals)
 	for _, command := range commands {
-		places <- struct{}{}
+		slots <- struct{}{}
 		work.Go(func() {
-			defer func() { <-places }()
+			defer func() { <-slots }()
 			result, index, failed := s.core.Submit(ctx, command)
 			if session.CodeOf(failed) == session.CodeNotFound {
-				failed = nil // it has ended meanwhile
+				failed = nil // the session is gone
 			}
 			if failed == nil && s.log.WaitApplied(ctx, index) != nil {
 				failed = session.ErrOutcomeUnknown()
@@ -106,7 +107,7 @@ func (s *Service) resealAll(ctx context.Context, commands []*fsmpb.Command) (cou
 			defer mu.Unlock()
 			count += int(result.GetCount())
 			if failed != nil {
-				err = worse(err, failed)
+				err = worseError(err, failed)
 			}
 		})
 	}
@@ -114,27 +115,28 @@ func (s *Service) resealAll(ctx context.Context, commands []*fsmpb.Command) (cou
 	return count, err
 }
 
-// resealBytes is when the values of one session go on in another command. Each is in it twice, sealed by both keys.
+// resealBytes is the size at which a session's values continue in another command. A command holds each value twice,
+// under the old and the new key.
 const resealBytes = 64 << 10
 
-// resealSession makes the commands that seal a session's attributes anew, if there are any.
+// resealSession returns the commands, if any, that reseal a session's attributes.
 func resealSession(key sealing.Key, r fsm.Record) (commands []*fsmpb.Command, err error) {
 	var replace *fsmpb.ReplaceSealed
 	size := 0
 	for _, a := range r.Attributes {
-		anew, err := key.Reseal(r.ID, a)
+		resealed, err := key.Reseal(r.ID, a)
 		if err != nil {
 			return nil, err
 		}
-		if anew == nil {
+		if resealed == nil {
 			continue
 		}
-		more := len(a.Name) + len(a.Value) + len(anew)
+		more := len(a.Name) + len(a.Value) + len(resealed)
 		if replace == nil || size+more > resealBytes {
 			replace, size = &fsmpb.ReplaceSealed{Id: r.ID[:]}, 0
 			commands = append(commands, &fsmpb.Command{Kind: &fsmpb.Command_ReplaceSealed{ReplaceSealed: replace}})
 		}
-		replace.Changes = append(replace.Changes, &fsmpb.SealedChange{Name: a.Name, Old: a.Value, New: anew})
+		replace.Changes = append(replace.Changes, &fsmpb.SealedChange{Name: a.Name, Old: a.Value, New: resealed})
 		size += more
 	}
 	return commands, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// resealStage is what a page of a reseal is of.
+// resealStage is the kind of record that a reseal page covers.
 type resealStage int
 
 const (
@@ -19,33 +19,33 @@ const (
 	resealDone
 )
 
-// resealMarks begin the cursors of the stages; no cursor of a list begins like the later ones.
-var resealMarks = [...]string{resealSessions: "", resealPermanent: "p.", resealUsers: "u."}
+// resealPrefixes start the cursors of each stage. No list cursor starts with a non-empty one.
+var resealPrefixes = [...]string{resealSessions: "", resealPermanent: "p.", resealUsers: "u."}
 
-// resealCursor is where a page of a reseal begins.
+// resealCursor is the start of a reseal page.
 type resealCursor struct {
 	stage resealStage
-	seq   uint64 // of sessions: those after
-	name  string // of users likewise
+	seq   uint64 // continue after this session
+	name  string // continue after this user
 }
 
-// String is the cursor as callers see it; "" of what begins at the start and of what is done.
+// String encodes the cursor for callers. It returns "" when the reseal is done.
 func (c resealCursor) String() string {
 	switch c.stage {
 	case resealDone:
 		return ""
 	case resealUsers:
-		return resealMarks[resealUsers] + base64.RawURLEncoding.EncodeToString([]byte(c.name))
+		return resealPrefixes[resealUsers] + base64.RawURLEncoding.EncodeToString([]byte(c.name))
 	}
-	return resealMarks[c.stage] + cursor(c.seq)
+	return resealPrefixes[c.stage] + cursor(c.seq)
 }
 
 func parseResealCursor(text string) (c resealCursor, err error) {
 	if len(text) >= 2 && text[1] == '.' {
 		switch text[:2] {
-		case resealMarks[resealPermanent]:
+		case resealPrefixes[resealPermanent]:
 			c.stage = resealPermanent
-		case resealMarks[resealUsers]:
+		case resealPrefixes[resealUsers]:
 			raw, err := base64.RawURLEncoding.DecodeString(text[2:])
 			if err != nil || len(raw) > session.MaxUserNameBytes {
 				return c, session.ErrCursor()
@@ -58,21 +58,21 @@ func parseResealCursor(text string) (c resealCursor, err error) {
 	return c, err
 }
 
-// verifierCommands makes the commands that seal anew what an older key has sealed of one page of users.
+// verifierCommands returns the commands that reseal the verifiers of one page of users.
 func verifierCommands(
 	key sealing.Key,
 	records []fsm.UserRecord,
 ) (commands []*fsmpb.Command, next resealCursor, err error) {
 	for _, u := range records {
-		anew, err := key.ResealVerifier(u.Name, u.Verifier)
+		resealed, err := key.ResealVerifier(u.Name, u.Verifier)
 		if err != nil {
 			return nil, next, err
 		}
-		if anew == nil {
+		if resealed == nil {
 			continue
 		}
 		commands = append(commands, &fsmpb.Command{Kind: &fsmpb.Command_ReplaceSealed{ReplaceSealed: &fsmpb.ReplaceSealed{
-			User: u.Name, Changes: []*fsmpb.SealedChange{{Old: u.Verifier, New: anew}},
+			User: u.Name, Changes: []*fsmpb.SealedChange{{Old: u.Verifier, New: resealed}},
 		}}})
 	}
 	next.stage = resealDone

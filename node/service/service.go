@@ -22,42 +22,41 @@ import (
 // Log is the replicated log of commands that a Service runs over.
 type Log = core.Log
 
-// Config of a Service. It is copied by New and not changed after. All fields are needed where nothing else is said.
+// Config configures a Service. New copies it. Fields are required unless their comment gives a default.
 type Config struct {
 	RequestTimeout      time.Duration // bounds every request
-	MaxStale            time.Duration // how old the data of a local read may be
-	CommandBytes        int           // the largest command that the log takes
-	AsyncTouches        int           // touches sent without waiting, at once
-	LocalAttributeBytes int           // of attributes under policies that leave them to nodes
-	// ApplicationValueBytes bounds the value of one session that an application keeps in a form of its own; 0 =
-	// session.DefaultApplicationValueBytes.
+	MaxStale            time.Duration // maximum age of the data behind a local read
+	CommandBytes        int           // the largest command that the log accepts
+	AsyncTouches        int           // maximum asynchronous touches in flight
+	LocalAttributeBytes int           // memory limit for node-local attributes
+	// ApplicationValueBytes bounds one value that an application stores; 0 = session.DefaultApplicationValueBytes.
 	ApplicationValueBytes int
 
-	// DeviceCookie is how long the cookie of a device-bound session lives; 0 = session.DefaultDeviceCookie.
-	DeviceCookie time.Duration
-	EventBytes   int // of the newest events, for those who follow them
-	Followers    int // of events, at once
+	// DeviceCookie is the cookie lifetime of a device-bound session; 0 = session.DefaultDeviceCookie.
+	DeviceCookie   time.Duration
+	EventBytes     int // size of the buffer of recent events
+	MaxSubscribers int // maximum open event streams
 
-	Attributes session.AttributeLimits // of each session, and of each user's preferences
+	Attributes session.AttributeLimits // per session, and per user's preferences
 
-	Policies      []session.Policy // first values of those that the cluster does not have yet; "default" is among them
-	AdminPassword string           // of the first user "admin"; "" = none is made
-	Socket        string           // of the operator, for advice in the log
+	Policies      []session.Policy // created if missing; must include "default"
+	AdminPassword string           // of the first user "admin"; "" = do not create it
+	Socket        string           // path of the operator socket, for hints in the log
 
 	Hasher           *auth.Hasher
-	Authenticators   []auth.Authenticator // that judge users without a password here; Close closes them; nil = none
+	Authenticators   []auth.Authenticator // for users without a local password; closed by Close; nil = none
 	Throttle         auth.Throttle
-	PlainCredentials bool   // credentials that sessions keep are not sealed
-	ReportFailures   bool   // failed log-ins go into the log, for the audit trail
-	Owner            string // the id of this node, if it alone serves the sessions that it makes; "" = all nodes do
+	PlainCredentials bool   // do not seal the credentials stored in sessions
+	ReportFailures   bool   // submit failed logins for the audit log
+	Owner            string // this node's id if its sessions are node-local; "" = shared by all nodes
 
 	BackupKeys encryption.Keyring // encrypt and authenticate backups
 
-	// History tells what the audit trail of this node has about a user or a session, both in their canonical form,
-	// whatever the log has done until now. nil = there is no trail that this node can read.
+	// History queries this node's audit log for a user or a session, both in canonical form. The result covers everything
+	// applied so far. nil = this node has no readable audit log.
 	History func(context.Context, session.HistoryQuery) (session.History, error)
 
-	Monotonic func() time.Duration // time since some fixed moment
+	Monotonic func() time.Duration // time since an arbitrary fixed point
 	Random    io.Reader
 	Logger    *slog.Logger
 }
@@ -66,14 +65,14 @@ type Config struct {
 type Service struct {
 	*backup.Manager
 
-	core    *core.Core
-	kv      *kv.Service
-	config  Config
-	logger  *slog.Logger
-	metrics *metrics
-	chain   *auth.Chain
-	checks  *auth.FairQueue // of passwords that this node checks
-	remote  *auth.FairQueue // of those that directories check
+	core         *core.Core
+	kv           *kv.Service
+	config       Config
+	logger       *slog.Logger
+	metrics      *metrics
+	chain        *auth.Chain
+	localChecks  *auth.FairQueue // passwords that this node checks
+	remoteChecks *auth.FairQueue // passwords that directories check
 
 	fsm               *fsm.Machine
 	log               Log
@@ -81,14 +80,14 @@ type Service struct {
 	sealing           *sealing.Ring
 	reuseDetector     *reuseDetector
 	local             *localAttributes
-	failures          *loginFailures // nil = they are not reported
+	failures          *loginFailures // nil = not reported
 	addressMismatches addressMismatches
-	heavy             chan struct{} // holds one for each search, history or preview that runs
-	following         following
+	querySlots        chan struct{} // semaphore for searches, histories and previews
+	subscriptions     subscriptions
 }
 
-// New makes a service over a state machine, the log that the machine follows, and the servers that share it. Whoever
-// applies the log calls Applied, Restored and Removed.
+// New returns a service over a state machine, the log that feeds it and the servers that share the log. The code that
+// applies the log must call OnApply, OnRestore and OnRemove.
 func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Ring) *Service {
 	if c.DeviceCookie == 0 {
 		c.DeviceCookie = session.DefaultDeviceCookie
@@ -96,8 +95,8 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Ring) *
 	c.ApplicationValueBytes = cmp.Or(c.ApplicationValueBytes, session.DefaultApplicationValueBytes)
 	s := &Service{
 		config: c, logger: c.Logger, metrics: newMetrics(c.Authenticators), fsm: m, log: l, cluster: servers, sealing: ring,
-		local: newLocalAttributes(c.LocalAttributeBytes, c.Attributes.AllBytes),
-		heavy: newHeavy(),
+		local:      newLocalAttributes(c.LocalAttributeBytes, c.Attributes.TotalBytes),
+		querySlots: newQuerySlots(),
 	}
 	s.core = core.New(core.Config{
 		RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, CommandBytes: c.CommandBytes, AsyncTouches: c.AsyncTouches,
@@ -107,12 +106,12 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Ring) *
 		Monotonic: c.Monotonic, Random: c.Random, Logger: c.Logger,
 	}, s.core, m, l)
 	s.Manager = backup.New(backup.Config{
-		Keys: c.BackupKeys, CommandBytes: c.CommandBytes, Owner: c.Owner, Authorize: s.backupAuthority,
+		Keys: c.BackupKeys, CommandBytes: c.CommandBytes, Owner: c.Owner, Authorize: s.authorizeBackup,
 		Members: servers.Members, Sealing: ring, Pause: s.metrics.backupPause, Monotonic: c.Monotonic, Logger: c.Logger,
 	}, s.core, m, l)
-	s.following = newFollowing(c, m)
-	s.checks, s.remote = c.Throttle.NewQueues(c.Hasher)
-	s.chain = auth.NewChain(c.Hasher, c.Authenticators, s.authenticated)
+	s.subscriptions = newSubscriptions(c, m)
+	s.localChecks, s.remoteChecks = c.Throttle.NewQueues(c.Hasher)
+	s.chain = auth.NewChain(c.Hasher, c.Authenticators, s.recordAuthentication)
 	s.reuseDetector = newReuseDetector(s, c.AsyncTouches)
 	s.addressMismatches.service = s
 	if c.ReportFailures {
@@ -121,44 +120,44 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Ring) *
 	return s
 }
 
-// Applied is to be called for each entry that the state machine has applied. It does not block.
-func (s *Service) Applied(a *fsm.Applied) {
+// OnApply must be called for each entry that the state machine has applied. It does not block.
+func (s *Service) OnApply(a *fsm.Applied) {
 	s.sealing.Applied(a)
-	s.following.applied(a, s.fsm.History())
+	s.subscriptions.applied(a, s.fsm.History())
 	if a.Emptied {
-		s.local.keep(s.alive)
+		s.local.retain(s.sessionExists)
 	}
 }
 
-// Restored is to be called when a snapshot has taken the place of the state.
-func (s *Service) Restored() {
-	s.following.restored(s.fsm.Index(), s.fsm.History())
-	s.local.keep(s.alive)
+// OnRestore must be called after a snapshot has replaced the state.
+func (s *Service) OnRestore() {
+	s.subscriptions.restored(s.fsm.Index(), s.fsm.History())
+	s.local.retain(s.sessionExists)
 }
 
-// Removed is to be called by the state machine for each session that it removes.
-func (s *Service) Removed(id session.ID, why fsm.Cause) {
+// OnRemove must be called for each session that the state machine removes.
+func (s *Service) OnRemove(id session.ID, why fsm.Cause) {
 	s.metrics.ended(why.String())
 	s.local.drop(id)
 }
 
-// Flush reports the failed log-ins that were only counted so far. It waits until all reports have ended, at most until
-// ctx does. It comes before the log refuses writes.
+// Flush reports the failed logins that are still only counted, and waits for all reports or until ctx is done. Call it
+// before the log stops accepting writes.
 func (s *Service) Flush(ctx context.Context) { s.failures.close(ctx) }
 
-// Close lets go of the authenticators, when no request is under way any more.
+// Close closes the authenticators. No request may be in flight.
 func (s *Service) Close() { s.chain.Close() }
 
-// Held is what a service holds for others in memory.
-type Held struct {
-	Touches             int // on their way without anybody waiting
-	LocalAttributes     int // sessions with attributes at this node alone
+// Usage describes the node-local state that a service holds in memory.
+type Usage struct {
+	Touches             int // asynchronous touches in flight
+	LocalAttributes     int // sessions with node-local attributes
 	LocalAttributeBytes int
 }
 
-// Held tells what this service holds.
-func (s *Service) Held() Held {
-	h := Held{Touches: s.core.TouchesInFlight()}
-	h.LocalAttributes, h.LocalAttributeBytes = s.local.held()
+// Usage returns the service's current usage.
+func (s *Service) Usage() Usage {
+	h := Usage{Touches: s.core.TouchesInFlight()}
+	h.LocalAttributes, h.LocalAttributeBytes = s.local.usage()
 	return h
 }

@@ -9,55 +9,60 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Check implements session.Sessions.
+// Check validates the target session's key and returns the session with its roles and attributes. It counts as a use
+// unless the read is local. Errors: CodeUnauthenticated (the caller's key is invalid), session.ErrSubject (the
+// presented key is invalid), CodeReauthenticate (the last authentication is older than Call.MaxAuthAge).
 func (s *Service) Check(ctx context.Context, c session.Call) (session.Checked, error) {
 	return s.check(ctx, c, true)
 }
 
-// Look implements session.Sessions.
-func (s *Service) Look(ctx context.Context, c session.Call) (session.Checked, error) {
+// Peek is Check without counting as a use of the target session.
+func (s *Service) Peek(ctx context.Context, c session.Call) (session.Checked, error) {
 	return s.check(ctx, c, false)
 }
 
 func (s *Service) check(ctx context.Context, c session.Call, use bool) (session.Checked, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	t, err := s.target(ctx, c)
+	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	if err := s.recentlyProved(c, t); err != nil {
+	if err := s.checkAuthAge(c, t); err != nil {
 		return session.Checked{}, err
 	}
 	meta := s.core.ReadMeta(c, t.principal.point)
-	if !use || !t.principal.extends() {
-		return s.shown(*t.record, meta, t.maySeeSealed())
+	if !use || !t.principal.touchesSession() {
+		return s.renderWithSealed(*t.record, meta, t.maySeeSealed())
 	}
-	return s.used(ctx, t, false)
+	return s.touchAndRender(ctx, t, false)
 }
 
-// Touch implements session.Sessions.
+// Touch is a tickle: it resets the target session's idle timer but is not user activity, so the inactivity timer keeps
+// running. It has no effect under a policy with NoTickle. It is always linearizable and returns the same as Check.
 func (s *Service) Touch(ctx context.Context, c session.Call) (session.Checked, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.target(ctx, c)
+	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return s.used(ctx, t, true)
+	return s.touchAndRender(ctx, t, true)
 }
 
-// used counts a use, or a tickle, and answers with the state after it.
-func (s *Service) used(ctx context.Context, t *target, tickle bool) (session.Checked, error) {
-	r, index, err := s.useTarget(ctx, t, tickle)
+// touchAndRender counts a use or a tickle and returns the resulting state.
+func (s *Service) touchAndRender(ctx context.Context, t *target, tickle bool) (session.Checked, error) {
+	r, index, err := s.touchTarget(ctx, t, tickle)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return s.shown(r, s.core.WriteMeta(index), t.maySeeSealed())
+	return s.renderWithSealed(r, s.core.WriteMeta(index), t.maySeeSealed())
 }
 
-// PatchAttributes implements session.Sessions.
+// PatchAttributes merges p into the target session's attributes and counts as a use. If ifMatch is not nil, it must
+// equal the session's AttributesVersion. Errors: CodeVersionMismatch, CodeTooLarge, CodeForbidden (the policy does not
+// let this caller write), CodeInvalid (also for ifMatch with node-local attributes).
 func (s *Service) PatchAttributes(
 	ctx context.Context,
 	c session.Call,
@@ -74,32 +79,32 @@ func (s *Service) PatchAttributes(
 	if err != nil {
 		return session.Checked{}, err
 	}
-	for range termDraws { // what this node knows of the policy may be of a moment ago
+	for range maxPolicyAttempts { // this node's view of the policy may be stale
 		var checked session.Checked
 		if local {
 			checked, err = s.patchLocal(ctx, c, patch, ifMatch)
 		} else {
-			checked, err = s.patch(ctx, c, &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: changes(patch)})
+			checked, err = s.patch(ctx, c, &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: attributeChanges(patch)})
 		}
-		if !errors.Is(err, errOtherPlacement) {
+		if !errors.Is(err, errWrongStorage) {
 			return checked, err
 		}
 		local = !local
 	}
-	return session.Checked{}, errPlaceChanges()
+	return session.Checked{}, errStorageChanging()
 }
 
-// attributeQuota tells the log how many bytes a session's attributes may have, as this node is set; 0 = by default.
+// attributeQuota returns this node's limit on a session's attribute bytes, for a command; 0 = the default.
 func (s *Service) attributeQuota() uint32 {
-	if s.config.Attributes.AllBytes == session.DefaultAttributesBytes {
+	if s.config.Attributes.TotalBytes == session.DefaultAttributesBytes {
 		return 0
 	}
-	return uint32(s.config.Attributes.AllBytes)
+	return uint32(s.config.Attributes.TotalBytes)
 }
 
-// patch addresses and writes a patch of the called session. errOtherPlacement: its attributes are not in the log.
+// patch submits a patch for the target session. It returns errWrongStorage if the attributes are node-local.
 func (s *Service) patch(ctx context.Context, c session.Call, command *fsmpb.PatchAttributes) (session.Checked, error) {
-	openSealed, err := s.addressPatch(ctx, c, command)
+	openSealed, err := s.setPatchTarget(ctx, c, command)
 	if err != nil {
 		return session.Checked{}, err
 	}
@@ -109,37 +114,37 @@ func (s *Service) patch(ctx context.Context, c session.Call, command *fsmpb.Patc
 	}
 	kind := &fsmpb.Command_PatchAttributes{PatchAttributes: command}
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: kind})
-	if errors.Is(err, fsm.OutdatedPlace) {
-		return session.Checked{}, errOtherPlacement
+	if errors.Is(err, fsm.OutdatedLocation) {
+		return session.Checked{}, errWrongStorage
 	}
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return s.shown(fsm.RecordOf(result), s.core.WriteMeta(index), openSealed)
+	return s.renderWithSealed(fsm.RecordOf(result), s.core.WriteMeta(index), openSealed)
 }
 
-// addressPatch says whose attributes a patch changes and on whose authority, and tells whether the caller may see
-// sealed ones.
-func (s *Service) addressPatch(
+// setPatchTarget sets the target session and the caller in a patch, and reports whether the caller may read sealed
+// attributes.
+func (s *Service) setPatchTarget(
 	ctx context.Context,
 	c session.Call,
 	command *fsmpb.PatchAttributes,
 ) (openSealed bool, err error) {
-	to, err := s.addressed(ctx, c)
-	command.KeyHash, command.Address, command.Caller, command.Validated = to.keyHash, to.address, to.authority, to.judged
+	to, err := s.resolveWriteTarget(ctx, c)
+	command.KeyHash, command.Address, command.Caller, command.Validated = to.keyHash, to.address, to.caller, to.validated
 	return to.openSealed, err
 }
 
-// addressee is the session that a write is about, as commands name it.
-type addressee struct {
+// writeTarget is the target session of a write, in the form that commands use.
+type writeTarget struct {
 	keyHash, address []byte
-	authority        *fsmpb.Caller // nil = the bearer itself
-	judged           bool          // the key was good when it was presented, as far as this node could know
-	openSealed       bool          // the caller may see its sealed attributes
+	caller           *fsmpb.Caller // nil = the bearer itself
+	validated        bool          // the key was valid on arrival, as far as this node knew
+	openSealed       bool          // the caller may read the sealed attributes
 }
 
-// addressed finds out about which session a write is, and on whose authority. Apply judges both.
-func (s *Service) addressed(ctx context.Context, c session.Call) (to addressee, err error) {
+// resolveWriteTarget determines the target session and the caller of a write. The state machine validates both.
+func (s *Service) resolveWriteTarget(ctx context.Context, c session.Call) (to writeTarget, err error) {
 	presented := c.Subject
 	if presented == nil {
 		if c.Key.IsZero() {
@@ -148,30 +153,30 @@ func (s *Service) addressed(ctx context.Context, c session.Call) (to addressee, 
 		presented = &session.Presented{Key: c.Key, Address: c.Address}
 	}
 	if c.Subject != nil {
-		_, _ = s.find(*presented) // apply judges the key; here it is noted that it is at a wrong address
+		_, _ = s.findPresented(*presented) // only to count an address mismatch; the state machine validates the key
 	}
 	hash := presented.Key.Hash()
 	to.keyHash, to.address = hash[:], addressBytes(presented.Address)
-	p, err := s.writer(ctx, c, session.Roles()...)
+	p, err := s.authorizeWrite(ctx, c, session.Roles()...)
 	if err != nil {
 		return to, err
 	}
-	to.judged = !p.spent.called(c)
+	to.validated = !p.superseded.target(c)
 	switch {
-	case p.has(session.RoleService, session.RoleAdmin): // also for a service's own session
-		to.authority = p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	case p.hasAnyRole(session.RoleService, session.RoleAdmin): // also for a service's own session
+		to.caller = p.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 	case c.Subject != nil:
 		return to, session.ErrMayNotPresent()
 	}
-	known, err := s.namesItsSession(ctx, presented.Key)
+	known, err := s.keyMatchesSession(ctx, presented.Key)
 	if err == nil && !known {
-		err = session.ErrUnauthenticated() // as apply answers to an unknown one
+		err = session.ErrUnauthenticated() // the state machine's error for an unknown key
 	}
-	to.openSealed = c.Subject == nil || p.serves()
+	to.openSealed = c.Subject == nil || p.isService()
 	return to, err
 }
 
-func changes(patch session.AttributePatch) []*fsmpb.AttributeChange {
+func attributeChanges(patch session.AttributePatch) []*fsmpb.AttributeChange {
 	out := make([]*fsmpb.AttributeChange, 0, len(patch))
 	for _, a := range newAttributes(session.Attributes(patch)) {
 		if session.IsDeletion(a.Value) {
@@ -183,26 +188,27 @@ func changes(patch session.AttributePatch) []*fsmpb.AttributeChange {
 	return out
 }
 
-// Logout implements session.Sessions.
+// Logout revokes the target session. Once it returns, no node accepts the key. It is idempotent: an unknown or expired
+// key is not an error.
 func (s *Service) Logout(ctx context.Context, c session.Call) (session.Meta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	revoke := &fsmpb.RevokeSession{}
 	key := c.Key
 	if c.Subject != nil {
-		p, err := s.writer(ctx, c, session.RoleAdmin, session.RoleService)
+		p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
 		if session.CodeOf(err) == session.CodeForbidden {
 			return session.Meta{}, session.ErrMayNotPresent()
 		}
 		if err != nil {
 			return session.Meta{}, err
 		}
-		key, revoke.Caller = c.Subject.Key, p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+		key, revoke.Caller = c.Subject.Key, p.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 	}
 	if key.IsZero() {
 		return session.Meta{}, session.ErrKeyMissing()
 	}
-	if known, err := s.namesItsSession(ctx, key); err != nil || !known {
+	if known, err := s.keyMatchesSession(ctx, key); err != nil || !known {
 		return s.core.WriteMeta(s.fsm.Index()), err
 	}
 	hash := key.Hash()
@@ -213,7 +219,7 @@ func (s *Service) Logout(ctx context.Context, c session.Call) (session.Meta, err
 	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: revoke}})
 }
 
-// write submits a command whose result is only its success.
+// write submits a command that has no result other than success.
 func (s *Service) write(ctx context.Context, c *fsmpb.Command) (session.Meta, error) {
 	_, index, err := s.core.Submit(ctx, c)
 	if err != nil {
@@ -222,7 +228,8 @@ func (s *Service) write(ctx context.Context, c *fsmpb.Command) (session.Meta, er
 	return s.core.WriteMeta(index), nil
 }
 
-// GetSession implements session.Sessions.
+// GetSession returns a session by id, without its sealed attributes. It is for the session's user and admins; other
+// callers get session.ErrNoSuchSession.
 func (s *Service) GetSession(ctx context.Context, c session.Call, id session.ID) (session.Checked, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -230,26 +237,26 @@ func (s *Service) GetSession(ctx context.Context, c session.Call, id session.ID)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	if err := s.useUnlessLocal(ctx, p); err != nil {
+	if err := s.touchUnlessLocal(ctx, p); err != nil {
 		return session.Checked{}, err
 	}
 	r, ok := s.fsm.SessionByID(id)
-	if !ok || (r.User != p.record.User && !p.has(session.RoleAdmin)) {
+	if !ok || (r.User != p.record.User && !p.hasAnyRole(session.RoleAdmin)) {
 		return session.Checked{}, session.ErrNoSuchSession()
 	}
-	return s.checked(r, s.core.ReadMeta(c, p.point)), nil
+	return s.render(r, s.core.ReadMeta(c, p.point)), nil
 }
 
-func (s *Service) useUnlessLocal(ctx context.Context, p *principal) error {
-	if !p.extends() {
+func (s *Service) touchUnlessLocal(ctx context.Context, p *principal) error {
+	if !p.touchesSession() {
 		return nil
 	}
-	return s.useCaller(ctx, p)
+	return s.touchCaller(ctx, p)
 }
 
-// mayList tells whether p may see what f selects.
+// mayList returns an error unless p may list the sessions that f selects.
 func (p *principal) mayList(f session.Filter) error {
-	if p.has(session.RoleAdmin) || (f.User != "" && f.User == p.record.User) {
+	if p.hasAnyRole(session.RoleAdmin) || (f.User != "" && f.User == p.record.User) {
 		return nil
 	}
 	return session.ErrListOfOthers()

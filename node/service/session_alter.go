@@ -14,7 +14,7 @@ func (s *Service) Alter(ctx context.Context, c session.Call, a session.Alteratio
 	defer cancel()
 	command := &fsmpb.AlterSession{MaxAttributesBytes: s.attributeQuota()}
 	if a.IdleTimeout != nil {
-		if err := session.ValidateOwnIdleTimeout(*a.IdleTimeout); err != nil {
+		if err := session.ValidateSessionIdleTimeout(*a.IdleTimeout); err != nil {
 			return session.Checked{}, err
 		}
 		command.IdleMs = ptr(a.IdleTimeout.Milliseconds())
@@ -23,23 +23,23 @@ func (s *Service) Alter(ctx context.Context, c session.Call, a session.Alteratio
 	if err != nil {
 		return session.Checked{}, err
 	}
-	command.Changes = changes(patch)
+	command.Changes = attributeChanges(patch)
 	for _, change := range command.Changes {
 		change.Name = session.ReservedAttributePrefix + change.Name
 	}
-	to, err := s.addressed(ctx, c)
+	to, err := s.resolveWriteTarget(ctx, c)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	command.KeyHash, command.Address, command.Caller, command.Validated = to.keyHash, to.address, to.authority, to.judged
+	command.KeyHash, command.Address, command.Caller, command.Validated = to.keyHash, to.address, to.caller, to.validated
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_AlterSession{AlterSession: command}})
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return s.shown(fsm.RecordOf(result), s.core.WriteMeta(index), to.openSealed)
+	return s.renderWithSealed(fsm.RecordOf(result), s.core.WriteMeta(index), to.openSealed)
 }
 
-// newReserved gives reserved attributes the names that they have in the log.
+// newReserved converts reserved attributes to their log form, with the reserved prefix.
 func newReserved(a session.Attributes) []*fsmpb.Attribute {
 	out := newAttributes(a)
 	for _, attribute := range out {

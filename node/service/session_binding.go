@@ -10,23 +10,23 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// mismatchPause is the least time between two log lines about keys at wrong addresses: whoever holds one must not fill
+// mismatchLogInterval is the minimum time between two log lines about address mismatches, so that a client cannot flood
 // the log.
-const mismatchPause = time.Second
+const mismatchLogInterval = time.Second
 
-// addressMismatches counts and logs keys that are presented at another address than that of their log-in.
+// addressMismatches counts and logs keys presented from an address other than their login address.
 type addressMismatches struct {
 	service *Service
 
 	mu      sync.Mutex
-	last    time.Duration // on the monotonic clock
+	last    time.Duration // monotonic
 	omitted int           // since the last line
-	begun   bool
+	logged  bool
 }
 
-// find looks up the living session of a presented key and holds it to its address. An address that is wrong for a
-// strict policy gets the answer of an unknown key.
-func (s *Service) find(p session.Presented) (fsm.Record, bool) {
+// findPresented looks up the active session of a presented key and enforces its address binding. Under a strict policy
+// a mismatch looks like an unknown key.
+func (s *Service) findPresented(p session.Presented) (fsm.Record, bool) {
 	record, ok := s.sessionOf(p.Key)
 	if !ok || !s.allowsAddress(record, p.Address) {
 		return fsm.Record{}, false
@@ -43,8 +43,8 @@ func (s *Service) allowsAddress(r fsm.Record, address netip.Addr) bool {
 	return r.BindAddress != session.BindStrict
 }
 
-// addressMismatch reports whether a session that is bound to its address is presented by another client, or at an
-// address that is not known. A session whose own address is not known is bound to nothing.
+// addressMismatch reports whether an address-bound session is presented from another network or an unknown address. A
+// session without a login address is not bound.
 func addressMismatch(r fsm.Record, address netip.Addr) bool {
 	return r.BindAddress != session.BindOff && r.Address.IsValid() &&
 		session.Network(r.Address) != session.Network(address)
@@ -54,21 +54,21 @@ func (m *addressMismatches) count(r fsm.Record, address netip.Addr) {
 	m.service.metrics.addressMismatches.WithLabelValues(string(r.BindAddress)).Inc()
 	now := m.service.config.Monotonic()
 	m.mu.Lock()
-	if m.begun && now-m.last < mismatchPause {
+	if m.logged && now-m.last < mismatchLogInterval {
 		m.omitted++
 		m.mu.Unlock()
 		return
 	}
 	omitted := m.omitted
-	m.begun, m.last, m.omitted = true, now, 0
+	m.logged, m.last, m.omitted = true, now, 0
 	m.mu.Unlock()
-	m.service.logger.Warn("a session key was presented at another address than its log-in's",
+	m.service.logger.Warn("a session key was presented at another address than its login address",
 		slog.String("session", r.ID.String()), slog.String("user", r.User), slog.String("login_address", r.Address.String()),
-		slog.String("address", addressText(address)), slog.String("bind_address", string(r.BindAddress)),
+		slog.String("address", addressString(address)), slog.String("bind_address", string(r.BindAddress)),
 		slog.Bool("refused", r.BindAddress == session.BindStrict), slog.Int("omitted", omitted))
 }
 
-func addressText(a netip.Addr) string {
+func addressString(a netip.Addr) string {
 	if !a.IsValid() {
 		return "unknown"
 	}

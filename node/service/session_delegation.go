@@ -8,16 +8,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Delegate implements session.Sessions.
+// Delegate creates a delegated session, with which a program acts for the target session's user. It ends with its
+// parent, has no role that the parent lacks and cannot delegate further. It has its own attributes and does not count
+// toward session limits. Errors: CodeForbidden, CodeSessionLimit (the parent has the maximum number of delegated
+// sessions).
 func (s *Service) Delegate(ctx context.Context, c session.Call, d session.Delegation) (session.Issued, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	d, err := d.Normal()
+	d, err := d.Normalize()
 	if err != nil {
 		return session.Issued{}, err
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.target(ctx, c)
+	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
 		return session.Issued{}, err
 	}
@@ -31,11 +34,11 @@ func (s *Service) Delegate(ctx context.Context, c session.Call, d session.Delega
 	}
 	parent, hash := t.presented.Key.Hash(), key.Hash()
 	delegate := &fsmpb.DelegateSession{
-		KeyHash: parent[:], Address: addressBytes(t.presented.Address), Caller: t.authority(), Validated: true,
+		KeyHash: parent[:], Address: addressBytes(t.presented.Address), Caller: t.logCaller(), Validated: true,
 		NewKeyHash: hash[:], Id: id[:], Label: d.Label, UserAgent: d.UserAgent,
 	}
 	if delegate.UserAgent == "" {
-		delegate.UserAgent = session.CutUserAgent(t.presented.UserAgent)
+		delegate.UserAgent = session.TruncateUserAgent(t.presented.UserAgent)
 	}
 	if d.IdleTimeout != nil && *d.IdleTimeout != 0 {
 		delegate.IdleMs = ptr(d.IdleTimeout.Milliseconds())
@@ -50,35 +53,38 @@ func (s *Service) Delegate(ctx context.Context, c session.Call, d session.Delega
 	r := fsm.RecordOf(result)
 	return session.Issued{
 		Key:        key.WithNumber(r.Number),
-		Session:    view(r, s.core.NowMS()),
+		Session:    toSession(r, s.core.NowMS()),
 		Attributes: s.attributesOf(r),
 		Meta:       s.core.WriteMeta(index),
 	}, nil
 }
 
-// EndIdentity implements session.Sessions.
-func (s *Service) EndIdentity(ctx context.Context, c session.Call, e session.IdentityEnd) (session.Revoked, error) {
+// RevokeIdentity revokes the sessions of a user whom an identity provider has logged out, and returns their count. It
+// requires role service or admin. CodeExists: the logout token was used before, and nothing was revoked.
+func (s *Service) RevokeIdentity(
+	ctx context.Context, c session.Call, e session.IdentityLogout,
+) (session.Revoked, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if err := e.ValidateEnd(); err != nil {
+	if err := e.ValidateLogout(); err != nil {
 		return session.Revoked{}, err
 	}
-	p, err := s.writer(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
 	if err != nil {
 		return session.Revoked{}, err
 	}
 	subject, sid := e.SubjectHash(), e.SIDHash()
 	end := &fsmpb.RevokeIdentity{
-		Caller:      p.authority(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN),
-		SubjectHash: orNone(subject), SidHash: orNone(sid), TokenHash: orNone(e.Token),
+		Caller:      p.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN),
+		SubjectHash: hashOrNil(subject), SidHash: hashOrNil(sid), TokenHash: hashOrNil(e.Token),
 	}
 	if e.Token != (session.IdentityHash{}) {
-		end.TokenExpiryMs = e.TokenEnd.UnixMilli()
+		end.TokenExpiryMs = e.TokenExpiry.UnixMilli()
 	}
-	for _, people := range e.People {
-		of := session.Application{People: people}
-		if person := of.Person(e.Subject); person != "" {
-			end.RealmUsers = append(end.RealmUsers, person)
+	for _, realm := range e.Realms {
+		of := session.Application{Realm: realm}
+		if appUser := of.AppUser(e.Subject); appUser != "" {
+			end.RealmUsers = append(end.RealmUsers, appUser)
 		}
 	}
 	var done session.Revoked
@@ -94,7 +100,7 @@ func (s *Service) EndIdentity(ctx context.Context, c session.Call, e session.Ide
 	}
 }
 
-func orNone(h session.IdentityHash) []byte {
+func hashOrNil(h session.IdentityHash) []byte {
 	if h == (session.IdentityHash{}) {
 		return nil
 	}

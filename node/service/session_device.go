@@ -11,7 +11,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// BindDevice implements session.Devices.
+// BindDevice binds a session to a device (Device Bound Session Credentials, docs/device-bound.md) and issues its next
+// key. The challenge in the proof, taken from Issued.Registration, identifies the session; no key is needed. Errors:
+// CodeUnauthenticated, CodeConflict (the session cannot be bound).
 func (s *Service) BindDevice(ctx context.Context, c session.Call, p session.DeviceProof) (session.Issued, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -27,7 +29,7 @@ func (s *Service) BindDevice(ctx context.Context, c session.Call, p session.Devi
 	if err != nil {
 		return session.Issued{}, err
 	}
-	key, err := session.OpenRegistration(challenge, device.Key, instant(s.core.NowMS()))
+	key, err := session.OpenRegistration(challenge, device.Key, timeFromMS(s.core.NowMS()))
 	if err != nil {
 		return session.Issued{}, err
 	}
@@ -43,58 +45,60 @@ func (s *Service) BindDevice(ctx context.Context, c session.Call, p session.Devi
 	return s.issueToDevice(ctx, successor, &fsmpb.Command{Kind: &fsmpb.Command_BindDevice{BindDevice: &fsmpb.BindDevice{
 		KeyHash: device.Key[:], Address: addressBytes(c.Address), SuccessorHash: next[:], PublicKey: publicKey,
 		Secret: secret,
-		KeyMs:  session.DeviceKeyLife(s.config.DeviceCookie).Milliseconds(),
+		KeyMs:  session.DeviceKeyLifetime(s.config.DeviceCookie).Milliseconds(),
 	}}})
 }
 
-// RefreshDevice implements session.Devices.
+// RefreshDevice issues the next key of a device-bound session, or returns a challenge if the proof signs no valid one.
+// The device's signature authenticates the call. The current key stays valid until its own expiry. CodeUnauthenticated:
+// the session is gone or not bound, or the proof is from another device.
 func (s *Service) RefreshDevice(
 	ctx context.Context,
 	c session.Call,
 	p session.DeviceProof,
-) (session.DeviceAnswer, error) {
+) (session.DeviceResponse, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	device, err := s.device(ctx, p.Session)
 	if err != nil {
-		return session.DeviceAnswer{}, err
+		return session.DeviceResponse{}, err
 	}
 	if len(device.PublicKey) == 0 {
-		return session.DeviceAnswer{}, session.ErrUnauthenticated()
+		return session.DeviceResponse{}, session.ErrUnauthenticated()
 	}
 	if p.Token == "" {
 		return s.challengeDevice(device), nil
 	}
 	challenge, err := auth.VerifyDevice(device.PublicKey, p.Token)
 	if err != nil {
-		return session.DeviceAnswer{}, session.ErrUnauthenticated()
+		return session.DeviceResponse{}, session.ErrUnauthenticated()
 	}
-	if !session.IsDeviceChallenge(challenge, device.Secret, device.ID, device.Key, instant(s.core.NowMS())) {
-		return s.challengeDevice(device), nil // the answer to its last proof may have been lost
+	if !session.IsDeviceChallenge(challenge, device.Secret, device.ID, device.Key, timeFromMS(s.core.NowMS())) {
+		return s.challengeDevice(device), nil // the previous response may have been lost
 	}
-	format := s.fsm.LoginTerms(device.User, device.Policy).KeyFormat
+	format := s.fsm.LoginParams(device.User, device.Policy).KeyFormat
 	successor, err := session.NewKeyFor(device.User, format, s.config.Random)
 	if err != nil {
-		return session.DeviceAnswer{}, session.ErrInternal("refresh device", err)
+		return session.DeviceResponse{}, session.ErrInternal("refresh device", err)
 	}
 	next := successor.Hash()
 	issued, err := s.issueToDevice(ctx, successor, &fsmpb.Command{Kind: &fsmpb.Command_RotateByDevice{
 		RotateByDevice: &fsmpb.RotateByDevice{
 			Id: device.ID[:], KeyHash: device.Key[:], Address: addressBytes(c.Address), SuccessorHash: next[:],
-			KeyMs: session.DeviceKeyLife(s.config.DeviceCookie).Milliseconds(),
+			KeyMs: session.DeviceKeyLifetime(s.config.DeviceCookie).Milliseconds(),
 		},
 	}})
 	if session.CodeOf(err) != session.CodeConflict {
-		return session.DeviceAnswer{Issued: issued}, err
+		return session.DeviceResponse{Issued: issued}, err
 	}
-	if device, err = s.device(ctx, p.Session); err != nil { // it asked twice at once
-		return session.DeviceAnswer{}, err
+	if device, err = s.device(ctx, p.Session); err != nil { // two concurrent refreshes
+		return session.DeviceResponse{}, err
 	}
 	return s.challengeDevice(device), nil
 }
 
-// device finds a living session for which a device speaks. A read that sees all writes comes first: the session may
-// have been made or ended a moment ago at another node, and a browser believes an answer for good.
+// device finds the active session that a device names. It reads linearizably, because the session may just have been
+// created or revoked on another node and a browser treats the response as final.
 func (s *Service) device(ctx context.Context, id session.ID) (fsm.Device, error) {
 	if _, err := s.core.Read(ctx, session.Call{}); err != nil {
 		return fsm.Device{}, session.AsError("read", err)
@@ -106,27 +110,27 @@ func (s *Service) device(ctx context.Context, id session.ID) (fsm.Device, error)
 	return device, nil
 }
 
-func (s *Service) challengeDevice(d fsm.Device) session.DeviceAnswer {
+func (s *Service) challengeDevice(d fsm.Device) session.DeviceResponse {
 	now := s.core.NowMS()
-	return session.DeviceAnswer{
-		Issued:    session.Issued{Session: view(d.Record, now), Meta: s.core.WriteMeta(s.fsm.Index())},
-		Challenge: session.DeviceChallenge(d.Secret, d.ID, d.Key, instant(now)),
+	return session.DeviceResponse{
+		Issued:    session.Issued{Session: toSession(d.Record, now), Meta: s.core.WriteMeta(s.fsm.Index())},
+		Challenge: session.DeviceChallenge(d.Secret, d.ID, d.Key, timeFromMS(now)),
 	}
 }
 
-// issueToDevice writes a command that gives a session its next key.
+// issueToDevice submits a command that gives a session its next key.
 func (s *Service) issueToDevice(ctx context.Context, key session.Key, c *fsmpb.Command) (session.Issued, error) {
 	result, index, err := s.core.Submit(ctx, c)
 	if err != nil {
 		return session.Issued{}, err
 	}
 	r := fsm.RecordOf(result)
-	issued, err := s.issued(key, r, index)
+	issued, err := s.newIssued(key, r, index)
 	if err != nil {
 		return session.Issued{}, err
 	}
 	if issued.Sealed, err = s.sealing.Open(r.ID, r.Attributes); err != nil {
-		s.logger.Warn("a device got its session's next key without sealed attributes, because this node cannot open them",
+		s.logger.Warn("issued a device key without the session's sealed attributes, because this node cannot open them",
 			slog.String("session", r.ID.String()), slog.Any("error", err))
 	}
 	return issued, nil

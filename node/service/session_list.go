@@ -11,11 +11,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// scanBudget bounds how many sessions one look into the state machine passes, so that a selective filter over millions
-// holds up no apply.
+// scanBudget bounds the sessions visited per call into the state machine, so that a selective filter over millions of
+// sessions does not block apply.
 const scanBudget = 2_000
 
-// ListSessions implements session.Sessions.
+// ListSessions returns one page of the active sessions that match f, in creation order or, with p.Newest, in reverse. A
+// caller without role admin must set f.User to its own user (otherwise CodeForbidden). A page may be short if the
+// request times out; only an empty NextCursor marks the last page. A cursor of the other order, or of another node's
+// local sessions, is CodeInvalid.
 func (s *Service) ListSessions(
 	ctx context.Context,
 	c session.Call,
@@ -32,15 +35,15 @@ func (s *Service) ListSessions(
 	if err != nil {
 		return session.SessionList{}, err
 	}
-	caller, err := s.listing(ctx, c, &f)
+	caller, err := s.authorizeList(ctx, c, &f)
 	if err != nil {
 		return session.SessionList{}, err
 	}
-	if err := s.useUnlessLocal(ctx, caller); err != nil {
+	if err := s.touchUnlessLocal(ctx, caller); err != nil {
 		return session.SessionList{}, err
 	}
 	if f.UserPrefix != "" {
-		free, err := s.waitForHeavy(ctx)
+		free, err := s.acquireQuerySlot(ctx)
 		if err != nil {
 			return session.SessionList{}, err
 		}
@@ -52,7 +55,7 @@ func (s *Service) ListSessions(
 	list.Node = s.config.Owner
 	now := s.core.NowMS()
 	for i, r := range records {
-		list.Items[i] = view(r, now)
+		list.Items[i] = toSession(r, now)
 	}
 	if !done {
 		list.NextCursor = s.listCursor(next, p.Newest)
@@ -60,8 +63,8 @@ func (s *Service) ListSessions(
 	return list, nil
 }
 
-// listing authenticates a caller that lists and brings the filter to its canonical form.
-func (s *Service) listing(ctx context.Context, c session.Call, f *session.Filter) (*principal, error) {
+// authorizeList canonicalizes the filter and authorizes the caller for it.
+func (s *Service) authorizeList(ctx context.Context, c session.Call, f *session.Filter) (*principal, error) {
 	var err error
 	if f.User != "" {
 		if f.User, err = session.FoldOwner(f.User); err != nil {
@@ -89,10 +92,10 @@ func (s *Service) listing(ctx context.Context, c session.Call, f *session.Filter
 	return p, p.mayList(*f)
 }
 
-// lister is one of the machine's lists.
+// lister is one of the state machine's list methods.
 type lister func(f session.Filter, from, last uint64, limit, budget int) (part []fsm.Record, next uint64, done bool)
 
-// listerFor is the list that suits a filter best.
+// listerFor returns the most efficient lister for a filter.
 func (s *Service) listerFor(f session.Filter, newest bool) lister {
 	if f.UserPrefix != "" && f.User == "" && !f.ClientAddress.IsValid() {
 		return s.fsm.Search(f.UserPrefix, newest)
@@ -103,7 +106,7 @@ func (s *Service) listerFor(f session.Filter, newest bool) lister {
 	return s.fsm.ListSessions
 }
 
-// scan collects up to limit sessions that follow after in the lister's order, with seq ≤ last, in bounded looks.
+// scan collects up to limit sessions after the position after, with seq ≤ last, in bounded steps.
 func scan(
 	ctx context.Context,
 	list lister,
@@ -120,23 +123,22 @@ func scan(
 	return found, next, done
 }
 
-// listMark stands in the cursor of a list before the node whose sessions it lists, where others list other sessions.
-const listMark = "."
+// cursorOwnerSeparator precedes the node id in a cursor over node-local sessions.
+const cursorOwnerSeparator = "."
 
-// listCursor names the session after which a list goes on. Lists that begin with the newest have the complement of its
-// number, so that no cursor is taken for one of the other order.
+// listCursor encodes the session after which a list continues. Newest-first lists store the complement of its seq, so
+// that cursors of the two orders cannot be confused.
 func (s *Service) listCursor(seq uint64, newest bool) string {
 	if newest {
 		seq = ^seq
 	}
-	return strings.TrimSuffix(cursor(seq)+listMark+s.config.Owner, listMark)
+	return strings.TrimSuffix(cursor(seq)+cursorOwnerSeparator+s.config.Owner, cursorOwnerSeparator)
 }
 
-// parseListCursor refuses the cursor of another list, which another node or the other order has: what goes on here
-// would be neither list.
+// parseListCursor rejects a cursor from another node's list or from the other order.
 func (s *Service) parseListCursor(p session.Page) (uint64, error) {
-	place, owner, _ := strings.Cut(p.Cursor, listMark)
-	after, err := parseCursor(place)
+	position, owner, _ := strings.Cut(p.Cursor, cursorOwnerSeparator)
+	after, err := parseCursor(position)
 	newest := after > math.MaxInt64
 	if newest {
 		after = ^after
@@ -145,17 +147,17 @@ func (s *Service) parseListCursor(p session.Page) (uint64, error) {
 	case err != nil || p.Cursor == "":
 		return 0, err
 	case newest != p.Newest:
-		return 0, session.Invalid("cursor", "this list began in the other order. Ask for all its pages with the same newest")
+		return 0, session.Invalid("cursor", "this list began in the other order; use the same value of newest for all pages")
 	case owner != s.config.Owner:
 		return 0, session.Invalid(
 			"cursor",
-			"another node began this list, and lists other sessions. Ask that node, or begin the list again here",
+			"another node began this list and has other sessions; continue on that node, or restart the list here",
 		)
 	}
 	return after, nil
 }
 
-// cursor encodes the place after which a list goes on. It is opaque to clients.
+// cursor encodes the position after which a list continues. It is opaque to clients.
 func cursor(seq uint64) string {
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint64(nil, seq))
 }
@@ -171,8 +173,8 @@ func parseCursor(text string) (uint64, error) {
 	return binary.BigEndian.Uint64(raw), nil
 }
 
-// ofOwner says of an answer that lists or counts sessions whose they are.
-func (s *Service) ofOwner(m session.Meta) session.Meta {
+// withOwner marks a list or count as covering only this node's sessions, if sessions are node-local.
+func (s *Service) withOwner(m session.Meta) session.Meta {
 	m.Node = s.config.Owner
 	return m
 }

@@ -10,97 +10,99 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// spentKeys says which keys of a call this node knew to be spent when the call came. A request that was under way when
-// its key was spent does no harm: the user itself may have rotated it in the meantime. It is refused, and does not end
-// the session.
-type spentKeys struct{ own, subject bool }
+// supersededKeys records which keys of a call this node knew to be superseded when the call arrived. A request that was
+// already in flight when its key was superseded is harmless, since the user may have rotated the key. It is rejected
+// but does not revoke the session.
+type supersededKeys struct{ caller, subject bool }
 
-// called is that of the session which the call is about.
-func (s spentKeys) called(c session.Call) bool {
+// target returns the flag for the key of the call's target session.
+func (s supersededKeys) target(c session.Call) bool {
 	if c.Subject != nil {
 		return s.subject
 	}
-	return s.own
+	return s.caller
 }
 
-// spentOf is asked before anything waits. Asked again for the same request, it answers the same.
-func (s *Service) spentOf(ctx context.Context, c session.Call) (spent spentKeys) {
-	spent.own = session.SpentAtArrival(ctx, c.Key.Hash(), s.knowsSpent)
-	spent.subject = c.Subject != nil && session.SpentAtArrival(ctx, c.Subject.Key.Hash(), s.knowsSpent)
-	return spent
+// supersededAtArrival must be called before the request waits for anything. Later calls for the same request return the
+// same result.
+func (s *Service) supersededAtArrival(ctx context.Context, c session.Call) (superseded supersededKeys) {
+	superseded.caller = session.SupersededAtArrival(ctx, c.Key.Hash(), s.isSuperseded)
+	superseded.subject = c.Subject != nil && session.SupersededAtArrival(ctx, c.Subject.Key.Hash(), s.isSuperseded)
+	return superseded
 }
 
-// knowsSpent reports whether a key was rotated and its grace is over, by what this node has heard, however long ago
+// isSuperseded reports whether a key was rotated and its grace period is over, according to local state of any age
 // (docs/adr/0054).
-func (s *Service) knowsSpent(k session.KeyHash) bool {
-	graceMS, rotated := s.fsm.GraceEnd(k)
+func (s *Service) isSuperseded(k session.KeyHash) bool {
+	graceMS, rotated := s.fsm.KeyExpiry(k)
 	return rotated && graceMS <= s.core.NowMS()
 }
 
-// open is find for a key that is presented by a request. A key that was rotated and whose grace is over opens none. If
-// it was spent when the request came, its use goes into the log, where it ends its session, before the caller gets the
-// answer for any unknown key. Only a local read does not wait for that, for there may be no majority. An error says
-// that the use may not be in the log.
-func (s *Service) open(ctx context.Context, c session.Call, p session.Presented, spent bool) (fsm.Record, bool, error) {
-	if record, ok := s.find(p); ok || !spent {
+// resolveKey is findPresented with reuse detection. If the key was already superseded when the request arrived, its use
+// is written to the log, which revokes the session, before the caller gets the response for an unknown key. A local
+// read does not wait for that write, because there may be no quorum. After an error the use may not be in the log.
+func (s *Service) resolveKey(
+	ctx context.Context, c session.Call, p session.Presented, superseded bool,
+) (fsm.Record, bool, error) {
+	if record, ok := s.findPresented(p); ok || !superseded {
 		return record, ok, nil
 	}
-	of, ok := s.spentSessionOf(p.Key)
+	rotated, ok := s.sessionOfSupersededKey(p.Key)
 	if !ok {
 		return fsm.Record{}, false, nil
 	}
-	if of.KeyEndMS != 0 { // it is bound to a device
-		s.metrics.refusedKeys.Inc()
-		if s.fsm.SpentKeyReported(of.ID) {
+	if rotated.KeyExpiryMS != 0 { // device-bound
+		s.metrics.rejectedKeys.Inc()
+		if s.fsm.SupersededKeyReported(rotated.ID) {
 			return fsm.Record{}, false, nil
 		}
 	}
-	ending := s.reuseDetector.end(of, p)
+	report := s.reuseDetector.revoke(rotated, p)
 	if c.Consistency == session.Local {
 		return fsm.Record{}, false, nil
 	}
 	select {
-	case <-ending.done:
-		return fsm.Record{}, false, ending.err
+	case <-report.done:
+		return fsm.Record{}, false, report.err
 	case <-ctx.Done():
 		return fsm.Record{}, false, session.ErrOutcomeUnknown()
 	}
 }
 
-// reuseDetector ends sessions whose spent keys were used, one command for each at a time, however many present the key.
-// It does not stop when the caller goes away.
+// reuseDetector revokes sessions whose superseded keys were used, with at most one command in flight per session. The
+// command continues if the caller disconnects.
 type reuseDetector struct {
-	service *Service
-	most    int
+	service     *Service
+	maxInFlight int
 
 	mu       sync.Mutex
-	inFlight map[session.ID]*reuse
+	inFlight map[session.ID]*reuseReport
 }
 
-// reuse is one such command.
-type reuse struct {
+// reuseReport is one command of the reuseDetector.
+type reuseReport struct {
 	done chan struct{}
-	err  error // of the write; read it when done is closed
+	err  error // valid once done is closed
 }
 
-func newReuseDetector(s *Service, most int) *reuseDetector {
-	return &reuseDetector{service: s, most: most, inFlight: map[session.ID]*reuse{}}
+func newReuseDetector(s *Service, limit int) *reuseDetector {
+	return &reuseDetector{service: s, maxInFlight: limit, inFlight: map[session.ID]*reuseReport{}}
 }
 
-// end presents the key in a command. When too many are under way it does nothing, and says so: the next use of the key
-// tries again.
-func (r *reuseDetector) end(s fsm.Record, p session.Presented) *reuse {
+// revoke submits a command that presents the key. If too many are in flight it reports CodeOverloaded instead; the next
+// use of the key retries.
+func (r *reuseDetector) revoke(s fsm.Record, p session.Presented) *reuseReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if busy := r.inFlight[s.ID]; busy != nil {
 		return busy
 	}
-	one := &reuse{done: make(chan struct{})}
-	if len(r.inFlight) >= r.most {
+	one := &reuseReport{done: make(chan struct{})}
+	if len(r.inFlight) >= r.maxInFlight {
 		one.err = &session.Error{
 			Code:       session.CodeOverloaded,
 			Message:    "too many writes are waiting",
-			RetryAfter: session.ElectionPause,
+			RetryAfter: session.ElectionRetryAfter,
 		}
 		close(one.done)
 		return one
@@ -111,21 +113,21 @@ func (r *reuseDetector) end(s fsm.Record, p session.Presented) *reuse {
 		slog.String("user", s.User),
 		slog.Any("client", p.Address),
 	)
-	if s.KeyEndMS == 0 {
-		log.Warn("a rotated session key was used after its grace: it may be stolen, so its session ends")
+	if s.KeyExpiryMS == 0 {
+		log.Warn("a rotated session key was used after its grace period; it may be stolen, so its session is revoked")
 	} else {
-		log.Warn("a key of a device-bound session was used after its time: it may be stolen, and opens nothing")
+		log.Warn("an expired key of a device-bound session was used; it may be stolen and is rejected")
 	}
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), r.service.config.RequestTimeout)
 		defer cancel()
 		_, _, err := r.service.core.Submit(ctx, presentCommand(p))
-		if session.CodeOf(err) != session.CodeUnauthenticated { // which is how apply answers, after it has ended the session
+		if session.CodeOf(err) != session.CodeUnauthenticated { // the expected result once the session is revoked
 			one.err = err
 		}
 		if one.err != nil {
 			log.Error(
-				"the session of a reused key could not be ended; the next use of the key tries again",
+				"failed to revoke the session of a reused key; the next use of the key retries",
 				slog.Any("error", one.err),
 			)
 		}
@@ -137,8 +139,8 @@ func (r *reuseDetector) end(s fsm.Record, p session.Presented) *reuse {
 	return one
 }
 
-// presentCommand presents a key to apply. Any command would do that; this one comes from nobody's authority, so that
-// nothing can stand against it.
+// presentCommand presents a key to the state machine. Any command would do; this one names no caller, so authorization
+// cannot reject it first.
 func presentCommand(p session.Presented) *fsmpb.Command {
 	hash := p.Key.Hash()
 	return &fsmpb.Command{

@@ -11,26 +11,26 @@ import (
 )
 
 const (
-	// revokeBatch is how many sessions one command of a revoke by filter ends.
+	// revokeBatch is the number of sessions per command of a revocation by filter.
 	revokeBatch = fsm.MaxRevokeIDs
-	// revokesAtOnce is how many such commands are under way at once: enough to fill log entries, few enough to leave room
-	// for others.
-	revokesAtOnce = 32
-	// revokePageSize is how many sessions are looked at between two short locks.
+	// maxConcurrentRevokes is high enough to fill log entries and low enough to leave capacity for other writes.
+	maxConcurrentRevokes = 32
+	// revokePageSize is the number of sessions collected per lock acquisition.
 	revokePageSize = session.MaxPageSize
 )
 
-// RevokeSessions implements session.Sessions: it fixes the ids at one read index, ends them in batches, and answers
-// when all are ended.
+// RevokeSessions revokes exactly the sessions that ListSessions would return for f at one read index, with the same
+// permissions. It revokes in batches and returns their count when all are done. A failure after the first batch is
+// reported by session.ErrPartlyRevoked.
 func (s *Service) RevokeSessions(ctx context.Context, c session.Call, f session.Filter) (session.Revoked, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	p, err := s.listing(ctx, c, &f)
+	p, err := s.authorizeList(ctx, c, &f)
 	if err != nil {
 		return session.Revoked{}, err
 	}
-	if err := s.useCaller(ctx, p); err != nil {
+	if err := s.touchCaller(ctx, p); err != nil {
 		return session.Revoked{}, err
 	}
 	ids, own, err := s.selectIDs(ctx, f, p.record.ID, func(fsm.Record) bool { return true })
@@ -40,7 +40,7 @@ func (s *Service) RevokeSessions(ctx context.Context, c session.Call, f session.
 	return s.revokeIDs(ctx, p, ids, own, s.core.ReadMeta(c, p.point))
 }
 
-// revokeIDs ends sessions in batches, and the caller's own when all others have ended.
+// revokeIDs revokes sessions in batches, the caller's own last.
 func (s *Service) revokeIDs(
 	ctx context.Context,
 	p *principal,
@@ -48,7 +48,7 @@ func (s *Service) revokeIDs(
 	own bool,
 	meta session.Meta,
 ) (session.Revoked, error) {
-	r := &revocation{service: s, authority: p.authority(true, fsmpb.Role_ROLE_ADMIN), done: session.Revoked{Meta: meta}}
+	r := &revocation{service: s, caller: p.logCaller(true, fsmpb.Role_ROLE_ADMIN), done: session.Revoked{Meta: meta}}
 	for part := range slices.Chunk(ids, revokeBatch) {
 		r.start(ctx, part)
 	}
@@ -56,7 +56,7 @@ func (s *Service) revokeIDs(
 		return session.Revoked{}, session.ErrPartlyRevoked(err, r.done.Count)
 	}
 	if own {
-		r.start(ctx, []session.ID{p.record.ID}) // last: the others need the authority of its key
+		r.start(ctx, []session.ID{p.record.ID}) // last: its key authorizes the other batches
 		if err := r.wait(); err != nil {
 			return session.Revoked{}, session.ErrPartlyRevoked(err, r.done.Count)
 		}
@@ -65,14 +65,14 @@ func (s *Service) revokeIDs(
 	return r.done, nil
 }
 
-// revokeNumbers ends those of a user's sessions that are named by their numbers, permanent or not.
+// revokeNumbers revokes a user's sessions by number, permanent or not.
 func (s *Service) revokeNumbers(
 	ctx context.Context,
 	p *principal,
 	user string,
 	which session.UserSessions,
 ) (session.Revoked, error) {
-	named, err := which.Named()
+	named, err := which.NumberSet()
 	if err != nil {
 		return session.Revoked{}, err
 	}
@@ -94,12 +94,12 @@ func (s *Service) revokeNumbers(
 	return s.revokeIDs(ctx, p, ids, own, s.core.WriteMeta(p.point.Index))
 }
 
-// selectIDs collects what f selects, and also agrees to, among the sessions that exist now, the caller's own apart.
+// selectIDs returns the existing sessions that satisfy f and match. The caller's own session is reported separately.
 func (s *Service) selectIDs(
 	ctx context.Context,
 	f session.Filter,
 	caller session.ID,
-	also func(fsm.Record) bool,
+	match func(fsm.Record) bool,
 ) (ids []session.ID, own bool, err error) {
 	last, after, done := s.fsm.LastSeq(), uint64(0), false
 	list := s.listerFor(f, false)
@@ -107,13 +107,13 @@ func (s *Service) selectIDs(
 		if ctx.Err() != nil {
 			return nil, false, &session.Error{
 				Code:    session.CodeUnavailable,
-				Message: "the list took longer than the request timeout; nothing was ended; use a narrower filter",
+				Message: "listing the sessions exceeded the request timeout; nothing was revoked; use a narrower filter",
 			}
 		}
 		var part []fsm.Record
 		part, after, done = list(f, after, last, revokePageSize, scanBudget)
 		for _, r := range part {
-			if !also(r) {
+			if !match(r) {
 				continue
 			}
 			if r.ID == caller {
@@ -126,50 +126,50 @@ func (s *Service) selectIDs(
 	return ids, own, nil
 }
 
-// revocation ends many sessions by several commands at once.
+// revocation revokes many sessions with concurrent commands.
 type revocation struct {
-	service   *Service
-	authority *fsmpb.Caller
+	service *Service
+	caller  *fsmpb.Caller
 
-	places chan struct{}
-	work   sync.WaitGroup
-	mu     sync.Mutex
-	done   session.Revoked
-	index  uint64
-	err    error // the worst one
+	slots chan struct{}
+	work  sync.WaitGroup
+	mu    sync.Mutex
+	done  session.Revoked
+	index uint64
+	err   error // the worst so far
 }
 
-// start ends a part, on its own goroutine, unless another part has failed. It blocks while too many are under way.
+// start revokes a batch in a new goroutine, unless another batch has failed. It blocks while too many are in flight.
 func (r *revocation) start(ctx context.Context, part []session.ID) {
-	if r.places == nil {
-		r.places = make(chan struct{}, revokesAtOnce)
+	if r.slots == nil {
+		r.slots = make(chan struct{}, maxConcurrentRevokes)
 	}
-	r.places <- struct{}{}
+	r.slots <- struct{}{}
 	r.mu.Lock()
 	failed := r.err != nil
 	r.mu.Unlock()
 	if failed {
-		<-r.places
+		<-r.slots
 		return
 	}
 	r.work.Go(func() {
-		defer func() { <-r.places }()
-		r.end(ctx, part)
+		defer func() { <-r.slots }()
+		r.revokeBatch(ctx, part)
 	})
 }
 
-func (r *revocation) end(ctx context.Context, part []session.ID) {
+func (r *revocation) revokeBatch(ctx context.Context, part []session.ID) {
 	ids := make([][]byte, len(part))
 	for i := range part {
 		ids[i] = part[i][:]
 	}
 	result, index, err := r.service.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSessions{
-		RevokeSessions: &fsmpb.RevokeSessions{Ids: ids, Caller: r.authority},
+		RevokeSessions: &fsmpb.RevokeSessions{Ids: ids, Caller: r.caller},
 	}})
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
-		r.err = worse(r.err, err)
+		r.err = worseError(r.err, err)
 		return
 	}
 	r.done.Count += int(result.GetCount())
@@ -178,7 +178,7 @@ func (r *revocation) end(ctx context.Context, part []session.ID) {
 	}
 }
 
-// wait returns when all parts are ended, or the worst error.
+// wait waits for all batches and returns the worst error.
 func (r *revocation) wait() error {
 	r.work.Wait()
 	r.mu.Lock()
@@ -186,7 +186,8 @@ func (r *revocation) wait() error {
 	return r.err
 }
 
-// RevokeSession implements session.Sessions.
+// RevokeSession revokes a session by id. It is for the session's user and admins; for other callers the session does
+// not exist (CodeNotFound).
 func (s *Service) RevokeSession(ctx context.Context, c session.Call, id session.ID) (session.Meta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -195,11 +196,12 @@ func (s *Service) RevokeSession(ctx context.Context, c session.Call, id session.
 		return session.Meta{}, err
 	}
 	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
-		Id: id[:], Caller: p.authority(true, fsmpb.Role_ROLE_ADMIN),
+		Id: id[:], Caller: p.logCaller(true, fsmpb.Role_ROLE_ADMIN),
 	}}})
 }
 
-// RevokeUserSessions implements session.Sessions.
+// RevokeUserSessions revokes all non-permanent or all permanent sessions of a user in one log entry, or the sessions in
+// which.Numbers. It returns their count. It is for that user and admins.
 func (s *Service) RevokeUserSessions(
 	ctx context.Context,
 	c session.Call,
@@ -219,12 +221,12 @@ func (s *Service) RevokeUserSessions(
 	if len(which.Numbers) > 0 {
 		return s.revokeNumbers(ctx, p, name, which)
 	}
-	if s.unrecorded(p, name) {
+	if s.isExternalWithoutRecord(p, name) {
 		return session.Revoked{Meta: s.core.WriteMeta(p.point.Index)}, nil
 	}
 	revoke := &fsmpb.RevokeUserSessions{
 		User:      name,
-		Caller:    p.authority(true, fsmpb.Role_ROLE_ADMIN),
+		Caller:    p.logCaller(true, fsmpb.Role_ROLE_ADMIN),
 		Permanent: which.Permanent,
 	}
 	if which.ExceptCurrent {
@@ -242,14 +244,14 @@ func (s *Service) RevokeUserSessions(
 	return session.Revoked{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
 }
 
-// currentID finds the session that "except=current" means: the caller's own, or the one that it presents.
+// currentID returns the session that "except=current" refers to: the caller's own, or the one that it presents.
 func (s *Service) currentID(ctx context.Context, p *principal, user string) ([]byte, error) {
 	current := p.record
 	if subject := p.call.Subject; subject != nil {
-		if !p.has(session.RoleService, session.RoleAdmin) {
+		if !p.hasAnyRole(session.RoleService, session.RoleAdmin) {
 			return nil, session.ErrMayNotPresent()
 		}
-		record, ok, err := s.open(ctx, p.call, *subject, p.spent.subject)
+		record, ok, err := s.resolveKey(ctx, p.call, *subject, p.superseded.subject)
 		if err != nil {
 			return nil, err
 		}

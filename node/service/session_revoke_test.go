@@ -13,9 +13,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestARevocationOfManySaysWhatMayBeDone: it takes several commands. When the majority is lost, some are done, some may
-// be, and others have never left their node. Together that is never "nothing was changed".
-func TestARevocationOfManySaysWhatMayBeDone(t *testing.T) {
+// A bulk revocation takes several commands. When the quorum is lost, some are applied, some may be, and others were
+// never sent. The error must not claim that nothing was changed.
+func TestRevokeSessions_ReportsPartialOutcome(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		what                   string
@@ -29,7 +29,7 @@ func TestARevocationOfManySaysWhatMayBeDone(t *testing.T) {
 		t.Run(test.what, func(t *testing.T) {
 			t.Parallel()
 			m := nodetest.New(t, nodetest.Options{})
-			victim, err := m.Login(t.Context(), session.Call{Operator: true}, session.Login{User: "ada", Vouched: true})
+			victim, err := m.Login(t.Context(), session.Call{Operator: true}, session.Login{User: "ada", Trusted: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -44,7 +44,7 @@ func TestARevocationOfManySaysWhatMayBeDone(t *testing.T) {
 			go func() { answer <- failed(m.RevokeListed(ctx, ids)) }()
 			if test.ended > 0 {
 				testutil.Eventually(t, "the first one to be done", func() error {
-					if m.Live() > 0 {
+					if m.SessionCount() > 0 {
 						return errors.New("its session lives")
 					}
 					return nil
@@ -59,21 +59,21 @@ func TestARevocationOfManySaysWhatMayBeDone(t *testing.T) {
 	}
 }
 
-// TestAResealingSaysWhatMayBeDone: the same of another request that takes several commands.
-func TestAResealingSaysWhatMayBeDone(t *testing.T) {
+// A reseal also takes several commands and must report a partial outcome.
+func TestReseal_ReportsPartialOutcome(t *testing.T) {
 	t.Parallel()
-	const first, second = "a first safe password", "a second safe password"
+	const initial, second = "a first safe password", "a second safe password"
 	operator := session.Call{Operator: true}
-	m := nodetest.New(t, nodetest.Options{SafePassword: first})
+	m := nodetest.New(t, nodetest.Options{Passphrase: initial})
 	for range 3 {
 		_, err := m.Login(t.Context(), operator, session.Login{
-			User: "bob", Vouched: true, Sealed: session.Attributes{"token": json.RawMessage("1")},
+			User: "bob", Trusted: true, Sealed: session.Attributes{"token": json.RawMessage("1")},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	m = nodetest.New(t, nodetest.Options{SafePassword: second, PreviousSafePassword: []string{first}, Before: m})
+	m = nodetest.New(t, nodetest.Options{Passphrase: second, PreviousPassphrases: []string{initial}, Before: m})
 	defer m.Log.LoseCommands(0)()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -88,12 +88,12 @@ func TestAResealingSaysWhatMayBeDone(t *testing.T) {
 
 func failed[T any](_ T, err error) error { return err }
 
-// awaitWaiting waits until so many commands wait for an answer, and others to be sent.
+// awaitWaiting waits until the given numbers of commands are in flight and queued.
 func awaitWaiting(t *testing.T, l *nodetest.Log, sent, queued int) {
 	t.Helper()
 	testutil.Eventually(t, "the commands to wait", func() error {
 		if a, b := l.Waiting(); a != sent || b != queued {
-			return errors.New(fmt.Sprint(a, " wait for an answer and ", b, " to be sent"))
+			return errors.New(fmt.Sprint(a, " are in flight and ", b, " to be sent"))
 		}
 		return nil
 	})

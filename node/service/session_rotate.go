@@ -10,19 +10,24 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Rotate implements session.Sessions.
+// Rotate issues a new key for the target session. The old key stays valid for the policy's RotateGrace, and rotating it
+// again returns the same successor. If the rotation grants a role, the old key is invalid at once. Using the old key
+// after that revokes the session. Errors: CodeConflict (too many rotations within the grace period), CodeForbidden (the
+// session is bound to a device, or is about to be).
 func (s *Service) Rotate(ctx context.Context, c session.Call) (session.Issued, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.target(ctx, c)
+	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
 		return session.Issued{}, err
 	}
 	return s.rotate(ctx, t, nil)
 }
 
-// Reauthenticate implements session.Sessions.
+// Reauthenticate verifies the user's password, or accepts the assertion of the service that presents the key, and then
+// rotates the key and sets AuthTime. The old key is invalid at once. Errors: those of a password check (see Login),
+// CodeConflict (the key already has a successor, or the user changed concurrently).
 func (s *Service) Reauthenticate(ctx context.Context, c session.Call, p session.Proof) (session.Issued, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -30,31 +35,31 @@ func (s *Service) Reauthenticate(ctx context.Context, c session.Call, p session.
 		return session.Issued{}, session.TooLarge("password", "a password has at most %d bytes", session.MaxPasswordBytes)
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.target(ctx, c)
+	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
 		return session.Issued{}, err
 	}
-	if p.Vouched {
+	if p.Trusted {
 		if !t.byService {
-			return session.Issued{}, session.ErrVouchNotByBearer()
+			return session.Issued{}, session.ErrPasswordRequired()
 		}
 		return s.rotate(ctx, t, &fsmpb.Reauthentication{Trusted: true})
 	}
 	checked, err := s.checkPassword(
 		ctx,
-		passwordCheck{user: t.record.User, password: p.Password, address: triedFrom(c, t.presented.Address)},
+		passwordCheck{user: t.record.User, password: p.Password, address: attemptAddress(c, t.presented.Address)},
 	)
 	if err != nil {
 		return session.Issued{}, err
 	}
-	defer s.passwordWasRight(ctx, checked.attempt)
+	defer s.confirmAttempt(ctx, checked.attempt)
 	return s.rotate(ctx, t, &fsmpb.Reauthentication{
-		UserVersion: checked.account.Version, External: checked.Outside, Roles: grantedRoles(checked.Verdict),
+		UserVersion: checked.account.Version, External: checked.External, Roles: grantedRoles(checked.Result),
 	})
 }
 
-// rotate draws a successor and proposes it. Of several that are proposed at once the first in the log counts: the
-// others get that one, sealed under the key that they present.
+// rotate generates a successor and proposes it. Among concurrent rotations the first in the log wins; the others
+// receive its key, sealed under the key that they presented.
 func (s *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthentication) (session.Issued, error) {
 	old := t.presented.Key
 	successor, err := old.NewSuccessor(s.config.Random)
@@ -69,7 +74,7 @@ func (s *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthenti
 	result, index, err := s.core.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_RotateSession{RotateSession: &fsmpb.RotateSession{
-			KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.authority(),
+			KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.logCaller(),
 			SuccessorHash: next[:], SealedSuccessor: sealed, Reauthentication: proof, Validated: true,
 		}}},
 	)
@@ -77,47 +82,49 @@ func (s *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthenti
 		return session.Issued{}, err
 	}
 	if len(result.Successors) > 0 {
-		if successor, err = follow(old, result.Successors); err != nil {
+		if successor, err = openSuccessors(old, result.Successors); err != nil {
 			return session.Issued{}, session.ErrInternal("rotate key", err)
 		}
 	}
 	r := fsm.RecordOf(result)
-	issued, err := s.issued(successor, r, index)
+	issued, err := s.newIssued(successor, r, index)
 	if err != nil {
 		return session.Issued{}, err
 	}
 	if t.maySeeSealed() {
 		if issued.Sealed, err = s.sealing.Open(r.ID, r.Attributes); err != nil {
-			// The key was issued and is shown nowhere else: better without the sealed attributes than without it.
-			s.logger.Warn("a service got a session without its sealed attributes, because this node cannot open them",
+			// This is the only chance to return the new key, so return it without the sealed attributes.
+			s.logger.Warn("rotated a session without returning its sealed attributes, because this node cannot open them",
 				slog.String("session", r.ID.String()), slog.Any("error", err))
 		}
 	}
 	return issued, nil
 }
 
-// issued is the answer that reveals a key.
-func (s *Service) issued(key session.Key, r fsm.Record, index uint64) (session.Issued, error) {
+// newIssued builds the response that reveals a key.
+func (s *Service) newIssued(key session.Key, r fsm.Record, index uint64) (session.Issued, error) {
 	now := s.core.NowMS()
 	key = key.WithNumber(r.Number)
-	issued := session.Issued{Key: key, Session: view(r, now), Attributes: s.attributesOf(r), Meta: s.core.WriteMeta(index)}
+	issued := session.Issued{
+		Key: key, Session: toSession(r, now), Attributes: s.attributesOf(r), Meta: s.core.WriteMeta(index),
+	}
 	if r.DeviceBound {
-		issued.CookieLife = s.config.DeviceCookie
+		issued.CookieLifetime = s.config.DeviceCookie
 		return issued, nil
 	}
 	if p, known := s.fsm.Policy(r.Policy); !known || p.DeviceBound == session.DeviceOff || r.Permanent {
 		return issued, nil
 	}
 	var err error
-	issued.Registration, err = key.SealRegistration(r.ID, instant(now))
+	issued.Registration, err = key.SealRegistration(r.ID, timeFromMS(now))
 	if err != nil {
 		return session.Issued{}, session.ErrInternal("issue key", err)
 	}
 	return issued, nil
 }
 
-// follow opens one key after the other, up to the present one.
-func follow(k session.Key, successors []*fsmpb.Successor) (session.Key, error) {
+// openSuccessors decrypts the chain of successors and returns the current key.
+func openSuccessors(k session.Key, successors []*fsmpb.Successor) (session.Key, error) {
 	for _, s := range successors {
 		var hash session.KeyHash
 		if copy(hash[:], s.Hash) != len(hash) {
@@ -131,11 +138,11 @@ func follow(k session.Key, successors []*fsmpb.Successor) (session.Key, error) {
 	return k, nil
 }
 
-// recentlyProved judges MaxAuthAge at the time that the read knows.
-func (s *Service) recentlyProved(c session.Call, t *target) error {
+// checkAuthAge enforces Call.MaxAuthAge at the time of the read.
+func (s *Service) checkAuthAge(c session.Call, t *target) error {
 	now := max(t.principal.point.TimeMS, s.fsm.ClockMS())
-	proved := !session.IsVisitor(t.record.User) && milliseconds(now-t.record.AuthMS) <= c.MaxAuthAge
-	if c.MaxAuthAge <= 0 || proved {
+	recent := !session.IsAnonymous(t.record.User) && milliseconds(now-t.record.AuthMS) <= c.MaxAuthAge
+	if c.MaxAuthAge <= 0 || recent {
 		return nil
 	}
 	return session.ErrReauthenticate()

@@ -10,29 +10,29 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// touchCommand records a use that a read has judged. Its key may be rotated before it is written, at another node even:
-// that makes no thief of whoever used it. However late it is written, it counts from when it was judged: the session
-// ends when its user was told.
+// touchCommand records a use that a read has validated. If the key is rotated before the command is applied, even on
+// another node, that is not key reuse. The use counts from the time of the read, so the session expires when the client
+// was told it would.
 func (t *target) touchCommand(tickle bool) *fsmpb.Command {
 	hash := t.presented.Key.Hash()
 	return &fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{
-		KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.authority(), Tickle: tickle, Validated: true,
+		KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.logCaller(), Tickle: tickle, Validated: true,
 		UsedMs: t.principal.point.TimeMS,
 	}}}
 }
 
-// useCaller counts the use of the caller's own key when the request is about something else than its own session.
-func (s *Service) useCaller(ctx context.Context, p *principal) error {
+// touchCaller counts a use of the caller's own session, for a request about something else.
+func (s *Service) touchCaller(ctx context.Context, p *principal) error {
 	if p.call.Operator || p.verified != nil {
 		return nil
 	}
 	own := session.Presented{Key: p.call.Key, Address: p.call.Address, UserAgent: p.call.UserAgent}
-	_, _, err := s.useTarget(ctx, &target{principal: p, record: &p.record, presented: own}, false)
+	_, _, err := s.touchTarget(ctx, &target{principal: p, record: &p.record, presented: own}, false)
 	return err
 }
 
-// useTarget counts a use of the called session, or a tickle, and returns its state after it.
-func (s *Service) useTarget(ctx context.Context, t *target, tickle bool) (fsm.Record, uint64, error) {
+// touchTarget counts a use or a tickle of the target session and returns the resulting state.
+func (s *Service) touchTarget(ctx context.Context, t *target, tickle bool) (fsm.Record, uint64, error) {
 	switch core.TouchModeOf(*t.record, t.principal.point.TimeMS, tickle) {
 	case core.TouchSync:
 		s.core.CountTouch(core.TouchSync)
@@ -49,11 +49,11 @@ func (s *Service) useTarget(ctx context.Context, t *target, tickle bool) (fsm.Re
 	default:
 		s.core.CountTouch(core.TouchNone)
 	}
-	return covered(*t.record, t.principal.point.TimeMS, tickle), t.principal.point.Index, nil
+	return withUse(*t.record, t.principal.point.TimeMS, tickle), t.principal.point.Index, nil
 }
 
-// covered is r after a use whose deadlines what is recorded covers.
-func covered(r fsm.Record, nowMS int64, tickle bool) fsm.Record {
+// withUse returns r after a use that the recorded deadlines already cover.
+func withUse(r fsm.Record, nowMS int64, tickle bool) fsm.Record {
 	if r.IdleMS == 0 && r.InactivityMS == 0 || tickle && r.NoTickle {
 		return r
 	}
@@ -64,9 +64,9 @@ func covered(r fsm.Record, nowMS int64, tickle bool) fsm.Record {
 	return r
 }
 
-// expiresAt is the earliest end that is promised after the last use and activity in r.
+// expiresAt returns the earliest guaranteed expiry of r, or the zero time if it has none.
 func expiresAt(r fsm.Record) time.Time {
-	end := r.AbsoluteEndMS
+	end := r.AbsoluteExpiryMS
 	sooner := func(at int64) {
 		if end == 0 || at < end {
 			end = at
@@ -84,7 +84,7 @@ func expiresAt(r fsm.Record) time.Time {
 	return time.UnixMilli(end).UTC()
 }
 
-// prompts tells whether a session is in the last PromptPeriod before it ends through inactivity.
-func prompts(r fsm.Record, nowMS int64) bool {
+// inPromptPeriod reports whether a session is in the last PromptPeriod before its inactivity timeout.
+func inPromptPeriod(r fsm.Record, nowMS int64) bool {
 	return r.InactivityMS != 0 && nowMS >= r.LastActivityMS+r.InactivityMS+r.WindowMS
 }

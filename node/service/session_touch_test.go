@@ -9,18 +9,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestALateUseKeepsNoSessionLonger: its entry comes five seconds after the answer, as when the leader is lost in
-// between.
-func TestALateUseKeepsNoSessionLonger(t *testing.T) {
+// The touch is applied five seconds after the response, as happens during a leader change.
+func TestTouch_DelayedEntryDoesNotExtendSession(t *testing.T) {
 	t.Parallel()
 	n := nodetest.New(t, nodetest.Options{})
 	key := n.AddUser(t, "ada", "a password of ada")
 	call := session.Call{Key: key}
-	first, err := n.Look(t.Context(), call)
+	initial, err := n.Peek(t.Context(), call)
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Past half of the touch window a use is written, and nobody waits for that.
+	// Past half of the touch window a use is written asynchronously.
 	if err := n.Log.Advance(session.DefaultIdleTimeout / session.TouchWindowFraction * 3 / 4); err != nil {
 		t.Fatal(err)
 	}
@@ -30,11 +29,11 @@ func TestALateUseKeepsNoSessionLonger(t *testing.T) {
 		t.Fatal(err)
 	}
 	for {
-		written, err := n.Look(t.Context(), call)
+		written, err := n.Peek(t.Context(), call)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if written.LastUsedAt.After(first.LastUsedAt) {
+		if written.LastUsedAt.After(initial.LastUsedAt) {
 			if late := written.ExpiresAt.Sub(used.ExpiresAt); late > 0 {
 				t.Errorf("the session ends %v after the end that was promised", late)
 			}

@@ -12,35 +12,36 @@ import (
 )
 
 const (
-	// maxStates bounds how many followers are told the present state at once: each keeps memory that the sessions
-	// changed since have left.
-	maxStates = 4
-	// statePatience is how long a follower may take for the present state.
-	statePatience = 5 * time.Minute
-	// sessionsAtOnce are looked at for one batch of the present state.
-	sessionsAtOnce = 512
-	// followUse is how often an open stream counts as a use of its key.
-	followUse = time.Minute
+	// maxSnapshotStreams bounds the subscribers that receive a snapshot concurrently. Each one pins the old copies of the
+	// sessions modified since it started.
+	maxSnapshotStreams = 4
+	// snapshotTimeout is how long a subscriber may take to read the snapshot.
+	snapshotTimeout = 5 * time.Minute
+	// snapshotBatchSize is the number of sessions scanned for one batch of the snapshot.
+	snapshotBatchSize = 512
+	// streamTouchInterval is how often an open stream counts as a use of its key.
+	streamTouchInterval = time.Minute
 )
 
-// following is what a service has for the followers of events.
-type following struct {
-	buffer  *events.Buffer
-	history uint64        // of the state machine, for the applying goroutine
-	places  chan struct{} // holds one for each follower
-	states  chan struct{} // holds one for each that is told the present state
+// subscriptions is the state shared by all event subscribers.
+type subscriptions struct {
+	buffer        *events.Buffer
+	history       uint64        // the state machine's; owned by the apply goroutine
+	slots         chan struct{} // semaphore for subscribers
+	snapshotSlots chan struct{} // semaphore for subscribers that are receiving a snapshot
 }
 
-func newFollowing(c Config, m *fsm.Machine) following {
-	f := following{
-		buffer: events.New(c.EventBytes), places: make(chan struct{}, c.Followers), states: make(chan struct{}, maxStates),
+func newSubscriptions(c Config, m *fsm.Machine) subscriptions {
+	f := subscriptions{
+		buffer: events.New(c.EventBytes), slots: make(chan struct{}, c.MaxSubscribers), snapshotSlots: make(chan struct{},
+			maxSnapshotStreams),
 	}
 	f.restored(m.Index(), m.History())
 	return f
 }
 
-// applied hands an entry's events to the followers. Those of another history have nothing in common with those before.
-func (f *following) applied(a *fsm.Applied, history uint64) {
+// applied publishes an entry's events. A new history resets the buffer.
+func (f *subscriptions) applied(a *fsm.Applied, history uint64) {
 	if history != f.history {
 		f.history = history
 		f.buffer.Restart(a.Index)
@@ -49,32 +50,37 @@ func (f *following) applied(a *fsm.Applied, history uint64) {
 	f.buffer.Entry(a.Index, a.ClockMS, a.Events)
 }
 
-func (f *following) restored(index, history uint64) {
+func (f *subscriptions) restored(index, history uint64) {
 	f.history = history
 	f.buffer.Restart(index)
 }
 
-// follower implements session.EventStream. First it tells the present state, if it has one, and then what its reader
-// finds.
-type follower struct {
+// subscriber implements session.EventStream. It sends the snapshot, if it has one, and then the events from its reader.
+type subscriber struct {
 	service *Service
 	caller  *principal
 	history string
 	reader  *events.Reader
 
-	state  *fsm.Snapshot // nil = it is told
-	slot   uint32        // of the last session that was looked at
-	begin  events.Place  // where the reader began
-	begun  bool          // that was said
-	reason string        // why the state is told; "" = that was said
-	late   time.Time     // when the state must have been told
+	state            *fsm.Snapshot // nil once it is sent
+	slot             uint32        // of the last scanned session
+	begin            events.Offset // where the reader started
+	readySent        bool          // the ready event was sent
+	resetReason      string        // why the snapshot is sent; "" once the reset event is sent
+	snapshotDeadline time.Time
 
-	beat time.Time // when it is to be said again how far the stream has come
-	used time.Time // when the key was used last
+	nextHeartbeat time.Time // when to report the stream's position next
+	lastTouch     time.Time // of the caller's key
 }
 
-// Follow implements session.Events.
-func (s *Service) Follow(ctx context.Context, c session.Call, o session.Follow) (session.EventStream, error) {
+// Subscribe opens an event stream, which the caller must close. The stream resumes after o.After, or starts with a
+// snapshot of the active sessions if o.State is set or that position is no longer available. It requires a key with
+// role admin or service; a service receives no client addresses, user agents or events of other applications. The call
+// counts as a use of the key, and so does every minute that the stream stays open. CodeOverloaded: this node has
+// Config.MaxSubscribers streams open.
+func (s *Service) Subscribe(
+	ctx context.Context, c session.Call, o session.SubscribeOptions,
+) (session.EventStream, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := s.authenticateAs(ctx, c, session.RoleAdmin, session.RoleService)
@@ -82,100 +88,100 @@ func (s *Service) Follow(ctx context.Context, c session.Call, o session.Follow) 
 		return nil, err
 	}
 	if p.verified != nil {
-		return nil, session.Invalid("Credentials", "cannot be judged while a stream is open; use a key")
+		return nil, session.Invalid("Credentials", "cannot be rechecked while a stream is open; use a key")
 	}
 	select {
-	case s.following.places <- struct{}{}:
+	case s.subscriptions.slots <- struct{}{}:
 	default:
-		return nil, errManyFollowers()
+		return nil, errTooManySubscribers()
 	}
-	f := &follower{service: s, caller: p, history: s.core.History(), used: time.Now()}
+	f := &subscriber{service: s, caller: p, history: s.core.History(), lastTouch: time.Now()}
 	if err := f.start(ctx, o); err != nil {
-		<-s.following.places
+		<-s.subscriptions.slots
 		return nil, err
 	}
 	return f, nil
 }
 
-func errManyFollowers() error {
-	return &session.Error{Code: session.CodeOverloaded, RetryAfter: session.ElectionPause,
-		Message: "this node has as many followers of events as it may; ask another one"}
+func errTooManySubscribers() error {
+	return &session.Error{Code: session.CodeOverloaded, RetryAfter: session.ElectionRetryAfter,
+		Message: "this node has too many event subscribers; retry on another one"}
 }
 
-// start finds where the stream begins. The node has applied all that was acknowledged before the request, so that it
-// knows every event that any other node has told.
-func (f *follower) start(ctx context.Context, o session.Follow) error {
+// start positions the stream. The node has applied everything acknowledged before the request, so it knows every event
+// that any other node has sent.
+func (f *subscriber) start(ctx context.Context, o session.SubscribeOptions) error {
 	if o.After == "" {
 		if o.State {
-			return f.startWithState(ctx, session.ResetAsked)
+			return f.startWithSnapshot(ctx, session.ResetRequested)
 		}
 		var last uint64
-		f.reader, last = f.service.following.buffer.End()
-		f.begin = events.Place{Index: last, Position: events.Whole}
+		f.reader, last = f.service.subscriptions.buffer.End()
+		f.begin = events.Offset{Index: last, Position: events.EndOfEntry}
 		return nil
 	}
-	history, place, err := events.ParseID(o.After)
+	history, position, err := events.ParseID(o.After)
 	switch {
 	case err != nil:
 		return session.Invalid("Last-Event-ID", "%v", err)
 	case history != f.history:
-		return f.startWithState(ctx, session.ResetHistory)
+		return f.startWithSnapshot(ctx, session.ResetHistory)
 	}
 	var kept bool
-	if f.reader, kept = f.service.following.buffer.Behind(place); !kept {
-		return f.startWithState(ctx, session.ResetNotKept)
+	if f.reader, kept = f.service.subscriptions.buffer.After(position); !kept {
+		return f.startWithSnapshot(ctx, session.ResetNotKept)
 	}
-	f.begin = place
+	f.begin = position
 	return nil
 }
 
-// startWithState fixes the state between two entries. The reader begins behind the same entry.
-func (f *follower) startWithState(ctx context.Context, reason string) error {
+// startWithSnapshot takes a snapshot between two entries and starts the reader at the same point.
+func (f *subscriber) startWithSnapshot(ctx context.Context, reason string) error {
 	s := f.service
 	select {
-	case s.following.states <- struct{}{}:
+	case s.subscriptions.snapshotSlots <- struct{}{}:
 	case <-ctx.Done():
-		return &session.Error{Code: session.CodeOverloaded, RetryAfter: session.ElectionPause,
-			Message: "this node is telling the present state to other followers"}
+		return &session.Error{Code: session.CodeOverloaded, RetryAfter: session.ElectionRetryAfter,
+			Message: "this node is sending snapshots to too many other subscribers"}
 	}
-	err := s.log.Between(ctx, func() {
+	err := s.log.AtBarrier(ctx, func() {
 		var last uint64
 		f.state = s.fsm.Snapshot()
-		f.reader, last = s.following.buffer.End()
-		f.begin, f.history = events.Place{Index: last, Position: events.Whole}, s.core.History()
+		f.reader, last = s.subscriptions.buffer.End()
+		f.begin, f.history = events.Offset{Index: last, Position: events.EndOfEntry}, s.core.History()
 	})
 	if err != nil {
-		<-s.following.states
-		return session.AsError("fix the present state", err)
+		<-s.subscriptions.snapshotSlots
+		return session.AsError("take snapshot", err)
 	}
-	f.reason, f.late = reason, time.Now().Add(statePatience)
+	f.resetReason, f.snapshotDeadline = reason, time.Now().Add(snapshotTimeout)
 	return nil
 }
 
 // Close implements session.EventStream.
-func (f *follower) Close() {
-	f.stateTold()
-	<-f.service.following.places
+func (f *subscriber) Close() {
+	f.releaseSnapshot()
+	<-f.service.subscriptions.slots
 }
 
-func (f *follower) stateTold() {
+func (f *subscriber) releaseSnapshot() {
 	if f.state != nil {
 		f.state.Release()
 		f.state = nil
-		<-f.service.following.states
+		<-f.service.subscriptions.snapshotSlots
 	}
 }
 
 // Next implements session.EventStream.
-func (f *follower) Next(ctx context.Context) (session.EventBatch, error) {
+func (f *subscriber) Next(ctx context.Context) (session.EventBatch, error) {
 	for {
-		if err := f.judge(ctx); err != nil {
+		if err := f.authorize(ctx); err != nil {
 			return session.EventBatch{}, err
 		}
 		if f.state != nil {
-			return f.tellState()
+			return f.nextSnapshotBatch()
 		}
-		if !f.begun {
+		if !f.readySent {
 			return f.ready(), nil
 		}
 		batch, more, err := f.read()
@@ -183,7 +189,7 @@ func (f *follower) Next(ctx context.Context) (session.EventBatch, error) {
 			return batch, err
 		}
 		if more == nil {
-			continue // there was something, and not for this follower
+			continue // no event was visible to this subscriber
 		}
 		if err := f.wait(ctx, more); err != nil {
 			return session.EventBatch{}, err
@@ -191,23 +197,24 @@ func (f *follower) Next(ctx context.Context) (session.EventBatch, error) {
 	}
 }
 
-// wait returns when there is more, or something to be said.
-func (f *follower) wait(ctx context.Context, more <-chan struct{}) error {
-	pause := time.NewTimer(max(time.Until(f.beat), core.FreshnessPoll))
+// wait returns when there are new events or a heartbeat is due.
+func (f *subscriber) wait(ctx context.Context, more <-chan struct{}) error {
+	pause := time.NewTimer(max(time.Until(f.nextHeartbeat), core.FreshnessPoll))
 	defer pause.Stop()
 	select {
 	case <-more:
 	case <-pause.C:
 	case <-ctx.Done():
-		return session.AsError("follow events", ctx.Err())
+		return session.AsError("wait for events", ctx.Err())
 	}
 	return nil
 }
 
-// read takes what the reader finds. When it is time, and the node's data is fresh, it says how far that goes.
-func (f *follower) read() (batch session.EventBatch, more <-chan struct{}, err error) {
+// read returns the reader's next events. If a heartbeat is due and the node's data is fresh, it adds the stream's
+// position.
+func (f *subscriber) read() (batch session.EventBatch, more <-chan struct{}, err error) {
 	var at time.Time
-	if !time.Now().Before(f.beat) {
+	if !time.Now().Before(f.nextHeartbeat) {
 		if at, err = f.freshAt(); err != nil {
 			return batch, nil, err
 		}
@@ -215,38 +222,38 @@ func (f *follower) read() (batch session.EventBatch, more <-chan struct{}, err e
 	found := f.reader.Next()
 	if f.history != f.service.core.History() {
 		return batch, nil, &session.Error{Code: session.CodeHistoryMismatch,
-			Message: "the cluster was restored, or sessions were moved; ask for the present state"}
+			Message: "the cluster was restored or migrated; subscribe again with a snapshot"}
 	}
 	if found.Lost {
 		return batch, nil, &session.Error{Code: session.CodeOverloaded,
-			Message: "events were dropped that this follower had not taken yet; go on at another node, or ask for the state"}
+			Message: "the subscriber was too slow and events were dropped; resume at another node or request a snapshot"}
 	}
 	for i := range found.Events {
-		if e, sees := f.caller.sees(found.Events[i]); sees {
-			e.ID = found.Places[i].ID(f.history)
+		if e, visible := f.caller.filterEvent(found.Events[i]); visible {
+			e.ID = found.Offsets[i].ID(f.history)
 			batch.Events = append(batch.Events, e)
 		}
 	}
 	if found.More != nil && !at.IsZero() {
-		batch.At, batch.Through = at, events.Place{Index: found.Through, Position: events.Whole}.ID(f.history)
-		f.beat = time.Now().Add(session.EventBeat)
+		batch.At, batch.Through = at, events.Offset{Index: found.Through, Position: events.EndOfEntry}.ID(f.history)
+		f.nextHeartbeat = time.Now().Add(session.EventHeartbeat)
 	}
 	return batch, found.More, nil
 }
 
-// freshAt returns a time before which all that was acknowledged anywhere is applied here; zero while that is too long
-// ago to be said. A node that is cut off ends the stream, so that its follower asks another one.
-func (f *follower) freshAt() (time.Time, error) {
+// freshAt returns a time before which every acknowledged write is applied here, or zero if the data is too old for a
+// heartbeat. On a partitioned node it fails, which closes the stream so that the subscriber reconnects elsewhere.
+func (f *subscriber) freshAt() (time.Time, error) {
 	point, err := f.service.core.ReadLocal()
 	if err != nil || point.Age > core.MinIndexFreshness {
 		return time.Time{}, err
 	}
-	return instant(f.service.core.NowMS()).Add(-point.Age), nil
+	return timeFromMS(f.service.core.NowMS()).Add(-point.Age), nil
 }
 
-// judge holds the stream to the rules of requests: its key must be good, and the cluster must serve. Once in a while it
-// counts as a use.
-func (f *follower) judge(ctx context.Context) error {
+// authorize applies the request rules to the open stream: the key must be valid and the cluster open. It periodically
+// touches the key.
+func (f *subscriber) authorize(ctx context.Context) error {
 	s, p := f.service, f.caller
 	if err := s.core.CheckOpen(); err != nil {
 		return err
@@ -258,72 +265,72 @@ func (f *follower) judge(ctx context.Context) error {
 	if !ok {
 		return session.ErrUnauthenticated()
 	}
-	if p.record = record; !p.has(session.RoleAdmin, session.RoleService) {
+	if p.record = record; !p.hasAnyRole(session.RoleAdmin, session.RoleService) {
 		return session.ErrNeedsRole(session.RoleService)
 	}
-	if time.Since(f.used) < followUse {
+	if time.Since(f.lastTouch) < streamTouchInterval {
 		return nil
 	}
-	f.used = time.Now()
+	f.lastTouch = time.Now()
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	p.point.TimeMS = s.core.NowMS()
-	if err := s.useCaller(ctx, p); session.CodeOf(err) == session.CodeUnauthenticated {
+	if err := s.touchCaller(ctx, p); session.CodeOf(err) == session.CodeUnauthenticated {
 		return err
 	}
-	return nil // the next use is written, or the key ends
+	return nil // a later touch succeeds, or the key expires
 }
 
-// ready says where the stream begins.
-func (f *follower) ready() session.EventBatch {
-	f.begun = true
+// ready returns the event that reports where the stream starts.
+func (f *subscriber) ready() session.EventBatch {
+	f.readySent = true
 	return session.EventBatch{Events: []session.Event{
-		{Kind: session.EventReady, ID: f.begin.ID(f.history), Time: instant(f.service.core.NowMS())},
+		{Kind: session.EventReady, ID: f.begin.ID(f.history), Time: timeFromMS(f.service.core.NowMS())},
 	}}
 }
 
-// tellState tells some of the present state.
-func (f *follower) tellState() (batch session.EventBatch, err error) {
-	if time.Now().After(f.late) {
+// nextSnapshotBatch returns the next part of the snapshot.
+func (f *subscriber) nextSnapshotBatch() (batch session.EventBatch, err error) {
+	if time.Now().After(f.snapshotDeadline) {
 		return batch, &session.Error{Code: session.CodeOverloaded,
-			Message: "the follower was too slow for the present state"}
+			Message: "the subscriber was too slow to read the snapshot"}
 	}
-	at := instant(f.state.ClockMS())
-	if f.reason != "" {
-		batch.Events = append(batch.Events, session.Event{Kind: session.EventReset, Time: at, Reason: f.reason})
-		f.reason = ""
+	at := timeFromMS(f.state.ClockMS())
+	if f.resetReason != "" {
+		batch.Events = append(batch.Events, session.Event{Kind: session.EventReset, Time: at, Reason: f.resetReason})
+		f.resetReason = ""
 	}
-	found, last, done := f.state.Living(f.slot, sessionsAtOnce)
+	found, last, done := f.state.ActiveSessions(f.slot, snapshotBatchSize)
 	f.slot = last
 	for i := range found {
-		if e, sees := f.caller.sees(events.Describe(&found[i])); sees {
+		if e, visible := f.caller.filterEvent(events.Describe(&found[i])); visible {
 			e.Kind, e.Time = session.EventSession, at
 			batch.Events = append(batch.Events, e)
 		}
 	}
 	if done {
-		f.stateTold()
+		f.releaseSnapshot()
 	}
 	return batch, nil
 }
 
-// sees gives what the caller may know of an event. A service knows of the sessions that it may check.
-func (p *principal) sees(e session.Event) (session.Event, bool) {
-	if e.Application == "" && session.IsVisitor(e.User) {
+// filterEvent returns the part of an event that the caller may see. A service sees only the sessions that it may check.
+func (p *principal) filterEvent(e session.Event) (session.Event, bool) {
+	if e.Application == "" && session.IsAnonymous(e.User) {
 		e.User = ""
 	}
-	if p.has(session.RoleAdmin) {
+	if p.hasAnyRole(session.RoleAdmin) {
 		return e, true
 	}
-	of := e.Application
-	if of == "" && session.IsPerson(e.User) { // it concerns all sessions of an application's user
-		of, _, _ = strings.Cut(e.User, session.PeopleMark)
+	application := e.Application
+	if application == "" && session.IsAppUser(e.User) { // it concerns all sessions of an application user
+		application, _, _ = strings.Cut(e.User, session.RealmSeparator)
 	}
-	if of != "" && of != p.record.User {
+	if application != "" && application != p.record.User {
 		return e, false
 	}
 	e.ClientAddress, e.UserAgent = session.Event{}.ClientAddress, ""
 	return e, true
 }
 
-var _ session.EventStream = (*follower)(nil)
+var _ session.EventStream = (*subscriber)(nil)

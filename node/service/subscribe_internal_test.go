@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// A service is not told who the users of other applications are.
-func TestServicesHearOfTheirOwnApplicationAlone(t *testing.T) {
+// A service does not see the users of other applications.
+func TestFilterEvent_HidesOtherApplications(t *testing.T) {
 	t.Parallel()
 	service := &principal{record: fsm.Record{User: "shop", Roles: []session.Role{session.RoleService}}}
 	admin := &principal{record: fsm.Record{User: "root", Roles: []session.Role{session.RoleAdmin}}}
@@ -23,11 +23,11 @@ func TestServicesHearOfTheirOwnApplicationAlone(t *testing.T) {
 		{session.Event{Kind: session.EventUserSessionsRevoked, User: "forum/42"}, false},
 		{session.Event{Kind: session.EventUserChanged, User: "forum/42", Disabled: true}, false},
 	} {
-		if _, sees := service.sees(test.event); sees != test.want {
-			t.Errorf("%s of %q: the service hears of it: %v, want %v", test.event.Kind, test.event.User, sees, test.want)
+		if _, visible := service.filterEvent(test.event); visible != test.want {
+			t.Errorf("%s of %q: visible to the service: %v, want %v", test.event.Kind, test.event.User, visible, test.want)
 		}
-		if _, sees := admin.sees(test.event); !sees {
-			t.Errorf("%s of %q: the admin does not hear of it", test.event.Kind, test.event.User)
+		if _, visible := admin.filterEvent(test.event); !visible {
+			t.Errorf("%s of %q: not visible to the admin", test.event.Kind, test.event.User)
 		}
 	}
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// CreateUser implements session.Users.
+// CreateUser creates a user. A user without a password can log in only through a trusted login or a directory. It
+// requires role admin. Errors: CodeExists, CodeInvalid, CodeConflict (MD5Login without a seal key).
 func (s *Service) CreateUser(ctx context.Context, c session.Call, u session.NewUser) (session.UserResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -22,7 +23,10 @@ func (s *Service) CreateUser(ctx context.Context, c session.Call, u session.NewU
 	return s.putUser(ctx, c, u.Name, change, put)
 }
 
-// UpdateUser implements session.Users.
+// UpdateUser merges ch into a user; nil fields are left unchanged. It requires role admin, except that users may change
+// their own password. Changing one's own password always requires CurrentPassword (CodeForbidden if it is wrong). A new
+// password revokes the user's sessions except the caller's and resets the user's throttle. Other errors: CodeNotFound,
+// CodeExists (the new name is taken), CodeVersionMismatch (ch.IfMatch), CodeInvalid.
 func (s *Service) UpdateUser(
 	ctx context.Context,
 	c session.Call,
@@ -35,7 +39,7 @@ func (s *Service) UpdateUser(
 		Mode:            fsmpb.PutUser_MODE_UPDATE,
 		Disabled:        ch.Disabled,
 		ExpectedVersion: ch.IfMatch,
-		RevokePermanent: ch.EndPermanent,
+		RevokePermanent: ch.RevokePermanent,
 	}
 	return s.putUser(ctx, c, name, ch, put)
 }
@@ -56,11 +60,11 @@ func (s *Service) putUser(
 	if err := fillUser(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
-	p, err := s.mayChangeUser(ctx, c, ch, put)
+	p, err := s.authorizeUserChange(ctx, c, ch, put)
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	put.Caller = p.authority(true, fsmpb.Role_ROLE_ADMIN)
+	put.Caller = p.logCaller(true, fsmpb.Role_ROLE_ADMIN)
 	if err := s.fillVerifier(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
@@ -80,7 +84,7 @@ func (s *Service) putUser(
 	case ch.IfMatch == nil && code == session.CodeVersionMismatch:
 		err = session.ErrUserChanged()
 	case code == session.CodeNotFound && put.GetDisabled():
-		err = session.ErrNobodyToDisable()
+		err = session.ErrNoUserToDisable()
 	}
 	if err != nil {
 		return session.UserResult{}, err
@@ -88,21 +92,21 @@ func (s *Service) putUser(
 	return s.userAfter(ctx, nameAfter(put), index)
 }
 
-// nameToPut folds the name of the user that a change is about. An application's user can be disabled, and enabled
-// again: it has no account here that could be more.
+// nameToPut folds the name of the user to change. An application user has no account here and can only be disabled or
+// enabled.
 func nameToPut(name string, ch session.UserChange, put *fsmpb.PutUser) (string, error) {
 	owner, err := session.FoldOwner(name)
-	if err != nil || !session.IsPerson(owner) {
+	if err != nil || !session.IsAppUser(owner) {
 		return owner, err
 	}
 	disabled := session.UserChange{Disabled: ch.Disabled, IfMatch: ch.IfMatch}
-	if put.Mode != fsmpb.PutUser_MODE_UPDATE || ch.Disabled == nil || ch != disabled || session.AreVisitors(owner) {
-		return session.FoldUserName(name) // which says what is wrong
+	if put.Mode != fsmpb.PutUser_MODE_UPDATE || ch.Disabled == nil || ch != disabled || session.IsAnonymousGroup(owner) {
+		return session.FoldUserName(name) // returns the validation error
 	}
 	return owner, nil
 }
 
-// nameAfter is the user's name when a change is made.
+// nameAfter returns the user's name after the change.
 func nameAfter(put *fsmpb.PutUser) string {
 	if put.NewName != "" {
 		return put.NewName
@@ -110,7 +114,7 @@ func nameAfter(put *fsmpb.PutUser) string {
 	return put.Name
 }
 
-// fillUser translates the parts of a change that need no work.
+// fillUser validates and copies the parts of a change that need no hashing or sealing.
 func fillUser(ch session.UserChange, put *fsmpb.PutUser) error {
 	if ch.Name != nil {
 		folded, err := session.FoldUserName(*ch.Name)
@@ -127,14 +131,14 @@ func fillUser(ch session.UserChange, put *fsmpb.PutUser) error {
 		}
 	}
 	if ch.Roles != nil {
-		roles, err := session.NormalRoles(*ch.Roles)
+		roles, err := session.NormalizeRoles(*ch.Roles)
 		if err != nil {
 			return err
 		}
 		put.Roles = fsm.RolesToProto(roles)
 	}
 	if ch.Policies != nil {
-		policies, err := session.NormalPolicyNames(*ch.Policies)
+		policies, err := session.NormalizePolicyNames(*ch.Policies)
 		if err != nil {
 			return err
 		}
@@ -143,19 +147,19 @@ func fillUser(ch session.UserChange, put *fsmpb.PutUser) error {
 	return nil
 }
 
-// userAfter shows the user as it stands after an own write at index.
+// userAfter returns the user once this node has applied the write at index.
 func (s *Service) userAfter(ctx context.Context, name string, index uint64) (session.UserResult, error) {
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return session.UserResult{}, session.ErrOutcomeUnknown() // written, but what it looks like now is not known
+		return session.UserResult{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
 	record, ok := s.account(name)
 	if !ok {
 		return session.UserResult{}, session.ErrNoSuchUser()
 	}
-	return session.UserResult{User: record.User, Meta: s.ofOwner(s.core.WriteMeta(index))}, nil
+	return session.UserResult{User: record.User, Meta: s.withOwner(s.core.WriteMeta(index))}, nil
 }
 
-// account finds a stored user; the zero record when there is none.
+// account returns a stored user, or the zero record.
 func (s *Service) account(name string) (fsm.UserRecord, bool) {
 	record, ok := s.fsm.User(name)
 	if !ok || record.Shell {
@@ -164,7 +168,7 @@ func (s *Service) account(name string) (fsm.UserRecord, bool) {
 	return record, true
 }
 
-// GetUser implements session.Users.
+// GetUser returns a user. It requires role admin. An unknown name is session.ErrNoSuchUser.
 func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (session.UserResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -172,7 +176,7 @@ func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (ses
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	p, err := s.reader(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.UserResult{}, err
 	}
@@ -180,10 +184,10 @@ func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (ses
 	if !ok {
 		return session.UserResult{}, session.ErrNoSuchUser()
 	}
-	return session.UserResult{User: record.User, Meta: s.ofOwner(s.core.ReadMeta(c, p.point))}, nil
+	return session.UserResult{User: record.User, Meta: s.withOwner(s.core.ReadMeta(c, p.point))}, nil
 }
 
-// ListUsers implements session.Users.
+// ListUsers returns one page of users sorted by name. It requires role admin.
 func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.Page) (session.UserList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -195,12 +199,12 @@ func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.Page)
 	if err != nil || len(after) > session.MaxUserNameBytes {
 		return session.UserList{}, session.ErrCursor()
 	}
-	caller, err := s.reader(ctx, c, session.RoleAdmin)
+	caller, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.UserList{}, err
 	}
 	records := s.fsm.ListUsers(string(after), limit+1)
-	list := session.UserList{Meta: s.ofOwner(s.core.ReadMeta(c, caller.point))}
+	list := session.UserList{Meta: s.withOwner(s.core.ReadMeta(c, caller.point))}
 	if len(records) > limit {
 		records = records[:limit]
 		list.NextCursor = base64.RawURLEncoding.EncodeToString([]byte(records[limit-1].Name))
@@ -211,7 +215,7 @@ func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.Page)
 	return list, nil
 }
 
-// DeleteUser implements session.Users.
+// DeleteUser deletes a user and revokes the user's sessions. It requires role admin.
 func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (session.Meta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -224,7 +228,7 @@ func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (
 		return session.Meta{}, err
 	}
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{
-		Name: folded, Caller: p.authority(false, fsmpb.Role_ROLE_ADMIN),
+		Name: folded, Caller: p.logCaller(false, fsmpb.Role_ROLE_ADMIN),
 	}}})
 	if err != nil {
 		return session.Meta{}, err
@@ -232,11 +236,13 @@ func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (
 	return s.core.WriteMeta(index), nil
 }
 
-// Unlock implements session.Users.
+// Unlock resets the failed password attempts of a user or of a client address, so that throttled logins are accepted
+// again at once. w must name exactly one of the two (otherwise CodeInvalid). It returns the number of counters reset
+// and requires role admin.
 func (s *Service) Unlock(ctx context.Context, c session.Call, w session.WrongPasswords) (session.Unlocked, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	forget, err := s.forgetAttempts(w)
+	reset, err := s.unlockCommand(w)
 	if err != nil {
 		return session.Unlocked{}, err
 	}
@@ -244,17 +250,17 @@ func (s *Service) Unlock(ctx context.Context, c session.Call, w session.WrongPas
 	if err != nil {
 		return session.Unlocked{}, err
 	}
-	forget.Caller = p.authority(false, fsmpb.Role_ROLE_ADMIN)
-	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: forget}})
+	reset.Caller = p.logCaller(false, fsmpb.Role_ROLE_ADMIN)
+	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: reset}})
 	if err != nil {
 		return session.Unlocked{}, err
 	}
 	return session.Unlocked{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
 }
 
-func (s *Service) forgetAttempts(w session.WrongPasswords) (*fsmpb.ResetAttempts, error) {
+func (s *Service) unlockCommand(w session.WrongPasswords) (*fsmpb.ResetAttempts, error) {
 	if (w.User == "") != w.ClientAddress.IsValid() {
-		return nil, session.Invalid("user", "name either a user or a client_ip")
+		return nil, session.Invalid("user", "specify either a user or a client_ip")
 	}
 	if w.User == "" {
 		return &fsmpb.ResetAttempts{Address: addressBytes(w.ClientAddress)}, nil

@@ -7,10 +7,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// mayChangeUser authenticates the one who makes a change of a user: an admin, or the user itself for its own password.
-// For the own password the present one must be given, whoever asks: whoever found an open session must not make it
-// theirs for good.
-func (s *Service) mayChangeUser(
+// authorizeUserChange authorizes an admin, or a user who changes only their own password. Changing one's own password
+// always requires the current one, so that an attacker with an open session cannot take over the account.
+func (s *Service) authorizeUserChange(
 	ctx context.Context,
 	c session.Call,
 	ch session.UserChange,
@@ -25,29 +24,31 @@ func (s *Service) mayChangeUser(
 	onlyPassword := ch.Password != nil && put.Roles == nil && put.Policies == nil && put.Disabled == nil &&
 		ch.MD5Login == nil &&
 		ch.Name == nil
-	if !p.has(session.RoleAdmin) && !(own && onlyPassword) {
+	if !p.hasAnyRole(session.RoleAdmin) && !(own && onlyPassword) {
 		return nil, session.ErrNeedsRole(session.RoleAdmin)
 	}
 	if ch.CurrentPassword != nil && !(own && ch.Password != nil) {
 		return nil, session.Invalid(
 			"current_password",
-			"is taken together with a new password of the session's own user only",
+			"is accepted only together with a new password for the caller's own user",
 		)
 	}
-	if err := s.useCaller(ctx, p); err != nil {
+	if err := s.touchCaller(ctx, p); err != nil {
 		return nil, err
 	}
 	if !own || ch.Password == nil {
 		return p, nil
 	}
-	return p, s.provePassword(ctx, c, ch, put)
+	return p, s.verifyCurrentPassword(ctx, c, ch, put)
 }
 
-// provePassword checks the present password, as a log-in would: guesses are counted. It binds the change to the record
-// that it was checked against.
-func (s *Service) provePassword(ctx context.Context, c session.Call, ch session.UserChange, put *fsmpb.PutUser) error {
+// verifyCurrentPassword checks the current password like a login, including the throttle. It makes the change
+// conditional on the user version that was verified.
+func (s *Service) verifyCurrentPassword(
+	ctx context.Context, c session.Call, ch session.UserChange, put *fsmpb.PutUser,
+) error {
 	if ch.CurrentPassword == nil {
-		return session.Invalid("current_password", "the present password is needed to change one's own")
+		return session.Invalid("current_password", "the current password is required to change your own password")
 	}
 	if len(*ch.CurrentPassword) > session.MaxPasswordBytes {
 		return session.TooLarge("current_password", "a password has at most %d bytes", session.MaxPasswordBytes)
@@ -57,7 +58,7 @@ func (s *Service) provePassword(ctx context.Context, c session.Call, ch session.
 		return &session.Error{
 			Code:    session.CodeForbidden,
 			Field:   "password",
-			Message: "this user has no password here: change it where it is kept, or ask an admin for one",
+			Message: "this user has no password here: change it in the external directory, or ask an admin to set one",
 		}
 	}
 	checked, err := s.checkPassword(ctx, passwordCheck{user: put.Name, password: *ch.CurrentPassword, address: c.Address})
@@ -65,13 +66,13 @@ func (s *Service) provePassword(ctx context.Context, c session.Call, ch session.
 		return &session.Error{
 			Code:    session.CodeForbidden,
 			Field:   "current_password",
-			Message: "the present password is not right",
+			Message: "the current password is wrong",
 		}
 	}
 	if err != nil {
 		return err
 	}
-	s.passwordWasRight(ctx, checked.attempt)
+	s.confirmAttempt(ctx, checked.attempt)
 	if put.ExpectedVersion == nil {
 		put.ExpectedVersion = &checked.account.Version
 	}

@@ -12,14 +12,14 @@ import (
 func (s *Service) Preferences(ctx context.Context, c session.Call) (session.Preferences, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	t, err := s.target(ctx, c)
+	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
 		return session.Preferences{}, err
 	}
 	meta := s.core.ReadMeta(c, t.principal.point)
-	values := attributes(s.fsm.Preferences(t.record.User))
-	if t.principal.extends() {
-		_, index, err := s.useTarget(ctx, t, false)
+	values := plainAttributes(s.fsm.Preferences(t.record.User))
+	if t.principal.touchesSession() {
+		_, index, err := s.touchTarget(ctx, t, false)
 		if err != nil {
 			return session.Preferences{}, err
 		}
@@ -44,7 +44,7 @@ func (s *Service) PatchPreferences(
 	if c.Subject != nil {
 		return session.Checked{}, session.ErrMayNotPresent()
 	}
-	t, err := s.target(ctx, c) // a write for every guessed key would be a gift
+	t, err := s.resolveTarget(ctx, c) // read first, so that guessed keys cause no writes
 	if err != nil {
 		return session.Checked{}, err
 	}
@@ -52,12 +52,12 @@ func (s *Service) PatchPreferences(
 	result, index, err := s.core.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_PatchPreferences{PatchPreferences: &fsmpb.PatchPreferences{
-			KeyHash: hash[:], Address: addressBytes(c.Address), Changes: changes(patch), Validated: true,
+			KeyHash: hash[:], Address: addressBytes(c.Address), Changes: attributeChanges(patch), Validated: true,
 			MaxAttributesBytes: s.attributeQuota(),
 		}}},
 	)
 	if err != nil {
 		return session.Checked{}, err
 	}
-	return s.shown(fsm.RecordOf(result), s.core.WriteMeta(index), t.maySeeSealed())
+	return s.renderWithSealed(fsm.RecordOf(result), s.core.WriteMeta(index), t.maySeeSealed())
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// rightDigest tells whether a digest is the user's. A user without a verifier costs the same.
-func (s *Service) rightDigest(user fsm.UserRecord, d *session.Digest) (bool, error) {
+// digestMatches reports whether a digest matches the user's verifier. It takes the same time for a user without one.
+func (s *Service) digestMatches(user fsm.UserRecord, d *session.Digest) (bool, error) {
 	known := len(user.Verifier) > 0
 	stored := make([]byte, 16)
 	if known {
@@ -29,9 +29,9 @@ func (s *Service) rightDigest(user fsm.UserRecord, d *session.Digest) (bool, err
 	return auth.IsResponse(stored, d.Challenge, d.Response) && known, nil
 }
 
-// fillVerifier says what a change of a user means for log-ins by MD5: those need a seal key before they are allowed,
-// and a new password brings its verifier along. Where that cannot be sealed at the moment the password is changed
-// nevertheless, and the next log-in with it makes up for that.
+// fillVerifier sets the MD5 login fields of a user change. Enabling MD5 logins requires a seal key, and a new password
+// needs a new verifier. If that cannot be sealed now, the password still changes and the next password login creates
+// the verifier.
 func (s *Service) fillVerifier(ch session.UserChange, put *fsmpb.PutUser) error {
 	put.Md5Login = ch.MD5Login
 	wanted := ch.MD5Login != nil && *ch.MD5Login
@@ -49,7 +49,7 @@ func (s *Service) fillVerifier(ch session.UserChange, put *fsmpb.PutUser) error 
 	sealed, err := s.verifierAfter(ch, put)
 	if err != nil {
 		s.logger.Warn(
-			"a user's log-ins by MD5 have to wait for its next log-in with the password itself",
+			"MD5 logins are unavailable for this user until the next password login",
 			slog.String("user", put.Name),
 			slog.Any("error", err),
 		)
@@ -59,8 +59,8 @@ func (s *Service) fillVerifier(ch session.UserChange, put *fsmpb.PutUser) error 
 	return nil
 }
 
-// verifierAfter seals the MD5 of a user's password for a new password, a new name, or both; nil where there is none. A
-// verifier that was there is bound to the record that it was read from.
+// verifierAfter seals the MD5 of a user's password after a change of password or name; nil if there is none. Renaming a
+// verifier makes the change conditional on the user version that it was read from.
 func (s *Service) verifierAfter(ch session.UserChange, put *fsmpb.PutUser) ([]byte, error) {
 	if ch.Password != nil {
 		return s.sealing.SealVerifier(nameAfter(put), *ch.Password)
@@ -75,16 +75,15 @@ func (s *Service) verifierAfter(ch session.UserChange, put *fsmpb.PutUser) ([]by
 	return s.sealing.RenameVerifier(put.Name, put.NewName, user.Verifier)
 }
 
-// rehashIfNeeded stores what should be kept of a password that was just verified and is not: a hash of today's costs,
-// and the verifier of a user that may log in by MD5. It is done when the request has succeeded, and a failure is left
-// to the next one.
+// rehashIfNeeded upgrades what is stored for a just-verified password: an outdated hash, or a missing MD5 verifier. It
+// runs after the request has succeeded; after a failure the next login retries.
 func (s *Service) rehashIfNeeded(ctx context.Context, password string, checked checkedPassword) {
 	upgrade := &fsmpb.UpgradePassword{User: checked.account.Name, ExpectedVersion: checked.account.Version}
 	var err error
 	if checked.Outdated {
 		upgrade.PasswordHash, err = s.config.Hasher.Hash(ctx, password)
 	}
-	if err == nil && checked.account.MD5Login && len(checked.account.Verifier) == 0 && !checked.Outside {
+	if err == nil && checked.account.MD5Login && len(checked.account.Verifier) == 0 && !checked.External {
 		upgrade.Md5Verifier, err = s.sealing.SealVerifier(checked.account.Name, password)
 	}
 	if upgrade.PasswordHash != "" || len(upgrade.Md5Verifier) > 0 {
@@ -92,7 +91,7 @@ func (s *Service) rehashIfNeeded(ctx context.Context, password string, checked c
 	}
 	if err != nil {
 		s.logger.Debug(
-			"what is kept of a password was not brought up to date; the next log-in tries again",
+			"failed to upgrade a password hash or verifier; the next login retries",
 			slog.Any("error", err),
 		)
 	}

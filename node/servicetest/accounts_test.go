@@ -21,80 +21,82 @@ func disabling(e *env) {
 	e.user("ada")
 	e.user("bob")
 	i, bob := e.login("ada"), e.login("bob")
-	permanent := e.vouched(session.Login{User: "ada", Policy: "keys", Permanent: true})
+	permanent := e.trustedLogin(session.Login{User: "ada", Policy: "keys", Permanent: true})
 	if u, err := e.s.GetUser(e.Context(), e.admin, "ada"); err != nil || u.Sessions != 2 {
 		e.Errorf("the user has %d sessions, %v", u.Sessions, err)
 	}
 	e.update("disable", "ada", session.UserChange{Disabled: ptr(true)})
-	e.dead("of a disabled user", i)
-	e.dead("of a disabled user, permanent", permanent)
+	e.wantInvalid("of a disabled user", i)
+	e.wantInvalid("of a disabled user, permanent", permanent)
 	_, err := e.other.Login(
 		e.Context(),
-		session.Call{Address: home},
+		session.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: password("ada")},
 	)
-	e.code("log in disabled", err, session.CodeUnauthenticated)
-	_, err = e.other.Login(e.Context(), e.admin, session.Login{User: "ada", Vouched: true})
-	e.code("vouch for a disabled user", err, session.CodeForbidden)
+	e.wantCode("log in disabled", err, session.CodeUnauthenticated)
+	_, err = e.other.Login(e.Context(), e.admin, session.Login{User: "ada", Trusted: true})
+	e.wantCode("a trusted login of a disabled user", err, session.CodeForbidden)
 	e.update("enable", "ada", session.UserChange{Disabled: ptr(false)})
-	e.dead("after it was enabled again", i)
+	e.wantInvalid("after it was enabled again", i)
 	i = e.login("ada")
 	_, err = e.s.DeleteUser(e.Context(), e.admin, "ada")
 	e.ok("delete", err)
-	e.dead("of a deleted user", i)
+	e.wantInvalid("of a deleted user", i)
 	_, err = e.s.GetUser(e.Context(), e.admin, "ada")
-	e.code("get a deleted user", err, session.CodeNotFound)
+	e.wantCode("get a deleted user", err, session.CodeNotFound)
 	_, err = e.s.DeleteUser(e.Context(), e.admin, "ada")
-	e.code("delete it again", err, session.CodeNotFound)
-	e.alive("of another user", bob)
+	e.wantCode("delete it again", err, session.CodeNotFound)
+	e.wantValid("of another user", bob)
 }
 
 func passwordChange(e *env) {
 	e.policy("keys", session.PolicyChange{PermanentAllowed: ptr(true)})
 	e.user("ada")
 	own, second := e.login("ada"), e.login("ada")
-	permanent := e.vouched(session.Login{User: "ada", Policy: "keys", Permanent: true})
+	permanent := e.trustedLogin(session.Login{User: "ada", Policy: "keys", Permanent: true})
 	change := func(ch session.UserChange) error {
 		_, err := e.s.UpdateUser(e.Context(), with(own), "ada", ch)
 		return err
 	}
-	e.code("without the present one", change(session.UserChange{Password: ptr("another password")}), session.CodeInvalid)
-	e.code(
+	e.wantCode("without the present one", change(session.UserChange{Password: ptr("another password")}),
+		session.CodeInvalid)
+	e.wantCode(
 		"with a wrong one",
 		change(session.UserChange{Password: ptr("another password"), CurrentPassword: ptr("wrong")}),
 		session.CodeForbidden,
 	)
-	e.code(
+	e.wantCode(
 		"and a role",
 		change(session.UserChange{Password: ptr("another password"), Roles: &[]session.Role{session.RoleAdmin}}),
 		session.CodeForbidden,
 	)
-	e.code(
+	e.wantCode(
 		"too short",
 		change(session.UserChange{Password: ptr("short"), CurrentPassword: ptr(password("ada"))}),
 		session.CodeInvalid,
 	)
 	_, err := e.s.UpdateUser(e.Context(), with(own), "admin", session.UserChange{Password: ptr("another password")})
-	e.code("another user's", err, session.CodeForbidden)
-	e.alive("before", second)
+	e.wantCode("another user's", err, session.CodeForbidden)
+	e.wantValid("before", second)
 	e.ok(
 		"change the own password",
 		change(session.UserChange{Password: ptr("another password"), CurrentPassword: ptr(password("ada"))}),
 	)
-	e.alive("the session that changed it", own)
-	e.dead("the other one", second)
-	e.alive("a permanent one", permanent)
-	_, err = e.s.Login(e.Context(), session.Call{Address: home}, session.Login{User: "ada", Password: password("ada")})
-	e.code("with the old password", err, session.CodeUnauthenticated)
+	e.wantValid("the session that changed it", own)
+	e.wantInvalid("the other one", second)
+	e.wantValid("a permanent one", permanent)
+	_, err = e.s.Login(e.Context(), session.Call{Address: clientAddr},
+		session.Login{User: "ada", Password: password("ada")})
+	e.wantCode("with the old password", err, session.CodeUnauthenticated)
 	_, err = e.other.Login(
 		e.Context(),
-		session.Call{Address: home},
+		session.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: "another password"},
 	)
 	e.ok("with the new password", err)
-	e.update("the admin changes it", "ada", session.UserChange{Password: ptr(password("ada")), EndPermanent: true})
-	e.dead("after the admin's change", own)
-	e.dead("permanent, after the admin's change", permanent)
+	e.update("the admin changes it", "ada", session.UserChange{Password: ptr(password("ada")), RevokePermanent: true})
+	e.wantInvalid("after the admin's change", own)
+	e.wantInvalid("permanent, after the admin's change", permanent)
 }
 
 func lastAdmin(e *env) {
@@ -102,20 +104,20 @@ func lastAdmin(e *env) {
 		"disable": {Disabled: ptr(true)}, "demote": {Roles: &[]session.Role{session.RoleUser}},
 	} {
 		_, err := e.s.UpdateUser(e.Context(), e.admin, "admin", ch)
-		e.code(what+" the last admin", err, session.CodeConflict)
+		e.wantCode(what+" the last admin", err, session.CodeConflict)
 	}
 	_, err := e.s.DeleteUser(e.Context(), e.admin, "admin")
-	e.code("delete the last admin", err, session.CodeConflict)
+	e.wantCode("delete the last admin", err, session.CodeConflict)
 	e.newUser(session.NewUser{Name: "off", Roles: []session.Role{session.RoleAdmin}, Disabled: true})
 	_, err = e.s.DeleteUser(e.Context(), e.admin, "admin")
-	e.code("delete the last enabled admin", err, session.CodeConflict)
+	e.wantCode("delete the last enabled admin", err, session.CodeConflict)
 	e.user("root", session.RoleAdmin)
 	e.update("demote with another one there", "admin", session.UserChange{Roles: &[]session.Role{session.RoleUser}})
 	_, err = e.other.ListUsers(e.Context(), e.admin, session.Page{})
-	e.code("the old admin", err, session.CodeForbidden)
+	e.wantCode("the old admin", err, session.CodeForbidden)
 	root := with(e.login("root"))
 	_, err = e.s.UpdateUser(e.Context(), root, "root", session.UserChange{Disabled: ptr(true)})
-	e.code("disable the last admin", err, session.CodeConflict)
+	e.wantCode("disable the last admin", err, session.CodeConflict)
 }
 
 func accountVersions(e *env) {
@@ -144,9 +146,9 @@ func accountVersions(e *env) {
 		"ada",
 		session.UserChange{Disabled: ptr(true), IfMatch: &made.Version},
 	)
-	e.code("an old version", err, session.CodeVersionMismatch)
-	_, err = e.s.UpdateUser(e.Context(), e.admin, "nobody", session.UserChange{Disabled: ptr(true)})
-	e.code("an unknown user", err, session.CodeNotFound)
+	e.wantCode("an old version", err, session.CodeVersionMismatch)
+	_, err = e.s.UpdateUser(e.Context(), e.admin, "unknown", session.UserChange{Disabled: ptr(true)})
+	e.wantCode("an unknown user", err, session.CodeNotFound)
 	got, err := e.other.GetUser(e.Context(), e.admin, "ADA")
 	e.ok("get", err)
 	if got.Version != changed.Version {
@@ -162,7 +164,7 @@ func accountVersions(e *env) {
 	for i := range 7 {
 		e.newUser(session.NewUser{Name: fmt.Sprintf("u%d", i)})
 	}
-	e.under("shell", "")
+	e.loginUnder("shell", "")
 	for cursor := ""; ; {
 		list, err := e.s.ListUsers(e.Context(), e.admin, session.Page{Limit: 3, Cursor: cursor})
 		e.ok("list users", err)
@@ -200,9 +202,9 @@ func policyVersions(e *env) {
 		"web",
 		session.PolicyChange{AbsoluteLifetime: ptr(time.Hour), IfMatch: &made.Version},
 	)
-	e.code("an old version", err, session.CodeVersionMismatch)
+	e.wantCode("an old version", err, session.CodeVersionMismatch)
 	_, err = e.s.PatchPolicy(e.Context(), e.admin, "missing", session.PolicyChange{})
-	e.code("an unknown policy", err, session.CodeNotFound)
+	e.wantCode("an unknown policy", err, session.CodeNotFound)
 	replaced := e.policy("web", session.PolicyChange{})
 	if replaced.IdleTimeout != session.DefaultIdleTimeout || replaced.AbsoluteLifetime != session.DefaultAbsoluteLifetime {
 		e.Errorf("replaced %+v", replaced)
@@ -223,7 +225,7 @@ func policyVersions(e *env) {
 	}
 	e.user("ada")
 	_, err = e.s.PutPolicy(e.Context(), with(e.login("ada")), "web", session.PolicyChange{})
-	e.code("a user changes policies", err, session.CodeForbidden)
+	e.wantCode("a user changes policies", err, session.CodeForbidden)
 }
 
 func policiesInUse(e *env) {
@@ -231,15 +233,15 @@ func policiesInUse(e *env) {
 	e.policy("free", session.PolicyChange{})
 	e.policy("named", session.PolicyChange{})
 	e.newUser(session.NewUser{Name: "bob", Policies: []string{"named"}})
-	i := e.under("ada", "web")
+	i := e.loginUnder("ada", "web")
 	for _, name := range []string{"web", "named", session.DefaultPolicyName} {
 		_, err := e.s.DeletePolicy(e.Context(), e.admin, name)
-		e.code("delete "+name, err, session.CodeConflict)
+		e.wantCode("delete "+name, err, session.CodeConflict)
 	}
 	_, err := e.s.DeletePolicy(e.Context(), e.admin, "free")
-	e.ok("delete what nobody has", err)
+	e.ok("delete an unused policy", err)
 	_, err = e.s.DeletePolicy(e.Context(), e.admin, "free")
-	e.code("delete it again", err, session.CodeNotFound)
+	e.wantCode("delete it again", err, session.CodeNotFound)
 	_, err = e.s.Logout(e.Context(), with(i))
 	e.ok("log out", err)
 	testutil.Eventually(e, "deletion after the last session has ended", func() bool {

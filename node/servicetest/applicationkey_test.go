@@ -15,7 +15,7 @@ func applicationKeysAreUnknownElsewhere(e *env) {
 	issued := session.Issued{Key: created.Key}
 
 	for name, call := range e.sessionCalls() {
-		e.code(name+" as the caller", call(session.Call{Key: created.Key}), session.CodeUnauthenticated)
+		e.wantCode(name+" as the caller", call(session.Call{Key: created.Key}), session.CodeUnauthenticated)
 		want := call(e.asAdmin(revoked))
 		if got := call(e.asAdmin(issued)); got == nil || session.CodeOf(got) != session.CodeOf(want) {
 			e.Errorf("%s as the subject: got %v, want %v", name, got, want)
@@ -23,15 +23,15 @@ func applicationKeysAreUnknownElsewhere(e *env) {
 	}
 	_, err = e.other.ListSessions(e.Context(), session.Call{Key: created.Key}, session.Filter{User: "shop"},
 		session.Page{})
-	e.code("list the application's keys", err, session.CodeUnauthenticated)
+	e.wantCode("list the application's keys", err, session.CodeUnauthenticated)
 	_, err = e.other.RevokeUserSessions(e.Context(), session.Call{Key: created.Key}, "shop", session.UserSessions{})
-	e.code("revoke the application's keys", err, session.CodeUnauthenticated)
+	e.wantCode("revoke the application's keys", err, session.CodeUnauthenticated)
 
 	for _, c := range []session.Call{{Key: created.Key}, e.asAdmin(issued)} {
 		_, err = e.other.Logout(e.Context(), c)
 		e.ok("log out, which ignores unknown keys", err)
 	}
-	e.loginWith(e.asAdmin(issued), session.Login{User: "ada", Vouched: true}) // would replace a user's session
+	e.loginWith(e.asAdmin(issued), session.Login{User: "ada", Trusted: true}) // would replace a user's session
 	_, err = e.s.OpenKeyspace(e.Context(), session.Call{Key: created.Key}, "shop")
 	e.ok("open the application afterwards", err)
 }
@@ -42,7 +42,7 @@ func (e *env) sessionCalls() map[string]func(session.Call) error {
 	errorOf := func(_ any, err error) error { return err }
 	return map[string]func(session.Call) error{
 		"check":    func(c session.Call) error { return errorOf(s.Check(ctx, c)) },
-		"look":     func(c session.Call) error { return errorOf(s.Look(ctx, c)) },
+		"look":     func(c session.Call) error { return errorOf(s.Peek(ctx, c)) },
 		"touch":    func(c session.Call) error { return errorOf(s.Touch(ctx, c)) },
 		"rotate":   func(c session.Call) error { return errorOf(s.Rotate(ctx, c)) },
 		"delegate": func(c session.Call) error { return errorOf(s.Delegate(ctx, c, session.Delegation{Label: "a"})) },

@@ -11,39 +11,39 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// application makes one and opens it at each service.
+// application creates an application and opens its keyspace at each service.
 func (e *env) application(a session.Application) (session.NewApplication, []session.Keyspace) {
 	e.Helper()
 	made, err := e.s.CreateApplication(e.Context(), e.admin, a)
 	e.ok("make application "+a.Name, err)
 	opened := make([]session.Keyspace, len(e.services))
 	for i, s := range e.services {
-		opened[i], err = s.OpenKeyspace(e.Context(), session.Call{Key: made.Key, Address: home}, a.Name)
+		opened[i], err = s.OpenKeyspace(e.Context(), session.Call{Key: made.Key, Address: clientAddr}, a.Name)
 		e.ok("open application "+a.Name, err)
 	}
 	return made, opened
 }
 
-// keeper is an application at one service, as a session library sees it.
-type keeper struct {
+// appClient is an application's connection to one service, as a session library uses it.
+type appClient struct {
 	*env
 	conn session.Keyspace
 	key  session.Key
 }
 
-// keepers are an application at two of the services, or twice at the only one.
-func (e *env) keepers(a session.Application) (one, other keeper) {
+// appClients creates an application and connects it to two services, or twice to the only one.
+func (e *env) appClients(a session.Application) (one, other appClient) {
 	a.SessionPatterns = []string{"sess:{id}"}
 	made, opened := e.application(a)
-	return keeper{e, opened[0], made.Key}, keeper{e, opened[len(opened)-1].Clone(), made.Key}
+	return appClient{e, opened[0], made.Key}, appClient{e, opened[len(opened)-1].Clone(), made.Key}
 }
 
-func (k keeper) try(words ...string) session.TransactionResult {
+func (k appClient) try(words ...string) session.TransactionResult {
 	tx := session.Transaction{Commands: []session.Command{{Name: words[0], Args: words[1:]}}}
 	return k.conn.Exec(k.Context(), []session.Transaction{tx})[0]
 }
 
-func (k keeper) do(words ...string) keyspace.Reply {
+func (k appClient) do(words ...string) keyspace.Reply {
 	k.Helper()
 	r := k.try(words...)
 	if r.Err != nil || r.Replies[0].Kind == keyspace.KindError {
@@ -52,14 +52,14 @@ func (k keeper) do(words ...string) keyspace.Reply {
 	return r.Replies[0]
 }
 
-func (k keeper) expect(want string, words ...string) {
+func (k appClient) expect(want string, words ...string) {
 	k.Helper()
 	if got := keyspacetest.Format(k.do(words...)); got != want {
 		k.Errorf("%q: got %s, want %s", words, got, want)
 	}
 }
 
-func (k keeper) want(what, name, text string) {
+func (k appClient) want(what, name, text string) {
 	k.Helper()
 	got := k.do("get", "sess:"+name)
 	if got.IsNull() != (text == "") || text != "" && !strings.HasPrefix(got.Str, `{"text":"`+text+`"`) {
@@ -72,13 +72,13 @@ func sessionValue(text, user string) string {
 }
 
 // set saves a session for half an hour.
-func (k keeper) set(name, text, user string) {
+func (k appClient) set(name, text, user string) {
 	k.Helper()
 	k.do("set", "sess:"+name, sessionValue(text, user), "ex", "1800")
 }
 
 func applicationsKeepSessions(e *env) {
-	one, other := e.keepers(session.Application{Name: "Shop"})
+	one, other := e.appClients(session.Application{Name: "Shop"})
 	one.want("nothing yet", "a", "")
 	one.set("a", "first", "")
 	other.want("saved", "a", "first")
@@ -103,10 +103,10 @@ func applicationsKeepSessions(e *env) {
 	one.expect("2", "evalsha", sha, "1", "n")
 }
 
-// An application sees its own keys alone.
-func applicationsAreApart(e *env) {
-	shop, _ := e.keepers(session.Application{Name: "shop"})
-	forum, _ := e.keepers(session.Application{Name: "forum"})
+// An application sees only its own keys.
+func applicationsAreIsolated(e *env) {
+	shop, _ := e.appClients(session.Application{Name: "shop"})
+	forum, _ := e.appClients(session.Application{Name: "forum"})
 	shop.set("a", "of the shop", "")
 	shop.do("set", "plain", "x")
 	forum.expect("0", "exists", "sess:a", "plain", shop.do("keys", "sess:*").Elems[0].Str)
@@ -114,40 +114,40 @@ func applicationsAreApart(e *env) {
 	shop.want("of another database", "a", "")
 
 	_, err := e.s.OpenKeyspace(e.Context(), session.Call{Key: shop.key}, "forum")
-	e.code("open another application", err, session.CodeUnauthenticated)
+	e.wantCode("open another application", err, session.CodeUnauthenticated)
 	_, err = e.s.OpenKeyspace(e.Context(), e.admin, "")
-	e.code("open with an admin's key", err, session.CodeUnauthenticated)
+	e.wantCode("open with an admin's key", err, session.CodeUnauthenticated)
 	_, err = e.s.OpenKeyspace(e.Context(), session.Call{Key: shop.key}, "")
 	e.ok("open without a name", err)
 }
 
-// What a library sends on every request is not written while it changes nothing.
-func applicationUses(e *env) {
-	one, other := e.keepers(session.Application{Name: "shop"})
+// The commands that a library sends on every request cause no writes while they change nothing.
+func applicationTouches(e *env) {
+	one, other := e.appClients(session.Application{Name: "shop"})
 	one.set("a", "text", "")
 	one.do("set", "lock", "mine", "ex", "3600")
 	before := one.do("pexpiretime", "sess:a").Int
-	e.pass(time.Second)
+	e.advance(time.Second)
 	one.expect("1", "expire", "sess:a", "1800")
 	one.set("a", "text", "")
 	one.expect(fmt.Sprint(before), "pexpiretime", "sess:a")
 	for _, locked := range []string{"1", "1", "0", "0"} { // two hours of uses, at alternate services
-		e.pass(29 * time.Minute)
+		e.advance(29 * time.Minute)
 		other.expect(locked, "exists", "lock")
 		other.expect("1", "expire", "sess:a", "1800")
 		one, other = other, one
 	}
 	one.want("used for two hours", "a", "text")
-	e.pass(32 * time.Minute)
+	e.advance(32 * time.Minute)
 	one.want("not used for longer than its TTL", "a", "")
 	one.expect("0", "expire", "sess:a", "1800")
 }
 
 // A request in flight during a logout restores no session. The next login under the same key is stored only if the
 // library reuses ids.
-func applicationLogOutIsFinal(e *env) {
+func applicationLogoutIsFinal(e *env) {
 	for framework, nextLogin := range map[string]string{"json": "ann again", "express": ""} {
-		one, other := e.keepers(session.Application{Name: framework, Framework: framework, UserField: "passport.user"})
+		one, other := e.appClients(session.Application{Name: framework, Framework: framework, UserField: "passport.user"})
 		one.set("a", "ann", "ann")
 		one.want(framework+": loaded", "a", "ann")
 		other.do("del", "sess:a")
@@ -158,20 +158,20 @@ func applicationLogOutIsFinal(e *env) {
 	}
 }
 
-// A person is listed with its sessions of all applications that share a table of users, and ends with them.
-func personsOfApplications(e *env) {
-	shop, _ := e.keepers(session.Application{Name: "shop", People: "customers"})
-	forum, _ := e.keepers(session.Application{Name: "forum", People: "customers"})
-	other, _ := e.keepers(session.Application{Name: "other"})
+// An application user is listed and revoked with the sessions of all applications that share a realm.
+func applicationUsers(e *env) {
+	shop, _ := e.appClients(session.Application{Name: "shop", Realm: "customers"})
+	forum, _ := e.appClients(session.Application{Name: "forum", Realm: "customers"})
+	other, _ := e.appClients(session.Application{Name: "other"})
 	shop.set("a", "1", "Ann")
 	forum.set("b", "2", "Ann")
 	other.set("c", "3", "Ann")
 	shop.set("v", "4", "")
-	e.wantOwners("the person's", session.Filter{User: "CUSTOMERS/Ann"}, "shop customers/Ann", "forum customers/Ann")
+	e.wantOwners("the user's", session.Filter{User: "CUSTOMERS/Ann"}, "shop customers/Ann", "forum customers/Ann")
 	e.wantOwners("another spelling", session.Filter{User: "customers/ann"})
 	e.wantOwners("another table's", session.Filter{User: "other/Ann"}, "other other/Ann")
-	e.wantOwners("visitors", session.Filter{User: "shop/"}, "shop visitor")
-	e.wantOwners("an application's", session.Filter{Application: "Shop"}, "shop customers/Ann", "shop visitor")
+	e.wantOwners("anonymous", session.Filter{User: "shop/"}, "shop anonymous")
+	e.wantOwners("an application's", session.Filter{Application: "Shop"}, "shop customers/Ann", "shop anonymous")
 
 	revoked, err := e.s.RevokeUserSessions(e.Context(), e.admin, "customers/Ann", session.UserSessions{})
 	if err != nil || revoked.Count != 2 {
@@ -179,7 +179,7 @@ func personsOfApplications(e *env) {
 	}
 	shop.want("logged out of the shop", "a", "")
 	forum.want("logged out of the forum", "b", "")
-	other.want("somebody else's", "c", "3")
+	other.want("another user's", "c", "3")
 	revoked, err = e.s.RevokeSessions(e.Context(), e.admin, session.Filter{User: "other/Ann"})
 	if err != nil || revoked.Count != 1 {
 		e.Errorf("revoked %d by a filter, %v; want 1", revoked.Count, err)
@@ -194,8 +194,8 @@ func (e *env) wantOwners(what string, f session.Filter, want ...string) {
 	var got []string
 	for _, s := range list.Items {
 		owner := s.User
-		if s.Visitor {
-			owner += "visitor"
+		if s.Anonymous {
+			owner += "anonymous"
 		}
 		got = append(got, s.Application+" "+owner)
 	}
@@ -204,11 +204,11 @@ func (e *env) wantOwners(what string, f session.Filter, want ...string) {
 	}
 }
 
-func disabledPersons(e *env) {
-	shop, _ := e.keepers(session.Application{Name: "shop"})
+func disabledAppUsers(e *env) {
+	shop, _ := e.appClients(session.Application{Name: "shop"})
 	shop.set("a", "1", "42")
 	_, err := e.s.UpdateUser(e.Context(), e.admin, "shop/42", session.UserChange{Disabled: ptr(true)})
-	e.ok("disable a person", err)
+	e.ok("disable an application user", err)
 	shop.want("disabled", "a", "")
 	if err := shop.try("set", "sess:b", sessionValue("1", "42")).Err; !strings.HasPrefix(fmt.Sprint(err), "NOPERM") {
 		e.Errorf("a login of a disabled user: got %v", err)
@@ -218,7 +218,7 @@ func disabledPersons(e *env) {
 		e.Errorf("got %+v, %v", got, err)
 	}
 	_, err = e.s.UpdateUser(e.Context(), e.admin, "shop/42", session.UserChange{Disabled: ptr(false)})
-	e.ok("enable a person", err)
+	e.ok("enable an application user", err)
 	shop.set("b", "1", "42")
 
 	for what, change := range map[string]session.UserChange{
@@ -226,18 +226,18 @@ func disabledPersons(e *env) {
 		"a name": {Name: ptr("ann")}, "nothing": {},
 	} {
 		_, err := e.s.UpdateUser(e.Context(), e.admin, "shop/42", change)
-		e.code("give a person "+what, err, session.CodeInvalid)
+		e.wantCode("give an application user "+what, err, session.CodeInvalid)
 	}
 	_, err = e.s.UpdateUser(e.Context(), e.admin, "shop/", session.UserChange{Disabled: ptr(true)})
-	e.code("disable visitors", err, session.CodeInvalid)
+	e.wantCode("disable anonymous users", err, session.CodeInvalid)
 	_, err = e.s.CreateUser(e.Context(), e.admin, session.NewUser{Name: "shop/43"})
-	e.code("make an account like a person's", err, session.CodeInvalid)
-	_, err = e.s.Login(e.Context(), e.admin, session.Login{User: "shop/43", Vouched: true})
-	e.code("vouch for a person", err, session.CodeInvalid)
+	e.wantCode("create an account named like an application user", err, session.CodeInvalid)
+	_, err = e.s.Login(e.Context(), e.admin, session.Login{User: "shop/43", Trusted: true})
+	e.wantCode("a trusted login of an application user", err, session.CodeInvalid)
 }
 
 func listsOfValues(e *env) {
-	one, other := e.keepers(session.Application{Name: "shop"})
+	one, other := e.appClients(session.Application{Name: "shop"})
 	const sessions = 25
 	for i := range sessions {
 		one.set(fmt.Sprint(i), fmt.Sprint(i), "")
@@ -266,33 +266,33 @@ func administeredApplications(e *env) {
 		e.Errorf("made %+v", made)
 	}
 	_, err := e.s.CreateApplication(e.Context(), e.admin, session.Application{Name: "SHOP"})
-	e.code("make it twice", err, session.CodeExists)
+	e.wantCode("make it twice", err, session.CodeExists)
 	_, err = e.s.CreateApplication(e.Context(), e.admin, session.Application{Name: "x", Policy: "missing"})
-	e.code("under a policy that there is not", err, session.CodeNotFound)
+	e.wantCode("under a policy that there is not", err, session.CodeNotFound)
 	_, err = e.s.CreateApplication(e.Context(), session.Call{Key: made.Key}, session.Application{Name: "forum"})
-	e.code("an application makes another one", err, session.CodeUnauthenticated)
-	_, err = e.s.Login(e.Context(), session.Call{Key: made.Key}, session.Login{User: "ada", Vouched: true})
-	e.code("an application logs somebody in without a password", err, session.CodeUnauthenticated)
+	e.wantCode("an application makes another one", err, session.CodeUnauthenticated)
+	_, err = e.s.Login(e.Context(), session.Call{Key: made.Key}, session.Login{User: "ada", Trusted: true})
+	e.wantCode("an application attempts a trusted login", err, session.CodeUnauthenticated)
 
 	changed := made.Application
-	changed.People = "customers"
+	changed.Realm = "customers"
 	a, _, err := e.other.UpdateApplication(e.Context(), e.admin, changed)
-	if err != nil || a.People != "customers" || !slices.Equal(a.SessionPatterns, made.SessionPatterns) {
+	if err != nil || a.Realm != "customers" || !slices.Equal(a.SessionPatterns, made.SessionPatterns) {
 		e.Errorf("changed: %+v, %v", a, err)
 	}
 	second, err := e.other.IssueApplicationKey(e.Context(), e.admin, "shop")
 	e.ok("issue another key", err)
-	if second.Key == made.Key || second.People != "customers" {
+	if second.Key == made.Key || second.Realm != "customers" {
 		e.Errorf("got %+v", second.Application)
 	}
 	_, err = e.s.OpenKeyspace(e.Context(), session.Call{Key: second.Key}, "shop")
 	e.ok("open with the second key", err)
 	all, _, err := e.other.ListApplications(e.Context(), e.admin)
-	if err != nil || len(all) != 1 || all[0].People != "customers" {
+	if err != nil || len(all) != 1 || all[0].Realm != "customers" {
 		e.Errorf("listed %+v, %v", all, err)
 	}
 
-	shop := keeper{e, opened[0], made.Key}
+	shop := appClient{e, opened[0], made.Key}
 	shop.do("set", "plain", "x", "ex", "60")
 	shop.set("a", "1", "42")
 	shop.set("b", "2", "")
@@ -300,10 +300,10 @@ func administeredApplications(e *env) {
 	if err != nil || revoked.Count != 2 {
 		e.Errorf("deleted with %d sessions, %v; want 2", revoked.Count, err)
 	}
-	e.code("read after that", shop.try("get", "plain").Err, session.CodeUnauthenticated)
-	e.code("write after that", shop.try("set", "plain", "y").Err, session.CodeUnauthenticated)
+	e.wantCode("read after that", shop.try("get", "plain").Err, session.CodeUnauthenticated)
+	e.wantCode("write after that", shop.try("set", "plain", "y").Err, session.CodeUnauthenticated)
 	_, _, err = e.s.GetApplication(e.Context(), e.admin, "shop")
-	e.code("show it after that", err, session.CodeNotFound)
-	shop, _ = e.keepers(session.Application{Name: "shop"}) // the name is free
+	e.wantCode("show it after that", err, session.CodeNotFound)
+	shop, _ = e.appClients(session.Application{Name: "shop"}) // the name is free
 	shop.expect("0", "dbsize")
 }

@@ -12,11 +12,11 @@ import (
 // asAdmin presents a session's key through the admin, who may write attributes.
 func (e *env) asAdmin(i session.Issued) session.Call {
 	c := e.admin
-	c.Subject = &session.Presented{Key: i.Key, Address: home}
+	c.Subject = &session.Presented{Key: i.Key, Address: clientAddr}
 	return c
 }
 
-// letBearersWrite lets users bring attributes to their log-ins under a policy.
+// letBearersWrite lets users supply attributes with their logins under a policy.
 func (e *env) letBearersWrite(policy string) {
 	e.Helper()
 	_, err := e.s.PatchPolicy(
@@ -29,7 +29,7 @@ func (e *env) letBearersWrite(policy string) {
 }
 
 func attributesMerge(e *env) {
-	i := e.vouched(
+	i := e.trustedLogin(
 		session.Login{
 			User: "ada",
 			Attributes: values(
@@ -47,7 +47,7 @@ func attributesMerge(e *env) {
 		},
 	)
 	e.wantAttributes(
-		"at log-in",
+		"at login",
 		i.Attributes,
 		`{"a":1,"b":{"a":[1,2],"z":1},"big":12345678901234567890,"html":"\u003c\u0026\u003e"}`,
 	)
@@ -71,14 +71,14 @@ func attributesMerge(e *env) {
 		e.Errorf("nothing has changed, and the version is %d after %d", same.AttributesVersion, c.AttributesVersion)
 	}
 	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("b", "3"), &i.AttributesVersion)
-	e.code("If-Match of an old version", err, session.CodeVersionMismatch)
+	e.wantCode("If-Match of an old version", err, session.CodeVersionMismatch)
 	c, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("b", "3"), &same.AttributesVersion)
 	e.ok("If-Match of the present version", err)
-	e.wantAttributes("after it", e.alive("a look", i).Attributes, text(c.Attributes))
+	e.wantAttributes("after it", e.wantValid("a look", i).Attributes, text(c.Attributes))
 }
 
 func attributeLimits(e *env) {
-	i := e.vouched(session.Login{User: "ada"})
+	i := e.trustedLogin(session.Login{User: "ada"})
 	many := session.AttributePatch{}
 	for n := range session.MaxAttributes {
 		many[fmt.Sprint(n)] = json.RawMessage("1")
@@ -86,20 +86,20 @@ func attributeLimits(e *env) {
 	_, err := e.s.PatchAttributes(e.Context(), e.asAdmin(i), many, nil)
 	e.ok("as many as allowed", err)
 	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("more", "1"), nil)
-	e.code("one more", err, session.CodeTooLarge)
+	e.wantCode("one more", err, session.CodeTooLarge)
 	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("more", "1", "0", "null"), nil)
 	e.ok("one in the place of another", err)
 	value := func(bytes int) string { return `"` + strings.Repeat("x", bytes-2) + `"` }
-	i = e.vouched(session.Login{User: "ada"})
+	i = e.trustedLogin(session.Login{User: "ada"})
 	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("a", value(session.DefaultAttributeBytes+1)), nil)
-	e.code("a value too long", err, session.CodeTooLarge)
+	e.wantCode("a value too long", err, session.CodeTooLarge)
 	for _, name := range []string{"a", "b", "c"} {
 		_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf(name, value(session.DefaultAttributeBytes)), nil)
 		e.ok("a value as long as allowed", err)
 	}
 	rest := session.DefaultAttributesBytes - 3*(session.DefaultAttributeBytes+1) - 1
 	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("d", value(rest+1)), nil)
-	e.code("too many bytes in all", err, session.CodeTooLarge)
+	e.wantCode("too many bytes in all", err, session.CodeTooLarge)
 	c, err := e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("d", value(rest)), nil)
 	e.ok("as many bytes as allowed", err)
 	if len(c.Attributes) != 4 {
@@ -111,11 +111,11 @@ func attributeWriters(e *env) {
 	e.policy("own", session.PolicyChange{AttributesWrite: ptr(session.WriteByBearer)})
 	e.user("app", session.RoleService)
 	app := e.login("app")
-	byService, byBearer := e.vouched(session.Login{User: "ada"}), e.under("ada", "own")
+	byService, byBearer := e.trustedLogin(session.Login{User: "ada"}), e.loginUnder("ada", "own")
 	_, err := e.s.PatchAttributes(e.Context(), with(byService), patchOf("a", "1"), nil)
-	e.code("the bearer, where services write", err, session.CodeForbidden)
+	e.wantCode("the bearer, where services write", err, session.CodeForbidden)
 	_, err = e.s.SealAttributes(e.Context(), with(byService), patchOf("a", "1"), nil)
-	e.code("the bearer seals, where services write", err, session.CodeForbidden)
+	e.wantCode("the bearer seals, where services write", err, session.CodeForbidden)
 	_, err = e.s.PatchAttributes(e.Context(), with(byBearer), patchOf("a", "1"), nil)
 	e.ok("the bearer, where it may", err)
 	_, err = e.s.PatchAttributes(e.Context(), with(app), patchOf("a", "1"), nil)
@@ -126,36 +126,36 @@ func attributeWriters(e *env) {
 	e.ok("a service, a user's", err)
 }
 
-// broughtAttributes: attributes_write holds at log-in, too, whatever kind of attributes it is and though a session of
-// the same user is replaced.
-func broughtAttributes(e *env) {
+// attributes_write also applies at login, to every kind of attribute, even if the login replaces a session of the same
+// user.
+func loginAttributes(e *env) {
 	e.policy("own", session.PolicyChange{AttributesWrite: ptr(session.WriteByBearer)})
 	e.newUser(
 		session.NewUser{Name: "ada", Password: password("ada"), Policies: []string{session.DefaultPolicyName, "own"}},
 	)
 	e.user("app", session.RoleService)
 	app := with(e.login("app"))
-	first := e.vouched(session.Login{User: "ada", Attributes: values("role", `"guest"`)})
+	first := e.trustedLogin(session.Login{User: "ada", Attributes: values("role", `"guest"`)})
 	boss := values("role", `"boss"`)
 	for what, l := range map[string]session.Login{"in the clear": {Attributes: boss}, "sealed": {Sealed: boss}} {
-		for who, c := range map[string]session.Call{"a user": {Address: home}, "a user over its session": with(first)} {
+		for who, c := range map[string]session.Call{"a user": {Address: clientAddr}, "a user over its session": with(first)} {
 			l.User, l.Password = "ada", password("ada")
 			_, err := e.s.Login(e.Context(), c, l)
-			e.code(who+" brings attributes "+what, err, session.CodeForbidden)
+			e.wantCode(who+" brings attributes "+what, err, session.CodeForbidden)
 			if err != nil && !strings.Contains(err.Error(), "attributes_write") {
-				e.Errorf("the refusal does not name the policy's setting: %v", err)
+				e.Errorf("the error does not name the policy's setting: %v", err)
 			}
 		}
 	}
-	e.wantAttributes("of the session before", e.alive("after refusals", first).Attributes, `{"role":"guest"}`)
+	e.wantAttributes("of the session before", e.wantValid("after rejections", first).Attributes, `{"role":"guest"}`)
 	through := app
-	through.Subject = &session.Presented{Key: first.Key, Address: home}
+	through.Subject = &session.Presented{Key: first.Key, Address: clientAddr}
 	second, err := e.s.Login(e.Context(), through, session.Login{User: "ada", Password: password("ada"), Attributes: boss})
 	e.ok("a service that sends the user's password", err)
 	e.wantAttributes("the service's", second.Attributes, `{"role":"boss"}`)
 	third, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: home},
+		session.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: password("ada"), Policy: "own", Attributes: boss},
 	)
 	e.ok("a user, where it may", err)
@@ -168,7 +168,7 @@ func broughtAttributes(e *env) {
 	e.wantAttributes("what the user wrote does not become the service's", fourth.Attributes, `{}`)
 	_, err = e.s.Login(
 		e.Context(),
-		session.Call{Address: home},
+		session.Call{Address: clientAddr},
 		session.Login{User: "app", Password: password("app"), Attributes: boss},
 	)
 	e.ok("a service for itself", err)
@@ -180,24 +180,24 @@ func sealedAttributes(e *env) {
 	i, err := e.s.Login(
 		e.Context(),
 		app,
-		session.Login{User: "ada", Vouched: true, Attributes: values("open", "1"), Sealed: values("secret", `"sesame"`)},
+		session.Login{User: "ada", Trusted: true, Attributes: values("open", "1"), Sealed: values("secret", `"sesame"`)},
 	)
 	e.ok("log in with sealed attributes", err)
 	e.wantAttributes("issued", i.Attributes, `{"open":1}`)
 	e.wantAttributes("issued, sealed", i.Sealed, `{"secret":"sesame"}`)
-	bearer := e.alive("the bearer", i)
+	bearer := e.wantValid("the bearer", i)
 	e.wantAttributes("the bearer sees", bearer.Sealed, `{"secret":"sesame"}`)
 	through := app
 	through.Subject = &session.Presented{Key: i.Key}
-	c, err := e.other.Look(e.Context(), through)
+	c, err := e.other.Peek(e.Context(), through)
 	e.ok("a service looks", err)
 	e.wantAttributes("a service sees", c.Sealed, `{"secret":"sesame"}`)
 	for what, look := range map[string]func() (session.Checked, error){
 		"an admin that presents the key": func() (session.Checked, error) {
-			return e.s.Look(e.Context(), e.asAdmin(i))
+			return e.s.Peek(e.Context(), e.asAdmin(i))
 
 		},
-		"an admin that asks by id": func() (session.Checked, error) {
+		"an admin that reads it by id": func() (session.Checked, error) {
 			return e.s.GetSession(e.Context(), e.admin,
 				i.ID)
 		},
@@ -225,7 +225,7 @@ func sealedAttributes(e *env) {
 		patchOf("long", `"`+strings.Repeat("x", session.DefaultAttributeLimits().SealedBytes())+`"`),
 		nil,
 	)
-	e.code("a value too long to be sealed", err, session.CodeTooLarge)
+	e.wantCode("a value too long to be sealed", err, session.CodeTooLarge)
 }
 
 func alterations(e *env) {
@@ -234,18 +234,18 @@ func alterations(e *env) {
 	e.newUser(session.NewUser{Name: "ada", Password: password("ada"), Policies: []string{"own"}})
 	i, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: home},
+		session.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: password("ada"), Reserved: values("x.a", "1"), Attributes: values("a", "1")},
 	)
 	e.ok("log in", err)
 	e.wantAttributes("reserved", i.Reserved, `{"x.a":1}`)
 	e.wantAttributes("not reserved", i.Attributes, `{"a":1}`)
 	_, err = e.s.Alter(e.Context(), with(i), session.Alteration{IdleTimeout: ptr(time.Hour)})
-	e.code("longer than the policy's", err, session.CodeForbidden)
+	e.wantCode("longer than the policy's", err, session.CodeForbidden)
 	_, err = e.s.Alter(e.Context(), with(i), session.Alteration{IdleTimeout: ptr(time.Millisecond)})
-	e.code("too short", err, session.CodeInvalid)
+	e.wantCode("too short", err, session.CodeInvalid)
 	_, err = e.s.Alter(e.Context(), session.Call{}, session.Alteration{})
-	e.code("without key", err, session.CodeUnauthenticated)
+	e.wantCode("without key", err, session.CodeUnauthenticated)
 	c, err := e.other.Alter(e.Context(), with(i), session.Alteration{Reserved: patchOf("x.a", "null", "x.b", "2")})
 	e.ok("alter what is reserved", err)
 	e.wantAttributes("altered", c.Reserved, `{"x.b":2}`)
@@ -253,7 +253,7 @@ func alterations(e *env) {
 		e.Errorf("version %d after %d, idle timeout %v", c.AttributesVersion, i.AttributesVersion, c.IdleTimeout)
 	}
 	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf(session.ReservedAttributePrefix+"x.b", "3"), nil)
-	e.code("an application sets a reserved attribute", err, session.CodeInvalid)
+	e.wantCode("an application sets a reserved attribute", err, session.CodeInvalid)
 	next, err := e.s.Login(e.Context(), with(i), session.Login{User: "ada", Password: password("ada")})
 	e.ok("log in in its place", err)
 	e.wantAttributes("carried over", next.Reserved, `{"x.b":2}`)
@@ -272,10 +272,10 @@ func alterations(e *env) {
 	}
 	shorter, err := e.s.Alter(e.Context(), e.asAdmin(next), session.Alteration{IdleTimeout: ptr(30 * time.Minute)})
 	e.ok("an admin makes it shorter", err)
-	e.pass(20 * time.Minute)
-	e.alive("within the session's own timeout", next)
-	e.pass(11 * time.Minute)
-	e.dead("after it", next)
+	e.advance(20 * time.Minute)
+	e.wantValid("within the session's own timeout", next)
+	e.advance(11 * time.Minute)
+	e.wantInvalid("after it", next)
 	if shorter.IdleTimeout != 30*time.Minute {
 		e.Errorf("idle timeout %v", shorter.IdleTimeout)
 	}
@@ -297,21 +297,21 @@ func preferences(e *env) {
 	e.ok("read another user's", err)
 	e.wantAttributes("another user's", got.Values, `{}`)
 	_, err = e.s.PatchPreferences(e.Context(), e.asAdmin(bob), patchOf("a", "1"))
-	e.code("for another user", err, session.CodeInvalid)
+	e.wantCode("for another user", err, session.CodeInvalid)
 	many := session.AttributePatch{}
 	for n := range session.MaxAttributes {
 		many[fmt.Sprint(n)] = json.RawMessage("1")
 	}
 	_, err = e.s.PatchPreferences(e.Context(), with(first), many)
-	e.code("too many", err, session.CodeTooLarge)
+	e.wantCode("too many", err, session.CodeTooLarge)
 	_, err = e.s.Logout(e.Context(), with(first))
 	e.ok("log out", err)
 	_, err = e.s.PatchPreferences(e.Context(), with(first), patchOf("a", "1"))
-	e.code("after log-out", err, session.CodeUnauthenticated)
+	e.wantCode("after logout", err, session.CodeUnauthenticated)
 	_, err = e.s.DeleteUser(e.Context(), e.admin, "ada")
 	e.ok("delete", err)
 	e.user("ada")
 	got, err = e.s.Preferences(e.Context(), with(e.login("ada")))
-	e.ok("read after the user was made anew", err)
+	e.ok("read after the user was recreated", err)
 	e.wantAttributes("of the new user", got.Values, `{}`)
 }

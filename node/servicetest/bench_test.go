@@ -13,8 +13,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// BenchmarkRedis measures log-ins and checks at two servers over one Redis, without and with a replica that is waited
-// for. Both servers of Redis have appendfsync everysec.
+// BenchmarkRedis measures logins and checks on two servers over one Redis, with and without WaitReplicas. Both Redis
+// servers use appendfsync everysec.
 func BenchmarkRedis(b *testing.B) {
 	lines := []string{"appendonly yes", "appendfsync everysec"}
 	master := startRedis(b, redistest.Options{Lines: lines})
@@ -24,7 +24,7 @@ func BenchmarkRedis(b *testing.B) {
 			Address:      master.Address(),
 			Prefix:       fmt.Sprint("bench", replicas),
 			WaitReplicas: replicas,
-			Timeout:      patience,
+			Timeout:      waitTimeout,
 		}
 		var nodes []*node.Node
 		for range 2 {
@@ -37,7 +37,7 @@ func BenchmarkRedis(b *testing.B) {
 			return on.services[n%2].Login(
 				context.Background(),
 				session.Call{Operator: true},
-				session.Login{User: fmt.Sprint("user-", n), Vouched: true},
+				session.Login{User: fmt.Sprint("user-", n), Trusted: true},
 			)
 		}
 		checked, err := login()
@@ -63,7 +63,7 @@ func BenchmarkRedis(b *testing.B) {
 	}
 }
 
-// measure counts calls of so many clients: one, or some for each processor.
+// measure counts the calls of one client, or of several per processor.
 func measure(b *testing.B, clients int, do func() error) {
 	if clients == 1 {
 		for b.Loop() {

@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog"
 )
 
-// clock is one that all servers of a log have, and its store. Time passes by advance alone, however slow the machine
-// is; but for a microsecond at each look, so that servers know what came first.
+// clock is shared by all servers of a log and its store. Only advance moves it, however slow the machine is, except
+// that each reading adds a microsecond so that servers can order events.
 type clock struct {
 	mu     sync.Mutex
 	start  time.Time
@@ -37,31 +37,31 @@ func (c *clock) advance(d time.Duration) {
 	c.passed += d
 }
 
-// timed is a store that tells another time than its own.
-type timed struct {
+// storeWithClock is a store with a replaced clock.
+type storeWithClock struct {
 	storelog.Store
 	now func() time.Time
 }
 
-func (t timed) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
+func (t storeWithClock) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
 	records, _, err := t.Store.Get(ctx, names...)
 	return records, t.now(), err
 }
 
-// forgetful is a store that loses the answer to every tenth write. Half of these writes were done.
-type forgetful struct {
+// lossyStore loses the response to every tenth write. Half of those writes succeed.
+type lossyStore struct {
 	storelog.Store
 	writes atomic.Int64
 }
 
-func (f *forgetful) Put(ctx context.Context, name string, value []byte, was string) (string, error) {
+func (f *lossyStore) Put(ctx context.Context, name string, value []byte, was string) (string, error) {
 	n := f.writes.Add(1)
 	if n%20 == 0 {
 		return "", errors.New("the request is lost")
 	}
 	version, err := f.Store.Put(ctx, name, value, was)
 	if n%20 == 10 && err == nil {
-		return "", errors.New("the answer is lost")
+		return "", errors.New("the response is lost")
 	}
 	return version, err
 }

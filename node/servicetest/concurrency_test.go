@@ -14,9 +14,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// together runs f for each number at once, over all services in turn. Errors of overload are asked again: nothing was
-// done.
-func (e *env) together(n int, f func(i int, s nodetest.Service) error) (errs []error) {
+// concurrently runs f n times in parallel, round-robin over the services. It retries overload errors, after which
+// nothing was done.
+func (e *env) concurrently(n int, f func(i int, s nodetest.Service) error) (errs []error) {
 	errs = make([]error, n)
 	var work sync.WaitGroup
 	for i := range n {
@@ -27,7 +27,7 @@ func (e *env) together(n int, f func(i int, s nodetest.Service) error) (errs []e
 					e.Context().Err() != nil {
 					return
 				}
-				pause(breathing)
+				pause(pollInterval)
 			}
 		})
 	}
@@ -36,30 +36,30 @@ func (e *env) together(n int, f func(i int, s nodetest.Service) error) (errs []e
 }
 
 func concurrentLimits(e *env) {
-	const callers, most = 100, 7
-	for _, o := range []session.OnLimit{session.OnLimitRefuse, session.OnLimitOldest} {
+	const callers, limit = 100, 7
+	for _, o := range []session.OnLimit{session.OnLimitReject, session.OnLimitOldest} {
 		policy := string(o)
-		e.policy(policy[:5], perUser(most, o))
+		e.policy(policy[:5], perUser(limit, o))
 		issued := make([]session.Issued, callers)
-		errs := e.together(callers, func(i int, s nodetest.Service) (err error) {
-			issued[i], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Vouched: true, Policy: policy[:5]})
+		errs := e.concurrently(callers, func(i int, s nodetest.Service) (err error) {
+			issued[i], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Trusted: true, Policy: policy[:5]})
 			return err
 		})
 		made, alive := 0, 0
 		for i, err := range errs {
 			if err == nil {
 				made++
-				if _, err := e.s.Look(e.Context(), with(issued[i])); err == nil {
+				if _, err := e.s.Peek(e.Context(), with(issued[i])); err == nil {
 					alive++
 				}
 			} else if session.CodeOf(err) != session.CodeSessionLimit {
-				e.Errorf("%s: log-in %d: %v", o, i, err)
+				e.Errorf("%s: login %d: %v", o, i, err)
 			}
 		}
-		if alive != most || o == session.OnLimitRefuse && made != most || o != session.OnLimitRefuse && made != callers {
-			e.Errorf("%s: %d log-ins succeeded and %d sessions live; the limit is %d", o, made, alive, most)
+		if alive != limit || o == session.OnLimitReject && made != limit || o != session.OnLimitReject && made != callers {
+			e.Errorf("%s: %d logins succeeded and %d sessions exist; the limit is %d", o, made, alive, limit)
 		}
-		if got := e.ids(e.admin, session.Filter{User: "ada", Policy: policy[:5]}, 0); len(got) != most {
+		if got := e.ids(e.admin, session.Filter{User: "ada", Policy: policy[:5]}, 0); len(got) != limit {
 			e.Errorf("%s: the list shows %d sessions", o, len(got))
 		}
 	}
@@ -68,33 +68,33 @@ func concurrentLimits(e *env) {
 func concurrentSingle(e *env) {
 	e.policy("one", session.PolicyChange{LimitsChange: session.LimitsChange{SingleSession: ptr(true)}})
 	issued := make([]session.Issued, 40)
-	for i, err := range e.together(len(issued), func(i int, s nodetest.Service) (err error) {
-		issued[i], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Vouched: true, Policy: "one"})
+	for i, err := range e.concurrently(len(issued), func(i int, s nodetest.Service) (err error) {
+		issued[i], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Trusted: true, Policy: "one"})
 		return err
 	}) {
 		if err != nil {
-			e.Errorf("log-in %d: %v", i, err)
+			e.Errorf("login %d: %v", i, err)
 		}
 	}
-	var living []session.Issued
+	var active []session.Issued
 	numbers := map[uint64]bool{}
 	for _, i := range issued {
 		numbers[i.Number] = true
-		if _, err := e.s.Look(e.Context(), with(i)); err == nil {
-			living = append(living, i)
+		if _, err := e.s.Peek(e.Context(), with(i)); err == nil {
+			active = append(active, i)
 		}
 	}
-	if len(living) != 1 || len(numbers) != len(issued) {
-		e.Fatalf("%d sessions live, with %d numbers", len(living), len(numbers))
+	if len(active) != 1 || len(numbers) != len(issued) {
+		e.Fatalf("%d sessions live, with %d numbers", len(active), len(numbers))
 	}
 	newest := slices.MaxFunc(issued, func(a, b session.Issued) int { return int(a.Number) - int(b.Number) })
-	if living[0].ID != newest.ID {
-		e.Errorf("number %d lives, not the newest, %d", living[0].Number, newest.Number)
+	if active[0].ID != newest.ID {
+		e.Errorf("number %d lives, not the newest, %d", active[0].Number, newest.Number)
 	}
 }
 
-// users uses a session in all ways at once, at all services, until the returned function is called.
-func (e *env) users(i session.Issued) (stop func()) {
+// useConcurrently uses a session in every way on all services until stop is called.
+func (e *env) useConcurrently(i session.Issued) (stop func()) {
 	ctx, cancel := context.WithCancel(e.Context())
 	var work sync.WaitGroup
 	var uses atomic.Int64
@@ -118,26 +118,26 @@ func (e *env) users(i session.Issued) (stop func()) {
 	return func() { cancel(); work.Wait() }
 }
 
-func logoutStays(e *env) {
+func logoutIsFinal(e *env) {
 	e.policy("web", session.PolicyChange{TouchWindow: ptr(time.Duration(0)), IdleTimeout: ptr(time.Hour)})
 	for round := range 5 {
-		i := e.under("ada", "web")
-		stop := e.users(i)
+		i := e.loginUnder("ada", "web")
+		stop := e.useConcurrently(i)
 		_, err := e.services[round%len(e.services)].Logout(e.Context(), with(i))
 		e.ok("log out", err)
 		for range 10 {
-			e.dead("after log-out, with uses in flight", i)
+			e.wantInvalid("after logout, with uses in flight", i)
 		}
 		stop()
-		e.dead("after all", i)
+		e.wantInvalid("after all", i)
 	}
 }
 
-func revocationStays(e *env) {
+func revocationIsFinal(e *env) {
 	e.policy("web", session.PolicyChange{TouchWindow: ptr(time.Duration(0)), IdleTimeout: ptr(time.Hour)})
 	for round := range 5 {
-		i := e.under("ada", "web")
-		stop := e.users(i)
+		i := e.loginUnder("ada", "web")
+		stop := e.useConcurrently(i)
 		s := e.services[round%len(e.services)]
 		var err error
 		switch round % 3 {
@@ -150,19 +150,19 @@ func revocationStays(e *env) {
 		}
 		e.ok("revoke", err)
 		for range 10 {
-			e.dead("after its revocation, with uses in flight", i)
+			e.wantInvalid("after its revocation, with uses in flight", i)
 		}
 		stop()
-		e.dead("after all", i)
+		e.wantInvalid("after all", i)
 	}
 }
 
 func concurrentRotation(e *env) {
 	e.policy("web", session.PolicyChange{RotateGrace: ptr(time.Minute)})
 	for range 3 {
-		i := e.under("ada", "web")
+		i := e.loginUnder("ada", "web")
 		next := make([]session.Issued, 20)
-		for n, err := range e.together(len(next), func(n int, s nodetest.Service) (err error) {
+		for n, err := range e.concurrently(len(next), func(n int, s nodetest.Service) (err error) {
 			next[n], err = s.Rotate(e.Context(), with(i))
 			return err
 		}) {
@@ -175,14 +175,14 @@ func concurrentRotation(e *env) {
 				e.Errorf("rotation %d has another successor", n)
 			}
 		}
-		e.alive("the successor", next[0])
+		e.wantValid("the successor", next[0])
 	}
 }
 
 func concurrentPatches(e *env) {
-	i := e.vouched(session.Login{User: "ada"})
+	i := e.trustedLogin(session.Login{User: "ada"})
 	const callers = 30
-	for n, err := range e.together(callers, func(n int, s nodetest.Service) error {
+	for n, err := range e.concurrently(callers, func(n int, s nodetest.Service) error {
 		_, err := s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf(fmt.Sprint("a", n), fmt.Sprint(n)), nil)
 		return err
 	}) {
@@ -190,12 +190,12 @@ func concurrentPatches(e *env) {
 			e.Errorf("patch %d: %v", n, err)
 		}
 	}
-	if c := e.alive("patched", i); len(c.Attributes) != callers {
+	if c := e.wantValid("patched", i); len(c.Attributes) != callers {
 		e.Errorf("of %d patches %d are there", callers, len(c.Attributes))
 	}
 	won := atomic.Int64{}
-	at := e.alive("patched", i).AttributesVersion
-	for n, err := range e.together(callers, func(n int, s nodetest.Service) error {
+	at := e.wantValid("patched", i).AttributesVersion
+	for n, err := range e.concurrently(callers, func(n int, s nodetest.Service) error {
 		_, err := s.PatchAttributes(e.Context(), e.asAdmin(i), session.AttributePatch{"one": json.RawMessage(fmt.Sprint(n))},
 			&at)
 		if err == nil {
@@ -214,26 +214,26 @@ func concurrentPatches(e *env) {
 
 func concurrentIdempotency(e *env) {
 	issued := make([]session.Issued, 20)
-	for n, err := range e.together(len(issued), func(n int, s nodetest.Service) (err error) {
-		issued[n], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Vouched: true,
+	for n, err := range e.concurrently(len(issued), func(n int, s nodetest.Service) (err error) {
+		issued[n], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Trusted: true,
 			IdempotencyKey: "one request"})
 		return err
 	}) {
 		if err != nil {
-			e.Errorf("log-in %d: %v", n, err)
+			e.Errorf("login %d: %v", n, err)
 		}
 	}
-	living := 0
+	active := 0
 	for _, i := range issued {
 		if i.ID != issued[0].ID {
 			e.Errorf("two sessions: %v and %v", i.ID, issued[0].ID)
 		}
-		if _, err := e.s.Look(e.Context(), with(i)); err == nil {
-			living++
+		if _, err := e.s.Peek(e.Context(), with(i)); err == nil {
+			active++
 		}
 	}
-	if living != 1 {
-		e.Errorf("%d keys work", living)
+	if active != 1 {
+		e.Errorf("%d keys work", active)
 	}
 	if got := e.ids(e.admin, session.Filter{User: "ada"}, 0); len(got) != 1 {
 		e.Errorf("the list shows %d sessions", len(got))
@@ -248,7 +248,7 @@ func concurrentAdmins(e *env) {
 		calls[i] = with(e.login(numberedUser(i)))
 	}
 	e.update("leave it to the others", "admin", session.UserChange{Roles: &[]session.Role{session.RoleUser}})
-	errs := e.together(admins, func(i int, s nodetest.Service) error {
+	errs := e.concurrently(admins, func(i int, s nodetest.Service) error {
 		_, err := s.UpdateUser(
 			e.Context(),
 			calls[i],
@@ -260,7 +260,7 @@ func concurrentAdmins(e *env) {
 	stayed := 0
 	for i, err := range errs {
 		if err != nil {
-			e.code("resign", err, session.CodeConflict)
+			e.wantCode("resign", err, session.CodeConflict)
 			stayed++
 		}
 		if _, err := e.s.ListUsers(e.Context(), calls[i], session.Page{}); (err == nil) != (errs[i] != nil) {
@@ -272,12 +272,12 @@ func concurrentAdmins(e *env) {
 	}
 }
 
-// carriedPatches patches a session while log-ins take its place, one after the other. What was acknowledged is in the
-// last one. Attributes in the clear hold up no log-in, however often they change; sealed ones may.
+// carriedPatches patches a session while successive logins replace it. The last session must have every acknowledged
+// patch. Plaintext patches never block a login; sealed ones may.
 func carriedPatches(e *env) {
-	carriedAlong(
+	checkCarryOver(
 		e,
-		carrying{
+		carryOverCase{
 			how:      "in the clear",
 			patchers: 4,
 			change: func(s nodetest.Service, c session.Call, p session.AttributePatch) error {
@@ -286,12 +286,12 @@ func carriedPatches(e *env) {
 			},
 		},
 	)
-	carriedAlong(
+	checkCarryOver(
 		e,
-		carrying{
-			how:      "sealed",
-			patchers: 1,
-			holdsUp:  true,
+		carryOverCase{
+			how:         "sealed",
+			patchers:    1,
+			blocksLogin: true,
 			change: func(s nodetest.Service, c session.Call, p session.AttributePatch) error {
 				_, err := s.SealAttributes(e.Context(), c, p, nil)
 				return err
@@ -300,30 +300,31 @@ func carriedPatches(e *env) {
 	)
 }
 
-type carrying struct {
-	how      string
-	patchers int // each with an attribute of its own
-	holdsUp  bool
-	change   func(s nodetest.Service, c session.Call, p session.AttributePatch) error
+type carryOverCase struct {
+	how         string
+	patchers    int // each with its own attribute
+	blocksLogin bool
+	change      func(s nodetest.Service, c session.Call, p session.AttributePatch) error
 }
 
-func carriedAlong(e *env, w carrying) {
-	const logIns, patches = 10, 10
+func checkCarryOver(e *env, w carryOverCase) {
+	const logins, patches = 10, 10
 	var present atomic.Pointer[session.Issued]
-	first := e.vouched(session.Login{User: "ada"})
+	first := e.trustedLogin(session.Login{User: "ada"})
 	present.Store(&first)
 	var made, patched atomic.Int64
 	going := func() bool {
-		return (made.Load() < logIns || patched.Load() < patches) && e.Context().Err() == nil
+		return (made.Load() < logins || patched.Load() < patches) && e.Context().Err() == nil
 	}
 	var work sync.WaitGroup
-	asked, acknowledged := make([]int, w.patchers), make([]int, w.patchers) // the last value of each
+	requested, acknowledged := make([]int, w.patchers), make([]int, w.patchers) // the last value of each
 	for n := range w.patchers {
 		s, name := e.services[len(e.services)-1-n%len(e.services)], fmt.Sprint("n", n)
 		work.Go(func() {
 			for going() {
-				asked[n] = acknowledged[n] + 1
-				switch err := w.change(s, e.asAdmin(*present.Load()), patchOf(name, fmt.Sprint(asked[n]))); session.CodeOf(err) {
+				requested[n] = acknowledged[n] + 1
+				switch err := w.change(s, e.asAdmin(*present.Load()),
+					patchOf(name, fmt.Sprint(requested[n]))); session.CodeOf(err) {
 				case "":
 					acknowledged[n]++
 					patched.Add(1)
@@ -337,33 +338,33 @@ func carriedAlong(e *env, w carrying) {
 		})
 	}
 	for going() {
-		next, err := e.s.Login(e.Context(), e.asAdmin(*present.Load()), session.Login{User: "ada", Vouched: true})
+		next, err := e.s.Login(e.Context(), e.asAdmin(*present.Load()), session.Login{User: "ada", Trusted: true})
 		switch code := session.CodeOf(err); {
 		case err == nil:
 			present.Store(&next)
 			made.Add(1)
-		case code == session.CodeOverloaded, code == session.CodeUnavailable, w.holdsUp && code == session.CodeConflict:
+		case code == session.CodeOverloaded, code == session.CodeUnavailable, w.blocksLogin && code == session.CodeConflict:
 		default:
 			e.Errorf("%s: log in: %v", w.how, err)
-			made.Add(logIns) // so that all ends
+			made.Add(logins) // stop all goroutines
 		}
-		pause(breathing)
+		pause(pollInterval)
 	}
 	work.Wait()
-	c := e.alive("the last of all", *present.Load())
+	c := e.wantValid("the last of all", *present.Load())
 	for n := range w.patchers {
 		name, got := fmt.Sprint("n", n), 0
 		if value := string(c.Attributes[name]) + string(c.Sealed[name]); value != "" {
 			_, err := fmt.Sscan(value, &got)
 			e.ok("read the attribute", err)
 		}
-		if got != acknowledged[n] && got != asked[n] {
+		if got != acknowledged[n] && got != requested[n] {
 			e.Errorf(
-				"%s: value %d of %s was acknowledged, %d asked for, and the last of %d sessions has %d",
+				"%s: value %d of %s was acknowledged, %d requested, and the last of %d sessions has %d",
 				w.how,
 				acknowledged[n],
 				name,
-				asked[n],
+				requested[n],
 				made.Load(),
 				got,
 			)

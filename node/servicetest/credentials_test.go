@@ -16,19 +16,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// credentialsText is in all credentials of the following: a log that keeps it anywhere keeps a secret in the clear.
+// credentialsText occurs in all test credentials. A log that contains it stores a secret in plaintext.
 const credentialsText = "tiger-in-the-clear-4711"
 
-// openText is in attributes that are kept in the clear beside them: a search that does not find it searches the wrong
-// place.
+// openText occurs in plaintext attributes next to them, to prove that a search looks in the right place.
 const openText = "beside-the-tiger-4712"
 
 func markedCredentials(n string) session.Attributes {
 	return values("credentials", `{"password":"`+credentialsText+n+`"}`, "role", `"`+openText+`"`)
 }
 
-// useCredentials gives credentials in every way: at log-in, by a patch, under an Idempotency-Key, carried over, and in
-// requests that are refused.
+// useCredentials supplies credentials in every way: at login, by a patch, with an Idempotency-Key, by carry-over, and
+// in rejected requests.
 func useCredentials(e *env) {
 	e.tokenizerPolicy()
 	e.tokenUser()
@@ -47,20 +46,20 @@ func useCredentials(e *env) {
 		session.AttributePatch(markedCredentials("e")),
 		&i.AttributesVersion,
 	)
-	e.code("an old If-Match", err, session.CodeVersionMismatch)
+	e.wantCode("an old If-Match", err, session.CodeVersionMismatch)
 	_, err = e.s.PatchAttributes(e.Context(), with(i), session.AttributePatch(markedCredentials("f")), nil)
-	e.code("the bearer, where services write", err, session.CodeForbidden)
+	e.wantCode("the bearer, where services write", err, session.CodeForbidden)
 	_, err = e.tryLogin(session.Call{}, session.Login{User: "ada", Password: "wrong", Attributes: markedCredentials("g")})
-	e.code("a wrong password", err, session.CodeUnauthenticated)
+	e.wantCode("a wrong password", err, session.CodeUnauthenticated)
 	_, err = e.tryLogin(session.Call{}, session.Login{User: "ada", Permanent: true, Attributes: markedCredentials("h")})
-	e.code("a permanent session, which the policy does not allow", err, session.CodeForbidden)
+	e.wantCode("a permanent session, which the policy does not allow", err, session.CodeForbidden)
 	_, err = e.s.Logout(
 		e.Context(),
 		with(e.loginWith(session.Call{}, session.Login{User: "ada", Attributes: markedCredentials("i")})),
 	)
 	e.ok("log out", err)
 	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), session.AttributePatch(markedCredentials("j")), nil)
-	e.code("a session that has ended", err, session.CodeUnauthenticated)
+	e.wantCode("a session that has ended", err, session.CodeUnauthenticated)
 	i = e.loginWith(session.Call{}, session.Login{User: "ada", Attributes: markedCredentials("k")})
 	e.wantSealed(
 		"at last",
@@ -73,31 +72,31 @@ func useCredentials(e *env) {
 	}
 }
 
-// refuseCredentials holds a log without any safe password to what it says of credentials, and to doing nothing of what
-// it refuses.
-func refuseCredentials(e *env) {
+// wantCredentialsRejected checks that a cluster without a passphrase rejects credentials with a clear error and changes
+// nothing.
+func wantCredentialsRejected(e *env) {
 	e.tokenizerPolicy()
 	e.tokenUser()
-	refused := func(what string, err error) {
+	rejected := func(what string, err error) {
 		e.Helper()
-		var told *session.Error
-		if !errors.As(err, &told) || told.Code != session.CodeConflict || told.Field != "attributes" ||
-			!strings.Contains(told.Message, "encryption.passphrase") {
+		var got *session.Error
+		if !errors.As(err, &got) || got.Code != session.CodeConflict || got.Field != "attributes" ||
+			!strings.Contains(got.Message, "encryption.passphrase") {
 			e.Errorf("%s: %v", what, err)
 		}
 	}
 	i := e.loginWith(session.Call{}, session.Login{User: "ada", Attributes: values("a", "1")})
 	_, err := e.tryLogin(with(i), session.Login{User: "ada", Attributes: markedCredentials("a")})
-	refused("a log-in", err)
+	rejected("a login", err)
 	_, err = e.other.PatchAttributes(e.Context(), e.asAdmin(i), session.AttributePatch(markedCredentials("b")), nil)
-	refused("a patch", err)
+	rejected("a patch", err)
 	_, err = e.tryLogin(with(i), session.Login{User: "ada", Sealed: markedCredentials("c")})
-	if told := (*session.Error)(nil); !errors.As(err, &told) || told.Code != session.CodeConflict ||
-		told.Field != "sealed_attributes" {
-		e.Errorf("a log-in that asks for sealing: %v", err)
+	if got := (*session.Error)(nil); !errors.As(err, &got) || got.Code != session.CodeConflict ||
+		got.Field != "sealed_attributes" {
+		e.Errorf("a login that requests sealing: %v", err)
 	}
-	if c := e.alive("after refusals", i); c.AttributesVersion != i.AttributesVersion || text(c.Attributes) != `{"a":1}` {
-		e.Errorf("after refusals: version %d after %d, %s", c.AttributesVersion, i.AttributesVersion, text(c.Attributes))
+	if c := e.wantValid("after rejections", i); c.AttributesVersion != i.AttributesVersion || text(c.Attributes) != `{"a":1}` {
+		e.Errorf("after rejections: version %d after %d, %s", c.AttributesVersion, i.AttributesVersion, text(c.Attributes))
 	}
 	_, err = e.s.PatchAttributes(
 		e.Context(),
@@ -113,27 +112,26 @@ func refuseCredentials(e *env) {
 		session.Login{User: "ada", Policy: session.DefaultPolicyName, Attributes: values("credentials", "1")},
 	)
 	_, err = e.s.Login(e.Context(), with(elsewhere), session.Login{User: "ada", Password: password("ada")})
-	refused("a log-in that would carry them over", err)
+	rejected("a login that would carry them over", err)
 	e.wantSealed("the session in whose place it would have come", elsewhere, `{"credentials":1}`, noneSealed)
 	next := e.loginWith(with(elsewhere), session.Login{User: "ada", Policy: session.DefaultPolicyName})
 	e.wantSealed("carried over under a policy that seals none", next, `{"credentials":1}`, noneSealed)
 }
 
-// keepCredentialsPlain holds a log that was told not to seal credentials to that.
+// keepCredentialsPlain checks that credentials stay unsealed if sealing them is disabled.
 func keepCredentialsPlain(e *env) {
 	e.tokenizerPolicy()
 	e.tokenUser()
 	i := e.loginWith(session.Call{}, session.Login{User: "ada", Attributes: values("credentials", secretCredentials)})
-	e.wantSealed("at log-in", i, `{"credentials":`+secretCredentials+`}`, noneSealed)
+	e.wantSealed("at login", i, `{"credentials":`+secretCredentials+`}`, noneSealed)
 	_, err := e.other.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("credentials", otherCredentials), nil)
 	e.ok("patch", err)
 	next := e.loginWith(with(i), session.Login{User: "ada"})
 	e.wantSealed("carried over", next, `{"credentials":`+otherCredentials+`}`, noneSealed)
 }
 
-// TestCredentialsAreKeptNowhere searches what nodes have on their disks, and what a store holds, after credentials came
-// to them in every way.
-func TestCredentialsAreKeptNowhere(t *testing.T) {
+// Credentials supplied in any way appear in plaintext neither on the nodes' disks nor in a store.
+func TestCredentials_NeverStoredInPlaintext(t *testing.T) {
 	t.Parallel()
 	t.Run("raft", func(t *testing.T) {
 		t.Parallel()
@@ -170,7 +168,7 @@ func TestCredentialsAreKeptNowhere(t *testing.T) {
 	})
 }
 
-// wantNoCredentials wants none in what is held, and to find there what was written beside them.
+// wantNoCredentials checks that the stored data has openText but no credentials.
 func wantNoCredentials(t *testing.T, held [][]byte) {
 	t.Helper()
 	all := bytes.Join(held, nil)
@@ -182,7 +180,7 @@ func wantNoCredentials(t *testing.T, held [][]byte) {
 	}
 }
 
-func TestCredentialsWithoutASafePassword(t *testing.T) {
+func TestCredentials_WithoutPassphrase(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]starter{"raft": raft(1), "store": inMemory} {
 		for _, c := range []struct {
@@ -190,9 +188,9 @@ func TestCredentialsWithoutASafePassword(t *testing.T) {
 			sealing auth.Sealing
 			run     func(*env)
 		}{
-			{"none", auth.Sealing{}, refuseCredentials},
+			{"none", auth.Sealing{}, wantCredentialsRejected},
 			{"none, not to be sealed", auth.Sealing{PlainCredentials: true}, keepCredentialsPlain},
-			{"not to be sealed", auth.Sealing{PlainCredentials: true, Password: safePassword, Params: cheap()},
+			{"not to be sealed", auth.Sealing{PlainCredentials: true, Password: passphrase, Params: cheap()},
 				keepCredentialsPlain},
 		} {
 			t.Run(name+"/"+c.name, func(t *testing.T) {

@@ -25,7 +25,7 @@ func retryAfter(err error) time.Duration {
 	return 0
 }
 
-// mustKey draws a key that opens nothing.
+// mustKey generates an unknown key.
 func mustKey(e *env) session.Key {
 	e.Helper()
 	k, err := session.NewKey(rand.Reader)

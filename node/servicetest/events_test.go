@@ -8,8 +8,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// told reads a stream until an event of a kind comes, which is left out. The present state comes first, as a set.
-func (e *env) told(s session.EventStream, until session.EventKind) (all []session.Event) {
+// readUntil reads a stream up to, but excluding, an event of a kind. The snapshot comes first, in any order.
+func (e *env) readUntil(s session.EventStream, until session.EventKind) (all []session.Event) {
 	e.Helper()
 	for {
 		batch, err := s.Next(e.Context())
@@ -26,22 +26,22 @@ func (e *env) told(s session.EventStream, until session.EventKind) (all []sessio
 	}
 }
 
-func (e *env) follow(s nodetest.Service, c session.Call, f session.Follow) session.EventStream {
+func (e *env) subscribe(s nodetest.Service, c session.Call, f session.SubscribeOptions) session.EventStream {
 	e.Helper()
-	stream, err := s.Follow(e.Context(), c, f)
+	stream, err := s.Subscribe(e.Context(), c, f)
 	e.ok("follow", err)
 	e.Cleanup(stream.Close)
 	return stream
 }
 
-// Every follower hears the same of each change, at whichever server it was made, and goes on at another one.
-func followEvents(e *env) {
+// Every subscriber receives the same events, whichever server made the change, and can resume on another server.
+func subscribeToEvents(e *env) {
 	e.user("ada")
 	e.user("bob")
 	first, left := e.login("ada"), e.login("bob")
-	at := e.follow(e.s, e.admin, session.Follow{State: true})
+	at := e.subscribe(e.s, e.admin, session.SubscribeOptions{State: true})
 	state := map[session.ID]string{}
-	for _, s := range e.told(at, session.EventReady) {
+	for _, s := range e.readUntil(at, session.EventReady) {
 		if s.Kind == session.EventSession {
 			state[s.Session] = s.User
 		}
@@ -52,7 +52,7 @@ func followEvents(e *env) {
 	}
 
 	second, err := e.other.Login(
-		e.Context(), session.Call{Address: home}, session.Login{User: "ada", Password: password("ada")},
+		e.Context(), session.Call{Address: clientAddr}, session.Login{User: "ada", Password: password("ada")},
 	)
 	e.ok("log in", err)
 	rotated := e.rotate("ada", second)
@@ -62,7 +62,7 @@ func followEvents(e *env) {
 	e.ok("revoke", err)
 	_, err = e.other.UpdateUser(e.Context(), e.admin, "bob", session.UserChange{Disabled: ptr(true)})
 	e.ok("disable", err)
-	_, err = e.s.Login(e.Context(), e.admin, session.Login{User: "last", Vouched: true})
+	_, err = e.s.Login(e.Context(), e.admin, session.Login{User: "last", Trusted: true})
 	e.ok("log in", err)
 
 	want := []string{
@@ -86,11 +86,11 @@ func followEvents(e *env) {
 		e.Errorf("got\n%q\nwant\n%q", got, want)
 	}
 
-	for i := range all[:len(all)-1] { // from each event on the other server tells the rest
-		s, err := e.other.Follow(e.Context(), e.admin, session.Follow{After: all[i].ID})
+	for i := range all[:len(all)-1] { // the other server resumes from each event
+		s, err := e.other.Subscribe(e.Context(), e.admin, session.SubscribeOptions{After: all[i].ID})
 		e.ok("go on", err)
 		var rest []session.Event
-		for len(rest) < len(all)-i { // with the ready of the stream
+		for len(rest) < len(all)-i { // including the stream's ready event
 			batch, err := s.Next(e.Context())
 			e.ok("go on", err)
 			rest = append(rest, batch.Events...)

@@ -9,20 +9,19 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
-func behind(g *redistest.Guarded, replicas int, timeout time.Duration) redis.Config {
+func sentinelConfig(g *redistest.SentinelGroup, replicas int, timeout time.Duration) redis.Config {
 	return redis.Config{
 		Sentinel:     redis.Sentinel{Master: redistest.MasterName, Addresses: g.Addresses()},
 		WaitReplicas: replicas, Timeout: timeout, DialTimeout: callTimeout,
 	}
 }
 
-// TestFailoversLoseNothing: with a replica that is waited for, the master is killed right after an answer again and
-// again, under load. No log-in and no log-out that was acknowledged comes undone, not even when the replica was silent
-// before.
-func TestFailoversLoseNothing(t *testing.T) {
+// With WaitReplicas, the master is repeatedly killed under load right after a response. No acknowledged login or logout
+// is undone, even if the replica was paused before.
+func TestFailover_LosesNothingWithWaitReplicas(t *testing.T) {
 	t.Parallel()
-	g := startGuarded(t, redistest.GuardedOptions{})
-	l := startLedger(t, behind(g, 1, 500*time.Millisecond))
+	g := startSentinelGroup(t, redistest.SentinelOptions{})
+	l := startLedger(t, sentinelConfig(g, 1, 500*time.Millisecond))
 	for _, silent := range []bool{true, false} {
 		l.await(t, "load", &l.logouts, 20)
 		master, replicas := g.Roles(t.Context())
@@ -32,30 +31,30 @@ func TestFailoversLoseNothing(t *testing.T) {
 		replica := replicas[0]
 		if silent {
 			do(t, replica.Pause())
-			l.await(t, "calls that are not acknowledged", &l.refused, 2)
+			l.await(t, "calls that are not acknowledged", &l.rejected, 2)
 		} else {
-			l.await(t, "the last answer", &l.logouts, 1)
+			l.await(t, "the last response", &l.logouts, 1)
 		}
 		master.Stop()
-		if silent { // what has reached it and was not read is gone
+		if silent { // data that it has received but not read is lost
 			replica.Stop()
 			do(t, replica.Resume(t.Context()))
 		}
 		awaitFailover(t, g, replica)
-		do(t, master.Follow(replica))
+		do(t, master.SetReplicaOf(replica))
 		do(t, master.Resume(t.Context()))
 		do(t, g.Await(t.Context()))
 	}
 	l.await(t, "load after all", &l.logouts, 20)
-	l.wantOrder(t)
+	l.wantConsistent(t)
 }
 
-// TestFailoverWithAReplicaToSpare: where there is one replica more than is waited for, service goes on when the master
-// is killed, with all that was acknowledged and without the killed one.
-func TestFailoverWithAReplicaToSpare(t *testing.T) {
+// With one replica more than WaitReplicas, service continues without the killed master and keeps everything
+// acknowledged.
+func TestFailover_WithSpareReplica(t *testing.T) {
 	t.Parallel()
-	g := startGuarded(t, redistest.GuardedOptions{Replicas: 2})
-	l := startLedger(t, behind(g, 1, 500*time.Millisecond))
+	g := startSentinelGroup(t, redistest.SentinelOptions{Replicas: 2})
+	l := startLedger(t, sentinelConfig(g, 1, 500*time.Millisecond))
 	l.await(t, "load", &l.logouts, 20)
 	g.Master.Stop()
 	testutil.Eventually(t, "a replica takes the master's place", func() bool {
@@ -63,15 +62,14 @@ func TestFailoverWithAReplicaToSpare(t *testing.T) {
 		return master != nil && master != g.Master
 	})
 	l.await(t, "load after all", &l.logouts, 20)
-	l.wantOrder(t)
+	l.wantConsistent(t)
 }
 
-// TestFailoverLosesWithoutWaiting: what a silent replica did not have is lost when nobody waits for it. Both servers go
-// on from what Redis has, and so agree.
-func TestFailoverLosesWithoutWaiting(t *testing.T) {
+// Without WaitReplicas, the writes that a paused replica missed are lost. Both servers reload from Redis and agree.
+func TestFailover_LosesWritesWithoutWaitReplicas(t *testing.T) {
 	t.Parallel()
-	g := startGuarded(t, redistest.GuardedOptions{})
-	l := startLedger(t, behind(g, 0, callTimeout))
+	g := startSentinelGroup(t, redistest.SentinelOptions{})
+	l := startLedger(t, sentinelConfig(g, 0, callTimeout))
 	l.await(t, "load", &l.logouts, 20)
 	replica := g.Replicas[0]
 	do(t, replica.Pause())
@@ -83,14 +81,14 @@ func TestFailoverLosesWithoutWaiting(t *testing.T) {
 	l.await(t, "load after all", &l.logouts, 20)
 	l.stop()
 	if logins, logouts := l.lost(t); logins == 0 || logouts == 0 {
-		t.Errorf("%d of %d log-ins and %d of %d log-outs are lost: the replica was not behind",
+		t.Errorf("%d of %d logins and %d of %d logouts are lost: the replica was not behind",
 			logins, l.logins.Load(), logouts, l.logouts.Load())
 	}
 }
 
-// TestClusterFailover kills the member of a Redis Cluster that has the log. Its replica takes its place, and alone
-// acknowledges nothing where it is waited for, until the killed one is back.
-func TestClusterFailover(t *testing.T) {
+// The Redis Cluster member that holds the log is killed and its replica is promoted. With WaitReplicas, nothing is
+// acknowledged until the killed member is back.
+func TestFailover_RedisCluster(t *testing.T) {
 	t.Parallel()
 	c := startReplicated(t)
 	for _, replicas := range []int{0, 1} {
@@ -100,7 +98,8 @@ func TestClusterFailover(t *testing.T) {
 		l.await(t, "load", &l.logouts, 20)
 		master, replica := logMembers(t, c)
 		master.Stop()
-		testutil.Eventually(t, "the replica takes the master's place", func() bool { return replica.Says(t.Context(), "role:master") })
+		testutil.Eventually(t, "the replica takes the master's place",
+			func() bool { return replica.HasInfoLine(t.Context(), "role:master") })
 		if replicas == 0 {
 			l.await(t, "load without the killed one", &l.logouts, 20)
 		}
@@ -108,18 +107,18 @@ func TestClusterFailover(t *testing.T) {
 		do(t, c.Await(t.Context()))
 		l.await(t, "load after all", &l.logouts, 20)
 		if replicas > 0 {
-			l.wantOrder(t)
+			l.wantConsistent(t)
 		}
 		l.stop()
 	}
 }
 
-// logMembers returns the member that has the log, and the one that replicates it.
+// logMembers returns the member that holds the log and its replica.
 func logMembers(t *testing.T, c *redistest.Cluster) (master, replica *redistest.Server) {
 	t.Helper()
 	for i, one := range c.Masters {
 		if one.Keys(t.Context()) > 0 {
-			if one.Says(t.Context(), "role:master") {
+			if one.HasInfoLine(t.Context(), "role:master") {
 				return one, c.Replicas[i]
 			}
 			return c.Replicas[i], one
@@ -129,7 +128,7 @@ func logMembers(t *testing.T, c *redistest.Cluster) (master, replica *redistest.
 	return nil, nil
 }
 
-func awaitFailover(t *testing.T, g *redistest.Guarded, to *redistest.Server) {
+func awaitFailover(t *testing.T, g *redistest.SentinelGroup, to *redistest.Server) {
 	t.Helper()
 	testutil.Eventually(
 		t,

@@ -14,14 +14,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// outcome is what clients were told of one session.
+// outcome is what clients know about one session.
 type outcome struct {
-	issued session.Issued
-	ending bool // a log-out was asked for
-	ended  bool // and acknowledged
+	issued      session.Issued
+	logoutSent  bool
+	logoutAcked bool
 }
 
-// ledger logs users in and out, and knows what was acknowledged.
+// ledger logs users in and out and records what was acknowledged.
 type ledger struct {
 	nodes []*node.Node // two, over one store
 	stop  func()
@@ -29,11 +29,11 @@ type ledger struct {
 	mu       sync.Mutex
 	outcomes []*outcome
 
-	logins, logouts, refused atomic.Int64
-	unexpected               atomic.Pointer[error] // an error that is neither "not done" nor "unknown"
+	logins, logouts, rejected atomic.Int64
+	unexpected                atomic.Pointer[error] // an error that is neither "not done" nor "unknown"
 }
 
-// startLedger begins: every other session is logged out again.
+// startLedger starts the workload. Every second session is logged out again.
 func startLedger(t *testing.T, c redis.Config) *ledger {
 	t.Helper()
 	c.HealthInterval = 20 * time.Millisecond
@@ -48,7 +48,7 @@ func startLedger(t *testing.T, c redis.Config) *ledger {
 	return l
 }
 
-// workers at once: enough that calls are under way whenever something happens, and few enough for a busy machine.
+// workers is enough to have calls in flight at every fault, and few enough for a busy machine.
 const workers = 4
 
 func (l *ledger) start(t *testing.T) {
@@ -61,7 +61,7 @@ func (l *ledger) start(t *testing.T) {
 				if f := l.login(ctx, fmt.Sprintf("user-%d-%d", worker, n%50)); f != nil && n%2 == 0 {
 					open = append(open, f)
 				}
-				if len(open) > lives {
+				if len(open) > logoutLag {
 					l.logout(ctx, open[0])
 					open = open[1:]
 				}
@@ -72,22 +72,22 @@ func (l *ledger) start(t *testing.T) {
 	t.Cleanup(l.stop)
 }
 
-// lives is how many more of the sessions that are logged out again are made before: what happens comes between their
-// log-in and their log-out.
-const lives = 3
+// logoutLag is how many more such sessions are created before one is logged out, so that faults fall between its login
+// and logout.
+const logoutLag = 3
 
-// callTimeout is longer than a call takes, and shorter than Redis is away.
+// callTimeout is longer than a call and shorter than a Redis outage.
 const callTimeout = 5 * time.Second
 
-// node is the one that a user's calls go to.
+// node returns the node that serves a user's calls.
 func (l *ledger) node(user string) *node.Node { return l.nodes[len(user)%2] }
 
 func (l *ledger) login(ctx context.Context, user string) *outcome {
 	call, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
-	issued, err := l.node(user).Login(call, session.Call{Operator: true}, session.Login{User: user, Vouched: true})
+	issued, err := l.node(user).Login(call, session.Call{Operator: true}, session.Login{User: user, Trusted: true})
 	if err != nil {
-		l.refuse(ctx, err)
+		l.recordFailure(ctx, err)
 		return nil
 	}
 	f := &outcome{issued: issued}
@@ -98,76 +98,76 @@ func (l *ledger) login(ctx context.Context, user string) *outcome {
 	return f
 }
 
-// logout asks again when nothing is known of a log-out, as clients do.
+// logout retries after an unknown outcome, as clients do.
 func (l *ledger) logout(ctx context.Context, f *outcome) {
-	f.ending = true
+	f.logoutSent = true
 	for ctx.Err() == nil {
 		call, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 		_, err := l.node(f.issued.User).Logout(call, session.Call{Key: f.issued.Key})
 		cancel()
 		if err == nil {
-			f.ended = true
+			f.logoutAcked = true
 			l.logouts.Add(1)
 			return
 		}
-		l.refuse(ctx, err)
+		l.recordFailure(ctx, err)
 	}
 }
 
-func (l *ledger) refuse(ctx context.Context, err error) {
+func (l *ledger) recordFailure(ctx context.Context, err error) {
 	switch session.CodeOf(err) {
 	case session.CodeUnavailable, session.CodeOutcomeUnknown, session.CodeOverloaded, session.CodeNoQuorum:
 	default:
 		l.unexpected.Store(&err)
 	}
-	l.refused.Add(1)
+	l.rejected.Add(1)
 	select {
 	case <-time.After(20 * time.Millisecond):
 	case <-ctx.Done():
 	}
 }
 
-// await waits until so many more were acknowledged, or refused.
+// await waits until count has grown by more.
 func (l *ledger) await(t *testing.T, what string, count *atomic.Int64, more int64) {
 	t.Helper()
 	from := count.Load()
 	testutil.Eventually(t, what, func() bool { return count.Load() >= from+more })
 }
 
-// lost counts the acknowledged log-ins and log-outs that are not so. Call it when no call is under way.
+// lost counts the acknowledged logins and logouts that were undone. No call may be in flight.
 func (l *ledger) lost(t *testing.T) (logins, logouts int) {
 	t.Helper()
 	for _, f := range l.outcomes {
-		var answers [2]session.Code
+		var responses [2]session.Code
 		for i, n := range l.nodes {
-			testutil.Eventually(t, "an answer", func() bool { // a replica may be away for a moment again
-				_, err := n.Look(t.Context(), session.Call{Key: f.issued.Key})
-				answers[i] = session.CodeOf(err)
-				return err == nil || answers[i] == session.CodeUnauthenticated
+			testutil.Eventually(t, "a response", func() bool { // a replica may be briefly unavailable again
+				_, err := n.Peek(t.Context(), session.Call{Key: f.issued.Key})
+				responses[i] = session.CodeOf(err)
+				return err == nil || responses[i] == session.CodeUnauthenticated
 			})
 		}
-		switch alive := answers[0] == ""; {
-		case answers[0] != answers[1]:
-			t.Errorf("of one session the servers say %q and %q", answers[0], answers[1])
-		case alive && f.ended:
+		switch alive := responses[0] == ""; {
+		case responses[0] != responses[1]:
+			t.Errorf("for one session the servers return %q and %q", responses[0], responses[1])
+		case alive && f.logoutAcked:
 			logouts++
-		case !alive && !f.ending:
+		case !alive && !f.logoutSent:
 			logins++
 		}
 	}
 	return logins, logouts
 }
 
-// wantOrder wants that nothing unexpected was answered, and all that was acknowledged is so.
-func (l *ledger) wantOrder(t *testing.T) {
+// wantConsistent checks that there was no unexpected error and that nothing acknowledged is lost.
+func (l *ledger) wantConsistent(t *testing.T) {
 	t.Helper()
 	l.stop()
 	if err := l.unexpected.Load(); err != nil {
-		t.Errorf("a call was answered with %v", *err)
+		t.Errorf("a call failed with %v", *err)
 	}
 	if logins, logouts := l.lost(t); logins+logouts > 0 {
 		t.Errorf(
-			"%d of %d log-ins and %d of %d log-outs that were acknowledged are lost",
+			"%d of %d acknowledged logins and %d of %d acknowledged logouts are lost",
 			logins,
 			l.logins.Load(),
 			logouts,
@@ -175,9 +175,9 @@ func (l *ledger) wantOrder(t *testing.T) {
 		)
 	}
 	t.Logf(
-		"%d log-ins and %d log-outs were acknowledged, %d calls were not",
+		"%d logins and %d logouts were acknowledged, %d calls were not",
 		l.logins.Load(),
 		l.logouts.Load(),
-		l.refused.Load(),
+		l.rejected.Load(),
 	)
 }

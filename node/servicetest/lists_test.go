@@ -9,13 +9,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// ids goes through a list and returns the ids in its order. No id may come twice.
+// ids pages through a list and returns its ids in order. No id may occur twice.
 func (e *env) ids(c session.Call, f session.Filter, limit int) []session.ID {
 	e.Helper()
 	return e.pages(c, f, session.Page{Limit: limit})
 }
 
-// pages is ids from a page on.
+// pages is ids starting at a given page.
 func (e *env) pages(c session.Call, f session.Filter, p session.Page) (out []session.ID) {
 	e.Helper()
 	for limit := p.Limit; ; {
@@ -60,27 +60,28 @@ func listFilters(e *env) {
 	)
 	e.user("ada")
 	ada := e.login("ada")
-	far := e.vouched(session.Login{User: "bob", ClientAddress: away, Policy: "web"})
-	near := e.vouched(session.Login{User: "bob", ClientAddress: home, Policy: "web"})
-	permanent := e.vouched(session.Login{User: "bob", Policy: "web", Permanent: true})
+	far := e.trustedLogin(session.Login{User: "bob", ClientAddress: otherAddr, Policy: "web"})
+	near := e.trustedLogin(session.Login{User: "bob", ClientAddress: clientAddr, Policy: "web"})
+	permanent := e.trustedLogin(session.Login{User: "bob", Policy: "web", Permanent: true})
 	admin := session.Issued{}
-	c, err := e.s.Look(e.Context(), e.admin)
+	c, err := e.s.Peek(e.Context(), e.admin)
 	e.ok("check", err)
 	admin.ID = c.ID
 	e.wantIDs("all", e.ids(e.admin, session.Filter{}, 0), ada, far, near, admin)
 	e.wantIDs("permanent", e.ids(e.admin, session.Filter{Permanent: true}, 0), permanent)
 	e.wantIDs("of a user", e.ids(e.admin, session.Filter{User: "BOB"}, 0), far, near)
-	e.wantIDs("of an address", e.ids(e.admin, session.Filter{ClientAddress: away}, 0), far)
+	e.wantIDs("of an address", e.ids(e.admin, session.Filter{ClientAddress: otherAddr}, 0), far)
 	e.wantIDs("of a policy", e.ids(e.admin, session.Filter{Policy: "web"}, 0), far, near)
-	e.wantIDs("of all together", e.ids(e.admin, session.Filter{User: "bob", Policy: "web", ClientAddress: home}, 0), near)
-	e.wantIDs("of nobody", e.ids(e.admin, session.Filter{User: "nobody"}, 0))
+	e.wantIDs("of all together", e.ids(e.admin, session.Filter{User: "bob", Policy: "web", ClientAddress: clientAddr}, 0),
+		near)
+	e.wantIDs("of an unknown user", e.ids(e.admin, session.Filter{User: "unknown"}, 0))
 	e.wantIDs("of no policy", e.ids(e.admin, session.Filter{Policy: "missing"}, 0))
 	e.wantIDs("a user's own", e.ids(with(ada), session.Filter{User: "ada"}, 0), ada)
 	_, err = e.s.ListSessions(e.Context(), with(ada), session.Filter{}, session.Page{})
-	e.code("a user lists all", err, session.CodeForbidden)
+	e.wantCode("a user lists all", err, session.CodeForbidden)
 	_, err = e.s.ListSessions(e.Context(), with(ada), session.Filter{User: "bob"}, session.Page{})
-	e.code("a user lists another's", err, session.CodeForbidden)
-	e.pass(time.Hour)
+	e.wantCode("a user lists another's", err, session.CodeForbidden)
+	e.advance(time.Hour)
 	e.admin = with(e.relogin("admin"))
 	e.use("a use", near)
 	e.wantIDs("idle for long", e.ids(e.admin, session.Filter{Policy: "web", IdleLongerThan: 30 * time.Minute}, 0), far)
@@ -89,9 +90,9 @@ func listFilters(e *env) {
 func listPages(e *env) {
 	var all []session.Issued
 	for i := range 23 {
-		all = append(all, e.vouched(session.Login{User: numberedUser(i % 3), Policy: ""}))
+		all = append(all, e.trustedLogin(session.Login{User: numberedUser(i % 3), Policy: ""}))
 	}
-	c, err := e.s.Look(e.Context(), e.admin)
+	c, err := e.s.Peek(e.Context(), e.admin)
 	e.ok("check", err)
 	everybody := append(slices.Clone(all), session.Issued{Session: c.Session})
 	for _, limit := range []int{1, 5, 24, 100} {
@@ -112,13 +113,13 @@ func listPages(e *env) {
 	}
 }
 
-// listNewest: whoever looks who is logged in sees those first who came last, whatever the list is narrowed to.
+// listNewest checks the newest-first order with every filter.
 func listNewest(e *env) {
 	for i := range 23 {
-		e.vouched(session.Login{User: numberedUser(i % 3), ClientAddress: []netip.Addr{home, away}[i%2]})
+		e.trustedLogin(session.Login{User: numberedUser(i % 3), ClientAddress: []netip.Addr{clientAddr, otherAddr}[i%2]})
 	}
 	for _, f := range []session.Filter{
-		{}, {User: numberedUser(0)}, {UserPrefix: numberedUser(0)[:1]}, {ClientAddress: away}, {Policy: "default"},
+		{}, {User: numberedUser(0)}, {UserPrefix: numberedUser(0)[:1]}, {ClientAddress: otherAddr}, {Policy: "default"},
 	} {
 		want := e.ids(e.admin, f, 0)
 		slices.Reverse(want)
@@ -133,7 +134,7 @@ func listNewest(e *env) {
 		e.ok("list", err)
 		_, err = e.other.ListSessions(e.Context(), e.admin, session.Filter{},
 			session.Page{Cursor: list.NextCursor, Newest: !newest})
-		e.code("go on in the other order", err, session.CodeInvalid)
+		e.wantCode("go on in the other order", err, session.CodeInvalid)
 	}
 }
 
@@ -143,19 +144,19 @@ func revokeByFilter(e *env) {
 	own := e.login("ada")
 	var web, rest []session.Issued
 	for i := range 30 {
-		web = append(web, e.under(numberedUser(i%7), "web"))
-		rest = append(rest, e.under(numberedUser(i%7), ""))
+		web = append(web, e.loginUnder(numberedUser(i%7), "web"))
+		rest = append(rest, e.loginUnder(numberedUser(i%7), ""))
 	}
 	_, err := e.s.RevokeSessions(e.Context(), with(own), session.Filter{Policy: "web"})
-	e.code("a user revokes others'", err, session.CodeForbidden)
+	e.wantCode("a user revokes others'", err, session.CodeForbidden)
 	done, err := e.other.RevokeSessions(e.Context(), e.admin, session.Filter{Policy: "web"})
 	e.ok("revoke", err)
 	if done.Count != len(web) {
 		e.Errorf("revoked %d of %d", done.Count, len(web))
 	}
 	for i := range web {
-		e.dead("revoked", web[i])
-		e.alive("not revoked", rest[i])
+		e.wantInvalid("revoked", web[i])
+		e.wantValid("not revoked", rest[i])
 	}
 	e.login("ada")
 	done, err = e.s.RevokeSessions(e.Context(), with(own), session.Filter{User: "ada"})
@@ -163,14 +164,14 @@ func revokeByFilter(e *env) {
 	if done.Count != 2 {
 		e.Errorf("revoked %d", done.Count)
 	}
-	e.dead("its own session too", own)
+	e.wantInvalid("its own session too", own)
 	done, err = e.s.RevokeSessions(e.Context(), e.admin, session.Filter{})
 	e.ok("revoke all", err)
 	if done.Count != len(rest)+1 {
 		e.Errorf("revoked %d of %d", done.Count, len(rest)+1)
 	}
-	_, err = e.s.Look(e.Context(), e.admin)
-	e.code("the admin's own session", err, session.CodeUnauthenticated)
+	_, err = e.s.Peek(e.Context(), e.admin)
+	e.wantCode("the admin's own session", err, session.CodeUnauthenticated)
 }
 
 func revokeUser(e *env) {
@@ -178,40 +179,40 @@ func revokeUser(e *env) {
 	e.user("ada")
 	e.user("bob")
 	own, second, bob := e.login("ada"), e.login("ada"), e.login("bob")
-	permanent := e.vouched(session.Login{User: "ada", Policy: "keys", Permanent: true})
+	permanent := e.trustedLogin(session.Login{User: "ada", Policy: "keys", Permanent: true})
 	_, err := e.s.RevokeUserSessions(e.Context(), with(bob), "ada", session.UserSessions{})
-	e.code("another user", err, session.CodeForbidden)
+	e.wantCode("another user", err, session.CodeForbidden)
 	_, err = e.s.RevokeUserSessions(e.Context(), with(bob), "bob", session.UserSessions{ExceptCurrent: true})
 	e.ok("all but the only one", err)
 	_, err = e.s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessions{ExceptCurrent: true})
-	e.code("except a session that is none of the user's", err, session.CodeInvalid)
+	e.wantCode("except a session that is none of the user's", err, session.CodeInvalid)
 	done, err := e.other.RevokeUserSessions(e.Context(), with(own), "ADA", session.UserSessions{ExceptCurrent: true})
 	e.ok("all but the own", err)
 	if done.Count != 1 {
 		e.Errorf("revoked %d", done.Count)
 	}
-	e.dead("the other one", second)
-	e.alive("the own", own)
-	e.alive("the permanent one", permanent)
+	e.wantInvalid("the other one", second)
+	e.wantValid("the own", own)
+	e.wantValid("the permanent one", permanent)
 	done, err = e.s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessions{Permanent: true})
 	e.ok("the permanent ones", err)
 	if done.Count != 1 {
 		e.Errorf("revoked %d", done.Count)
 	}
-	e.dead("permanent", permanent)
-	e.alive("not permanent", own)
+	e.wantInvalid("permanent", permanent)
+	e.wantValid("not permanent", own)
 	done, err = e.s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessions{})
 	e.ok("all", err)
 	if done.Count != 1 {
 		e.Errorf("revoked %d", done.Count)
 	}
-	e.dead("in the end", own)
-	done, err = e.s.RevokeUserSessions(e.Context(), e.admin, "nobody", session.UserSessions{})
-	e.ok("of nobody", err)
+	e.wantInvalid("in the end", own)
+	done, err = e.s.RevokeUserSessions(e.Context(), e.admin, "unknown", session.UserSessions{})
+	e.ok("of an unknown user", err)
 	if done.Count != 0 {
 		e.Errorf("revoked %d", done.Count)
 	}
-	e.alive("of another user", bob)
+	e.wantValid("of another user", bob)
 }
 
 func othersSessions(e *env) {
@@ -219,10 +220,10 @@ func othersSessions(e *env) {
 	e.user("bob")
 	ada, second, bob := e.login("ada"), e.login("ada"), e.login("bob")
 	_, err := e.s.GetSession(e.Context(), with(bob), ada.ID)
-	e.code("get another's", err, session.CodeNotFound)
+	e.wantCode("get another's", err, session.CodeNotFound)
 	_, err = e.s.RevokeSession(e.Context(), with(bob), ada.ID)
-	e.code("revoke another's", err, session.CodeNotFound)
-	e.alive("after that", ada)
+	e.wantCode("revoke another's", err, session.CodeNotFound)
+	e.wantValid("after that", ada)
 	c, err := e.other.GetSession(e.Context(), with(ada), second.ID)
 	e.ok("get the own", err)
 	if c.ID != second.ID || c.Number != second.Number || c.User != "ada" {
@@ -232,12 +233,12 @@ func othersSessions(e *env) {
 	e.ok("the admin gets it", err)
 	_, err = e.s.RevokeSession(e.Context(), with(ada), second.ID)
 	e.ok("revoke the own", err)
-	e.dead("revoked", second)
+	e.wantInvalid("revoked", second)
 	_, err = e.s.RevokeSession(e.Context(), e.admin, second.ID)
-	e.code("revoke it again", err, session.CodeNotFound)
+	e.wantCode("revoke it again", err, session.CodeNotFound)
 	_, err = e.s.RevokeSession(e.Context(), e.admin, session.ID{1})
-	e.code("revoke what never was", err, session.CodeNotFound)
+	e.wantCode("revoke what never was", err, session.CodeNotFound)
 	_, err = e.s.RevokeSession(e.Context(), e.admin, bob.ID)
 	e.ok("the admin revokes", err)
-	e.dead("revoked by the admin", bob)
+	e.wantInvalid("revoked by the admin", bob)
 }

@@ -8,18 +8,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func logInCheckLogOut(e *env) {
+func loginCheckLogout(e *env) {
 	e.letBearersWrite(session.DefaultPolicyName)
 	e.user("ada")
 
 	i, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: home, UserAgent: "browser"},
+		session.Call{Address: clientAddr, UserAgent: "browser"},
 		session.Login{User: "ada", Password: password("ada"), Attributes: values("a", "1")},
 	)
 	e.ok("log in", err)
 	if i.Number != 1 || i.User != "ada" || i.Policy != session.DefaultPolicyName || i.ID.IsZero() || i.Key.IsZero() ||
-		i.ClientAddress != home ||
+		i.ClientAddress != clientAddr ||
 		i.UserAgent != "browser" ||
 		i.Permanent {
 		e.Errorf("issued %+v", i.Session)
@@ -50,36 +50,36 @@ func logInCheckLogOut(e *env) {
 	}
 	_, err = e.other.Logout(e.Context(), with(i))
 	e.ok("log out", err)
-	e.dead("after log-out", i)
-	e.alive("the other session", second)
+	e.wantInvalid("after logout", i)
+	e.wantValid("the other session", second)
 	_, err = e.s.Logout(e.Context(), with(i))
 	e.ok("log out again", err)
 	_, err = e.s.Touch(e.Context(), with(i))
-	e.code("touch after log-out", err, session.CodeUnauthenticated)
+	e.wantCode("touch after logout", err, session.CodeUnauthenticated)
 	_, err = e.s.Rotate(e.Context(), with(i))
-	e.code("rotate after log-out", err, session.CodeUnauthenticated)
+	e.wantCode("rotate after logout", err, session.CodeUnauthenticated)
 	_, err = e.s.PatchAttributes(e.Context(), with(i), patchOf("a", "2"), nil)
-	e.code("patch after log-out", err, session.CodeUnauthenticated)
+	e.wantCode("patch after logout", err, session.CodeUnauthenticated)
 	_, err = e.s.Check(e.Context(), session.Call{})
-	e.code("check without key", err, session.CodeUnauthenticated)
+	e.wantCode("check without key", err, session.CodeUnauthenticated)
 }
 
 func wrongLogins(e *env) {
 	e.user("ada")
 	e.newUser(session.NewUser{Name: "bob"})
 	e.newUser(session.NewUser{Name: "eve", Password: password("eve"), Disabled: true})
-	answers := map[string]bool{}
+	responses := map[string]bool{}
 	for _, l := range []session.Login{
-		{User: "ada", Password: "wrong"}, {User: "ada"}, {User: "nobody", Password: "wrong"}, {User: "bob", Password: ""},
+		{User: "ada", Password: "wrong"}, {User: "ada"}, {User: "unknown", Password: "wrong"}, {User: "bob", Password: ""},
 		{User: "bob", Password: "any"},
 		{User: "eve", Password: password("eve")}, {User: "eve", Password: "wrong"},
 	} {
-		_, err := e.s.Login(e.Context(), session.Call{Address: home}, l)
-		e.code("log in as "+l.User, err, session.CodeUnauthenticated)
-		answers[err.Error()] = true
+		_, err := e.s.Login(e.Context(), session.Call{Address: clientAddr}, l)
+		e.wantCode("log in as "+l.User, err, session.CodeUnauthenticated)
+		responses[err.Error()] = true
 	}
-	if len(answers) != 1 {
-		e.Errorf("the answers tell them apart: %v", answers)
+	if len(responses) != 1 {
+		e.Errorf("the errors differ: %v", responses)
 	}
 }
 
@@ -90,7 +90,7 @@ func namesAreFolded(e *env) {
 	}
 	i, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: home},
+		session.Call{Address: clientAddr},
 		session.Login{User: "ADA lovelace\t", Password: password("ada")},
 	)
 	e.ok("log in", err)
@@ -98,7 +98,7 @@ func namesAreFolded(e *env) {
 		e.Errorf("logged in as %q", i.User)
 	}
 	_, err = e.s.CreateUser(e.Context(), e.admin, session.NewUser{Name: "ADA LOVELACE"})
-	e.code("create it again", err, session.CodeExists)
+	e.wantCode("create it again", err, session.CodeExists)
 	for _, name := range []string{"straße?ü", "a:b*?[]{}", `"'\`} {
 		e.user(name)
 		if got := e.login(name); got.User != made.Name && got.User == "" {
@@ -107,7 +107,7 @@ func namesAreFolded(e *env) {
 	}
 }
 
-func vouching(e *env) {
+func trustedLogins(e *env) {
 	e.user("app", session.RoleService)
 	e.user("ada")
 	e.user("root", session.RoleAdmin)
@@ -115,44 +115,44 @@ func vouching(e *env) {
 	i, err := e.s.Login(
 		e.Context(),
 		with(app),
-		session.Login{User: "guest", Vouched: true, ClientAddress: away, UserAgent: "phone"},
+		session.Login{User: "guest", Trusted: true, ClientAddress: otherAddr, UserAgent: "phone"},
 	)
-	e.ok("vouch for somebody unknown", err)
-	if i.User != "guest" || i.ClientAddress != away || i.UserAgent != "phone" ||
+	e.ok("a trusted login of an unknown user", err)
+	if i.User != "guest" || i.ClientAddress != otherAddr || i.UserAgent != "phone" ||
 		!slices.Equal(i.Methods, []session.Method{session.MethodService}) ||
 		i.Number != 1 {
 		e.Errorf("issued %+v", i.Session)
 	}
-	i, err = e.s.Login(e.Context(), with(app), session.Login{User: "ada", Vouched: true})
-	e.ok("vouch for an account", err)
+	i, err = e.s.Login(e.Context(), with(app), session.Login{User: "ada", Trusted: true})
+	e.ok("a trusted login of an account", err)
 	if i.ClientAddress.IsValid() || i.Number != 2 {
 		e.Errorf("issued %+v: the service's own address is not its user's", i.Session)
 	}
-	_, err = e.s.Login(e.Context(), with(app), session.Login{User: "root", Vouched: true})
-	e.code("vouch for an admin", err, session.CodeForbidden)
-	_, err = e.s.Login(e.Context(), with(app), session.Login{User: "app", Vouched: true})
-	e.code("vouch for a service", err, session.CodeForbidden)
-	_, err = e.s.Login(e.Context(), with(ada), session.Login{User: "bob", Vouched: true})
-	e.code("a user vouches", err, session.CodeForbidden)
-	_, err = e.s.Login(e.Context(), session.Call{}, session.Login{User: "bob", Vouched: true})
-	e.code("nobody vouches", err, session.CodeUnauthenticated)
+	_, err = e.s.Login(e.Context(), with(app), session.Login{User: "root", Trusted: true})
+	e.wantCode("a trusted login of an admin", err, session.CodeForbidden)
+	_, err = e.s.Login(e.Context(), with(app), session.Login{User: "app", Trusted: true})
+	e.wantCode("a trusted login of a service", err, session.CodeForbidden)
+	_, err = e.s.Login(e.Context(), with(ada), session.Login{User: "bob", Trusted: true})
+	e.wantCode("a trusted login by a user", err, session.CodeForbidden)
+	_, err = e.s.Login(e.Context(), session.Call{}, session.Login{User: "bob", Trusted: true})
+	e.wantCode("a trusted login without a key", err, session.CodeUnauthenticated)
 	_, err = e.s.Login(
 		e.Context(),
-		session.Call{Address: home},
-		session.Login{User: "ada", Password: password("ada"), ClientAddress: away},
+		session.Call{Address: clientAddr},
+		session.Login{User: "ada", Password: password("ada"), ClientAddress: otherAddr},
 	)
-	e.code("a user names its client", err, session.CodeInvalid)
-	i, err = e.s.Login(e.Context(), session.Call{Operator: true}, session.Login{User: "ada", Vouched: true})
-	e.ok("the operator vouches", err)
-	e.alive("by the operator", i)
+	e.wantCode("a user names its client", err, session.CodeInvalid)
+	i, err = e.s.Login(e.Context(), session.Call{Operator: true}, session.Login{User: "ada", Trusted: true})
+	e.ok("a trusted login by the operator", err)
+	e.wantValid("by the operator", i)
 }
 
 func presenting(e *env) {
 	e.user("app", session.RoleService)
 	e.user("ada")
-	app, ada, i := e.login("app"), e.login("ada"), e.under("guest", "")
+	app, ada, i := e.login("app"), e.login("ada"), e.loginUnder("guest", "")
 	c := with(app)
-	c.Subject = &session.Presented{Key: i.Key, Address: away}
+	c.Subject = &session.Presented{Key: i.Key, Address: otherAddr}
 	checked, err := e.other.Check(e.Context(), c)
 	e.ok("check a user's key", err)
 	if checked.ID != i.ID {
@@ -163,27 +163,27 @@ func presenting(e *env) {
 	asUser := with(ada)
 	asUser.Subject = c.Subject
 	_, err = e.s.Check(e.Context(), asUser)
-	e.code("a user presents another key", err, session.CodeInvalid)
+	e.wantCode("a user presents another key", err, session.CodeInvalid)
 	_, err = e.s.Logout(e.Context(), asUser)
-	e.code("a user logs another key out", err, session.CodeInvalid)
+	e.wantCode("a user logs another key out", err, session.CodeInvalid)
 	bad := with(app)
 	bad.Subject = &session.Presented{Key: mustKey(e)}
 	_, err = e.s.Check(e.Context(), bad)
-	e.code("an unknown key", err, session.CodeUnauthenticated)
+	e.wantCode("an unknown key", err, session.CodeUnauthenticated)
 	if field := fieldOf(err); field != "Hydrastore-Session" {
 		e.Errorf("the error is about %q", field)
 	}
 	_, err = e.s.Check(e.Context(), session.Call{Key: mustKey(e), Subject: c.Subject})
-	e.code("an unknown service", err, session.CodeUnauthenticated)
+	e.wantCode("an unknown service", err, session.CodeUnauthenticated)
 	if field := fieldOf(err); field != "" {
 		e.Errorf("the error is about %q", field)
 	}
 	_, err = e.s.Check(e.Context(), session.Call{Operator: true})
-	e.code("the operator's own session", err, session.CodeInvalid)
+	e.wantCode("the operator's own session", err, session.CodeInvalid)
 	_, err = e.s.Logout(e.Context(), c)
 	e.ok("log the user out", err)
-	e.dead("after the service's log-out", i)
-	e.alive("the service", app)
+	e.wantInvalid("after the service's logout", i)
+	e.wantValid("the service", app)
 }
 
 func choosingPolicies(e *env) {
@@ -195,7 +195,7 @@ func choosingPolicies(e *env) {
 	login := func(user, policy string) (session.Issued, error) {
 		return e.s.Login(
 			e.Context(),
-			session.Call{Address: home},
+			session.Call{Address: clientAddr},
 			session.Login{User: user, Password: password(user), Policy: policy},
 		)
 	}
@@ -210,17 +210,17 @@ func choosingPolicies(e *env) {
 		e.Errorf("issued %+v", i.Session)
 	}
 	_, err = login("ada", "api")
-	e.code("none of the user's", err, session.CodeForbidden)
+	e.wantCode("none of the user's", err, session.CodeForbidden)
 	_, err = login("bob", "web")
-	e.code("not the default", err, session.CodeForbidden)
+	e.wantCode("not the default", err, session.CodeForbidden)
 	_, err = login("bob", "missing")
-	e.code("unknown", err, session.CodeInvalid)
+	e.wantCode("unknown", err, session.CodeInvalid)
 	_, err = login("bob", "NOT A NAME")
-	e.code("no name", err, session.CodeInvalid)
+	e.wantCode("no name", err, session.CodeInvalid)
 	_, err = login("app", "api")
 	e.ok("a service chooses", err)
 	_, err = e.s.CreateUser(e.Context(), e.admin, session.NewUser{Name: "carl", Policies: []string{"missing"}})
-	e.code("a user with an unknown policy", err, session.CodeInvalid)
+	e.wantCode("a user with an unknown policy", err, session.CodeInvalid)
 }
 
 func permanentSessions(e *env) {
@@ -232,30 +232,31 @@ func permanentSessions(e *env) {
 			LimitsChange:     session.LimitsChange{MaxSessionsPerUser: ptr(1)},
 		},
 	)
-	_, err := e.s.Login(e.Context(), e.admin, session.Login{User: "ada", Vouched: true, Permanent: true})
-	e.code("where the policy does not allow it", err, session.CodeForbidden)
-	i := e.vouched(session.Login{User: "ada", Policy: "keys", Permanent: true})
+	_, err := e.s.Login(e.Context(), e.admin, session.Login{User: "ada", Trusted: true, Permanent: true})
+	e.wantCode("where the policy does not allow it", err, session.CodeForbidden)
+	i := e.trustedLogin(session.Login{User: "ada", Policy: "keys", Permanent: true})
 	if !i.Permanent || !i.ExpiresAt.IsZero() || i.IdleTimeout != 0 {
 		e.Errorf("issued %+v", i.Session)
 	}
-	e.vouched(session.Login{User: "ada", Policy: "keys", Permanent: true})
-	e.under("ada", "keys") // limits do not count permanent ones
+	e.trustedLogin(session.Login{User: "ada", Policy: "keys", Permanent: true})
+	e.loginUnder("ada", "keys") // limits do not count permanent ones
 	list, err := e.s.ListSessions(e.Context(), e.admin, session.Filter{User: "ada", Permanent: true}, session.Page{})
 	e.ok("list", err)
 	if len(list.Items) != 2 {
 		e.Errorf("%d permanent sessions", len(list.Items))
 	}
-	e.pass(1000 * time.Hour)
+	e.advance(1000 * time.Hour)
 	e.admin = with(e.relogin("admin"))
-	e.alive("after years", i)
+	e.wantValid("after years", i)
 	_, err = e.check(e.s, i)
 	e.ok("use it", err)
 }
 
-// relogin logs the admin in again, after its session has ended by time.
+// relogin logs the admin in again after its session has expired.
 func (e *env) relogin(string) session.Issued {
 	e.Helper()
-	i, err := e.s.Login(e.Context(), session.Call{Address: home}, session.Login{User: "admin", Password: adminPassword})
+	i, err := e.s.Login(e.Context(), session.Call{Address: clientAddr},
+		session.Login{User: "admin", Password: adminPassword})
 	e.ok("log in as admin again", err)
 	return i
 }
@@ -263,7 +264,7 @@ func (e *env) relogin(string) session.Issued {
 func idempotency(e *env) {
 	e.user("app", session.RoleService)
 	app := with(e.login("app"))
-	l := session.Login{User: "ada", Vouched: true, IdempotencyKey: "request 1", Attributes: values("a", "1")}
+	l := session.Login{User: "ada", Trusted: true, IdempotencyKey: "request 1", Attributes: values("a", "1")}
 	first, err := e.s.Login(e.Context(), app, l)
 	e.ok("log in", err)
 	again, err := e.other.Login(e.Context(), app, l)
@@ -272,18 +273,18 @@ func idempotency(e *env) {
 		e.Errorf("first %v #%d, again %v #%d", first.ID, first.Number, again.ID, again.Number)
 	}
 	e.wantAttributes("again", again.Attributes, `{"a":1}`)
-	e.dead("the first key", first)
-	e.alive("the second key", again)
+	e.wantInvalid("the first key", first)
+	e.wantValid("the second key", again)
 	other := l
 	other.Attributes = values("a", "2")
 	_, err = e.s.Login(e.Context(), app, other)
-	e.code("another body", err, session.CodeIdempotencyMismatch)
+	e.wantCode("another body", err, session.CodeIdempotencyMismatch)
 	other = l
 	other.User = "bob"
 	_, err = e.s.Login(e.Context(), app, other)
-	e.code("another user", err, session.CodeIdempotencyMismatch)
+	e.wantCode("another user", err, session.CodeIdempotencyMismatch)
 	third, err := e.s.Login(e.Context(), e.admin, l)
-	e.ok("the same key from somebody else", err)
+	e.ok("the same key from another caller", err)
 	if third.ID == first.ID {
 		e.Errorf("it is not the same request")
 	}
@@ -294,41 +295,42 @@ func idempotency(e *env) {
 	if fourth.ID == first.ID {
 		e.Errorf("the ended session came back")
 	}
-	e.pass(session.IdempotencyLifetime + time.Minute)
+	e.advance(session.IdempotencyLifetime + time.Minute)
 	fifth, err := e.s.Login(e.Context(), app, l)
 	e.ok("after the key was forgotten", err)
 	if fifth.ID == fourth.ID {
 		e.Errorf("it was not forgotten")
 	}
-	e.alive("the fourth", fourth)
+	e.wantValid("the fourth", fourth)
 }
 
-// permanentBeside makes an API key with the session that somebody works in: that goes on as it was, and the key has
-// nothing of it.
-func permanentBeside(e *env) {
+// Creating an API key from a session leaves that session unchanged, and the key inherits nothing from it.
+func permanentLoginReplacesNothing(e *env) {
 	e.policy(
 		"keys",
 		session.PolicyChange{PermanentAllowed: ptr(true), LimitsChange: session.LimitsChange{SingleSession: ptr(true)}},
 	)
 	e.newUser(session.NewUser{Name: "ada", Password: password("ada"), Policies: []string{"keys"}})
-	first := e.vouched(session.Login{User: "ada", Policy: "keys", Attributes: values("a", "1"), Sealed: values("s", "1")})
+	first := e.trustedLogin(session.Login{
+		User: "ada", Policy: "keys", Attributes: values("a", "1"), Sealed: values("s", "1"),
+	})
 	made, err := e.other.Login(
 		e.Context(),
 		with(first),
 		session.Login{User: "ada", Password: password("ada"), Permanent: true},
 	)
 	e.ok("make a permanent session", err)
-	c := e.alive("the session that it was made with", first)
+	c := e.wantValid("the session that it was made with", first)
 	e.wantAttributes("of that session", c.Attributes, `{"a":1}`)
 	e.wantAttributes("of that session, sealed", c.Sealed, `{"s":1}`)
 	if len(made.Attributes)+len(made.Sealed) != 0 || !made.Permanent {
 		e.Errorf("made %+v with %s and %s", made.Session, text(made.Attributes), text(made.Sealed))
 	}
 	through := e.asAdmin(first)
-	_, err = e.s.Login(e.Context(), through, session.Login{User: "ada", Vouched: true, Policy: "keys", Permanent: true})
+	_, err = e.s.Login(e.Context(), through, session.Login{User: "ada", Trusted: true, Policy: "keys", Permanent: true})
 	e.ok("a service makes one and presents the user's key", err)
-	e.alive("after that", first)
-	e.alive("the permanent one", made)
+	e.wantValid("after that", first)
+	e.wantValid("the permanent one", made)
 }
 
 func replacing(e *env) {
@@ -337,13 +339,13 @@ func replacing(e *env) {
 	e.user("bob")
 	first, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: home},
+		session.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: password("ada"), Attributes: values("a", "1", "b", "1")},
 	)
 	e.ok("log in", err)
 	sealed, err := e.s.SealAttributes(
 		e.Context(),
-		session.Call{Key: e.admin.Key, Address: home, Subject: &session.Presented{Key: first.Key, Address: home}},
+		session.Call{Key: e.admin.Key, Address: clientAddr, Subject: &session.Presented{Key: first.Key, Address: clientAddr}},
 		patchOf("s", `"x"`),
 		nil,
 	)
@@ -357,7 +359,7 @@ func replacing(e *env) {
 		session.Login{User: "ada", Password: password("ada"), Attributes: values("b", "2")},
 	)
 	e.ok("log in with a live key", err)
-	e.dead("the session before", first)
+	e.wantInvalid("the session before", first)
 	e.wantAttributes("carried over", second.Attributes, `{"a":1,"b":2}`)
 	e.wantAttributes("carried over, sealed", second.Sealed, `{"s":"x"}`)
 	if second.ID == first.ID || second.Number != 2 {
@@ -365,11 +367,11 @@ func replacing(e *env) {
 	}
 	third, err := e.s.Login(e.Context(), with(second), session.Login{User: "bob", Password: password("bob")})
 	e.ok("log in as another user", err)
-	e.dead("the other user's session", second)
+	e.wantInvalid("the other user's session", second)
 	e.wantAttributes("of another user", third.Attributes, `{}`)
 	_, err = e.s.Login(e.Context(), with(third), session.Login{User: "bob", Password: "wrong"})
-	e.code("a wrong log-in", err, session.CodeUnauthenticated)
-	e.alive("after a wrong log-in", third)
+	e.wantCode("a wrong login", err, session.CodeUnauthenticated)
+	e.wantValid("after a wrong login", third)
 	out, err := e.s.Login(
 		e.Context(),
 		with(third),
@@ -382,14 +384,14 @@ func replacing(e *env) {
 	e.ok("log in with the key of an ended session", err)
 	e.wantAttributes("of an ended session", after.Attributes, `{}`)
 	_, err = e.s.Login(e.Context(), e.admin, session.Login{User: "bob", Password: password("bob")})
-	e.ok("a log-in through an admin", err)
-	_, err = e.s.Look(e.Context(), e.admin)
+	e.ok("a login through an admin", err)
+	_, err = e.s.Peek(e.Context(), e.admin)
 	e.ok("the admin's own session", err)
 }
 
 func throttle(e *env) {
 	e.user("ada")
-	from := session.Call{Address: away}
+	from := session.Call{Address: otherAddr}
 	try := func(n int, c session.Call, p string) error {
 		_, err := e.services[n%len(e.services)].Login(e.Context(), c, session.Login{User: "ada", Password: p})
 		return err
@@ -398,28 +400,28 @@ func throttle(e *env) {
 		e.ok("a right password", try(i, from, password("ada")))
 	}
 	for i := range 10 {
-		e.code("a wrong password", try(i, from, "wrong"), session.CodeUnauthenticated)
+		e.wantCode("a wrong password", try(i, from, "wrong"), session.CodeUnauthenticated)
 	}
 	for i := range 4 {
 		err := try(i, from, password("ada"))
-		e.code("after too many", err, session.CodeThrottled)
+		e.wantCode("after too many", err, session.CodeThrottled)
 		if wait := retryAfter(err); wait <= 0 || wait > time.Minute {
 			e.Errorf("retry after %v", wait)
 		}
 	}
-	e.ok("from another address", try(0, session.Call{Address: home}, password("ada")))
-	e.pass(time.Minute)
+	e.ok("from another address", try(0, session.Call{Address: clientAddr}, password("ada")))
+	e.advance(time.Minute)
 	e.ok("after a while", try(0, from, password("ada")))
 }
 
-func numbersGoOn(e *env) {
-	first := e.under("guest", "")
-	second := e.under("guest", "")
+func numbersAreNotReused(e *env) {
+	first := e.loginUnder("guest", "")
+	second := e.loginUnder("guest", "")
 	for _, i := range []session.Issued{first, second} {
 		_, err := e.s.Logout(e.Context(), with(i))
 		e.ok("log out", err)
 	}
-	third := e.under("guest", "")
+	third := e.loginUnder("guest", "")
 	if second.Number != first.Number+1 || third.Number <= second.Number {
 		e.Errorf("the numbers are %d, %d, %d", first.Number, second.Number, third.Number)
 	}
@@ -444,22 +446,22 @@ func badRequests(e *env) {
 		"an idle timeout too short": {User: "ada", IdleTimeout: ptr(time.Millisecond)},
 		"both timers":               {User: "ada", IdleTimeout: ptr(time.Minute), Permanent: true},
 	} {
-		l.Vouched = true
+		l.Trusted = true
 		_, err := e.s.Login(e.Context(), e.admin, l)
 		if code := session.CodeOf(err); code != session.CodeInvalid && code != session.CodeTooLarge {
 			e.Errorf("%s: got %v", what, err)
 		}
 	}
 	_, err := e.s.CreateUser(e.Context(), e.admin, session.NewUser{Name: "ada", Password: "short"})
-	e.code("a short password", err, session.CodeInvalid)
+	e.wantCode("a short password", err, session.CodeInvalid)
 	_, err = e.s.CreateUser(e.Context(), e.admin, session.NewUser{Name: "ada", Roles: []session.Role{"king"}})
-	e.code("an unknown role", err, session.CodeInvalid)
+	e.wantCode("an unknown role", err, session.CodeInvalid)
 	_, err = e.s.ListSessions(e.Context(), e.admin, session.Filter{}, session.Page{Cursor: "!"})
-	e.code("a bad cursor", err, session.CodeInvalid)
+	e.wantCode("a bad cursor", err, session.CodeInvalid)
 	_, err = e.s.ListSessions(e.Context(), e.admin, session.Filter{}, session.Page{Limit: session.MaxPageSize + 1})
-	e.code("a large page", err, session.CodeInvalid)
+	e.wantCode("a large page", err, session.CodeInvalid)
 	_, err = e.s.ListUsers(e.Context(), e.admin, session.Page{Cursor: "!"})
-	e.code("a bad cursor of users", err, session.CodeInvalid)
+	e.wantCode("a bad cursor of users", err, session.CodeInvalid)
 	_, err = e.s.PutPolicy(e.Context(), e.admin, "web", session.PolicyChange{IdleTimeout: ptr(-time.Second)})
-	e.code("a negative timeout", err, session.CodeInvalid)
+	e.wantCode("a negative timeout", err, session.CodeInvalid)
 }

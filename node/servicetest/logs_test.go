@@ -22,20 +22,21 @@ import (
 )
 
 const (
-	patience  = time.Minute // for what should happen at once, on a machine that has much else to do
-	breathing = 5 * time.Millisecond
+	waitTimeout  = time.Minute // generous, for a busy machine
+	pollInterval = 5 * time.Millisecond
 )
 
 func TestMain(m *testing.M) {
 	redis.LogTo(slog.New(slog.DiscardHandler))
-	testutil.SetParallel(testutil.Count(16, 8)) // they wait for the disk most of the time, but not under CI's race detector
+	// they wait for the disk most of the time, but not under CI's race detector
+	testutil.SetParallel(testutil.Count(16, 8))
 	os.Exit(m.Run())
 }
 
 // starter starts servers that share an empty log.
 type starter func(t *testing.T, changes ...func(*node.Config)) servers
 
-// runAll runs all cases, each over a log of its own.
+// runAll runs all cases, each over its own log.
 func runAll(t *testing.T, start starter) {
 	for _, c := range cases() {
 		t.Run(c.name, func(t *testing.T) {
@@ -59,7 +60,7 @@ func TestLocal(t *testing.T) {
 	})
 }
 
-func TestRaftOfThree(t *testing.T) {
+func TestRaft_ThreeNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("seventy clusters of three nodes")
 	}
@@ -78,12 +79,12 @@ func inMemory(t *testing.T, changes ...func(*node.Config)) servers {
 	return overMemory(t, clock, memory.New(clock.Wall), changes...)
 }
 
-// TestMemoryThatLosesAnswers: callers notice nothing of it.
-func TestMemoryThatLosesAnswers(t *testing.T) {
+// Lost store responses are invisible to callers.
+func TestMemory_LostResponses(t *testing.T) {
 	t.Parallel()
 	runAll(t, func(t *testing.T, changes ...func(*node.Config)) servers {
 		clock := newClock()
-		store := &forgetful{Store: memory.New(clock.Wall)}
+		store := &lossyStore{Store: memory.New(clock.Wall)}
 		return startOver(t, clock, func() storelog.Store { return store }, changes...)
 	})
 }
@@ -99,17 +100,17 @@ func TestRedis(t *testing.T) {
 	runAll(t, overRedis(redis.Config{Address: server.Address()}))
 }
 
-// TestRedisBehindSentinels, where each answer waits for a replica.
-func TestRedisBehindSentinels(t *testing.T) {
+// Each response waits for a replica.
+func TestRedis_Sentinel(t *testing.T) {
 	t.Parallel()
-	guarded := startGuarded(t, redistest.GuardedOptions{})
+	guarded := startSentinelGroup(t, redistest.SentinelOptions{})
 	runAll(t, overRedis(redis.Config{
 		Sentinel: redis.Sentinel{Master: redistest.MasterName, Addresses: guarded.Addresses()}, WaitReplicas: 1,
 	}))
 }
 
-// TestRedisCluster, where each answer waits for a replica.
-func TestRedisCluster(t *testing.T) {
+// Each response waits for a replica.
+func TestRedis_Cluster(t *testing.T) {
 	t.Parallel()
 	runAll(t, overRedis(redis.Config{Cluster: startReplicated(t).Addresses(), WaitReplicas: 1}))
 }
@@ -119,19 +120,20 @@ func TestDynamoDB(t *testing.T) {
 	server := dynamodbtest.Start(t)
 	runAll(t, func(t *testing.T, changes ...func(*node.Config)) servers {
 		c, clock := server.Table(t), newClock()
-		return startOver(t, clock, func() storelog.Store { return timed{dynamodbtest.Open(t, c), clock.Wall} }, changes...)
+		return startOver(t, clock, func() storelog.Store { return storeWithClock{dynamodbtest.Open(t, c), clock.Wall} },
+			changes...)
 	})
 }
 
-// overRedis gives each log a prefix of its own.
+// overRedis gives each log its own prefix.
 func overRedis(c redis.Config) starter {
-	c.Timeout, c.DialTimeout = patience, patience
+	c.Timeout, c.DialTimeout = waitTimeout, waitTimeout
 	var prefixes atomic.Int64
 	return func(t *testing.T, changes ...func(*node.Config)) servers {
 		t.Helper()
 		c, clock := c, newClock()
 		c.Prefix = fmt.Sprintf("log%d-%d", c.WaitReplicas, prefixes.Add(1))
-		return startOver(t, clock, func() storelog.Store { return timed{openRedis(t, c), clock.Wall} }, changes...)
+		return startOver(t, clock, func() storelog.Store { return storeWithClock{openRedis(t, c), clock.Wall} }, changes...)
 	}
 }
 
@@ -181,16 +183,16 @@ func raft(n int) starter {
 
 func cheap() auth.Params { return auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1} }
 
-// startNode starts a node whose passwords cost little to hash.
+// startNode starts a node with cheap password hashing.
 func startNode(t testing.TB, clock node.Clock, changes ...func(*node.Config)) *node.Node {
 	t.Helper()
 	c := node.DefaultConfig()
 	c.Cluster.Dir = t.TempDir()
 	c.AdminPassword, c.Hashing.Params = adminPassword, cheap()
-	c.Sealing = auth.Sealing{Password: safePassword, Params: cheap()}
+	c.Sealing = auth.Sealing{Password: passphrase, Params: cheap()}
 	c.Clock = clock
-	c.RequestTimeout = patience            // no request fails because a busy machine elects again
-	c.Cluster.WriteTimeout = 10 * patience // nor because its disk is slow
+	c.RequestTimeout = waitTimeout            // an extra election on a busy machine must not fail requests
+	c.Cluster.WriteTimeout = 10 * waitTimeout // nor must a slow disk
 	c.Logger = slog.New(slog.DiscardHandler)
 	c.Fatal = func(err error) { t.Errorf("the node cannot go on: %v", err) }
 	for _, change := range changes {
@@ -206,8 +208,8 @@ func startNode(t testing.TB, clock node.Clock, changes ...func(*node.Config)) *n
 	return n
 }
 
-// ready waits until all nodes serve, and ends them with the test: side by side and at once. The last ones could neither
-// hand over to others nor write what is under way.
+// ready waits until all nodes serve. At the end of the test it stops them in parallel and without a grace period,
+// because the last ones could neither transfer leadership nor finish their writes.
 func ready(t testing.TB, clock *clock, nodes ...*node.Node) servers {
 	t.Helper()
 	t.Cleanup(func() {
@@ -233,7 +235,7 @@ func ready(t testing.TB, clock *clock, nodes ...*node.Node) servers {
 
 func startRedis(t testing.TB, o redistest.Options) *redistest.Server {
 	t.Helper()
-	need(t, func() error { _, err := redistest.Path(); return err })
+	requireInstalled(t, func() error { _, err := redistest.Path(); return err })
 	server, err := redistest.Start(t.Context(), t.TempDir(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -242,10 +244,10 @@ func startRedis(t testing.TB, o redistest.Options) *redistest.Server {
 	return server
 }
 
-func startGuarded(t *testing.T, o redistest.GuardedOptions) *redistest.Guarded {
+func startSentinelGroup(t *testing.T, o redistest.SentinelOptions) *redistest.SentinelGroup {
 	t.Helper()
-	need(t, func() error { _, err := redistest.Path(); return err })
-	guarded, err := redistest.StartGuarded(t.Context(), filepath.Join(t.TempDir(), "guarded"), o)
+	requireInstalled(t, func() error { _, err := redistest.Path(); return err })
+	guarded, err := redistest.StartSentinelGroup(t.Context(), filepath.Join(t.TempDir(), "guarded"), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -255,7 +257,7 @@ func startGuarded(t *testing.T, o redistest.GuardedOptions) *redistest.Guarded {
 
 func startReplicated(t *testing.T) *redistest.Cluster {
 	t.Helper()
-	need(t, func() error { _, err := redistest.Path(); return err })
+	requireInstalled(t, func() error { _, err := redistest.Path(); return err })
 	cluster, err := redistest.StartReplicated(t.Context(), filepath.Join(t.TempDir(), "cluster"), 3)
 	if err != nil {
 		t.Fatal(err)
@@ -264,8 +266,8 @@ func startReplicated(t *testing.T) *redistest.Cluster {
 	return cluster
 }
 
-// need skips a test where a program is not installed, unless all must run.
-func need(t testing.TB, installed func() error) {
+// requireInstalled skips a test if a program is missing, unless all tests must run.
+func requireInstalled(t testing.TB, installed func() error) {
 	t.Helper()
 	testutil.RequireExternal(t, installed())
 }

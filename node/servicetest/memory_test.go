@@ -50,7 +50,7 @@ func (e *env) applicationKey(a session.Application) session.Key {
 	return made.Key
 }
 
-func (e *env) described(name string) session.Application {
+func (e *env) getApplication(name string) session.Application {
 	e.Helper()
 	a, _, err := e.s.GetApplication(e.Context(), byOperator, name)
 	e.ok("get an application", err)
@@ -81,7 +81,7 @@ func TestBudget_IsDividedAmongApplications(t *testing.T) {
 			e.applicationKey(session.Application{Name: fmt.Sprint("app", i), MaxMemoryBytes: kib << 10})
 		}
 		for i, kib := range c.wantKiB {
-			if got := e.described(fmt.Sprint("app", i)).Usage.QuotaBytes; got != kib<<10 {
+			if got := e.getApplication(fmt.Sprint("app", i)).Usage.QuotaBytes; got != kib<<10 {
 				t.Errorf("%v: application %d got %d bytes, want %d KiB", c.maxKiB, i, got, kib)
 			}
 		}
@@ -96,38 +96,39 @@ func TestBudget_RejectsGrowthButNotDeletesOrAdmins(t *testing.T) {
 	e.ok("write a plain key", err)
 	e.policy("web", session.PolicyChange{AttributesWrite: ptr(session.WriteByBearer)})
 	large := `"` + strings.Repeat("x", 4000) + `"`
-	login := session.Login{User: "ada", Vouched: true, Policy: "web", Attributes: values("a", large)}
-	ada := with(e.vouched(login))
+	login := session.Login{User: "ada", Trusted: true, Policy: "web", Attributes: values("a", large)}
+	ada := with(e.trustedLogin(login))
 	fill := func(l session.Login) (n int) {
 		for ; n < 1000; n++ {
 			if _, err = e.s.Login(t.Context(), byOperator, l); err != nil {
 				break
 			}
 		}
-		e.code("log in beyond the budget", err, session.CodeOutOfMemory)
+		e.wantCode("log in beyond the budget", err, session.CodeOutOfMemory)
 		return n
 	}
-	free := int(1<<20 - e.described("shop").Usage.MemoryBytes)
+	free := int(1<<20 - e.getApplication("shop").Usage.MemoryBytes)
 	if n := fill(login); n < free/4600 || n > free/4000 {
 		t.Errorf("%d sessions with 4,000 bytes of attributes fit into %d bytes", n, free)
 	}
-	fill(session.Login{User: "ada", Vouched: true})
+	fill(session.Login{User: "ada", Trusted: true})
 
 	_, err = e.s.PatchAttributes(t.Context(), ada, patchOf("b", large), nil)
-	e.code("add an attribute", err, session.CodeOutOfMemory)
+	e.wantCode("add an attribute", err, session.CodeOutOfMemory)
 	_, err = e.s.Delegate(t.Context(), ada, session.Delegation{Label: "script"})
-	e.code("delegate", err, session.CodeOutOfMemory)
+	e.wantCode("delegate", err, session.CodeOutOfMemory)
 	if _, err = nodetest.Exec(e.s, shop, "set", "more", large); !errors.Is(err, fsm.ErrOutOfMemory) {
 		t.Errorf("a write of the application: got %v, want OOM", err)
 	}
 
-	_, err = e.s.Login(t.Context(), session.Call{Address: home}, session.Login{User: "admin", Password: adminPassword})
+	_, err = e.s.Login(t.Context(), session.Call{Address: clientAddr},
+		session.Login{User: "admin", Password: adminPassword})
 	e.ok("log in as admin", err)
 	_, err = e.s.PatchAttributes(t.Context(), ada, patchOf("a", "1"), nil)
 	e.ok("shrink an attribute", err)
 	_, err = nodetest.Exec(e.s, shop, "del", "cache")
 	e.ok("delete a key", err)
-	e.vouched(login)
+	e.trustedLogin(login)
 }
 
 func limitsIsolateApplications(e *env) {
@@ -143,7 +144,7 @@ func limitsIsolateApplications(e *env) {
 	}
 	want := func(after string, inA, inB int) {
 		e.Helper()
-		if gotA, gotB := e.described("a").Sessions, e.described("b").Sessions; gotA != inA || gotB != inB {
+		if gotA, gotB := e.getApplication("a").Sessions, e.getApplication("b").Sessions; gotA != inA || gotB != inB {
 			e.Errorf("after %s: got %d and %d sessions, want %d and %d", after, gotA, gotB, inA, inB)
 		}
 	}
@@ -152,19 +153,20 @@ func limitsIsolateApplications(e *env) {
 	want("a crawl of a", 7, 2)
 	save(b, 2, "bob")
 	want("logins at b", 7, 4)
-	ada := e.vouched(session.Login{User: "ada"})
+	ada := e.trustedLogin(session.Login{User: "ada"})
 	want("a login over HTTP", 4, 4)
 	save(a, 10, "eve")
 	want("many logins at a", 4, 4)
-	_, err = e.s.Login(e.Context(), byOperator, session.Login{User: "late", Vouched: true})
-	e.code("log in when users fill the limit", err, session.CodeSessionLimit)
+	_, err = e.s.Login(e.Context(), byOperator, session.Login{User: "late", Trusted: true})
+	e.wantCode("log in when users fill the limit", err, session.CodeSessionLimit)
 	save(a, 3, "")
 	want("a crawl when users fill the limit", 5, 4)
 	for range 2 {
-		_, err = e.s.Login(e.Context(), session.Call{Address: home}, session.Login{User: "admin", Password: adminPassword})
+		_, err = e.s.Login(e.Context(), session.Call{Address: clientAddr},
+			session.Login{User: "admin", Password: adminPassword})
 		e.ok("log in as admin", err)
 	}
-	e.alive("a session outside of the applications", ada)
+	e.wantValid("a session outside of the applications", ada)
 }
 
 func largeValues(e *env) {

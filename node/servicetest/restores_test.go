@@ -15,13 +15,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-const olderSafePassword = "an older safe password"
+const olderPassphrase = "an older safe password"
 
 var byOperator = session.Call{Operator: true}
 
-// TestRestoresAskAllServers: sessions are sealed with a password that only the server knows which restores them. The
-// restore is refused before anything is closed. Where all servers know the password, all show the sealed values.
-func TestRestoresAskAllServers(t *testing.T) {
+// A backup is sealed with a passphrase that only the restoring server has. The restore is rejected before anything
+// changes. If all servers have it, all return the sealed values.
+func TestRestore_ChecksPassphraseOnAllServers(t *testing.T) {
 	t.Parallel()
 	key, file := sealedBackup(t)
 	for name, start := range map[string]starter{
@@ -37,12 +37,12 @@ func TestRestoresAskAllServers(t *testing.T) {
 		})
 		t.Run(name+", all know", func(t *testing.T) {
 			t.Parallel()
-			on := start(t, knowsOlder)
+			on := start(t, withOlderPassphrase)
 			if err := restore(t, on.services[0], file); err != nil {
 				t.Fatal(err)
 			}
 			for _, s := range on.services {
-				shown, err := s.Look(t.Context(), session.Call{Key: key})
+				shown, err := s.Peek(t.Context(), session.Call{Key: key})
 				if err != nil || string(shown.Sealed["token"]) != `"sesame"` {
 					t.Errorf("after the restore: got %v, %v", shown.Sealed, err)
 				}
@@ -51,37 +51,38 @@ func TestRestoresAskAllServers(t *testing.T) {
 	}
 }
 
-func knowsOlder(c *node.Config) { c.Sealing.Previous = []string{olderSafePassword} }
+func withOlderPassphrase(c *node.Config) { c.Sealing.Previous = []string{olderPassphrase} }
 
 func restoreWhereOneKnows(t *testing.T, start starter, file []byte) {
 	t.Helper()
 	var started atomic.Int64
 	on := start(t, func(c *node.Config) {
 		if started.Add(1) == 1 {
-			knowsOlder(c)
+			withOlderPassphrase(c)
 		}
 	})
-	issued, err := on.services[0].Login(t.Context(), byOperator, session.Login{User: "here-before", Vouched: true})
+	issued, err := on.services[0].Login(t.Context(), byOperator, session.Login{User: "here-before", Trusted: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	err = restore(t, on.services[0], file)
-	if session.CodeOf(err) != session.CodeConflict || !strings.Contains(err.Error(), "opens with no password of node") {
+	if session.CodeOf(err) != session.CodeConflict || !strings.Contains(err.Error(),
+		"cannot be opened with any passphrase of node") {
 		t.Errorf("a restore that another server cannot open: got %v, want a conflict", err)
 	}
 	for _, s := range on.services {
-		if _, err := s.Look(t.Context(), session.Call{Key: issued.Key}); err != nil {
-			t.Errorf("a session after the refusal: %v", err)
+		if _, err := s.Peek(t.Context(), session.Call{Key: issued.Key}); err != nil {
+			t.Errorf("a session after the rejection: %v", err)
 		}
 	}
 }
 
-// sealedBackup gives a backup with one session, and its key.
+// sealedBackup returns a backup with one session, and that session's key.
 func sealedBackup(t *testing.T) (session.Key, []byte) {
 	t.Helper()
-	s := inMemory(t, func(c *node.Config) { c.Sealing.Password = olderSafePassword }).services[0]
+	s := inMemory(t, func(c *node.Config) { c.Sealing.Password = olderPassphrase }).services[0]
 	login := session.Login{
-		User: "ada", Vouched: true, Sealed: session.Attributes{"token": json.RawMessage(`"sesame"`)},
+		User: "ada", Trusted: true, Sealed: session.Attributes{"token": json.RawMessage(`"sesame"`)},
 	}
 	var issued session.Issued
 	testutil.Eventually(t, "sealed with a key that both servers have", func() bool {

@@ -11,16 +11,16 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// adminPassword is the password of the user "admin" that each log under test begins with.
+// adminPassword is the password of the initial user "admin".
 const adminPassword = "correct-horse-battery"
 
-// safePassword derives the seal key of each log under test.
-const safePassword = "an unsafe safe password"
+// passphrase derives the seal key of each log under test.
+const passphrase = "an unsafe safe password"
 
-// servers are one or more that share an empty log. They are ready.
+// servers are one or more ready servers that share an empty log.
 type servers struct {
 	services []nodetest.Service
-	clock    *clock // that all of them have
+	clock    *clock // shared by all
 }
 
 // testCase is one test of what nodetest.Service promises, whatever log stands behind it.
@@ -31,47 +31,47 @@ type testCase struct {
 
 func cases() []testCase {
 	return []testCase{
-		{"log in, check, log out", logInCheckLogOut},
-		{"every wrong log-in gets one answer", wrongLogins},
+		{"log in, check, log out", loginCheckLogout},
+		{"every wrong login gets the same error", wrongLogins},
 		{"names are folded", namesAreFolded},
-		{"services vouch for users", vouching},
+		{"services make trusted logins", trustedLogins},
 		{"services present their users' keys", presenting},
 		{"users choose among their policies", choosingPolicies},
 		{"permanent sessions", permanentSessions},
-		{"a permanent log-in replaces nothing", permanentBeside},
-		{"idle sessions end, used ones do not", idleEnds},
+		{"a permanent login replaces nothing", permanentLoginReplacesNothing},
+		{"idle sessions end, used ones do not", idleExpiry},
 		{"uses within the window are covered", windowCovers},
-		{"the absolute lifetime is never extended", absoluteEnds},
+		{"the absolute lifetime is never extended", absoluteExpiry},
 		{"tickles keep alive but are no activity", tickles},
-		{"a session's own idle timeout", ownIdle},
-		{"a policy's change holds for living sessions", policyChange},
+		{"a session's own idle timeout", perSessionIdleTimeout},
+		{"a policy change applies to active sessions", policyChange},
 		{"strict binding to the address", strictBinding},
 		{"large values are replicated and restored", largeValues},
 		{"session limits isolate applications", limitsIsolateApplications},
 		{"attributes merge", attributesMerge},
 		{"attributes have limits", attributeLimits},
 		{"who may write attributes", attributeWriters},
-		{"who may bring attributes", broughtAttributes},
+		{"who may bring attributes", loginAttributes},
 		{"sealed attributes", sealedAttributes},
 		{"credentials under the policy tokenizer are sealed", credentialsAreSealed},
 		{"credentials of others are as they are given", credentialsOfOthers},
-		{"credentials that a log-in carries over", credentialsCarriedOver},
-		{"the time line of the policy tokenizer", tokenizerTimeLine},
+		{"credentials that a login carries over", credentialsCarriedOver},
+		{"the time line of the policy tokenizer", tokenizerTimeline},
 		{"what protocols keep of a session", alterations},
 		{"users' preferences", preferences},
-		{"followers hear of every change", followEvents},
+		{"subscribers receive every change", subscribeToEvents},
 		{"rotation leads to one successor", rotation},
-		{"a spent key ends its session", spentKey},
+		{"a spent key ends its session", supersededKey},
 		{"rotation has a bound", rotationBound},
 		{"devices get the keys of their sessions", boundDevices},
 		{"wrong devices get none", wrongDevices},
 		{"sessions that must have a device", requiredDevices},
 		{"re-authentication", reauthentication},
-		{"the first proof by password", firstProof},
+		{"the first proof by password", firstReauthentication},
 		{"losses of roles count at once, gains by rotation", roleChanges},
 		{"disabling and deleting users ends their sessions", disabling},
 		{"another password ends other sessions", passwordChange},
-		{"somebody stays admin", lastAdmin},
+		{"the last admin remains", lastAdmin},
 		{"accounts have versions", accountVersions},
 		{"policies have versions", policyVersions},
 		{"policies in use stay", policiesInUse},
@@ -81,71 +81,71 @@ func cases() []testCase {
 		{"searches", searches},
 		{"activity of the last day", activity},
 		{"previews of a policy's change", previews},
-		{"no history without an audit trail", noHistory},
+		{"no history without an audit log", noHistory},
 		{"revocation by filter", revokeByFilter},
 		{"revocation of a user's sessions", revokeUser},
 		{"sessions of others do not exist", othersSessions},
-		{"numbers go on", numbersGoOn},
-		{"a log-in repeated under one Idempotency-Key is one session", idempotency},
-		{"limits per user refuse", limitRefuses},
+		{"numbers go on", numbersAreNotReused},
+		{"a login repeated with one Idempotency-Key is one session", idempotency},
+		{"limits per user reject", limitRejects},
 		{"limits per user evict", limitEvicts},
 		{"one session a user", singleSession},
 		{"permanent sessions that count", permanentCounted},
-		{"a log-in takes the place of a session", replacing},
+		{"a login replaces a session", replacing},
 		{"wrong passwords are counted", throttle},
 		{"local and min_index reads", consistency},
-		{"bad requests are refused", badRequests},
+		{"bad requests are rejected", badRequests},
 		{"keys of every format", keyFormats},
-		{"binding that a log-in asks for", boundLogin},
-		{"log-in by MD5 and by challenge", digests},
+		{"binding requested by a login", boundLogin},
+		{"login by MD5 and by challenge", digests},
 		{"credentials for one call", credentials},
 		{"revocation by numbers", revokeNumbers},
 		{"resealing", resealing},
-		{"limits hold under simultaneous log-ins", concurrentLimits},
-		{"one session a user under simultaneous log-ins", concurrentSingle},
-		{"log-out stays against uses in flight", logoutStays},
-		{"revocation stays against uses in flight", revocationStays},
+		{"limits hold under concurrent logins", concurrentLimits},
+		{"one session per user under concurrent logins", concurrentSingle},
+		{"logout is final despite uses in flight", logoutIsFinal},
+		{"revocation stays against uses in flight", revocationIsFinal},
 		{"callers that rotate at once share a successor", concurrentRotation},
 		{"patches at once are all there", concurrentPatches},
-		{"log-ins take along every acknowledged patch", carriedPatches},
+		{"logins carry over every acknowledged patch", carriedPatches},
 		{"repetitions at once are one session", concurrentIdempotency},
 		{"admins that resign at once leave one", concurrentAdmins},
 		{"applications keep sessions", applicationsKeepSessions},
-		{"applications are apart", applicationsAreApart},
-		{"uses of applications' sessions", applicationUses},
-		{"a log-out of an application is final", applicationLogOutIsFinal},
-		{"persons of applications", personsOfApplications},
-		{"visitors become users", visitors},
-		{"disabled persons", disabledPersons},
+		{"applications are apart", applicationsAreIsolated},
+		{"uses of applications' sessions", applicationTouches},
+		{"an application's logout is final", applicationLogoutIsFinal},
+		{"application users", applicationUsers},
+		{"anonymous sessions become users' sessions", anonymousSessions},
+		{"disabled application users", disabledAppUsers},
 		{"lists of an application's sessions", listsOfValues},
 		{"applications are made and deleted", administeredApplications},
 		{"application keys are unknown outside the Redis port", applicationKeysAreUnknownElsewhere},
 	}
 }
 
-// env is a service under test with what cases need at hand.
+// env is a service under test with helpers for the cases.
 type env struct {
 	*testing.T
 	servers
 	s     nodetest.Service // the first one
-	other nodetest.Service // another one of them, if there is
+	other nodetest.Service // another one, if there is one
 	admin session.Call
 }
 
-var home, away = netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
+var clientAddr, otherAddr = netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
 
 func newEnv(t *testing.T, on servers) *env {
 	t.Helper()
 	e := &env{T: t, servers: on, s: on.services[0], other: on.services[len(on.services)-1]}
 	issued, err := e.s.Login(
 		t.Context(),
-		session.Call{Address: home},
+		session.Call{Address: clientAddr},
 		session.Login{User: "admin", Password: adminPassword},
 	)
 	if err != nil {
 		t.Fatalf("log in as admin: %v", err)
 	}
-	e.admin = session.Call{Key: issued.Key, Address: home}
+	e.admin = session.Call{Key: issued.Key, Address: clientAddr}
 	return e
 }
 
@@ -156,7 +156,7 @@ func (e *env) ok(what string, err error) {
 	}
 }
 
-func (e *env) code(what string, err error, want session.Code) {
+func (e *env) wantCode(what string, err error, want session.Code) {
 	e.Helper()
 	if got := session.CodeOf(err); got != want {
 		e.Errorf("%s: got %q (%v), want %q", what, got, err, want)
@@ -165,7 +165,7 @@ func (e *env) code(what string, err error, want session.Code) {
 
 func password(user string) string { return "password of " + user }
 
-// user makes an account.
+// user creates an account.
 func (e *env) user(name string, roles ...session.Role) session.User {
 	e.Helper()
 	return e.newUser(session.NewUser{Name: name, Password: password(name), Roles: roles})
@@ -190,57 +190,58 @@ func ptr[T any](v T) *T { return &v }
 // login logs a user in by password.
 func (e *env) login(user string) session.Issued {
 	e.Helper()
-	issued, err := e.s.Login(e.Context(), session.Call{Address: home}, session.Login{User: user, Password: password(user)})
+	issued, err := e.s.Login(e.Context(), session.Call{Address: clientAddr},
+		session.Login{User: user, Password: password(user)})
 	e.ok("log in as "+user, err)
 	return issued
 }
 
-// vouched logs a user in on the admin's word.
-func (e *env) vouched(l session.Login) session.Issued {
+// trustedLogin makes a trusted login as the admin.
+func (e *env) trustedLogin(l session.Login) session.Issued {
 	e.Helper()
-	l.Vouched = true
+	l.Trusted = true
 	issued, err := e.s.Login(e.Context(), e.admin, l)
 	e.ok("log in for "+l.User, err)
 	return issued
 }
 
-func (e *env) under(user, policy string) session.Issued {
+func (e *env) loginUnder(user, policy string) session.Issued {
 	e.Helper()
-	return e.vouched(session.Login{User: user, Policy: policy})
+	return e.trustedLogin(session.Login{User: user, Policy: policy})
 }
 
-func with(i session.Issued) session.Call { return session.Call{Key: i.Key, Address: home} }
+func with(i session.Issued) session.Call { return session.Call{Key: i.Key, Address: clientAddr} }
 
 // check uses a session at the given service.
 func (e *env) check(s nodetest.Service, i session.Issued) (session.Checked, error) {
 	return s.Check(e.Context(), with(i))
 }
 
-// alive wants the key to open a session, everywhere, without using it.
-func (e *env) alive(what string, i session.Issued) session.Checked {
+// wantValid checks on every service that the key is valid, without touching it.
+func (e *env) wantValid(what string, i session.Issued) session.Checked {
 	e.Helper()
 	var checked session.Checked
 	for n, s := range e.services {
 		var err error
-		if checked, err = s.Look(e.Context(), with(i)); err != nil {
+		if checked, err = s.Peek(e.Context(), with(i)); err != nil {
 			e.Fatalf("%s: at service %d: %v", what, n, err)
 		}
 	}
 	return checked
 }
 
-// dead wants the key to open nothing anywhere.
-func (e *env) dead(what string, i session.Issued) {
+// wantInvalid checks that every service rejects the key.
+func (e *env) wantInvalid(what string, i session.Issued) {
 	e.Helper()
 	for n, s := range e.services {
-		if _, err := s.Look(e.Context(), with(i)); session.CodeOf(err) != session.CodeUnauthenticated {
+		if _, err := s.Peek(e.Context(), with(i)); session.CodeOf(err) != session.CodeUnauthenticated {
 			e.Errorf("%s: at service %d: got %v, want unauthenticated", what, n, err)
 		}
 	}
 }
 
-// pass lets time pass.
-func (e *env) pass(d time.Duration) { e.clock.advance(d) }
+// advance advances the shared clock.
+func (e *env) advance(d time.Duration) { e.clock.advance(d) }
 
 func values(pairs ...string) session.Attributes {
 	out := session.Attributes{}

@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// tokenizerPolicy makes the policy that QueryCommander's sessions are under, from its preset.
+// tokenizerPolicy creates the policy for QueryCommander's sessions from its preset.
 func (e *env) tokenizerPolicy() {
 	e.Helper()
 	p, ok := session.Preset(session.PresetTokenizer)
@@ -17,7 +17,7 @@ func (e *env) tokenizerPolicy() {
 	e.policy(p.Name, p.AsChange())
 }
 
-// tokenUser makes an account that logs in under that policy.
+// tokenUser creates an account that logs in under that policy.
 func (e *env) tokenUser() {
 	e.Helper()
 	e.newUser(
@@ -32,15 +32,15 @@ func (e *env) tokenUser() {
 func (e *env) loginWith(c session.Call, l session.Login) session.Issued {
 	e.Helper()
 	if c.Key.IsZero() {
-		c.Address = home
+		c.Address = clientAddr
 	}
 	i, err := e.tryLogin(c, l)
 	e.ok("log in as "+l.User, err)
 	return i
 }
 
-// tryLogin logs in with the user's password. Where that brings attributes the admin sends it, as QueryCommander would,
-// and presents the user's key.
+// tryLogin logs in with the user's password. If the login has attributes, the admin sends it and presents the user's
+// key, as QueryCommander would.
 func (e *env) tryLogin(c session.Call, l session.Login) (session.Issued, error) {
 	e.Helper()
 	if len(l.Attributes)+len(l.Sealed) > 0 {
@@ -55,13 +55,13 @@ func (e *env) tryLogin(c session.Call, l session.Login) (session.Issued, error) 
 	return e.s.Login(e.Context(), c, l)
 }
 
-// wantSealed wants a session to have these attributes in the clear, and these sealed, at every service.
+// wantSealed checks a session's plaintext and sealed attributes on every service.
 func (e *env) wantSealed(what string, i session.Issued, open, sealed string) {
 	e.Helper()
-	c := e.alive(what, i)
+	c := e.wantValid(what, i)
 	e.wantAttributes(what+", in the clear", c.Attributes, open)
 	e.wantAttributes(what+", sealed", c.Sealed, sealed)
-	hidden, err := e.other.Look(e.Context(), e.asAdmin(i))
+	hidden, err := e.other.Peek(e.Context(), e.asAdmin(i))
 	e.ok(what+", looked at by an admin", err)
 	e.wantAttributes(what+", as an admin sees it", hidden.Attributes, open)
 	if len(hidden.Sealed) != 0 {
@@ -84,7 +84,7 @@ func credentialsAreSealed(e *env) {
 	)
 	e.wantAttributes("issued", i.Attributes, `{"role":"dba"}`)
 	e.wantAttributes("issued, sealed", i.Sealed, `{"credentials":`+secretCredentials+`}`)
-	e.wantSealed("at log-in", i, `{"role":"dba"}`, `{"credentials":`+secretCredentials+`}`)
+	e.wantSealed("at login", i, `{"role":"dba"}`, `{"credentials":`+secretCredentials+`}`)
 	list, err := e.s.GetSession(e.Context(), e.admin, i.ID)
 	e.ok("get it by id", err)
 	e.wantAttributes("by its id", list.Attributes, `{"role":"dba"}`)
@@ -100,10 +100,10 @@ func credentialsAreSealed(e *env) {
 		e.Errorf("version %d after %d", c.AttributesVersion, i.AttributesVersion)
 	}
 	_, err = patch(patchOf("credentials", secretCredentials), &i.AttributesVersion)
-	e.code("If-Match of an old version", err, session.CodeVersionMismatch)
+	e.wantCode("If-Match of an old version", err, session.CodeVersionMismatch)
 	_, err = e.s.PatchAttributes(e.Context(), with(i), patchOf("credentials", secretCredentials), nil)
-	e.code("the bearer, where services write", err, session.CodeForbidden)
-	e.wantSealed("after refusals", i, `{"role":"guest"}`, `{"credentials":`+otherCredentials+`}`)
+	e.wantCode("the bearer, where services write", err, session.CodeForbidden)
+	e.wantSealed("after rejections", i, `{"role":"guest"}`, `{"credentials":`+otherCredentials+`}`)
 	_, err = patch(patchOf("role", "null"), &c.AttributesVersion)
 	e.ok("patch the other", err)
 	e.wantSealed("after a patch of another", i, `{}`, `{"credentials":`+otherCredentials+`}`)
@@ -116,7 +116,7 @@ func credentialsAreSealed(e *env) {
 
 	long := `"` + strings.Repeat("x", session.DefaultAttributeLimits().SealedBytes()-2) + `"`
 	_, err = patch(patchOf("credentials", long[:len(long)-1]+`y"`, "role", "1"), nil)
-	e.code("credentials too long to be sealed", err, session.CodeTooLarge)
+	e.wantCode("credentials too long to be sealed", err, session.CodeTooLarge)
 	e.wantSealed("after that", i, `{}`, noneSealed)
 	_, err = patch(patchOf("credentials", long), nil)
 	e.ok("credentials as long as can be sealed", err)
@@ -124,18 +124,18 @@ func credentialsAreSealed(e *env) {
 		session.Call{},
 		session.Login{User: "ada", Attributes: values("credentials", long[:len(long)-1]+`y"`)},
 	)
-	e.code("a log-in with credentials too long to be sealed", err, session.CodeTooLarge)
+	e.wantCode("a login with credentials too long to be sealed", err, session.CodeTooLarge)
 	_, err = e.s.PatchAttributes(
 		e.Context(),
 		session.Call{
 			Key:     e.admin.Key,
-			Address: home,
+			Address: clientAddr,
 			Subject: &session.Presented{Key: e.loginWith(session.Call{}, session.Login{User: "ada"}).Key},
 		},
 		session.AttributePatch{"credentials": []byte(`{"`)},
 		nil,
 	)
-	e.code("no JSON", err, session.CodeInvalid)
+	e.wantCode("no JSON", err, session.CodeInvalid)
 }
 
 func credentialsOfOthers(e *env) {
@@ -148,22 +148,22 @@ func credentialsOfOthers(e *env) {
 		session.Login{User: "ada", Policy: session.DefaultPolicyName, Attributes: given},
 	)
 	e.wantSealed("under another policy", elsewhere, open, noneSealed)
-	vouched := e.vouched(session.Login{User: "bob", Policy: session.PresetTokenizer, Attributes: given})
-	e.wantSealed("of a user that a service answers for", vouched, open, noneSealed)
-	_, err := e.s.PatchAttributes(e.Context(), e.asAdmin(vouched), patchOf("credentials", otherCredentials), nil)
+	trusted := e.trustedLogin(session.Login{User: "bob", Policy: session.PresetTokenizer, Attributes: given})
+	e.wantSealed("of a trusted login", trusted, open, noneSealed)
+	_, err := e.s.PatchAttributes(e.Context(), e.asAdmin(trusted), patchOf("credentials", otherCredentials), nil)
 	e.ok("patch them", err)
-	e.wantSealed("patched", vouched, `{"credentials":`+otherCredentials+`}`, noneSealed)
+	e.wantSealed("patched", trusted, `{"credentials":`+otherCredentials+`}`, noneSealed)
 
-	early := e.vouched(session.Login{User: "ada", Policy: session.PresetTokenizer, Attributes: given})
+	early := e.trustedLogin(session.Login{User: "ada", Policy: session.PresetTokenizer, Attributes: given})
 	proved, err := e.s.Reauthenticate(e.Context(), with(early), session.Proof{Password: password("ada")})
 	e.ok("prove the user", err)
 	e.wantSealed("in the clear from before", proved, open, noneSealed)
 	_, err = e.other.PatchAttributes(e.Context(), e.asAdmin(proved), patchOf("credentials", otherCredentials), nil)
 	e.ok("patch after the proof", err)
 	e.wantSealed("written again", proved, `{}`, `{"credentials":`+otherCredentials+`}`)
-	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(vouched), patchOf("credentials", "null"), nil)
+	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(trusted), patchOf("credentials", "null"), nil)
 	e.ok("delete what is in the clear", err)
-	e.wantSealed("deleted", vouched, `{}`, noneSealed)
+	e.wantSealed("deleted", trusted, `{}`, noneSealed)
 }
 
 func credentialsCarriedOver(e *env) {
@@ -179,12 +179,12 @@ func credentialsCarriedOver(e *env) {
 		},
 	)
 	second := e.loginWith(with(first), session.Login{User: "ada"})
-	e.dead("the session before", first)
+	e.wantInvalid("the session before", first)
 	e.wantSealed("from the clear", second, `{"a":1}`, sealed(secretCredentials))
 	third := e.loginWith(with(second), session.Login{User: "ada"})
 	e.wantSealed("carried over", third, `{"a":1}`, sealed(secretCredentials))
 	fourth := e.loginWith(with(third), session.Login{User: "ada", Attributes: values("credentials", otherCredentials)})
-	e.wantSealed("the log-in's own", fourth, `{"a":1}`, sealed(otherCredentials))
+	e.wantSealed("the login's own", fourth, `{"a":1}`, sealed(otherCredentials))
 	fifth := e.loginWith(with(fourth), session.Login{User: "ada", Policy: session.DefaultPolicyName})
 	e.wantSealed("sealed values stay sealed under another policy", fifth, `{"a":1}`, sealed(otherCredentials))
 	sixth := e.loginWith(
@@ -192,30 +192,30 @@ func credentialsCarriedOver(e *env) {
 		session.Login{User: "ada", Policy: session.DefaultPolicyName, Attributes: values("credentials", secretCredentials)},
 	)
 	e.wantSealed(
-		"the log-in's own, under another policy",
+		"the login's own, under another policy",
 		sixth,
 		`{"a":1,"credentials":`+secretCredentials+`}`,
 		noneSealed,
 	)
 
-	asked := session.Login{User: "ada", IdempotencyKey: "one", Attributes: values("credentials", secretCredentials)}
-	made := e.loginWith(session.Call{}, asked)
-	again := e.loginWith(session.Call{}, asked)
+	requested := session.Login{User: "ada", IdempotencyKey: "one", Attributes: values("credentials", secretCredentials)}
+	made := e.loginWith(session.Call{}, requested)
+	again := e.loginWith(session.Call{}, requested)
 	if again.ID != made.ID {
-		e.Errorf("a repeated log-in made another session")
+		e.Errorf("a repeated login created another session")
 	}
 	e.wantSealed("repeated", again, `{}`, sealed(secretCredentials))
-	asked.Attributes = values("credentials", otherCredentials)
-	other := e.loginWith(session.Call{}, asked) // nothing is kept by which what is sealed could be compared
+	requested.Attributes = values("credentials", otherCredentials)
+	other := e.loginWith(session.Call{}, requested) // nothing is stored by which sealed values could be compared
 	e.wantSealed("repeated with others", other, `{}`, sealed(secretCredentials))
-	asked.Attributes = values("another", otherCredentials)
-	_, err := e.tryLogin(session.Call{}, asked)
-	e.code("repeated without any", err, session.CodeOf(session.ErrRequestMismatch()))
+	requested.Attributes = values("another", otherCredentials)
+	_, err := e.tryLogin(session.Call{}, requested)
+	e.wantCode("repeated without any", err, session.CodeOf(session.ErrRequestMismatch()))
 }
 
-// tokenizerTimeLine is QueryCommander's: twenty minutes from the last use, and looks are none. The policy's window is a
-// second.
-func tokenizerTimeLine(e *env) {
+// tokenizerTimeline checks QueryCommander's rule: twenty minutes after the last use, not counting peeks. The policy's
+// touch window is one second.
+func tokenizerTimeline(e *env) {
 	e.tokenizerPolicy()
 	e.tokenUser()
 	i := e.loginWith(session.Call{}, session.Login{User: "ada"})
@@ -224,9 +224,9 @@ func tokenizerTimeLine(e *env) {
 		e.Errorf("a key of %d digits, idle timeout %v, created %v, expires %v", n, i.IdleTimeout, i.CreatedAt, i.ExpiresAt)
 	}
 	passed := time.Duration(0)
-	at := func(t time.Duration) { // since the log-in, which took a moment
+	at := func(t time.Duration) { // since the login, which took a moment
 		e.Helper()
-		e.pass(t - passed)
+		e.advance(t - passed)
 		passed = t
 	}
 	const slack = 10 * time.Second
@@ -244,20 +244,20 @@ func tokenizerTimeLine(e *env) {
 		}
 	}
 	at(57 * time.Minute)
-	before := e.alive("a look at 57", i)
-	after := e.alive("another look", i)
+	before := e.wantValid("a look at 57", i)
+	after := e.wantValid("another look", i)
 	if !after.ExpiresAt.Equal(before.ExpiresAt) || !near(after.ExpiresAt, i.CreatedAt.Add(58*time.Minute), slack) {
 		e.Errorf("looks extend: %v, then %v", before.ExpiresAt.Sub(i.CreatedAt), after.ExpiresAt.Sub(i.CreatedAt))
 	}
 	at(58*time.Minute - slack)
-	e.alive("ten seconds before its end", i)
+	e.wantValid("ten seconds before its end", i)
 	at(58*time.Minute + slack)
-	e.dead("after it", i)
+	e.wantInvalid("after it", i)
 
 	one := e.loginWith(session.Call{}, session.Login{User: "ADA"})
-	two := e.loginWith(session.Call{Address: away}, session.Login{User: "ada"})
-	e.dead("the first of two log-ins", one)
-	_, err := e.other.Logout(e.Context(), session.Call{Key: two.Key, Address: away})
+	two := e.loginWith(session.Call{Address: otherAddr}, session.Login{User: "ada"})
+	e.wantInvalid("the first of two logins", one)
+	_, err := e.other.Logout(e.Context(), session.Call{Key: two.Key, Address: otherAddr})
 	e.ok("log out", err)
-	e.dead("after log-out", two)
+	e.wantInvalid("after logout", two)
 }

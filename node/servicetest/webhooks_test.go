@@ -14,14 +14,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// hooked is a receiver that has what it was sent, in order, by the ids of events.
-type hooked struct {
+// webhookReceiver records the events that it receives, in order and by id.
+type webhookReceiver struct {
 	mu     sync.Mutex
 	ids    []string
 	events map[string]session.Event
 }
 
-func (h *hooked) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *webhookReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var body struct{ Data session.Event }
 	if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -33,8 +33,8 @@ func (h *hooked) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.events[r.Header.Get("Webhook-Id")] = body.Data
 }
 
-// sessions returns whose ends were told, in order and without repetitions.
-func (h *hooked) sessions() (all []session.ID) {
+// sessions returns the sessions reported as ended, in order and without duplicates.
+func (h *webhookReceiver) sessions() (all []session.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, id := range h.ids {
@@ -45,13 +45,13 @@ func (h *hooked) sessions() (all []session.ID) {
 	return all
 }
 
-// TestWebhooksGoOnAtAnotherServer: whichever server stops, the receiver hears of each log-out, in order.
-func TestWebhooksGoOnAtAnotherServer(t *testing.T) {
+// Whichever server stops, the receiver gets every logout in order.
+func TestWebhook_FailsOver(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]starter{"raft": raft(3), "store": inMemory} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			to := &hooked{events: map[string]session.Event{}}
+			to := &webhookReceiver{events: map[string]session.Event{}}
 			receiver := httptest.NewServer(to)
 			t.Cleanup(receiver.Close)
 			e := newEnv(t, start(t, func(c *node.Config) {
@@ -60,13 +60,13 @@ func TestWebhooksGoOnAtAnotherServer(t *testing.T) {
 			var want []session.ID
 			comeAndGo := func() {
 				t.Helper()
-				issued, err := e.other.Login(t.Context(), e.admin, session.Login{User: "ada", Vouched: true})
+				issued, err := e.other.Login(t.Context(), e.admin, session.Login{User: "ada", Trusted: true})
 				e.ok("log in", err)
 				_, err = e.other.Logout(t.Context(), with(issued))
 				e.ok("log out", err)
 				want = append(want, issued.ID)
 			}
-			testutil.Eventually(t, "the first event", func() bool { // until then nobody has promised anything
+			testutil.Eventually(t, "the first event", func() bool { // delivery is guaranteed only from then on
 				want = nil
 				comeAndGo()
 				return len(to.sessions()) > 0
@@ -82,7 +82,7 @@ func TestWebhooksGoOnAtAnotherServer(t *testing.T) {
 			e.ok("stop", <-stopped)
 			comeAndGo()
 			last := want[len(want)-1]
-			testutil.Eventually(t, "the last log-out", func() bool { return slices.Contains(to.sessions(), last) })
+			testutil.Eventually(t, "the last logout", func() bool { return slices.Contains(to.sessions(), last) })
 			got := to.sessions()
 			if got = got[slices.Index(got, want[0]):]; !slices.Equal(got, want) {
 				t.Errorf("got the ends of %d sessions, want %d in order:\n%v\n%v", len(got), len(want), got, want)

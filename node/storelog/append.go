@@ -11,28 +11,28 @@ import (
 )
 
 const (
-	// retryMin and retryMax bound the wait between two attempts at a store that does not serve.
+	// retryMin and retryMax bound the backoff while the store is unavailable.
 	retryMin = 2 * time.Millisecond
 	retryMax = 100 * time.Millisecond
 )
 
 var (
-	// errOvertaken says that another server has appended an entry first, and that this one is not needed any more.
-	errOvertaken = errors.New("another server was first")
-	// errWithdrawn says that an entry holds a command whose caller has gone, and was told that it is not done.
+	// errLostRace means that another server appended an entry first, which makes this one unnecessary.
+	errLostRace = errors.New("another server was first")
+	// errWithdrawn means that an entry holds a command whose caller has given up and was told that it was not applied.
 	errWithdrawn = errors.New("a command was withdrawn while its entry was written")
 )
 
-// write is an entry of this server on its way into the log.
-type write struct {
+// pendingWrite is an entry that this server is appending.
+type pendingWrite struct {
 	entry
 	id       string
-	history  string // that it was written in
+	history  string // in which it was written
 	commands batching.Commands
-	answered atomic.Bool
+	resolved atomic.Bool
 }
 
-// deliver sees one batch through. It returns when each command is answered, or withdrawn by its caller.
+// deliver appends one batch. It returns when each command has a result or was withdrawn by its caller.
 func (l *Log) deliver(b *batching.Batch) {
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		err := l.append(b, 0)
@@ -43,7 +43,7 @@ func (l *Log) deliver(b *batching.Batch) {
 		switch {
 		case errors.Is(err, errWithdrawn):
 			continue
-		case l.life.Err() != nil:
+		case l.ctx.Err() != nil:
 			b.Fail(session.ErrStopping())
 			return
 		case session.CodeOf(err) == session.CodeOverloaded:
@@ -52,25 +52,25 @@ func (l *Log) deliver(b *batching.Batch) {
 		case !b.Wanted():
 			return
 		}
-		l.pause(l.life, pause)
+		l.sleep(l.ctx, pause)
 	}
 }
 
-// pause waits, but not longer than ctx.
-func (l *Log) pause(ctx context.Context, d time.Duration) {
+// sleep returns after d or when ctx is done.
+func (l *Log) sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
 }
 
-// append brings a batch into the log and applies it. Without a batch it appends an entry that carries time and ends so
-// many sessions; such an entry gives way to any other. An error means that the entry is certainly not in the log.
-// Otherwise the commands are answered.
+// append writes a batch to the log and applies it. Without a batch it appends a tick, which advances the clock and
+// expires the given number of sessions; a tick yields to any other entry. After an error the entry is definitely not in
+// the log. Otherwise all commands have their results.
 //
-// Callers may withdraw their commands, as certainly not done, until the first swap: neither the wait for another write
-// of this server nor the writing of the entry makes an outcome unknown.
-func (l *Log) append(b *batching.Batch, ends int) error {
+// Callers can withdraw their commands until the first swap of the head, so neither waiting for another write of this
+// server nor writing the entry record makes an outcome unknown.
+func (l *Log) append(b *batching.Batch, expiries int) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	var commands batching.Commands
@@ -80,10 +80,10 @@ func (l *Log) append(b *batching.Batch, ends int) error {
 		}
 	}
 	h := l.known.Load()
-	if h == nil || l.life.Err() != nil {
+	if h == nil || l.ctx.Err() != nil {
 		return session.ErrStarting("it has not read the log yet")
 	}
-	w, err := l.prepare(h, commands, ends)
+	w, err := l.prepare(h, commands, expiries)
 	if err != nil {
 		return err
 	}
@@ -92,48 +92,48 @@ func (l *Log) append(b *batching.Batch, ends int) error {
 		l.drop(w)
 		return errWithdrawn
 	}
-	for maybe := false; ; { // maybe: a swap whose answer was lost can have been done, or can still be done
+	for uncertain := false; ; { // uncertain: a swap whose response was lost may have succeeded, or still may
 		next := h.next()
 		next.add(w.id)
-		next.greet(l.self, l.clock.nowMS())
-		err := l.putHead(l.life, next, h.version)
+		next.heartbeat(l.self, l.clock.nowMS())
+		err := l.putHead(l.ctx, next, h.version)
 		if err == nil {
 			l.applyThrough(w, next)
 			return nil
 		}
-		maybe = maybe || !errors.Is(err, ErrChanged) && !isRefusal(err)
-		if !maybe && !errors.Is(err, ErrChanged) {
-			return err // the entry's record is swept later: the store does not serve now
+		uncertain = uncertain || !errors.Is(err, ErrChanged) && !isDefiniteFailure(err)
+		if !uncertain && !errors.Is(err, ErrChanged) {
+			return err // the store is unavailable; the entry record is swept later
 		}
 		if errors.Is(err, ErrChanged) {
 			l.metrics.conflicts.Inc()
 		}
-		now, err := l.outcome(w, h.Number+1, maybe)
+		now, err := l.resolveSwap(w, h.Number+1, uncertain)
 		switch {
-		case errors.Is(err, errUnknown):
+		case errors.Is(err, errOutcomeLost):
 			commands.Fail(session.ErrOutcomeUnknown())
 			return nil
 		case err != nil:
 			return err
-		case now.in:
+		case now.committed:
 			l.applyThrough(w, now.head)
 			return nil
 		case now.head.version == h.version:
-			l.pause(l.life, retryMin) // the same swap again: whichever comes first makes the other one fail
+			l.sleep(l.ctx, retryMin) // repeat the same swap: only one of the two can succeed
 			continue
 		}
-		maybe = false // the head has changed since: an earlier swap cannot be done any more
+		uncertain = false // the head has changed, so an earlier swap can no longer succeed
 		if len(commands) == 0 {
 			l.drop(w)
-			return errOvertaken
+			return errLostRace
 		}
-		if h, err = l.continuing(now.head); err != nil {
+		if h, err = l.headForAppend(now.head); err != nil {
 			return err
 		}
-		if h.History != w.history || h.Number-w.after > maxOvertaken {
+		if h.History != w.history || h.Number-w.after > maxInterleaved {
 			l.drop(w)
 			l.waiting.Delete(w.id)
-			fresh, err := l.prepare(h, commands, ends)
+			fresh, err := l.prepare(h, commands, expiries)
 			if err != nil {
 				return err
 			}
@@ -142,15 +142,15 @@ func (l *Log) append(b *batching.Batch, ends int) error {
 	}
 }
 
-// isRefusal reports whether a store says that certainly nothing was done.
-func isRefusal(err error) bool {
+// isDefiniteFailure reports whether a store error guarantees that nothing was written.
+func isDefiniteFailure(err error) bool {
 	code := session.CodeOf(err)
 	return code == session.CodeUnavailable || code == session.CodeOverloaded || code == session.CodeTooLarge
 }
 
-// prepare writes the entry into the store, where it means nothing before the head names it.
-func (l *Log) prepare(h *head, commands batching.Commands, ends int) (*write, error) {
-	w := &write{id: newID(), history: h.History, commands: commands}
+// prepare writes the entry record, which has no effect until the head refers to it.
+func (l *Log) prepare(h *head, commands batching.Commands, expiries int) (*pendingWrite, error) {
+	w := &pendingWrite{id: newID(), history: h.History, commands: commands}
 	w.after, w.recent, w.clockMS = h.Number, h.Recent, l.clock.nowMS()
 	level := l.machine.FormatLevel()
 	if len(commands) > 0 {
@@ -158,9 +158,9 @@ func (l *Log) prepare(h *head, commands batching.Commands, ends int) (*write, er
 		batch := batching.AppendBatch(nil, l.self.ID, 1, l.number, commands.Encoded())
 		w.data = batching.AppendEntry(nil, level, w.clockMS, term, [][]byte{batch})
 	} else {
-		w.data = batching.AppendRemoval(nil, level, w.clockMS, term, ends)
+		w.data = batching.AppendRemoval(nil, level, w.clockMS, term, expiries)
 	}
-	version, err := l.store.Put(l.life, entryName(w.id), w.encode(), "")
+	version, err := l.store.Put(l.ctx, entryName(w.id), w.encode(), "")
 	if err != nil {
 		return nil, err
 	}
@@ -169,73 +169,74 @@ func (l *Log) prepare(h *head, commands batching.Commands, ends int) (*write, er
 	return w, nil
 }
 
-// drop deletes an entry that will not be in the log. What stays is swept later.
-func (l *Log) drop(w *write) {
-	_ = l.store.Delete(l.life, entryName(w.id), w.version)
+// drop deletes an entry that will not be committed. If that fails, the sweep deletes it.
+func (l *Log) drop(w *pendingWrite) {
+	_ = l.store.Delete(l.ctx, entryName(w.id), w.version)
 }
 
-// errUnknown says that nobody can tell any more whether an entry was in the log.
-var errUnknown = errors.New("the entry's place in the log is compacted, or this server stops")
+// errOutcomeLost means that it can no longer be determined whether an entry was committed.
+var errOutcomeLost = errors.New("the entry's position in the log was compacted, or this server is stopping")
 
-// swapOutcome is what became of a swap.
+// swapOutcome is the result of a swap of the head.
 type swapOutcome struct {
-	head *head
-	in   bool // the entry is in the log
+	head      *head
+	committed bool
 }
 
-// outcome finds out whether an entry got a number. If it may have got it, outcome asks until the store answers.
-func (l *Log) outcome(w *write, number uint64, maybe bool) (swapOutcome, error) {
+// resolveSwap determines whether an entry was committed at number. If that is uncertain, it retries until the store
+// responds.
+func (l *Log) resolveSwap(w *pendingWrite, number uint64, uncertain bool) (swapOutcome, error) {
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
-		h, err := l.readHead(l.life)
-		if err == nil && (!maybe || h.Number < number) {
+		h, err := l.readHead(l.ctx)
+		if err == nil && (!uncertain || h.Number < number) {
 			return swapOutcome{head: h}, nil
 		}
 		if err == nil {
 			var ids []string
-			if ids, err = l.path(l.life, h, number); err == nil {
+			if ids, err = l.entryIDsFrom(l.ctx, h, number); err == nil {
 				return swapOutcome{h, ids[0] == w.id}, nil
 			}
 		}
 		switch {
-		case !maybe:
+		case !uncertain:
 			return swapOutcome{}, err
-		case errors.Is(err, errGone), l.life.Err() != nil:
-			return swapOutcome{}, errUnknown
+		case errors.Is(err, errMissingRecord), l.ctx.Err() != nil:
+			return swapOutcome{}, errOutcomeLost
 		}
-		l.pause(l.life, pause)
+		l.sleep(l.ctx, pause)
 	}
 }
 
-// continuing returns a head to append to: this one if it continues what this server has applied, else one that is
-// followed first. The entries in between need not be applied before an append.
-func (l *Log) continuing(h *head) (*head, error) {
+// headForAppend returns a head to append to. If h continues what this server has applied, it is returned without
+// applying the entries in between. Otherwise the server catches up first.
+func (l *Log) headForAppend(h *head) (*head, error) {
 	known := l.known.Load()
 	last, _ := known.idAt(known.Number)
 	if id, found := h.idAt(known.Number); found && id == last && h.History == known.History {
 		return h, nil
 	}
-	if err := l.follow(l.life, h); err != nil {
+	if err := l.catchUp(l.ctx, h); err != nil {
 		return nil, err
 	}
 	return l.known.Load(), nil
 }
 
-// applyThrough applies the log up to an entry that is in it.
-func (l *Log) applyThrough(w *write, h *head) {
-	for pause := retryMin; l.life.Err() == nil && !w.answered.Load(); pause = min(2*pause, retryMax) {
-		if l.follow(l.life, h) == nil {
+// applyThrough applies the log up to a committed entry.
+func (l *Log) applyThrough(w *pendingWrite, h *head) {
+	for pause := retryMin; l.ctx.Err() == nil && !w.resolved.Load(); pause = min(2*pause, retryMax) {
+		if l.catchUp(l.ctx, h) == nil {
 			break
 		}
-		l.pause(l.life, pause)
+		l.sleep(l.ctx, pause)
 	}
-	if !w.answered.Load() { // a snapshot hides it, or this server stops
+	if !w.resolved.Load() { // a snapshot skipped it, or this server is stopping
 		w.commands.Fail(session.ErrOutcomeUnknown())
 	}
 }
 
-// changeHead changes the head beside its entries. change returns false when there is nothing to do any more. After an
-// error the change may have been made.
-func (l *Log) changeHead(ctx context.Context, change func(next *head) bool) (changed bool, err error) {
+// updateHead changes the head without appending an entry. change returns false if no update is needed. After an error
+// the update may have been made.
+func (l *Log) updateHead(ctx context.Context, change func(next *head) bool) (changed bool, err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	for {
@@ -243,7 +244,7 @@ func (l *Log) changeHead(ctx context.Context, change func(next *head) bool) (cha
 		if err != nil {
 			return false, err
 		}
-		if err := l.follow(ctx, h); err != nil {
+		if err := l.catchUp(ctx, h); err != nil {
 			return false, err
 		}
 		h = l.known.Load()
@@ -253,7 +254,7 @@ func (l *Log) changeHead(ctx context.Context, change func(next *head) bool) (cha
 		}
 		switch err := l.putHead(ctx, next, h.version); {
 		case err == nil:
-			return true, l.follow(ctx, next)
+			return true, l.catchUp(ctx, next)
 		case !errors.Is(err, ErrChanged):
 			return false, err
 		}

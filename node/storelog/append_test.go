@@ -16,44 +16,45 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Limits are exact while two servers log users in at once.
-func TestLimitsAreExactOverSeveralServers(t *testing.T) {
+// Limits are exact while two servers log users in concurrently.
+func TestLimits_ExactAcrossServers(t *testing.T) {
 	t.Parallel()
-	const most, attempts = 10, 200
+	const limit, attempts = 10, 200
 	store := newMemory()
 	servers := []*server{start(t, store, nil), start(t, store, nil)}
-	servers[0].submit(t, timed("few", time.Hour, most))
-	var made, refused atomic.Int64
+	servers[0].submit(t, policyWithLimits("few", time.Hour, limit))
+	var made, rejected atomic.Int64
 	var work sync.WaitGroup
 	for i := range attempts {
 		work.Go(func() {
 			result, _, err := servers[i%2].Submit(t.Context(), login(named("user", i), "few"))
 			switch {
 			case err != nil:
-				t.Errorf("log-in %d: %v", i, err)
+				t.Errorf("login %d: %v", i, err)
 			case result.Rejection == nil:
 				made.Add(1)
-			case session.CodeOf(fsm.Refused(result)) == session.CodeSessionLimit:
-				refused.Add(1)
+			case session.CodeOf(fsm.ResultError(result)) == session.CodeSessionLimit:
+				rejected.Add(1)
 			default:
-				t.Errorf("log-in %d: %v", i, result)
+				t.Errorf("login %d: %v", i, result)
 			}
 		})
 	}
 	work.Wait()
-	if made.Load() != most || refused.Load() != attempts-most {
-		t.Errorf("%d log-ins succeeded and %d were refused, want %d and %d", made.Load(), refused.Load(), most, attempts-most)
+	if made.Load() != limit || rejected.Load() != attempts-limit {
+		t.Errorf("%d logins succeeded and %d were rejected, want %d and %d", made.Load(), rejected.Load(), limit,
+			attempts-limit)
 	}
 	wantEqual(t, servers...)
 }
 
-// A swap of the head whose answer is lost has been done, or not, or is done later: the command's result says what is
-// in the log in each case.
-func TestLostAnswersAreResolvedByReading(t *testing.T) {
+// A head swap whose response is lost may have succeeded, failed, or succeed later. In each case the command's result
+// matches the log.
+func TestAppend_ResolvesLostResponses(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
-		done bool // the swap was done before its answer was lost
+		done bool // the swap succeeded before its response was lost
 	}{{"done", true}, {"not done", false}} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -62,7 +63,7 @@ func TestLostAnswersAreResolvedByReading(t *testing.T) {
 			var lost atomic.Int64
 			store.setFault(func(name string, done bool) error {
 				if name == "head" && done == c.done && lost.Add(1)%3 != 0 {
-					return errors.New("the answer is lost")
+					return errors.New("the response is lost")
 				}
 				return nil
 			})
@@ -80,7 +81,7 @@ func TestLostAnswersAreResolvedByReading(t *testing.T) {
 			}
 			work.Wait()
 			if lost.Load() == 0 {
-				t.Error("no answer was lost")
+				t.Error("no response was lost")
 			}
 			store.setFault(nil)
 			wantEqual(t, a, b)
@@ -88,16 +89,16 @@ func TestLostAnswersAreResolvedByReading(t *testing.T) {
 	}
 }
 
-// A writer that stops between the entry and the head leaves a record without meaning.
-func TestAWriterThatStopsBetweenTheTwoWritesChangesNothing(t *testing.T) {
+// A writer that stops between writing the entry and the head leaves only an orphaned record.
+func TestAppend_CrashBeforeSwapHasNoEffect(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	a := start(t, store, func(c *configuration) { c.Poll = time.Hour })
 	b := start(t, store, nil)
-	refuse := &session.Error{Code: session.CodeUnavailable, Message: "the store is away"}
+	reject := &session.Error{Code: session.CodeUnavailable, Message: "the store is away"}
 	store.setFault(func(name string, done bool) error {
 		if name == "head" && !done {
-			return refuse
+			return reject
 		}
 		return nil
 	})
@@ -117,19 +118,19 @@ func TestAWriterThatStopsBetweenTheTwoWritesChangesNothing(t *testing.T) {
 	wantEqual(t, a, b)
 }
 
-// While an earlier write of the server has an unknown outcome, or the store hangs before the swap, what comes later is
-// certainly not done, and its callers hear that.
-func TestWhatWasNeverSentIsNotUnknown(t *testing.T) {
+// While an earlier write has an unknown outcome, or the store hangs before the swap, later commands fail with a
+// definite error.
+func TestAppend_UnsentCommandsFailDefinitely(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
-		at   string // the write that hangs: of an entry that only carries time, or of the caller's own entry
+		at   string // the write that hangs: a tick, or the caller's own entry
 	}{{"behind another write", "head"}, {"while its entry is written", "entry/"}} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			store := newMemory()
 			a := start(t, store, nil)
-			a.submit(t, timed("short", time.Second, 0))
+			a.submit(t, policyWithLimits("short", time.Second, 0))
 			a.submit(t, login("ada", "short"))
 			hangs, release := make(chan struct{}), make(chan struct{})
 			var once sync.Once
@@ -142,7 +143,7 @@ func TestWhatWasNeverSentIsNotUnknown(t *testing.T) {
 			})
 			defer close(release)
 			if c.at == "head" {
-				<-hangs // ada's session is over
+				<-hangs // ada's session is due
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 			defer cancel()
@@ -153,8 +154,7 @@ func TestWhatWasNeverSentIsNotUnknown(t *testing.T) {
 	}
 }
 
-// A full store refuses at once, and says so.
-func TestAFullStoreRefusesAtOnce(t *testing.T) {
+func TestAppend_FullStoreFailsFast(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	a := start(t, store, nil)
@@ -172,12 +172,12 @@ func TestAFullStoreRefusesAtOnce(t *testing.T) {
 	}
 }
 
-// Sessions end in time though nobody writes: one of the servers writes the entry that carries the time.
-func TestSessionsEndWhenNobodyWrites(t *testing.T) {
+// Sessions expire on time without any writes, because one of the servers appends a tick.
+func TestTick_ExpiresSessionsWhenIdle(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	servers := []*server{start(t, store, nil), start(t, store, nil), start(t, store, nil)}
-	servers[0].submit(t, timed("short", time.Second, 0))
+	servers[0].submit(t, policyWithLimits("short", time.Second, 0))
 	for i := range 700 {
 		servers[i%3].submit(t, login(named("user", i), "short"))
 	}
@@ -192,58 +192,58 @@ func TestSessionsEndWhenNobodyWrites(t *testing.T) {
 	wantEqual(t, servers...)
 }
 
-// Who reads does not see a session that has ended, even if the servers whose turn it was do nothing.
-func TestReadersWaitForTimeThatIsOverdue(t *testing.T) {
+// A reader does not see an expired session, even if the servers that should tick do not.
+func TestConfirm_AppendsOverdueTick(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	a := start(t, store, func(c *configuration) { c.Poll = time.Hour })
-	a.submit(t, timed("short", time.Second, 0))
+	a.submit(t, policyWithLimits("short", time.Second, 0))
 	a.submit(t, login("ada", "short"))
 	store.ahead.Store(int64(2 * time.Second))
 	a.confirm(t)
-	a.confirm(t) // the clock is known from the answer before
+	a.confirm(t) // the time is known from the previous response
 	if n := a.machine.Stats().Sessions; n != 0 {
 		t.Errorf("a read sees %d sessions a second after their end", n)
 	}
 }
 
-// Where the store has no clock, a server whose clock is wrong cannot end the sessions of the others.
-func TestEntriesFromTheFutureAreRefused(t *testing.T) {
+// If the store has no clock, a server with a wrong clock cannot expire the others' sessions.
+func TestApply_RejectsFutureEntries(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	a := start(t, store, func(c *configuration) { c.MaxAhead, c.RequestTimeout = 10*time.Second, 100*time.Millisecond })
-	b := start(t, ahead{store}, nil)
+	b := start(t, skewedStore{store}, nil)
 	b.submit(t, policy("tomorrow"))
 	_, _, err := a.Confirm(t.Context())
 	if session.CodeOf(err) != session.CodeUnavailable || !strings.Contains(fmt.Sprint(err), "NTP") {
 		t.Errorf("got %v, want %s and what to do", err, session.CodeUnavailable)
 	}
 	if a.knows("tomorrow") || a.Ready() == nil {
-		t.Error("the server has applied the entry, or says that it is ready")
+		t.Error("the server applied the entry, or reports that it is ready")
 	}
 }
 
-// ahead is a store as a machine sees it whose clock is a day ahead.
-type ahead struct{ storelog.Store }
+// skewedStore is a store as seen from a machine whose clock is a day ahead.
+type skewedStore struct{ storelog.Store }
 
-func (a ahead) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
+func (a skewedStore) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
 	records, now, err := a.Store.Get(ctx, names...)
 	return records, now.Add(24 * time.Hour), err
 }
 
-// Who waits in vain hears of the store, not of a majority that there is not.
-func TestAnOutageIsTheStores(t *testing.T) {
+// A timeout is reported as a store error, not as a missing quorum.
+func TestOutage_ReportedAsStoreError(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	a := start(t, store, nil)
 	a.submit(t, policy("web"))
-	store.setFault(func(string, bool) error { return errors.New("no answer") })
+	store.setFault(func(string, bool) error { return errors.New("no response") })
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	_, _, write := a.Submit(ctx, policy("later"))
 	_, _, read := a.Confirm(ctx)
 	for what, err := range map[string]error{"write": write, "read": read} {
-		if session.CodeOf(err) != session.CodeUnavailable || !strings.Contains(fmt.Sprint(err), "the store did not answer") {
+		if session.CodeOf(err) != session.CodeUnavailable || !strings.Contains(fmt.Sprint(err), "the store did not respond") {
 			t.Errorf("%s: got %v, want %s", what, err, session.CodeUnavailable)
 		}
 	}

@@ -5,40 +5,40 @@ import (
 	"time"
 )
 
-// clock continues the store's time between its answers.
+// clock extrapolates the store's time between its responses.
 type clock struct {
 	monotonic func() time.Duration
 
-	mu    sync.Mutex
-	began time.Time     // the first thing that the store said
-	now   time.Time     // that the store said last; zero = nothing yet
-	heard time.Duration // when that was heard
+	mu         sync.Mutex
+	first      time.Time     // the store's first timestamp
+	now        time.Time     // the store's latest timestamp; zero = none yet
+	observedAt time.Duration // monotonic
 }
 
-// hear takes the time of an answer that has just come. The store said it a little earlier: so this clock is never
-// ahead of the store's.
-func (c *clock) hear(now time.Time) {
+// observe records the timestamp of a response. The store took it slightly earlier, so this clock is never ahead of the
+// store's.
+func (c *clock) observe(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.began.IsZero() {
-		c.began = now
+	if c.first.IsZero() {
+		c.first = now
 	}
-	c.now, c.heard = now, c.monotonic()
+	c.now, c.observedAt = now, c.monotonic()
 }
 
-// beganMS is the time of the first answer.
-func (c *clock) beganMS() int64 {
+// firstMS returns the timestamp of the first response.
+func (c *clock) firstMS() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.began.UnixMilli()
+	return c.first.UnixMilli()
 }
 
-// nowMS is the time in Unix milliseconds; 0 before the first answer.
+// nowMS returns the time in Unix milliseconds, or 0 before the first response.
 func (c *clock) nowMS() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.now.IsZero() {
 		return 0
 	}
-	return c.now.Add(c.monotonic() - c.heard).UnixMilli()
+	return c.now.Add(c.monotonic() - c.observedAt).UnixMilli()
 }

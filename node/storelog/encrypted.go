@@ -41,8 +41,8 @@ func (s encryptedStore) Get(ctx context.Context, names ...string) ([]Record, tim
 }
 
 // Put implements Store.
-func (s encryptedStore) Put(ctx context.Context, name string, value []byte, was string) (string, error) {
-	return s.Store.Put(ctx, name, s.keys.Seal(value, name), was)
+func (s encryptedStore) Put(ctx context.Context, name string, value []byte, expected string) (string, error) {
+	return s.Store.Put(ctx, name, s.keys.Seal(value, name), expected)
 }
 
 // Scan implements Store. A record that cannot be decrypted has no value, so that it does not block the sweep.
@@ -62,7 +62,7 @@ func errUndecryptable(cause error) error {
 
 // decryptionFailed stops a server that is starting, and makes a running one unready.
 func (l *Log) decryptionFailed(err error) {
-	l.setRefusal(errUndecryptable(err))
+	l.setCatchUpError(errUndecryptable(err))
 	if l.known.Load() == nil {
 		l.keyFailure.Do(func() { l.config.Fatal(fmt.Errorf("the store cannot be read, and nothing was changed: %w", err)) })
 	}
@@ -77,9 +77,9 @@ func (l *Log) reencryptIfDue() {
 	}
 	l.background.Go(func() {
 		defer l.reencrypting.Store(false)
-		if err := l.reencrypt(l.life, h.KeyChange); err != nil && l.life.Err() == nil {
+		if err := l.reencrypt(l.ctx, h.KeyChange); err != nil && l.ctx.Err() == nil {
 			l.logger.Warn("re-encryption failed and will be retried: keep the previous keys", "error", err)
-			l.pause(l.life, reencryptRetry)
+			l.sleep(l.ctx, reencryptRetry)
 		}
 	})
 }
@@ -99,7 +99,7 @@ func (l *Log) reencrypt(ctx context.Context, keyChange uint64) error {
 		}
 		after = next
 	}
-	_, err := l.changeHead(ctx, func(next *head) bool {
+	_, err := l.updateHead(ctx, func(next *head) bool {
 		unchanged := next.KeyChange == keyChange
 		next.KeyChange = 0
 		return unchanged

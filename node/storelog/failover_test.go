@@ -9,8 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 )
 
-// A failover to a replica that lacked the newest writes: no server goes on from entries that the store does not have.
-func TestNoServerGoesOnFromALostHistory(t *testing.T) {
+// After a failover to a replica that lacks the newest writes, no server continues from the lost entries.
+func TestFailover_DiscardsLostEntries(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	a, b := start(t, store, nil), start(t, store, nil)
@@ -59,8 +59,8 @@ func TestNoServerGoesOnFromALostHistory(t *testing.T) {
 	wantEqual(t, a, b)
 }
 
-// The same, where the writer itself is the first to notice: its command must be judged by what the store has.
-func TestAWriteAfterAFailoverIsJudgedByWhatTheStoreHas(t *testing.T) {
+// If the writer notices the failover first, its command must be evaluated against the store's state.
+func TestFailover_WriteUsesStoreState(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	a := start(t, store, func(c *configuration) { c.Poll = time.Hour })
@@ -68,14 +68,14 @@ func TestAWriteAfterAFailoverIsJudgedByWhatTheStoreHas(t *testing.T) {
 	before := store.Save()
 	a.submit(t, policy("again"))
 	store.Restore(before)
-	a.submit(t, policy("again")) // it fails where the lost one still counts
+	a.submit(t, policy("again")) // fails if the lost entry is still applied
 	a.submit(t, policy("more"))
 	fresh := start(t, store, nil)
 	wantEqual(t, a, fresh)
 }
 
-// A store that has lost everything is begun anew.
-func TestAnEmptiedStoreIsBegunAnew(t *testing.T) {
+// A store that has lost everything gets a new log.
+func TestFailover_EmptyStoreStartsNewLog(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	a, b := start(t, store, nil), start(t, store, nil)

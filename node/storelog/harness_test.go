@@ -16,7 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog"
 )
 
-// server is one server of a log, without the service above it.
+// server is a log with its state machine, without a service.
 type server struct {
 	*storelog.Log
 	machine *fsm.Machine
@@ -63,20 +63,20 @@ func (s *server) confirm(t *testing.T) uint64 {
 	return index
 }
 
-// policy makes a policy with that name, which is easy to find again. Its sessions live for an hour.
-func policy(name string) *fsmpb.Command { return timed(name, time.Hour, 0) }
+// policy returns a command that creates a policy whose sessions last an hour.
+func policy(name string) *fsmpb.Command { return policyWithLimits(name, time.Hour, 0) }
 
-// timed makes a policy with an absolute lifetime and a limit of sessions, 0 = none.
-func timed(name string, lifetime time.Duration, most uint32) *fsmpb.Command {
+// policyWithLimits returns a command that creates a policy with an absolute lifetime and a session limit (0 = none).
+func policyWithLimits(name string, lifetime time.Duration, limit uint32) *fsmpb.Command {
 	idle, absolute, window, grace := int64(0), lifetime.Milliseconds(), int64(-1), int64(0)
 	return &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: &fsmpb.PutPolicy{
 		Name: name, Mode: fsmpb.PutPolicy_MODE_CREATE, Caller: &fsmpb.Caller{System: true},
 		IdleMs: &idle, AbsoluteMs: &absolute, TouchWindowMs: &window,
-		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, MaxSessions: &most, RotateGraceMs: &grace,
+		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, MaxSessions: &limit, RotateGraceMs: &grace,
 	}}}
 }
 
-// login makes a session of a user under a policy.
+// login returns a command that creates a session.
 func login(user, policy string) *fsmpb.Command {
 	hash, id := make([]byte, 32), make([]byte, 16)
 	_, _ = rand.Read(hash)
@@ -100,7 +100,7 @@ func (s *server) knows(policy string) bool {
 	return known
 }
 
-// state is the snapshot of a server that knows all there is. Nothing may be written meanwhile.
+// state returns the snapshot of a server after it has caught up. There must be no concurrent writes.
 func (s *server) state(t *testing.T) []byte {
 	t.Helper()
 	s.confirm(t)

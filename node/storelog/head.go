@@ -12,31 +12,31 @@ import (
 
 const (
 	headName = "head"
-	// headFormat is the format of all records. A server refuses a log of a later one.
+	// headFormat is the format version of all records. A server rejects a log with a different one.
 	headFormat = 1
 	// idBytes is the length of an entry's random id.
 	idBytes = 16
-	// recentIDs is how many ids of entries the head and each entry hold. More make each write larger, and catching up
-	// after a pause shorter.
+	// recentIDs is the number of entry ids in the head and in each entry. More make each write larger and catching up
+	// faster.
 	recentIDs = 64
-	// maxOvertaken is how many entries may come between the writing of an entry and its place in the log.
-	maxOvertaken = recentIDs / 2
-	// maxServers bounds the servers that the head names.
+	// maxInterleaved is how many entries may be committed between writing an entry and committing it.
+	maxInterleaved = recentIDs / 2
+	// maxServers bounds the servers listed in the head.
 	maxServers = 256
 )
 
-// head is the one record that decides what the log is. Nobody changes a head that others can see: take the next one.
+// head is the one record that defines the log. A shared head is immutable: use next for a copy to modify.
 type head struct {
 	Format  int    `json:"format"`
-	History string `json:"history"` // random; another one since the store has lost entries
+	History string `json:"history"` // random; replaced when the store has lost entries
 	Change  uint64 `json:"change"`  // how often the head was written
 	Number  uint64 `json:"number"`  // of the newest entry; 0 = none
 	Recent  string `json:"recent"`  // ids of the newest entries, the newest last
 
 	Snapshot snapshotRef `json:"snapshot"` // the newest
 	Previous snapshotRef `json:"previous"` // the one before: entries up to it are gone, or soon will be
-	Writing  claim       `json:"writing"`  // who writes the next snapshot
-	SweptMS  int64       `json:"swept_ms"` // when leftovers were last looked for
+	Writing  claim       `json:"writing"`  // the server that is writing the next snapshot
+	SweptMS  int64       `json:"swept_ms"` // time of the last sweep
 
 	// Key is the encryption key ID of the last writer; "" = none. KeyChange is the Change at which Key last changed, and
 	// 0 once all records use Key.
@@ -45,35 +45,35 @@ type head struct {
 
 	Servers []server `json:"servers"`
 
-	version string // of the record; "" = it is not written yet
+	version string // of the record; "" = not written yet
 }
 
-// snapshotRef names a snapshot. The zero one is of the empty state before the first entry.
+// snapshotRef identifies a snapshot. The zero value is the empty state before the first entry.
 type snapshotRef struct {
 	ID     string `json:"id,omitempty"`
 	Number uint64 `json:"number,omitempty"` // of the last entry that it holds
-	Entry  string `json:"entry,omitempty"`  // the id of that
+	Entry  string `json:"entry,omitempty"`  // the id of that entry
 	Parts  int    `json:"parts,omitempty"`
 	Bytes  int64  `json:"bytes,omitempty"`
 }
 
-// claim says that a server writes a snapshot under an id.
+// claim records that a server is writing a snapshot with an id.
 type claim struct {
 	ID      string `json:"id,omitempty"`
 	Server  string `json:"server,omitempty"`
 	SinceMS int64  `json:"since_ms,omitempty"`
 }
 
-// server is one that uses the log.
+// server is a server that uses the log.
 type server struct {
-	ID          string `json:"id"`
-	Name        string `json:"name"`
-	APIAddress  string `json:"api_address,omitempty"`
-	Version     string `json:"version,omitempty"`
-	FormatLevel uint32 `json:"format_level"`
-	Terms       string `json:"terms,omitempty"`
-	Key         string `json:"key,omitempty"` // ID of its current encryption key; "" = none
-	SeenMS      int64  `json:"seen_ms"`
+	ID             string `json:"id"`
+	Name           string `json:"name"`
+	APIAddress     string `json:"api_address,omitempty"`
+	Version        string `json:"version,omitempty"`
+	FormatLevel    uint32 `json:"format_level"`
+	SharedSettings string `json:"terms,omitempty"`
+	Key            string `json:"key,omitempty"` // ID of its current encryption key; "" = none
+	SeenMS         int64  `json:"seen_ms"`
 }
 
 func newID() string { return rand.Text()[:idBytes] }
@@ -81,17 +81,17 @@ func newID() string { return rand.Text()[:idBytes] }
 func decodeHead(r Record) (*head, error) {
 	h := &head{version: r.Version}
 	if err := json.Unmarshal(r.Value, h); err != nil {
-		return nil, session.Errorf(session.CodeInternal, "the head of the log in the store is damaged")
+		return nil, session.Errorf(session.CodeInternal, "the head of the log in the store is corrupt")
 	}
 	if h.Format != headFormat {
 		return nil, session.Errorf(
 			session.CodeUnavailable,
-			"the log in the store has format %d, this release knows %d: install the release of the other servers",
+			"the log in the store has format %d, but this release supports %d: install the same release as on the other servers",
 			h.Format, headFormat,
 		)
 	}
 	if len(h.Recent)%idBytes != 0 || uint64(len(h.Recent)/idBytes) != min(h.Number, recentIDs) {
-		return nil, session.Errorf(session.CodeInternal, "the head of the log in the store is damaged")
+		return nil, session.Errorf(session.CodeInternal, "the head of the log in the store is corrupt")
 	}
 	return h, nil
 }
@@ -104,7 +104,7 @@ func (h *head) encode() ([]byte, error) {
 	return value, nil
 }
 
-// next gives a head that may be changed and then written in the place of h.
+// next returns a copy of h to modify and write as its successor.
 func (h *head) next() *head {
 	next := *h
 	next.Servers = slices.Clone(h.Servers)
@@ -130,7 +130,7 @@ func (h *head) idAt(number uint64) (string, bool) {
 	return idAmong(h.Recent, h.Number, number)
 }
 
-// idAmong finds the id of the entry with a number among ids in a row, the last of which belongs to the entry last.
+// idAmong finds the id of an entry in concatenated ids that end with the entry last.
 func idAmong(ids string, last, number uint64) (string, bool) {
 	n := uint64(len(ids) / idBytes)
 	if number > last || number+n <= last {
@@ -141,25 +141,24 @@ func idAmong(ids string, last, number uint64) (string, bool) {
 }
 
 const (
-	// serverRefresh is how often a server says that it is there, and serverGone when the others forget one that does
-	// not.
-	serverRefresh = 20 * time.Second
-	serverGone    = time.Minute
+	// heartbeatInterval is how often a server refreshes its entry in the head. After serverExpiry without that, the others
+	// remove it.
+	heartbeatInterval = 20 * time.Second
+	serverExpiry      = time.Minute
 )
 
-// greet puts a server into the head if it is time for that, forgets those that are gone, and reports whether anything
-// changed.
-func (h *head) greet(self server, nowMS int64) bool {
+// heartbeat adds or refreshes self if that is due, removes expired servers, and reports whether anything changed.
+func (h *head) heartbeat(self server, nowMS int64) bool {
 	before := len(h.Servers)
 	h.Servers = slices.DeleteFunc(
 		h.Servers,
-		func(s server) bool { return s.ID != self.ID && nowMS-s.SeenMS > serverGone.Milliseconds() },
+		func(s server) bool { return s.ID != self.ID && nowMS-s.SeenMS > serverExpiry.Milliseconds() },
 	)
 	changed := len(h.Servers) != before
 	i := slices.IndexFunc(h.Servers, func(s server) bool { return s.ID == self.ID })
 	switch {
 	case i >= 0:
-		if self.SeenMS = h.Servers[i].SeenMS; self == h.Servers[i] && nowMS-self.SeenMS < serverRefresh.Milliseconds() {
+		if self.SeenMS = h.Servers[i].SeenMS; self == h.Servers[i] && nowMS-self.SeenMS < heartbeatInterval.Milliseconds() {
 			return changed
 		}
 		self.SeenMS = nowMS

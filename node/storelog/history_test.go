@@ -18,28 +18,29 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// small makes snapshots frequent.
-func small(c *configuration) {
+func frequentSnapshots(c *configuration) {
 	c.SnapshotEntries, c.SnapshotBytes, c.Sweep = 100, 1, time.Millisecond
 }
 
-// Three servers make, use and end sessions at random, while answers are lost and snapshots are made: all have the
-// same state, and so has one that comes later.
-func TestRandomHistoriesGiveEqualStates(t *testing.T) {
+// Three servers create, touch and revoke sessions at random while responses are lost and snapshots are taken. All end
+// in the same state, as does a server that starts later.
+func TestLog_RandomHistoriesConverge(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	store := newMemory()
-	servers := []*server{start(t, store, small), start(t, store, small), start(t, store, small)}
-	servers[0].submit(t, timed("web", time.Hour, 50))
-	servers[0].submit(t, timed("short", time.Second, 0))
+	servers := []*server{
+		start(t, store, frequentSnapshots), start(t, store, frequentSnapshots), start(t, store, frequentSnapshots),
+	}
+	servers[0].submit(t, policyWithLimits("web", time.Hour, 50))
+	servers[0].submit(t, policyWithLimits("short", time.Second, 0))
 	var mu sync.Mutex
 	faults := rand.New(rand.NewPCG(seed, 99))
 	store.setFault(func(string, bool) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if faults.IntN(20) == 0 {
-			return errors.New("the answer is lost")
+			return errors.New("the response is lost")
 		}
 		return nil
 	})
@@ -67,7 +68,7 @@ func TestRandomHistoriesGiveEqualStates(t *testing.T) {
 	work.Wait()
 	store.setFault(nil)
 	testutil.Eventually(t, "short sessions end", func() error {
-		if _, some := servers[0].machine.NextDeadlineMS(); some && servers[0].machine.Stats().Sessions > 50 {
+		if _, found := servers[0].machine.NextDeadlineMS(); found && servers[0].machine.Stats().Sessions > 50 {
 			return errors.New("some are left")
 		}
 		return nil
@@ -75,11 +76,12 @@ func TestRandomHistoriesGiveEqualStates(t *testing.T) {
 	wantEqual(t, append(servers, start(t, store, nil))...)
 }
 
-// Reads and writes of one value at three servers look as if there were one copy.
-func TestReadsAndWritesAreLinearizable(t *testing.T) {
+func TestLog_Linearizable(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
-	servers := []*server{start(t, store, small), start(t, store, small), start(t, store, small)}
+	servers := []*server{
+		start(t, store, frequentSnapshots), start(t, store, frequentSnapshots), start(t, store, frequentSnapshots),
+	}
 	model := porcupine.Model{
 		Init: func() any { return 0 },
 		Step: func(state, input, output any) (bool, any) {
@@ -100,10 +102,10 @@ func TestReadsAndWritesAreLinearizable(t *testing.T) {
 				called := time.Since(began).Nanoseconds()
 				var err error
 				if n%4 == 0 {
-					most := uint32(client*1000 + n + 1)
-					value = int(most)
+					limit := uint32(client*1000 + n + 1)
+					value = int(limit)
 					_, _, err = s.Submit(t.Context(), &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: &fsmpb.PutLimits{
-						MaxSessions: &most, Caller: &fsmpb.Caller{System: true},
+						MaxSessions: &limit, Caller: &fsmpb.Caller{System: true},
 					}}})
 				} else if _, _, err = s.Confirm(t.Context()); err == nil {
 					read = s.machine.Limits().MaxSessions
@@ -133,12 +135,12 @@ func TestReadsAndWritesAreLinearizable(t *testing.T) {
 	wantEqual(t, servers...)
 }
 
-// A server that followed nothing while the entries it needs were deleted goes on from the snapshot.
-func TestASlowFollowerStartsFromTheSnapshot(t *testing.T) {
+// A server that was paused while the entries it needs were deleted reloads from the snapshot.
+func TestCatchUp_LaggingServerLoadsSnapshot(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	slow := start(t, store, func(c *configuration) { c.Poll = time.Hour })
-	a := start(t, store, small)
+	a := start(t, store, frequentSnapshots)
 	a.submit(t, policy("web"))
 	testutil.Eventually(t, "the slow server has done all that it does by itself", func() error {
 		if slow.confirm(t); len(slow.Members()) != 2 {
@@ -170,11 +172,11 @@ func TestASlowFollowerStartsFromTheSnapshot(t *testing.T) {
 	}
 }
 
-// What crashed writers leave behind goes, and the store does not grow for ever.
-func TestLeftoversAreSwept(t *testing.T) {
+// The records of crashed writers are deleted, so the store does not grow forever.
+func TestSweep_DeletesOrphans(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
-	a := start(t, store, small)
+	a := start(t, store, frequentSnapshots)
 	a.submit(t, policy("web"))
 	for _, name := range []string{"part/CRASHED/000000", "entry/CRASHED"} {
 		if _, err := store.Put(t.Context(), name, []byte("0 0 \nleftover"), ""); err != nil {
@@ -195,26 +197,26 @@ func TestLeftoversAreSwept(t *testing.T) {
 	wantEqual(t, a, start(t, store, nil))
 }
 
-// A snapshot that fails, or whose writer stops, does not hold up the next one. Otherwise the log fills the store.
-func TestNobodyWaitsForASnapshotThatWasGivenUp(t *testing.T) {
+// A snapshot that fails, or whose writer stops, does not block the next one. Otherwise the log would fill the store.
+func TestSnapshot_AbandonedClaimDoesNotBlock(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name  string
-		after func(t *testing.T, store *faulty, a *server) *server // who writes the next one
+		after func(t *testing.T, store *faultyStore, a *server) *server // returns the server that writes the next one
 	}{
-		{"the store refused a part", func(_ *testing.T, _ *faulty, a *server) *server { return a }},
-		{"the writer has stopped", func(t *testing.T, store *faulty, a *server) *server {
+		{"the store rejected a part", func(_ *testing.T, _ *faultyStore, a *server) *server { return a }},
+		{"the writer has stopped", func(t *testing.T, store *faultyStore, a *server) *server {
 			t.Helper()
 			if err := a.Close(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			return start(t, store, small)
+			return start(t, store, frequentSnapshots)
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			store := newMemory()
-			a := start(t, store, small)
+			a := start(t, store, frequentSnapshots)
 			a.submit(t, policy("web"))
 			var failed atomic.Bool
 			store.setFault(func(name string, done bool) error {
@@ -256,8 +258,8 @@ func TestNobodyWaitsForASnapshotThatWasGivenUp(t *testing.T) {
 	}
 }
 
-// TestBetweenSeesAllThatWasAcknowledged: a backup that one server takes holds what another one has acknowledged before.
-func TestBetweenSeesAllThatWasAcknowledged(t *testing.T) {
+// A backup taken on one server includes everything that another one has acknowledged.
+func TestAtBarrier_SeesAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	one, two := start(t, store, nil), start(t, store, nil)
@@ -265,7 +267,7 @@ func TestBetweenSeesAllThatWasAcknowledged(t *testing.T) {
 		name := named("p", i)
 		one.submit(t, policy(name))
 		known := false
-		if err := two.Between(t.Context(), func() { known = two.knows(name) }); err != nil || !known {
+		if err := two.AtBarrier(t.Context(), func() { known = two.knows(name) }); err != nil || !known {
 			t.Fatalf("after %d policies the newest is known: %v, %v", i+1, known, err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 )
 
-// metrics are the log's figures for operators. docs/metrics.md explains each.
+// metrics are the log's Prometheus metrics, documented in docs/metrics.md.
 type metrics struct {
 	metric.Set
 
@@ -18,9 +18,9 @@ type metrics struct {
 func newMetrics() *metrics {
 	m := &metrics{}
 	m.applySeconds = m.Seconds("apply_seconds", "Time to apply one log entry.")
-	m.readsPerRound = m.Counts("read_index_reads", "Reads that shared one question to the leader or the store.")
+	m.readsPerRound = m.Counts("read_index_reads", "Reads that shared one request to the leader or the store.")
 	m.ticks = m.Counter("ticks_total", "Log entries that this node wrote to carry time, without a command.")
-	m.conflicts = m.Counter("store_conflicts_total", "Appends that came second to another server's, and were made again.")
+	m.conflicts = m.Counter("store_conflicts_total", "Appends that lost the race with another server's and were retried.")
 	m.losses = m.Counter("store_losses_total", "How often the store had lost entries that this server had applied.")
 	m.snapshots = m.Counter("store_snapshots_total", "Snapshots that this server has written into the store.")
 	m.swept = m.Counter("store_swept_total", "Leftovers of stopped servers that this server has deleted from the store.")
@@ -39,6 +39,6 @@ func (l *Log) collect(out metric.Scrape) {
 	}
 	out.Gauge("data_age_seconds", "Greatest possible age of this node's data; -1 when unknown.", seconds)
 	out.Gauge("failures_tolerated",
-		"Servers that may still fail while the cluster works; 0 at a node that hears no leader.",
+		"Servers that may still fail while the cluster works; 0 on a node without leader contact.",
 		float64(l.failuresTolerated()))
 }

@@ -5,11 +5,11 @@ import (
 	"sync"
 )
 
-// progress is the index of the last entry that was applied, and lets others wait for it.
+// progress holds the last applied index and lets goroutines wait for it.
 type progress struct {
 	mu      sync.Mutex
 	index   uint64
-	changed chan struct{} // closed at the next change; nil = nobody waits
+	changed chan struct{} // closed at the next change; nil if there are no waiters
 }
 
 func (p *progress) load() uint64 {

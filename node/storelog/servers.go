@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Members are the servers that use the log, as the head names them.
+// Members returns the servers listed in the head.
 func (l *Log) Members() []session.Member {
 	h := l.known.Load()
 	if h == nil {
@@ -27,21 +27,21 @@ func (l *Log) Members() []session.Member {
 	return members
 }
 
-// Disagreeing names the other servers that have announced other terms than this one.
+// Disagreeing returns the names of the servers whose shared settings differ from this one's.
 func (l *Log) Disagreeing() (names []string) {
 	h := l.known.Load()
 	if h == nil {
 		return nil
 	}
 	for _, s := range h.Servers {
-		if s.ID != l.self.ID && s.Terms != l.self.Terms {
+		if s.ID != l.self.ID && s.SharedSettings != l.self.SharedSettings {
 			names = append(names, s.Name)
 		}
 	}
 	return names
 }
 
-// Status shows the log as this server knows it. It asks nobody.
+// Status returns this server's view of the log, without accessing the store.
 func (l *Log) Status(context.Context) session.ClusterStatus {
 	status := session.ClusterStatus{
 		ClusterID: l.ID(),
@@ -62,7 +62,7 @@ func (l *Log) Status(context.Context) session.ClusterStatus {
 	return status
 }
 
-// failuresTolerated is how many servers may still fail: while the store answers, one that is left serves alone.
+// failuresTolerated returns how many servers may still fail. While the store is available, one server is enough.
 func (l *Log) failuresTolerated() int {
 	h := l.known.Load()
 	if h == nil || l.Ready() != nil {
@@ -70,7 +70,7 @@ func (l *Log) failuresTolerated() int {
 	}
 	others, now := 0, l.clock.nowMS()
 	for _, s := range h.Servers {
-		if s.ID != l.self.ID && now-s.SeenMS <= serverGone.Milliseconds() {
+		if s.ID != l.self.ID && now-s.SeenMS <= serverExpiry.Milliseconds() {
 			others++
 		}
 	}
@@ -80,15 +80,15 @@ func (l *Log) failuresTolerated() int {
 func errNoMembers() error {
 	return session.Errorf(
 		session.CodeConflict,
-		"the servers of this log share a store: whoever uses the store takes part, and none of them leads",
+		"the servers of this log share a store: every server that uses it is a member, and there is no leader",
 	)
 }
 
-// Join is not possible: a server takes part as long as it uses the store.
+// Join returns CodeConflict: a server is a member as long as it uses the store.
 func (l *Log) Join(context.Context, string) error { return errNoMembers() }
 
-// Remove is not possible; see Join.
+// Remove returns CodeConflict; see Join.
 func (l *Log) Remove(context.Context, string) error { return errNoMembers() }
 
-// Transfer is not possible; see Join.
+// Transfer returns CodeConflict: there is no leader.
 func (l *Log) Transfer(context.Context, string) error { return errNoMembers() }

@@ -15,24 +15,24 @@ import (
 )
 
 const (
-	// snapshotPatience is how long a server may take for a snapshot before another one begins its own.
-	snapshotPatience = 10 * time.Minute
-	// partsAtOnce is how many parts of a snapshot one question asks for.
-	partsAtOnce = 8
-	// mostEntries is by how much the entries may exceed SnapshotEntries while they have less than SnapshotBytes.
-	mostEntries = 8
+	// snapshotClaimTimeout is how long a server may take for a snapshot before another one starts its own.
+	snapshotClaimTimeout = 10 * time.Minute
+	// partsPerRead is the number of snapshot parts per read request.
+	partsPerRead = 8
+	// maxEntriesFactor times SnapshotEntries entries trigger a snapshot even below SnapshotBytes.
+	maxEntriesFactor = 8
 )
 
-// snapshots is what this server does with snapshots.
+// snapshots is this server's snapshot state.
 type snapshots struct {
 	writing atomic.Bool
-	claim   atomic.Pointer[string] // the last one of this server since its start; nil = none
-	bytes   atomic.Int64           // of the entries since the newest one, as this server has seen them
+	claim   atomic.Pointer[string] // this server's last claim since startup; nil = none
+	bytes   atomic.Int64           // of the entries applied since the newest snapshot
 }
 
 func partName(snapshot string, part int) string { return fmt.Sprintf("part/%s/%06d", snapshot, part) }
 
-// load replaces the state by a snapshot.
+// load replaces the state with a snapshot.
 func (l *Log) load(ctx context.Context, ref snapshotRef) error {
 	source := io.Reader(&partReader{ctx: ctx, store: l.store, ref: ref})
 	if ref.ID == "" {
@@ -40,20 +40,20 @@ func (l *Log) load(ctx context.Context, ref snapshotRef) error {
 		defer empty.Release()
 		var b bytes.Buffer
 		if _, err := empty.WriteTo(&b); err != nil {
-			return session.ErrInternal("begin an empty state", err)
+			return session.ErrInternal("create an empty state", err)
 		}
 		source = &b
 	}
 	if err := l.machine.Restore(source); err != nil {
 		return fmt.Errorf("load snapshot: %w", err)
 	}
-	l.place = place{number: ref.Number, id: ref.Entry}
+	l.position = appliedPosition{number: ref.Number, id: ref.Entry}
 	l.hooks.Restored()
 	l.applied.store(ref.Number)
 	return nil
 }
 
-// partReader reads a snapshot's parts in a row. errGone: a part is not there.
+// partReader reads a snapshot's parts in order. It returns errMissingRecord if one is missing.
 type partReader struct {
 	ctx   context.Context
 	store Store
@@ -72,7 +72,7 @@ func (r *partReader) Read(p []byte) (int, error) {
 			return 0, io.EOF
 		}
 		var names []string
-		for ; r.next < r.ref.Parts && len(names) < partsAtOnce; r.next++ {
+		for ; r.next < r.ref.Parts && len(names) < partsPerRead; r.next++ {
 			names = append(names, partName(r.ref.ID, r.next))
 		}
 		var err error
@@ -81,7 +81,7 @@ func (r *partReader) Read(p []byte) (int, error) {
 		}
 		for _, part := range r.ready {
 			if part.Version == "" {
-				return 0, errGone
+				return 0, errMissingRecord
 			}
 		}
 	}
@@ -90,7 +90,7 @@ func (r *partReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// partWriter cuts a snapshot into parts.
+// partWriter splits a snapshot into parts.
 type partWriter struct {
 	ctx   context.Context
 	store Store
@@ -124,49 +124,51 @@ func (w *partWriter) flush() error {
 	return nil
 }
 
-// compactIfWorthwhile begins a snapshot when there are enough entries since the last one, and nobody else writes one.
-func (l *Log) compactIfWorthwhile() {
+// compactIfDue starts a snapshot if there are enough entries since the last one and no other server is writing one.
+func (l *Log) compactIfDue() {
 	h := l.known.Load()
 	entries := h.Number - h.Snapshot.Number
 	enough := l.snapshots.bytes.Load() >= max(l.config.SnapshotBytes, h.Snapshot.Bytes) ||
-		entries >= mostEntries*l.config.SnapshotEntries
-	if entries < l.config.SnapshotEntries || !enough || l.taken(h) || l.snapshots.writing.Swap(true) {
+		entries >= maxEntriesFactor*l.config.SnapshotEntries
+	if entries < l.config.SnapshotEntries || !enough || l.claimedByOther(h) || l.snapshots.writing.Swap(true) {
 		return
 	}
 	l.background.Go(func() {
 		defer l.snapshots.writing.Store(false)
 		began := l.config.Monotonic()
-		if err := l.compact(l.life); err != nil && l.life.Err() == nil {
-			l.logger.Warn("no snapshot was written, so the log in the store keeps growing; trying again", slog.Any("error", err))
-			l.pause(l.life, max(time.Second, 10*(l.config.Monotonic()-began))) // what fails again must not load the store
+		if err := l.compact(l.ctx); err != nil && l.ctx.Err() == nil {
+			l.logger.Warn("failed to write a snapshot, so the log in the store keeps growing; retrying", slog.Any("error", err))
+			// back off so that repeated failures do not overload the store
+			l.sleep(l.ctx, max(time.Second, 10*(l.config.Monotonic()-began)))
 		}
 	})
 }
 
-// taken reports whether another server writes a snapshot. Who has gone, or has given up, writes none.
-func (l *Log) taken(h *head) bool {
+// claimedByOther reports whether another server is writing a snapshot. The claim of a server that has left or given up
+// does not count.
+func (l *Log) claimedByOther(h *head) bool {
 	w := h.Writing
 	last := l.snapshots.claim.Load()
 	switch {
-	case w.ID == "", last != nil && *last == w.ID, w.Server == l.self.ID && w.SinceMS < l.clock.beganMS():
+	case w.ID == "", last != nil && *last == w.ID, w.Server == l.self.ID && w.SinceMS < l.clock.firstMS():
 		return false
 	case len(h.Servers) < maxServers && !slices.ContainsFunc(h.Servers, func(s server) bool { return s.ID == w.Server }):
 		return false
 	}
-	return l.clock.nowMS()-w.SinceMS < snapshotPatience.Milliseconds()
+	return l.clock.nowMS()-w.SinceMS < snapshotClaimTimeout.Milliseconds()
 }
 
-// compact writes a snapshot, and deletes what the one before it has made superfluous. The steps, and what a server
-// leaves behind that stops after them:
+// compact writes a snapshot and deletes what the previous one made obsolete. The steps, and the effect of a crash after
+// each:
 //
-//  1. It puts its claim into the head. Others wait for snapshotPatience.
-//  2. It writes the parts. Nothing refers to them; they are swept.
-//  3. It swaps the head, if that still has its claim. The new snapshot counts.
-//  4. It deletes the entries up to the previous snapshot, and the parts of the one before that. What is left is swept.
+//  1. Put a claim into the head. Other servers wait for snapshotClaimTimeout.
+//  2. Write the parts. Nothing refers to them, so they are swept.
+//  3. Swap the head if it still has the claim. The new snapshot is in effect.
+//  4. Delete the entries up to the previous snapshot and the parts of the one before it. The rest is swept.
 func (l *Log) compact(ctx context.Context) error {
 	id := newID()
-	claimed, err := l.changeHead(ctx, func(next *head) bool {
-		if l.taken(next) {
+	claimed, err := l.updateHead(ctx, func(next *head) bool {
+		if l.claimedByOther(next) {
 			return false
 		}
 		next.Writing = claim{ID: id, Server: l.self.ID, SinceMS: l.clock.nowMS()}
@@ -178,13 +180,13 @@ func (l *Log) compact(ctx context.Context) error {
 	}
 	ref, history, err := l.writeSnapshot(ctx, id)
 	if err != nil {
-		ref.Parts++ // the last one may be there
+		ref.Parts++ // the failed part may have been written
 		l.deleteParts(ctx, ref)
 		return err
 	}
 	var old snapshotRef
 	var upTo uint64
-	published, err := l.changeHead(ctx, func(next *head) bool {
+	published, err := l.updateHead(ctx, func(next *head) bool {
 		if next.Writing.ID != id || next.History != history {
 			return false
 		}
@@ -201,12 +203,12 @@ func (l *Log) compact(ctx context.Context) error {
 	return l.sweepIfDue(ctx)
 }
 
-// writeSnapshot writes the parts of the state as it stands.
+// writeSnapshot writes the current state as parts.
 func (l *Log) writeSnapshot(ctx context.Context, id string) (ref snapshotRef, history string, err error) {
-	l.following.Lock()
-	ref, history = snapshotRef{ID: id, Number: l.place.number, Entry: l.place.id}, l.ID()
+	l.applying.Lock()
+	ref, history = snapshotRef{ID: id, Number: l.position.number, Entry: l.position.id}, l.ID()
 	state := l.machine.Snapshot()
-	l.following.Unlock()
+	l.applying.Unlock()
 	defer state.Release()
 	l.hooks.Snapshot(ref.Number)
 	w := &partWriter{ctx: ctx, store: l.store, ref: &ref}

@@ -13,35 +13,35 @@ const MaxValueBytes = maxPlaintextBytes + encryption.Overhead
 
 const maxPlaintextBytes = 256 << 10
 
-// ErrChanged says that a conditional write was not done: the record has another version than the one that was given.
-var ErrChanged = errors.New("the record has changed meanwhile")
+// ErrChanged means that a conditional write failed because the record does not have the expected version.
+var ErrChanged = errors.New("the record has changed")
 
-// Store keeps records for all servers that share it. Its methods are safe for concurrent use.
+// Store holds records for all servers that share it. Its methods are safe for concurrent use.
 //
-// Every operation is linearizable for its record. Where a failover of the store can lose writes, it loses the newest
-// ones of all records: a write never survives one that was acknowledged before it began.
+// Every operation is linearizable per record. If a failover of the store can lose writes, it must lose a suffix of all
+// writes: a write never survives while one acknowledged before it began is lost.
 //
-// Errors besides ErrChanged: a *session.Error with CodeUnavailable or CodeOverloaded when certainly nothing was done.
-// After any other error a write may have been done, or may be done later, as long as its condition holds.
+// Besides ErrChanged, a *session.Error with CodeUnavailable or CodeOverloaded means that definitely nothing was
+// written. After any other error a write may have taken effect, or may do so later while its condition holds.
 type Store interface {
-	// Get reads records. It also returns the store's clock at some moment of the call, or this machine's if the store
-	// has none.
+	// Get reads records. It also returns the store's time at some point during the call, or the local time if the store
+	// has no clock.
 	Get(ctx context.Context, names ...string) (records []Record, now time.Time, err error)
-	// Put writes the record if was is its present version; "" = if there is none. It returns the new version, which
-	// the record never had before.
-	Put(ctx context.Context, name string, value []byte, was string) (version string, err error)
-	// Delete deletes the record if was is its present version.
-	Delete(ctx context.Context, name, was string) error
-	// Scan reads a page of at most limit records, after the place that an earlier page named; "" = from the start.
-	// next is "" at the end.
+	// Put writes the record if its current version is expected; "" = only if it does not exist. It returns the new
+	// version, which the record has never had before.
+	Put(ctx context.Context, name string, value []byte, expected string) (version string, err error)
+	// Delete deletes the record if its current version is expected.
+	Delete(ctx context.Context, name, expected string) error
+	// Scan reads a page of at most limit records after the cursor of an earlier page; "" = from the start. next is "" at
+	// the end.
 	Scan(ctx context.Context, after string, limit int) (page []Record, next string, err error)
-	// Ready says, without blocking, why the store cannot serve now; nil = it can, as far as is known.
+	// Ready returns nil if the store is believed to be available, and otherwise the reason. It does not block.
 	Ready() error
 }
 
 // Record is one record as it was read.
 type Record struct {
 	Name    string
-	Version string // "" = there is no such record
+	Version string // "" = the record does not exist
 	Value   []byte
 }

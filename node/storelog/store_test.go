@@ -9,22 +9,22 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 )
 
-// faulty is a store in memory that several servers share. Tests can lose its answers.
-type faulty struct {
+// faultyStore is a shared in-memory store that can lose its responses.
+type faultyStore struct {
 	*memory.Store
-	// fault is asked before and after each write; nil = there are none. What it returns is the answer; before a write
-	// that means that nothing is done.
+	// fault, if set, is called before and after each write. Its error is returned to the caller; before the write, it also
+	// prevents the write.
 	fault atomic.Pointer[func(name string, done bool) error]
-	ahead atomic.Int64 // of the store's clock before this machine's; a time.Duration
+	ahead atomic.Int64 // offset of the store's clock, as a time.Duration
 }
 
-func newMemory() *faulty {
-	f := &faulty{}
+func newMemory() *faultyStore {
+	f := &faultyStore{}
 	f.Store = memory.New(func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) })
 	return f
 }
 
-func (f *faulty) setFault(fault func(name string, done bool) error) {
+func (f *faultyStore) setFault(fault func(name string, done bool) error) {
 	if fault == nil {
 		f.fault.Store(nil)
 		return
@@ -32,25 +32,25 @@ func (f *faulty) setFault(fault func(name string, done bool) error) {
 	f.fault.Store(&fault)
 }
 
-func (f *faulty) ask(name string, done bool) error {
+func (f *faultyStore) inject(name string, done bool) error {
 	if fault := f.fault.Load(); fault != nil {
 		return (*fault)(name, done)
 	}
 	return nil
 }
 
-func (f *faulty) Put(ctx context.Context, name string, value []byte, was string) (string, error) {
-	if err := f.ask(name, false); err != nil {
+func (f *faultyStore) Put(ctx context.Context, name string, value []byte, expected string) (string, error) {
+	if err := f.inject(name, false); err != nil {
 		return "", err
 	}
-	version, err := f.Store.Put(ctx, name, value, was)
+	version, err := f.Store.Put(ctx, name, value, expected)
 	if err == nil {
-		err = f.ask(name, true)
+		err = f.inject(name, true)
 	}
 	return version, err
 }
 
-func (f *faulty) count(prefix string) (n int) {
+func (f *faultyStore) count(prefix string) (n int) {
 	for name := range f.Save() {
 		if strings.HasPrefix(name, prefix) {
 			n++

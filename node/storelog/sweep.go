@@ -8,17 +8,16 @@ import (
 // sweepPage is how many records a sweep reads at once: at most 4 MiB.
 const sweepPage = 16
 
-// deleteEntries deletes the entries up to a number that this server has applied. Who follows slowly starts from a
-// snapshot then.
+// deleteEntries deletes the applied entries up to a number. A server that lags behind them reloads from a snapshot.
 func (l *Log) deleteEntries(ctx context.Context, upTo uint64) {
-	l.following.Lock()
-	old := l.place.forget(upTo)
-	l.following.Unlock()
+	l.applying.Lock()
+	old := l.position.trim(upTo)
+	l.applying.Unlock()
 	for _, s := range old {
 		if ctx.Err() != nil {
 			return
 		}
-		_ = l.store.Delete(ctx, entryName(s.id), s.version) // what stays is swept
+		_ = l.store.Delete(ctx, entryName(s.id), s.version) // the rest is left to the sweep
 	}
 }
 
@@ -27,7 +26,7 @@ func (l *Log) deleteParts(ctx context.Context, ref snapshotRef) {
 	for part := range ref.Parts {
 		records, _, err := l.store.Get(ctx, partName(ref.ID, part))
 		if err != nil {
-			return // what stays is swept
+			return // the rest is left to the sweep
 		}
 		if records[0].Version != "" {
 			_ = l.store.Delete(ctx, records[0].Name, records[0].Version)
@@ -35,10 +34,10 @@ func (l *Log) deleteParts(ctx context.Context, ref snapshotRef) {
 	}
 }
 
-// sweepIfDue looks for leftovers if no server has done so for long.
+// sweepIfDue sweeps if no server has done so within Config.Sweep.
 func (l *Log) sweepIfDue(ctx context.Context) error {
 	now := l.clock.nowMS()
-	due, err := l.changeHead(ctx, func(next *head) bool {
+	due, err := l.updateHead(ctx, func(next *head) bool {
 		if now-next.SweptMS < l.config.Sweep.Milliseconds() {
 			return false
 		}
@@ -51,23 +50,22 @@ func (l *Log) sweepIfDue(ctx context.Context) error {
 	return l.sweep(ctx)
 }
 
-// sweep deletes records that the log does not need and never will: entries and snapshots of servers that stopped in
-// between.
+// sweep deletes orphaned records: uncommitted entries and snapshot parts of servers that stopped midway.
 func (l *Log) sweep(ctx context.Context) error {
 	for after := ""; ; {
 		page, next, err := l.store.Scan(ctx, after, sweepPage)
 		if err != nil {
 			return err
 		}
-		// The head is read after the records: a snapshot's claim was in it before its first part.
+		// Read the head after the records: a snapshot's claim is in the head before its first part exists.
 		h, err := l.readHead(ctx)
 		if err != nil {
 			return err
 		}
 		for _, r := range page {
-			if leftover(h, r) {
+			if isOrphan(h, r) {
 				l.metrics.swept.Inc()
-				_ = l.store.Delete(ctx, r.Name, r.Version) // the next sweep tries again
+				_ = l.store.Delete(ctx, r.Name, r.Version) // the next sweep retries
 			}
 		}
 		if after = next; after == "" {
@@ -76,8 +74,8 @@ func (l *Log) sweep(ctx context.Context) error {
 	}
 }
 
-// leftover reports whether a record is of no use under a head that was read after it.
-func leftover(h *head, r Record) bool {
+// isOrphan reports whether a record is unused according to a head that was read after it.
+func isOrphan(h *head, r Record) bool {
 	if rest, found := strings.CutPrefix(r.Name, "part/"); found {
 		id, _, _ := strings.Cut(rest, "/")
 		return id != h.Snapshot.ID && id != h.Previous.ID && id != h.Writing.ID
@@ -85,7 +83,7 @@ func leftover(h *head, r Record) bool {
 	if !strings.HasPrefix(r.Name, "entry/") {
 		return false
 	}
-	// It got a number at most maxOvertaken later than it was written, or never will get one.
+	// An entry is committed within maxInterleaved entries of being written, or never.
 	e, err := decodeEntry(r)
-	return err == nil && e.after+1+maxOvertaken <= h.Previous.Number
+	return err == nil && e.after+1+maxInterleaved <= h.Previous.Number
 }

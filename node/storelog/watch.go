@@ -10,38 +10,37 @@ import (
 )
 
 const (
-	// endsPerTick is how many sessions an entry ends that only carries time.
-	endsPerTick = 512
-	// overdue is how far the store's time may be past a deadline before a reader writes such an entry itself. It
-	// stays well below the second that G4 allows.
-	overdue = 400 * time.Millisecond
-	// turnPause is how much longer each server waits with it than the one before it in the head's list: one of them
-	// writes it, not all.
-	turnPause = 150 * time.Millisecond
+	// expiriesPerTick is the maximum number of sessions that one tick expires.
+	expiriesPerTick = 512
+	// maxExpiryLag is how far the store's time may be past a deadline before a reader appends a tick itself. It is well
+	// below the second that G4 allows.
+	maxExpiryLag = 400 * time.Millisecond
+	// tickStagger is how much longer each server waits with a tick than its predecessor in the head's list, so that only
+	// one appends it.
+	tickStagger = 150 * time.Millisecond
 )
 
-// round makes sure that this server knows all that was acknowledged before the call. It asks until the store answers,
-// at most for the request timeout.
-func (l *Log) round(reads int) (uint64, error) {
+// readRound catches up with everything acknowledged before the call. It retries until the request timeout.
+func (l *Log) readRound(reads int) (uint64, error) {
 	l.metrics.readsPerRound.Observe(float64(reads))
-	ctx, cancel := context.WithTimeout(l.life, l.config.RequestTimeout)
+	ctx, cancel := context.WithTimeout(l.ctx, l.config.RequestTimeout)
 	defer cancel()
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		err := l.confirm(ctx)
 		switch {
 		case err == nil:
 			return l.Applied(), nil
-		case l.life.Err() != nil:
+		case l.ctx.Err() != nil:
 			return 0, session.ErrStopping()
 		}
-		l.pause(ctx, pause)
+		l.sleep(ctx, pause)
 		if ctx.Err() != nil {
 			return 0, session.AsError("read the log", err)
 		}
 	}
 }
 
-// confirm asks the store once whether anything is missing.
+// confirm makes one attempt to catch up with the store.
 func (l *Log) confirm(ctx context.Context) error {
 	began := l.config.Monotonic()
 	for {
@@ -49,15 +48,15 @@ func (l *Log) confirm(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := l.follow(ctx, h); err != nil {
+		if err := l.catchUp(ctx, h); err != nil {
 			return err
 		}
-		limit := l.clock.nowMS() - overdue.Milliseconds()
-		deadline, some := l.machine.NextDeadlineMS()
-		if !some || deadline > limit || l.machine.ClockMS() >= limit {
+		limit := l.clock.nowMS() - maxExpiryLag.Milliseconds()
+		deadline, found := l.machine.NextDeadlineMS()
+		if !found || deadline > limit || l.machine.ClockMS() >= limit {
 			break
 		}
-		if err := l.append(nil, endsPerTick); err != nil && !errors.Is(err, errOvertaken) {
+		if err := l.append(nil, expiriesPerTick); err != nil && !errors.Is(err, errLostRace) {
 			return err
 		}
 	}
@@ -67,73 +66,73 @@ func (l *Log) confirm(ctx context.Context) error {
 	return nil
 }
 
-// watch follows the log when nobody asks, and does what one of the servers has to do now and then.
+// watch polls the log and runs the periodic maintenance.
 func (l *Log) watch() {
 	ticker := time.NewTicker(l.config.Poll)
 	defer ticker.Stop()
 	for {
-		if _, err := l.rounds.Wait(l.life); err == nil {
-			l.greet()
+		if _, err := l.rounds.Wait(l.ctx); err == nil {
+			l.heartbeat()
 			l.tick()
 			l.reencryptIfDue()
-			l.compactIfWorthwhile()
+			l.compactIfDue()
 		}
 		select {
 		case <-ticker.C:
-		case <-l.life.Done():
+		case <-l.ctx.Done():
 			return
 		}
 	}
 }
 
-// greet tells the others that this server is there.
-func (l *Log) greet() {
+// heartbeat refreshes this server's entry in the head if that is due.
+func (l *Log) heartbeat() {
 	now := l.clock.nowMS()
-	if l.known.Load().next().greet(l.self, now) {
-		_, _ = l.changeHead(l.life, func(next *head) bool { return next.greet(l.self, now) }) // the next look tries again
+	if l.known.Load().next().heartbeat(l.self, now) {
+		_, _ = l.updateHead(l.ctx, func(next *head) bool { return next.heartbeat(l.self, now) }) // the next poll retries
 	}
 }
 
-// leave takes this server off the list.
+// leave removes this server from the head.
 func (l *Log) leave(ctx context.Context) {
 	if l.known.Load() == nil {
 		return
 	}
-	_, _ = l.changeHead(ctx, func(next *head) bool { // else the others forget it after a while
+	_, _ = l.updateHead(ctx, func(next *head) bool { // on failure its entry expires
 		before := len(next.Servers)
 		next.Servers = slices.DeleteFunc(next.Servers, func(s server) bool { return s.ID == l.self.ID })
 		return len(next.Servers) != before
 	})
 }
 
-// tick writes an entry that carries time when a session is due, and goes on while more are due than one entry ends.
+// tick appends a tick when a session is due, and more while the last one left overdue sessions.
 func (l *Log) tick() {
 	turn := slices.IndexFunc(l.known.Load().Servers, func(s server) bool { return s.ID == l.self.ID })
-	late := time.Duration(min(max(turn, 0), 2)) * turnPause
-	deadline, some := l.machine.NextDeadlineMS()
-	for some && deadline+late.Milliseconds() <= l.clock.nowMS() {
+	late := time.Duration(min(max(turn, 0), 2)) * tickStagger
+	deadline, found := l.machine.NextDeadlineMS()
+	for found && deadline+late.Milliseconds() <= l.clock.nowMS() {
 		l.metrics.ticks.Inc()
-		if l.append(nil, endsPerTick) != nil {
+		if l.append(nil, expiriesPerTick) != nil {
 			return
 		}
-		if deadline, some = l.machine.NextDeadlineMS(); deadline > l.machine.ClockMS() {
+		if deadline, found = l.machine.NextDeadlineMS(); deadline > l.machine.ClockMS() {
 			return
 		}
 	}
 }
 
-// seed runs the hook, anew each time when the store has lost entries.
+// seed runs the Seed hook, restarting it whenever the store has lost entries.
 func (l *Log) seed() {
-	for l.life.Err() == nil {
-		ctx, cancel := context.WithCancel(l.life)
+	for l.ctx.Err() == nil {
+		ctx, cancel := context.WithCancel(l.ctx)
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
 			l.hooks.Seed(ctx)
 		}()
 		select {
-		case <-l.seedAgain:
-		case <-l.life.Done():
+		case <-l.reseed:
+		case <-l.ctx.Done():
 		}
 		cancel()
 		<-done

@@ -1,5 +1,5 @@
-// Package webhook sends the events of the log to one receiver, signed as Standard Webhooks has it
-// (https://www.standardwebhooks.com): at least once, in order, and from one server of the cluster at a time.
+// Package webhook sends the log's events to one receiver, signed according to Standard Webhooks
+// (https://www.standardwebhooks.com). Events are delivered at least once, in order, and from one server at a time.
 package webhook
 
 import (
@@ -17,29 +17,29 @@ import (
 )
 
 const (
-	// SecretPrefix begins a secret in its text form.
+	// SecretPrefix starts the text form of a secret.
 	SecretPrefix = "whsec_"
 
-	leastSecret, mostSecret = 24, 64 // bytes, as Standard Webhooks has it
-	mostSecrets             = 4
+	minSecretBytes, maxSecretBytes = 24, 64 // per Standard Webhooks
+	maxSecrets                     = 4
 )
 
-// Config of a Sender. All servers of a cluster need the same.
+// Config configures a Sender. It must be equal on all servers of a cluster.
 type Config struct {
-	// URL of the receiver: https, or http on this machine. "" = there is none.
+	// URL is the receiver's: https, or http on a loopback host. "" = no webhook.
 	URL string
-	// Secrets sign each request. A receiver that knows one of them accepts it, so that they can be changed one after the
-	// other. They are never printed.
+	// Secrets each sign every request. The receiver needs only one of them, so they can be rotated without downtime. They
+	// are never printed.
 	Secrets [][]byte
-	// Events are the kinds that the receiver wants; nil = all of AllEvents. A reset always comes.
+	// Events are the kinds to send; nil = AllEvents. A reset is always sent.
 	Events []session.EventKind
 
-	// The rest is the owner's to fill in.
-	Transport http.RoundTripper // nil = net/http's
+	// The remaining fields are set by the node.
+	Transport http.RoundTripper // nil = http.DefaultTransport
 	Logger    *slog.Logger
 }
 
-// AllEvents are what a receiver can want.
+// AllEvents returns the kinds that Config.Events may contain.
 func AllEvents() []session.EventKind {
 	return []session.EventKind{
 		session.EventLogin, session.EventLoginRepeated, session.EventKeyRotated, session.EventReauthenticated,
@@ -48,7 +48,7 @@ func AllEvents() []session.EventKind {
 	}
 }
 
-// Validate tells the first setting that cannot work.
+// Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
 	if c.URL == "" {
 		return nil
@@ -57,31 +57,31 @@ func (c Config) Validate() error {
 		return err
 	}
 	if len(c.Secrets) == 0 {
-		return errors.New("a webhook needs a secret, with which its receiver tells its requests from forged ones")
+		return errors.New("a webhook needs a secret, so that the receiver can authenticate its requests")
 	}
 	for _, kind := range c.Events {
 		if !slices.Contains(AllEvents(), kind) {
-			return fmt.Errorf("there is no event %q", kind)
+			return fmt.Errorf("unknown event %q", kind)
 		}
 	}
 	return nil
 }
 
-// ValidateURL refuses receivers to which events would travel in the clear.
+// ValidateURL rejects URLs over which events would cross the network unencrypted.
 func ValidateURL(text string) error {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.User != nil || u.Fragment != "" {
-		return errors.New("a URL is needed here, such as https://example.org/hooks")
+		return errors.New("must be a URL, such as https://example.org/hooks")
 	}
 	address, _ := netip.ParseAddr(u.Hostname())
-	here := u.Hostname() == "localhost" || address.IsLoopback()
-	if u.Scheme != "https" && !(u.Scheme == "http" && here) {
+	loopback := u.Hostname() == "localhost" || address.IsLoopback()
+	if u.Scheme != "https" && !(u.Scheme == "http" && loopback) {
 		return errors.New("must begin with https://, unless the receiver is on this machine")
 	}
 	return nil
 }
 
-// ParseSecrets reads the secrets of a file: one a line, as "whsec_" and base 64 of 24 to 64 bytes.
+// ParseSecrets parses a secrets file. Each line is "whsec_" followed by the base64 of 24 to 64 bytes.
 func ParseSecrets(text string) (secrets [][]byte, err error) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
@@ -89,14 +89,14 @@ func ParseSecrets(text string) (secrets [][]byte, err error) {
 			continue
 		}
 		secret, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(line, SecretPrefix))
-		if err != nil || len(secret) < leastSecret || len(secret) > mostSecret {
+		if err != nil || len(secret) < minSecretBytes || len(secret) > maxSecretBytes {
 			return nil, fmt.Errorf("a secret is %q and the base 64 of %d to %d random bytes: openssl rand -base64 32 makes one",
-				SecretPrefix, leastSecret, mostSecret)
+				SecretPrefix, minSecretBytes, maxSecretBytes)
 		}
 		secrets = append(secrets, secret)
 	}
-	if len(secrets) == 0 || len(secrets) > mostSecrets {
-		return nil, fmt.Errorf("1 to %d secrets are needed, one a line", mostSecrets)
+	if len(secrets) == 0 || len(secrets) > maxSecrets {
+		return nil, fmt.Errorf("1 to %d secrets are needed, one a line", maxSecrets)
 	}
 	return secrets, nil
 }

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// answerPatience is how long a receiver may take for one event.
-	answerPatience = 10 * time.Second
-	// answerBytes of a receiver's answer are read, so that the connection can be used again.
-	answerBytes = 64 << 10
+	// requestTimeout is how long a receiver may take for one event.
+	requestTimeout = 10 * time.Second
+	// maxResponseBytes of a response body are drained so that the connection can be reused.
+	maxResponseBytes = 64 << 10
 )
 
 // payload is the body of a request.
@@ -31,7 +31,7 @@ type payload struct {
 	Data      session.Event     `json:"data"`
 }
 
-// sign gives the value of webhook-signature: one signature for each secret.
+// sign returns the Webhook-Signature header: one signature per secret.
 func sign(secrets [][]byte, id, timestamp string, body []byte) string {
 	signatures := make([]string, len(secrets))
 	for i, secret := range secrets {
@@ -44,13 +44,13 @@ func sign(secrets [][]byte, id, timestamp string, body []byte) string {
 
 func newHTTPClient(transport http.RoundTripper) *http.Client {
 	return &http.Client{
-		Transport: transport, Timeout: answerPatience,
-		// the receiver is the one that the operator has named, and no other
+		Transport: transport, Timeout: requestTimeout,
+		// Never follow a redirect away from the configured receiver.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
 
-// post sends one event once. Only an answer of 2xx acknowledges it.
+// post sends one event once. Only a 2xx response acknowledges it.
 func (s *Sender) post(ctx context.Context, id string, e *session.Event) error {
 	body, err := json.Marshal(payload{Type: e.Kind, Timestamp: e.Time, Data: *e})
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *Sender) post(ctx context.Context, id string, e *session.Event) error {
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.config.URL, bytes.NewReader(body))
 	if err != nil {
-		return fmt.Errorf("make a request: %w", err)
+		return fmt.Errorf("create request: %w", err)
 	}
 	timestamp := strconv.FormatInt(time.Now().Unix(), 10)
 	r.Header.Set("Content-Type", "application/json")
@@ -66,14 +66,14 @@ func (s *Sender) post(ctx context.Context, id string, e *session.Event) error {
 	r.Header.Set("Webhook-Id", id)
 	r.Header.Set("Webhook-Timestamp", timestamp)
 	r.Header.Set("Webhook-Signature", sign(s.config.Secrets, id, timestamp, body))
-	answer, err := s.http.Do(r)
+	response, err := s.http.Do(r)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, answerBytes))
-	if answer.StatusCode/100 != 2 {
-		return fmt.Errorf("the receiver answered %s", answer.Status)
+	defer response.Body.Close()
+	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, maxResponseBytes))
+	if response.StatusCode/100 != 2 {
+		return fmt.Errorf("the receiver responded with %s", response.Status)
 	}
 	return nil
 }

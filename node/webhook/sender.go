@@ -15,85 +15,86 @@ import (
 )
 
 const (
-	// leaseName is under which name the log knows who sends.
+	// leaseName is the name of the lease that elects the sender.
 	leaseName = "webhook"
-	// leaseTime is how long after its last word a server that is gone keeps others from sending.
-	leaseTime = 15 * time.Second
-	// leaseMargin before its end a server stops, whatever its clock says.
+	// leaseDuration is how long after its last renewal a failed server keeps others from sending.
+	leaseDuration = 15 * time.Second
+	// leaseMargin is how long before the lease expires a server stops sending, to allow for clock drift.
 	leaseMargin = 2 * time.Second
-	// renewEvery is how often the lease is renewed. noteEvery is how often the log is told what the receiver has: so many
-	// events come twice after a failover.
-	renewEvery = 5 * time.Second
-	noteEvery  = time.Second
-	// firstPause and mostPause bound the pause after a failure.
-	firstPause = 500 * time.Millisecond
-	mostPause  = time.Minute
-	// warnEvery is how often a receiver that fails is logged.
-	warnEvery = 10 * time.Minute
+	// renewInterval is how often the lease is renewed. checkpointInterval is how often the delivery position is written to
+	// the log; events since then are repeated after a failover.
+	renewInterval      = 5 * time.Second
+	checkpointInterval = time.Second
+	// minRetryDelay and maxRetryDelay bound the backoff after a failure.
+	minRetryDelay = 500 * time.Millisecond
+	maxRetryDelay = time.Minute
+	// warnInterval is how often a failing receiver is logged.
+	warnInterval = 10 * time.Minute
 )
 
-// Service is what a Sender needs of its server.
+// Service is the part of a server that a Sender uses.
 type Service interface {
-	Follow(ctx context.Context, c session.Call, f session.Follow) (session.EventStream, error)
-	// Lease makes this server the only one that has the lease, for a time from now on, unless another one has it. It
-	// keeps a note with it, nil = the present one, and returns the note.
-	Lease(ctx context.Context, name string, d time.Duration, note []byte) (held bool, noted []byte, err error)
+	Subscribe(ctx context.Context, c session.Call, f session.SubscribeOptions) (session.EventStream, error)
+	// AcquireLease acquires or renews the lease for d, unless another server holds it. It stores note with the lease (nil
+	// keeps the stored one) and returns the stored note.
+	AcquireLease(ctx context.Context, name string, d time.Duration, note []byte) (held bool, stored []byte, err error)
 }
 
-// Sender sends events while its server has the lease.
+// Sender sends events while its server holds the lease.
 type Sender struct {
 	config  Config
 	service Service
 	http    *http.Client
 
 	delivered, failed atomic.Uint64
-	failing           atomic.Int64 // Unix seconds since when the receiver fails; 0 = it does not
+	failing           atomic.Int64 // Unix seconds of the first consecutive failure; 0 = healthy
 
-	mu    sync.Mutex
-	place session.EventID // the receiver has everything up to here
-	moves uint64          // how often an event has moved that
+	mu       sync.Mutex
+	position session.EventID // the receiver has everything up to here
+	advances uint64          // how often a delivery has advanced the position
 }
 
-// New makes a sender. It does nothing before Run.
+// New returns a sender, which does nothing until Run.
 func New(c Config, s Service) *Sender {
 	return &Sender{config: c, service: s, http: newHTTPClient(c.Transport)}
 }
 
-// Run sends until ctx ends. Then it lets another server go on at once.
+// Run sends events until ctx is done. It then releases the lease so that another server can take over at once.
 func (s *Sender) Run(ctx context.Context) {
 	for ctx.Err() == nil {
-		asked := time.Now()
-		if held, place, err := s.service.Lease(ctx, leaseName, leaseTime, nil); err == nil && held {
-			s.set(session.EventID(place), false)
-			s.hold(ctx, asked)
+		requested := time.Now()
+		if held, position, err := s.service.AcquireLease(ctx, leaseName, leaseDuration, nil); err == nil && held {
+			s.setPosition(session.EventID(position), false)
+			s.runWithLease(ctx, requested)
 		}
-		pause(ctx, renewEvery)
+		sleep(ctx, renewInterval)
 	}
 }
 
-// set says how far the receiver is, and whether it is so by an event that it has taken.
-func (s *Sender) set(place session.EventID, taken bool) {
+// setPosition records the receiver's position, and whether a delivery advanced it.
+func (s *Sender) setPosition(position session.EventID, delivered bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.place = place; taken {
-		s.moves++
+	if s.position = position; delivered {
+		s.advances++
 	}
 }
 
-func (s *Sender) get() (place session.EventID, moves uint64) {
+func (s *Sender) getPosition() (position session.EventID, advances uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.place, s.moves
+	return s.position, s.advances
 }
 
-// at is where the next stream begins.
-func (s *Sender) at() session.EventID {
-	place, _ := s.get()
-	return place
+// resumeID returns where the next stream starts.
+func (s *Sender) resumeID() session.EventID {
+	position, _ := s.getPosition()
+	return position
 }
 
-// hold sends while the lease is renewed, which it has since a moment. It returns before the lease can be another's.
-func (s *Sender) hold(ctx context.Context, since time.Time) {
+// runWithLease sends events while it renews the lease, which was acquired at since. It returns before another server
+// can acquire it.
+func (s *Sender) runWithLease(ctx context.Context, since time.Time) {
 	sending, stop := context.WithCancel(ctx)
 	defer stop()
 	var work sync.WaitGroup
@@ -102,42 +103,43 @@ func (s *Sender) hold(ctx context.Context, since time.Time) {
 		s.renew(sending, since)
 	})
 	for sending.Err() == nil {
-		s.follow(sending)
-		pause(sending, firstPause)
+		s.stream(sending)
+		sleep(sending, minRetryDelay)
 	}
 	work.Wait()
 	if ctx.Err() == nil {
 		return // the lease is lost
 	}
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseMargin)
+	releaseCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseMargin)
 	defer cancel()
-	_, _, _ = s.service.Lease(ending, leaseName, 0, []byte(s.at())) // another one waits for its end otherwise
+	// otherwise the next sender waits for the expiry
+	_, _, _ = s.service.AcquireLease(releaseCtx, leaseName, 0, []byte(s.resumeID()))
 }
 
-// renew keeps the lease, and the note of how far the receiver is. It returns when the lease is lost, or may be soon.
+// renew renews the lease and stores the position with it. It returns when the lease is lost or about to expire.
 func (s *Sender) renew(ctx context.Context, since time.Time) {
-	_, noted := s.get()
-	for pause(ctx, noteEvery); ctx.Err() == nil; pause(ctx, noteEvery) {
-		place, moves := s.get()
+	_, stored := s.getPosition()
+	for sleep(ctx, checkpointInterval); ctx.Err() == nil; sleep(ctx, checkpointInterval) {
+		position, advances := s.getPosition()
 		now := time.Now()
-		if moves == noted && now.Sub(since) < renewEvery {
+		if advances == stored && now.Sub(since) < renewInterval {
 			continue
 		}
-		asking, cancel := context.WithDeadline(ctx, since.Add(leaseTime-leaseMargin))
-		held, _, err := s.service.Lease(asking, leaseName, leaseTime, []byte(place))
+		renewCtx, cancel := context.WithDeadline(ctx, since.Add(leaseDuration-leaseMargin))
+		held, _, err := s.service.AcquireLease(renewCtx, leaseName, leaseDuration, []byte(position))
 		cancel()
 		switch {
-		case err == nil && !held, time.Since(since) > leaseTime-leaseMargin:
+		case err == nil && !held, time.Since(since) > leaseDuration-leaseMargin:
 			return
 		case err == nil:
-			noted, since = moves, now
+			stored, since = advances, now
 		}
 	}
 }
 
-// follow sends what a stream tells, until the stream ends.
-func (s *Sender) follow(ctx context.Context) {
-	events, err := s.service.Follow(ctx, session.Call{Operator: true}, session.Follow{After: s.at()})
+// stream delivers the events of one subscription until it fails.
+func (s *Sender) stream(ctx context.Context) {
+	events, err := s.service.Subscribe(ctx, session.Call{Operator: true}, session.SubscribeOptions{After: s.resumeID()})
 	if err != nil {
 		return
 	}
@@ -149,29 +151,30 @@ func (s *Sender) follow(ctx context.Context) {
 		}
 		for i := range batch.Events {
 			e := &batch.Events[i]
-			if e.Kind == session.EventReady && !s.began(ctx, e.ID) || !s.deliver(ctx, e) {
+			if e.Kind == session.EventReady && !s.checkpointStart(ctx, e.ID) || !s.deliver(ctx, e) {
 				return
 			}
 			if e.ID != "" {
-				s.set(e.ID, e.Kind == session.EventReady || s.wants(e))
+				s.setPosition(e.ID, e.Kind == session.EventReady || s.wants(e))
 			}
 		}
 		if batch.Through != "" {
-			s.set(batch.Through, false)
+			s.setPosition(batch.Through, false)
 		}
 	}
 }
 
-// began notes where the very first sender begins, before it sends anything: the next one must not begin later.
-func (s *Sender) began(ctx context.Context, place session.EventID) bool {
-	if s.at() != "" {
+// checkpointStart stores the start position of the very first sender before it sends anything, so that its successor
+// does not start later.
+func (s *Sender) checkpointStart(ctx context.Context, position session.EventID) bool {
+	if s.resumeID() != "" {
 		return true
 	}
-	held, _, err := s.service.Lease(ctx, leaseName, leaseTime, []byte(place))
+	held, _, err := s.service.AcquireLease(ctx, leaseName, leaseDuration, []byte(position))
 	return err == nil && held
 }
 
-// wants reports whether the receiver is told of an event. The present state, which follows a reset, it can ask for.
+// wants reports whether to send an event. The snapshot that follows a reset is not sent; the receiver can query it.
 func (s *Sender) wants(e *session.Event) bool {
 	switch e.Kind {
 	case session.EventReset:
@@ -182,22 +185,22 @@ func (s *Sender) wants(e *session.Event) bool {
 	return s.config.Events == nil || slices.Contains(s.config.Events, e.Kind)
 }
 
-// deliver sends an event until the receiver has it; false = ctx has ended before.
+// deliver retries an event until the receiver accepts it. It returns false if ctx is done first.
 func (s *Sender) deliver(ctx context.Context, e *session.Event) bool {
 	if !s.wants(e) {
 		return true
 	}
 	id := string(e.ID)
-	if e.Kind == session.EventReset { // it has none, and needs the same one when it is repeated
-		id = "reset:" + string(s.at())
+	if e.Kind == session.EventReset { // it has no id, but needs a stable one for retries
+		id = "reset:" + string(s.resumeID())
 	}
 	var warned time.Time
-	for wait := firstPause; ; wait = min(2*wait, mostPause) {
+	for wait := minRetryDelay; ; wait = min(2*wait, maxRetryDelay) {
 		err := s.post(ctx, id, e)
 		if err == nil {
 			s.delivered.Add(1)
 			if s.failing.Swap(0) != 0 {
-				s.config.Logger.Info("the receiver of the webhook answers again")
+				s.config.Logger.Info("the webhook receiver has recovered")
 			}
 			return true
 		}
@@ -206,31 +209,31 @@ func (s *Sender) deliver(ctx context.Context, e *session.Event) bool {
 		}
 		s.failed.Add(1)
 		s.failing.CompareAndSwap(0, time.Now().Unix())
-		if time.Since(warned) > warnEvery {
+		if time.Since(warned) > warnInterval {
 			warned = time.Now()
-			s.config.Logger.Warn("the receiver of the webhook does not take events; they wait, and are sent again",
-				slog.String("event", id), slog.String("error", reason(err)))
+			s.config.Logger.Warn("the webhook receiver is not accepting events; they are queued and retried",
+				slog.String("event", id), slog.String("error", errorWithoutURL(err)))
 		}
-		pause(ctx, wait)
+		sleep(ctx, wait)
 	}
 }
 
-// reason leaves out the receiver's URL, which may hold a secret.
-func reason(err error) string {
-	var of *url.Error
-	if errors.As(err, &of) {
-		err = of.Err
+// errorWithoutURL omits the receiver's URL, which may contain a secret.
+func errorWithoutURL(err error) string {
+	var urlErr *url.Error
+	if errors.As(err, &urlErr) {
+		err = urlErr.Err
 	}
 	return err.Error()
 }
 
-// Metrics are figures of a Sender.
+// Metrics are a Sender's counters.
 type Metrics struct {
 	Delivered, Failed uint64
-	Failing           time.Duration // for how long the receiver has failed; 0 = it does not
+	Failing           time.Duration // how long the receiver has been failing; 0 = healthy
 }
 
-// Metrics returns the present ones.
+// Metrics returns the current values.
 func (s *Sender) Metrics() Metrics {
 	m := Metrics{Delivered: s.delivered.Load(), Failed: s.failed.Load()}
 	if since := s.failing.Load(); since != 0 {
@@ -239,8 +242,8 @@ func (s *Sender) Metrics() Metrics {
 	return m
 }
 
-// pause returns after d, or when ctx ends.
-func pause(ctx context.Context, d time.Duration) {
+// sleep returns after d or when ctx is done.
+func sleep(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

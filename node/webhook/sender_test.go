@@ -20,17 +20,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// one is the only server of its log.
-type one struct{ *nodetest.Server }
+// singleServer is the only server of its log.
+type singleServer struct{ *nodetest.Server }
 
-func (o one) Lease(ctx context.Context, name string, d time.Duration, note []byte) (bool, []byte, error) {
-	return o.Service.Lease(ctx, o.Log.NodeID(), name, d, note)
+func (o singleServer) AcquireLease(
+	ctx context.Context, name string, d time.Duration, note []byte,
+) (bool, []byte, error) {
+	return o.Service.AcquireLease(ctx, o.Log.NodeID(), name, d, note)
 }
 
-// receiver takes some requests and refuses others.
+// receiver accepts some requests and rejects others.
 type receiver struct {
 	mu       sync.Mutex
-	answer   func(n int) int // the status for the n-th request
+	status   func(n int) int // the status for the n-th request
 	requests []string        // "id event cause session" of each
 }
 
@@ -49,7 +51,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	status := r.answer(len(r.requests))
+	status := r.status(len(r.requests))
 	id := q.Header.Get("Webhook-Id")
 	r.requests = append(r.requests, fmt.Sprint(id, " ", body.Type, " ", body.Data.Cause, " ", body.Data.Session))
 	w.Header().Set("Location", "/elsewhere")
@@ -62,12 +64,12 @@ func (r *receiver) got() []string {
 	return slices.Clone(r.requests)
 }
 
-// TestWhatIsNotTakenComesAgain with the same id, before anything else. A redirect is no acknowledgement.
-func TestWhatIsNotTakenComesAgain(t *testing.T) {
+// A rejected event is retried with the same id before any later one. A redirect is not an acknowledgement.
+func TestSender_RetriesRejectedEvents(t *testing.T) {
 	t.Parallel()
 	server := nodetest.New(t, nodetest.Options{})
 	admin := server.AddUser(t, "root", "correct horse battery staple", session.RoleAdmin)
-	to := &receiver{answer: func(n int) int {
+	to := &receiver{status: func(n int) int {
 		return []int{http.StatusFound, http.StatusInternalServerError, http.StatusNoContent}[min(n, 2)]
 	}}
 	listener := httptest.NewServer(to)
@@ -75,14 +77,14 @@ func TestWhatIsNotTakenComesAgain(t *testing.T) {
 	sender := webhook.New(webhook.Config{
 		URL: listener.URL, Secrets: [][]byte{make([]byte, 32)}, Logger: slog.New(slog.DiscardHandler),
 		Events: []session.EventKind{session.EventSessionEnded},
-	}, one{server})
+	}, singleServer{server})
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	run := func() { running.Go(func() { sender.Run(ctx) }) }
 	run()
-	comeAndGo := func() string {
+	loginAndLogout := func() string {
 		t.Helper()
-		issued, err := server.Service.Login(t.Context(), session.Call{Key: admin}, session.Login{User: "ada", Vouched: true})
+		issued, err := server.Service.Login(t.Context(), session.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
 		if err == nil {
 			_, err = server.Service.Logout(t.Context(), session.Call{Key: issued.Key})
 		}
@@ -91,11 +93,11 @@ func TestWhatIsNotTakenComesAgain(t *testing.T) {
 		}
 		return " session_ended logout " + issued.ID.String()
 	}
-	testutil.Eventually(t, "a follower", func() bool { // that has begun, and so misses nothing from here on
-		comeAndGo()
+	testutil.Eventually(t, "a follower", func() bool { // once subscribed, it misses nothing
+		loginAndLogout()
 		return len(to.got()) > 0
 	})
-	last := comeAndGo()
+	last := loginAndLogout()
 	testutil.Eventually(t, "the last event", func() bool {
 		got := to.got()
 		return strings.HasSuffix(got[len(got)-1], last) && sender.Metrics().Delivered+2 == uint64(len(got))
@@ -113,8 +115,8 @@ func TestWhatIsNotTakenComesAgain(t *testing.T) {
 	stop()
 	running.Wait()
 
-	// Who sends next goes on behind what the receiver has.
-	last = comeAndGo()
+	// The next sender resumes after the last delivered event.
+	last = loginAndLogout()
 	before := len(to.got())
 	ctx, stop = context.WithCancel(t.Context())
 	defer stop()
@@ -127,16 +129,16 @@ func TestWhatIsNotTakenComesAgain(t *testing.T) {
 	running.Wait()
 }
 
-// A server may die right after its first event. The log knows by then where the next one has to begin.
-func TestTheBeginningIsNotedBeforeTheFirstEvent(t *testing.T) {
+// A server may die right after its first event. By then the log must record where its successor starts.
+func TestSender_StoresStartBeforeFirstEvent(t *testing.T) {
 	t.Parallel()
 	server := nodetest.New(t, nodetest.Options{})
 	admin := server.AddUser(t, "root", "correct horse battery staple", session.RoleAdmin)
-	noted := make(chan string, 1)
-	to := &receiver{answer: func(n int) int {
+	stored := make(chan string, 1)
+	to := &receiver{status: func(n int) int {
 		if n == 0 {
-			_, note, err := one{server}.Lease(t.Context(), "webhook", time.Minute, nil)
-			noted <- fmt.Sprint(string(note), err)
+			_, note, err := singleServer{server}.AcquireLease(t.Context(), "webhook", time.Minute, nil)
+			stored <- fmt.Sprint(string(note), err)
 		}
 		return http.StatusNoContent
 	}}
@@ -144,25 +146,25 @@ func TestTheBeginningIsNotedBeforeTheFirstEvent(t *testing.T) {
 	t.Cleanup(listener.Close)
 	sender := webhook.New(webhook.Config{
 		URL: listener.URL, Secrets: [][]byte{make([]byte, 32)}, Logger: slog.New(slog.DiscardHandler),
-	}, one{server})
+	}, singleServer{server})
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { sender.Run(ctx) })
 	testutil.Eventually(t, "the first event", func() bool {
-		_, err := server.Service.Login(t.Context(), session.Call{Key: admin}, session.Login{User: "ada", Vouched: true})
+		_, err := server.Service.Login(t.Context(), session.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return len(to.got()) > 0
 	})
-	if note := <-noted; !strings.Contains(note, ":") || !strings.HasSuffix(note, "<nil>") {
+	if note := <-stored; !strings.Contains(note, ":") || !strings.HasSuffix(note, "<nil>") {
 		t.Errorf("when the first event came the log knew %q, want a place", note)
 	}
 	stop()
 	running.Wait()
 }
 
-func TestReceiversAreReachedSafelyOrNotAtAll(t *testing.T) {
+func TestValidateURL_RequiresHTTPSOrLoopback(t *testing.T) {
 	t.Parallel()
 	for url, good := range map[string]bool{
 		"https://example.org/hook": true, "http://localhost:80/x": true, "http://127.0.0.1/": true, "http://[::1]:8/": true,

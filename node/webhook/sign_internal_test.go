@@ -2,8 +2,8 @@ package webhook
 
 import "testing"
 
-// TestSignaturesAreThoseOfStandardWebhooks has the example with which its libraries are tested.
-func TestSignaturesAreThoseOfStandardWebhooks(t *testing.T) {
+// This is the test vector of the Standard Webhooks libraries.
+func TestSign_MatchesStandardWebhooks(t *testing.T) {
 	t.Parallel()
 	secrets, err := ParseSecrets("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n")
 	if err != nil {

@@ -10,24 +10,24 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// call is one request on its way.
+// call is one request in progress.
 type call struct {
 	*handler
 	ctx context.Context
 	session.Call
 	envelope *envelope
-	issued   string    // the token that the answer names: that of a new session
-	warnings []warning // for whoever asks with debug
+	issued   string    // token of a new session, returned in the response
+	warnings []warning // returned if the request enables debug
 }
 
-// action carries a request out and returns its result.
+// action executes a request and returns its result.
 type action func(c *call) (any, error)
 
-// actionCreate is the one action whose token plays no part.
+// actionCreate is the only action that ignores the token.
 const actionCreate = "createSession"
 
-// nothing is the result of actions that have none to show.
-type nothing struct{}
+// emptyResult is the result of actions that return no data.
+type emptyResult struct{}
 
 func actions() map[string]action {
 	return map[string]action{
@@ -45,14 +45,14 @@ func createSession(c *call) (any, error) {
 	fields := s.fields()
 	fields["username"] = func(v *jsonbody.Value) (err error) { login.User, err = v.Text(); return err }
 	fields["password"] = func(v *jsonbody.Value) (err error) { login.Password, err = v.Text(); return err }
-	if err := c.envelope.members(fields, names(fields)); err != nil {
+	if err := c.envelope.parseParams(fields, fieldNames(fields)); err != nil {
 		return nil, err
 	}
 	switch {
 	case login.User == "":
 		return nil, session.Invalid("params.username", "is needed")
 	case login.Password == "":
-		return nil, session.Invalid("params.password", "is needed: client certificates are not taken here")
+		return nil, session.Invalid("params.password", "is needed: client certificates are not supported")
 	}
 	login.Permanent = s.permanent != nil && *s.permanent
 	if !login.Permanent {
@@ -73,31 +73,31 @@ func createSession(c *call) (any, error) {
 func alterSession(c *call) (any, error) {
 	var s settings
 	fields := s.fields()
-	refuse := func(v *jsonbody.Value) error {
+	reject := func(v *jsonbody.Value) error {
 		return v.Errorf("of a session cannot be changed: use createSession")
 	}
-	fields["username"], fields["password"] = refuse, refuse
-	if err := c.envelope.members(fields, names(s.fields())); err != nil {
+	fields["username"], fields["password"] = reject, reject
+	if err := c.envelope.parseParams(fields, fieldNames(s.fields())); err != nil {
 		return nil, err
 	}
-	now, err := c.load()
+	current, err := c.peek()
 	if err != nil {
 		return nil, err
 	}
 	switch {
-	case s.permanent != nil && *s.permanent && !now.Permanent:
+	case s.permanent != nil && *s.permanent && !current.Permanent:
 		return nil, &session.Error{
 			Code:    session.CodeForbidden,
 			Field:   "params.permanentSession",
 			Message: "a temporary session cannot be made permanent: create a permanent one",
 		}
-	case s.permanent != nil && !*s.permanent && now.Permanent:
+	case s.permanent != nil && !*s.permanent && current.Permanent:
 		return nil, &session.Error{
 			Code:    session.CodeForbidden,
 			Field:   "params.permanentSession",
 			Message: "a permanent session cannot be made temporary: delete it and create another one",
 		}
-	case s.neverIdle && !now.Permanent:
+	case s.neverIdle && !current.Permanent:
 		return nil, errOnlyPermanent()
 	}
 	checked, err := c.service.Alter(c.ctx, c.Call, session.Alteration{IdleTimeout: s.idle, Reserved: s.reserved()})
@@ -121,7 +121,7 @@ func deleteSession(c *call) (any, error) {
 	if c.envelope.authToken == nil {
 		return nil, errTokenNeeded()
 	}
-	checked, err := c.load()
+	checked, err := c.peek()
 	unknown := session.CodeOf(err) == session.CodeUnauthenticated
 	if err != nil && !unknown {
 		return nil, err
@@ -129,12 +129,12 @@ func deleteSession(c *call) (any, error) {
 	if unknown {
 		c.warnings = append(c.warnings, warning{codeNoSession, textNoSessionShort})
 		if c.Key.IsZero() || checked.Policy != "" { // no token, or another protocol's
-			return nothing{}, nil
+			return emptyResult{}, nil
 		}
-		// It may have opened nothing because it came from a wrong address: what has been said to be over is over everywhere.
+		// The token may have failed only because of its address binding. A logout must take effect from any address.
 	}
 	_, err = c.service.Logout(c.ctx, c.Call)
-	return nothing{}, err
+	return emptyResult{}, err
 }
 
 func pingSession(c *call) (any, error) {
@@ -142,23 +142,23 @@ func pingSession(c *call) (any, error) {
 		return nil, err
 	}
 	if c.envelope.authToken == nil {
-		return nothing{}, c.service.Ready(false)
+		return emptyResult{}, c.service.Ready(false)
 	}
-	_, err := c.use()
-	return nothing{}, err
+	_, err := c.checkAndTouch()
+	return emptyResult{}, err
 }
 
 func (c *call) noParams() error {
-	return c.envelope.members(nil, "none")
+	return c.envelope.parseParams(nil, "none")
 }
 
-// use authenticates by the request's token and counts it as an activity.
-func (c *call) use() (session.Checked, error) { return c.check(c.service.Check) }
+// checkAndTouch authenticates the request's token and touches the session.
+func (c *call) checkAndTouch() (session.Checked, error) { return c.check(c.service.Check) }
 
-// load authenticates and does not count: what follows does.
-func (c *call) load() (session.Checked, error) { return c.check(c.service.Look) }
+// peek authenticates the request's token without touching the session.
+func (c *call) peek() (session.Checked, error) { return c.check(c.service.Peek) }
 
-func (c *call) check(how func(context.Context, session.Call) (session.Checked, error)) (session.Checked, error) {
+func (c *call) check(lookup func(context.Context, session.Call) (session.Checked, error)) (session.Checked, error) {
 	if c.envelope.authToken == nil {
 		return session.Checked{}, errTokenNeeded()
 	}
@@ -167,11 +167,11 @@ func (c *call) check(how func(context.Context, session.Call) (session.Checked, e
 		return session.Checked{}, err
 	}
 	c.Key = key
-	return ofThisProtocol(how(c.ctx, c.Call))
+	return requireFairComPolicy(lookup(c.ctx, c.Call))
 }
 
-// ofThisProtocol takes other protocols' sessions for none; they come with the error.
-func ofThisProtocol(checked session.Checked, err error) (session.Checked, error) {
+// requireFairComPolicy treats other protocols' sessions as unauthenticated, but still returns them with the error.
+func requireFairComPolicy(checked session.Checked, err error) (session.Checked, error) {
 	if err == nil && checked.Policy != session.PresetFairCom {
 		err = session.ErrUnauthenticated()
 	}

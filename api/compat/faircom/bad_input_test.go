@@ -14,12 +14,12 @@ func hook(err error) nodetest.Hook {
 	return func(context.Context, string, session.Call) error { return err }
 }
 
-// TestBadInput: what clients get wrong, and what they are told. Nothing of it makes a session.
+// Invalid requests get the expected errors and create no session.
 func TestBadInput(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	token, _ := h.create("ada", nil)
-	live := h.service.Live()
+	live := h.service.SessionCount()
 	create := func(params string) string { return `{"action":"createSession","params":` + params + `}` }
 	alter := func(params string) string {
 		return `{"action":"alterSession","authToken":"` + token + `","params":` + params + `}`
@@ -56,7 +56,7 @@ func TestBadInput(t *testing.T) {
 		{"no token to describe", `{"action":"describeSessions"}`, `90401`},
 		{"tokens of numbers", `{"action":"describeSessions","authToken":"` + token + `","params":{"authTokens":[1]}}`, `'params.authTokens'`},
 		{"too many tokens", `{"action":"describeSessions","authToken":"` + token + `","params":{"authTokens":["` + strings.Repeat(`x","`, 64) + `x"]}}`, `at most 64 elements`},
-		{"nobody", create(`{"password":"x"}`), `'params.username' is needed`},
+		{"no user name", create(`{"password":"x"}`), `'params.username' is needed`},
 		{"no password", create(`{"username":"ada"}`), `'params.password' is needed`},
 		{"no params", `{"action":"createSession"}`, `'params.username' is needed`},
 		{"wrong password", create(`{"username":"ada","password":"wrong"}`), `90401,"errorMessage":"the user name or password is not right"`},
@@ -88,26 +88,26 @@ func TestBadInput(t *testing.T) {
 			t.Errorf("%s: got %s", test.name, got)
 		}
 	}
-	if got := h.service.Live(); got != live {
+	if got := h.service.SessionCount(); got != live {
 		t.Errorf("%d sessions, want %d", got, live)
 	}
 }
 
 func TestWrongMethod(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, method := range []string{"GET", "PUT", "DELETE", "OPTIONS", "BREW"} {
 		w := httptest.NewRecorder()
 		h.server.Handler(false).ServeHTTP(w, httptest.NewRequest(method, "/api", nil))
-		if answer := decode(t, w.Body.String()); w.Code != 405 || answer["errorCode"] != 90405.0 ||
+		if resp := decode(t, w.Body.String()); w.Code != 405 || resp["errorCode"] != 90405.0 ||
 			w.Header().Get("Allow") != "POST" {
-			t.Errorf("%s: got %d %v %v", method, w.Code, w.Header(), answer)
+			t.Errorf("%s: got %d %v %v", method, w.Code, w.Header(), resp)
 		}
 	}
 }
 
-// FuzzRequests: no body makes the protocol panic or answer something else than its own form, and none makes it hold
-// much more than the body.
+// FuzzRequests checks that no body causes a panic, a response outside FairCom's format, or memory use far beyond the
+// body's size.
 func FuzzRequests(f *testing.F) {
 	for _, seed := range []string{
 		`{"api":"admin","action":"createSession","params":{"username":"ada","password":"correct horse battery staple","permanentSession":"true","description":"x","defaultResponseOptions":{"dataFormat":"objects"}},"requestId":"1","debug":"max"}`,
@@ -119,15 +119,15 @@ func FuzzRequests(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		h := newHouse(t)
+		h := newFixture(t)
 		status, got := h.post(string(body))
-		answer := decode(t, got)
-		code, is := answer["errorCode"].(float64)
-		if _, has := answer["errorMessage"].(string); !has || !is || code == 90500 {
+		resp := decode(t, got)
+		code, is := resp["errorCode"].(float64)
+		if _, has := resp["errorMessage"].(string); !has || !is || code == 90500 {
 			t.Errorf("got %d %s", status, got)
 		}
 		if len(got) > 8<<10+6*len(body) {
-			t.Errorf("%d bytes were answered to %d", len(got), len(body))
+			t.Errorf("got a response of %d bytes to a request of %d", len(got), len(body))
 		}
 	})
 }

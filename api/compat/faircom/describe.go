@@ -15,13 +15,13 @@ import (
 // permanentIdleSeconds is what a permanent session reports as its idle timeout.
 const permanentIdleSeconds = -1
 
-// timestampForm is FairCom's: no zone, which is UTC here, and no fraction.
-const timestampForm = "2006-01-02T15:04:05"
+// timestampLayout is FairCom's format: no zone (UTC here) and no fractional seconds.
+const timestampLayout = "2006-01-02T15:04:05"
 
-// description of a session, in FairCom's words and order.
+// description is a session with FairCom's member names and order.
 type description struct {
 	AuthToken                    string          `json:"authToken"`
-	SessionID                    string          `json:"sessionId"` // ours: names sessions whose token nobody presents
+	SessionID                    string          `json:"sessionId"` // our extension: identifies sessions whose token is not returned
 	Username                     string          `json:"username"`
 	Description                  json.RawMessage `json:"description,omitempty"`
 	DefaultDatabaseName          json.RawMessage `json:"defaultDatabaseName"`
@@ -48,7 +48,7 @@ type description struct {
 	ServerVersion                string          `json:"serverVersion,omitempty"`
 }
 
-// describe shows a session. token is "" where the request has not presented it: nobody keeps it.
+// describe converts a session. token is "" unless the request presented it, because tokens are not stored.
 func (r *handler) describe(s session.Session, token string) description {
 	d, host := r.config.Defaults, r.config.Host
 	setting := func(name string, byDefault any) json.RawMessage {
@@ -58,7 +58,7 @@ func (r *handler) describe(s session.Session, token string) description {
 		if byDefault == nil {
 			return nil
 		}
-		text, _ := json.Marshal(byDefault) // a text, a number, or a struct of texts
+		text, _ := json.Marshal(byDefault) // a string, a number, or a struct of strings
 		return text
 	}
 	idle := int64(s.IdleTimeout / time.Second)
@@ -66,7 +66,8 @@ func (r *handler) describe(s session.Session, token string) description {
 		idle = permanentIdleSeconds
 	}
 	return description{
-		AuthToken: token, SessionID: s.ID.String(), Username: upper(s.User), Description: setting(settingDescription, nil),
+		AuthToken: token, SessionID: s.ID.String(), Username: upperUserName(s.User), Description: setting(settingDescription,
+			nil),
 		DefaultDatabaseName: setting(
 			"defaultDatabaseName",
 			d.DatabaseName,
@@ -82,7 +83,7 @@ func (r *handler) describe(s session.Session, token string) description {
 			"defaultApi",
 			d.API,
 		), DefaultDebug: setting("defaultDebug", d.Debug), PermanentSession: s.Permanent,
-		Start: s.CreatedAt.UTC().Format(timestampForm), LastAccessed: s.LastUsedAt.UTC().Format(timestampForm),
+		Start: s.CreatedAt.UTC().Format(timestampLayout), LastAccessed: s.LastUsedAt.UTC().Format(timestampLayout),
 		DefaultRetentionPolicy: d.RetentionPolicy, DefaultRetentionUnit: d.RetentionUnit,
 		DefaultRetentionPeriod: d.RetentionPeriod,
 		Hostname:               host.Name, HostUUID: host.UUID, HostIPAddresses: append([]string{}, host.Addresses...),
@@ -90,16 +91,16 @@ func (r *handler) describe(s session.Session, token string) description {
 	}
 }
 
-// upper spells a user's name as FairCom does, unless that would be another user's.
-func upper(name string) string {
-	spelt := strings.ToUpper(name)
-	if folded, err := session.FoldUserName(spelt); err != nil || folded != name {
+// upperUserName upper-cases a name as FairCom does, unless the result would fold to another user's name.
+func upperUserName(name string) string {
+	upperName := strings.ToUpper(name)
+	if folded, err := session.FoldUserName(upperName); err != nil || folded != name {
 		return name
 	}
-	return spelt
+	return upperName
 }
 
-type described struct {
+type sessionsResult struct {
 	Sessions []description `json:"sessions"`
 }
 
@@ -114,33 +115,33 @@ func describeSessions(c *call) (any, error) {
 		tokens, err = v.Texts(MaxTokensDescribed)
 		return err
 	}}
-	if err := c.envelope.members(fields, names(fields)); err != nil {
+	if err := c.envelope.parseParams(fields, fieldNames(fields)); err != nil {
 		return nil, err
 	}
-	own, err := c.use()
+	caller, err := c.checkAndTouch()
 	if err != nil {
 		return nil, err
 	}
 	if listed {
-		return c.describeTokens(own, tokens)
+		return c.describeTokens(caller, tokens)
 	}
-	return c.describeAll(own)
+	return c.describeAll(caller)
 }
 
 func listSessions(c *call) (any, error) {
 	if err := c.noParams(); err != nil {
 		return nil, err
 	}
-	own, err := c.use()
+	caller, err := c.checkAndTouch()
 	if err != nil {
 		return nil, err
 	}
-	return c.describeAll(own)
+	return c.describeAll(caller)
 }
 
-// describeTokens shows the sessions of those tokens that open one which the caller may see.
-func (c *call) describeTokens(own session.Checked, tokens []string) (any, error) {
-	all := described{Sessions: []description{}}
+// describeTokens returns the sessions of the valid tokens that the caller may see.
+func (c *call) describeTokens(caller session.Checked, tokens []string) (any, error) {
+	all := sessionsResult{Sessions: []description{}}
 	for i, token := range tokens {
 		if slices.Contains(tokens[:i], token) {
 			continue
@@ -151,34 +152,34 @@ func (c *call) describeTokens(own session.Checked, tokens []string) (any, error)
 		}
 		other := c.Call
 		other.Key = key
-		checked, err := ofThisProtocol(c.service.Look(c.ctx, other))
+		checked, err := requireFairComPolicy(c.service.Peek(c.ctx, other))
 		switch {
 		case session.CodeOf(err) == session.CodeUnauthenticated:
 		case err != nil:
 			return nil, err
-		case checked.User == own.User || isAdmin(own):
+		case checked.User == caller.User || isAdmin(caller):
 			all.Sessions = append(all.Sessions, c.describe(checked.Session, token))
 		}
 	}
 	return all, nil
 }
 
-// describeAll shows an admin all sessions, and others their own: first the temporary ones.
-func (c *call) describeAll(own session.Checked) (any, error) {
-	all := described{Sessions: []description{}}
+// describeAll returns all sessions for an admin, and the caller's sessions otherwise. Temporary sessions come first.
+func (c *call) describeAll(caller session.Checked) (any, error) {
+	all := sessionsResult{Sessions: []description{}}
 	for _, permanent := range []bool{false, true} {
 		filter := session.Filter{Policy: session.PresetFairCom, Permanent: permanent}
-		if !isAdmin(own) {
-			filter.User = own.User
+		if !isAdmin(caller) {
+			filter.User = caller.User
 		}
-		if err := c.gather(own, filter, &all); err != nil {
+		if err := c.appendSessions(caller, filter, &all); err != nil {
 			return nil, err
 		}
 	}
 	return all, nil
 }
 
-func (c *call) gather(own session.Checked, filter session.Filter, all *described) error {
+func (c *call) appendSessions(caller session.Checked, filter session.Filter, all *sessionsResult) error {
 	page := session.Page{Limit: session.MaxPageSize}
 	for {
 		list, err := c.service.ListSessions(c.ctx, c.Call, filter, page)
@@ -189,12 +190,14 @@ func (c *call) gather(own session.Checked, filter session.Filter, all *described
 			if len(all.Sessions) == MaxSessionsListed {
 				c.warnings = append(
 					c.warnings,
-					warning{codeTooLarge, "there are more sessions than one answer shows; GET /v1/sessions pages through all of them"},
+					warning{
+						codeTooLarge, "there are more sessions than fit in one response; GET /v1/sessions pages through all of them",
+					},
 				)
 				return nil
 			}
 			token := ""
-			if s.ID == own.ID {
+			if s.ID == caller.ID {
 				token = *c.envelope.authToken
 			}
 			all.Sessions = append(all.Sessions, c.describe(s, token))

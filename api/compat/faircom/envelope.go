@@ -10,24 +10,24 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// envelope is what all requests have in common.
+// envelope holds the members common to all requests.
 type envelope struct {
 	action    string
 	authToken *string         // nil = not given
-	requestID json.RawMessage // as it came; nil = not given
+	requestID json.RawMessage // verbatim; nil = not given
 	debug     bool
 	params    *jsonbody.Value // an object; nil = not given
 	echo      map[string]json.RawMessage
 }
 
-// apiVersions are those whose session actions are spoken here.
+// apiVersions returns the supported API versions.
 func apiVersions() []string { return []string{"1.0"} }
 
-// parseEnvelope reads a request. With an error it returns what it has understood until then, so that the answer can
-// name the request.
+// parseEnvelope parses a request. On error it also returns the members parsed so far, so that the response can identify
+// the request.
 func parseEnvelope(body []byte) (*envelope, error) {
 	e := &envelope{echo: map[string]json.RawMessage{}}
-	err := jsonbody.ReadObject(body, e.take)
+	err := jsonbody.ReadObject(body, e.parseMember)
 	switch {
 	case err != nil:
 		return e, err
@@ -37,7 +37,7 @@ func parseEnvelope(body []byte) (*envelope, error) {
 	return e, nil
 }
 
-func (e *envelope) take(name string, v *jsonbody.Value) (err error) {
+func (e *envelope) parseMember(name string, v *jsonbody.Value) (err error) {
 	if name != "params" && v.Kind() == jsontext.KindNull {
 		return nil
 	}
@@ -53,15 +53,15 @@ func (e *envelope) take(name string, v *jsonbody.Value) (err error) {
 		token, err = v.Text()
 		e.authToken = &token
 	case "requestId":
-		err = e.takeRequestID(v)
+		err = e.parseRequestID(v)
 	case "debug":
 		var level string
-		level, err = bounded(v, MaxSettingBytes)
+		level, err = boundedString(v, MaxSettingBytes)
 		e.debug = level != "none" && level != ""
 	case "responseOptions":
 		err = v.Object(
 			func(string, *jsonbody.Value) error { return nil },
-		) // how results of queries are written; there are none
+		) // ignored: it formats query results, and there are none
 	case "params":
 		if v.Kind() != jsontext.KindBeginObject {
 			return v.Errorf("must be an object")
@@ -81,7 +81,7 @@ func (e *envelope) take(name string, v *jsonbody.Value) (err error) {
 	return err
 }
 
-func (e *envelope) takeRequestID(v *jsonbody.Value) error {
+func (e *envelope) parseRequestID(v *jsonbody.Value) error {
 	if k := v.Kind(); k != jsontext.KindString && k != jsontext.KindNumber {
 		return v.Errorf("must be a string or a number")
 	}
@@ -104,17 +104,17 @@ func oneOf(v *jsonbody.Value, allowed ...string) error {
 	return err
 }
 
-// bounded reads a text of at most most bytes.
-func bounded(v *jsonbody.Value, most int) (string, error) {
+// boundedString reads a string of at most limit bytes.
+func boundedString(v *jsonbody.Value, limit int) (string, error) {
 	text, err := v.Text()
-	if err == nil && len(text) > most {
-		err = v.Errorf("has at most %d bytes", most)
+	if err == nil && len(text) > limit {
+		err = v.Errorf("has at most %d bytes", limit)
 	}
 	return text, err
 }
 
-// flag reads true, false and their names: the documents have both.
-func flag(v *jsonbody.Value) (bool, error) {
+// parseFlag reads a boolean or the string "true" or "false". FairCom's documentation uses both.
+func parseFlag(v *jsonbody.Value) (bool, error) {
 	if v.Kind() != jsontext.KindString {
 		return v.Boolean()
 	}
@@ -127,13 +127,13 @@ func flag(v *jsonbody.Value) (bool, error) {
 	return false, v.Errorf("must be true or false")
 }
 
-// members hands out the members of params, of which there may be none. unknown is told of those that are not among
-// known.
-func (e *envelope) members(known map[string]func(*jsonbody.Value) error, names string) error {
+// parseParams passes each member of the optional params object to its handler in known. The error for an unknown member
+// lists names.
+func (e *envelope) parseParams(known map[string]func(*jsonbody.Value) error, names string) error {
 	if e.params == nil {
 		return nil
 	}
-	shown := map[string]json.RawMessage{}
+	echoed := map[string]json.RawMessage{}
 	err := e.params.Object(func(name string, v *jsonbody.Value) error {
 		take, found := known[name]
 		if !found {
@@ -144,13 +144,13 @@ func (e *envelope) members(known map[string]func(*jsonbody.Value) error, names s
 			if err != nil {
 				return err
 			}
-			shown[name] = raw
+			echoed[name] = raw
 		}
 		return take(v)
 	})
 	if err != nil {
 		return err
 	}
-	e.echo["params"], err = json.Marshal(shown)
+	e.echo["params"], err = json.Marshal(echoed)
 	return err
 }

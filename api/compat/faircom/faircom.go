@@ -8,24 +8,24 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Name of the protocol, as metrics and the log have it.
+// Name is the protocol name in metrics and logs.
 const Name = "faircom"
 
-// DefaultPath is FairCom's.
+// DefaultPath is FairCom's endpoint path.
 const DefaultPath = "/api"
 
 // Config is copied by New. Start from DefaultConfig.
 type Config struct {
-	Path string // default DefaultPath. Paths below it are taken, too: FairCom's own clients post to some
-	// Defaults are what sessions show of which nobody has said otherwise: jsonActionApiDefaults.
+	Path string // default DefaultPath. Subpaths are accepted too, because FairCom's clients use some
+	// Defaults are the settings of sessions that do not override them: FairCom's jsonActionApiDefaults.
 	Defaults Defaults
-	// Host is what the answering node says of itself.
+	// Host describes this node in responses.
 	Host Host
-	// Version of this program, shown as serverVersion.
+	// Version is the program version, returned as serverVersion.
 	Version string
 }
 
-// Defaults of a session's settings. Their words are FairCom's.
+// Defaults holds a session's default settings. Names and values follow FairCom.
 type Defaults struct {
 	API, BinaryFormat, DatabaseName, Debug, OwnerName string
 	ResponseOptions                                   ResponseOptions
@@ -34,14 +34,14 @@ type Defaults struct {
 	RetentionPeriod                                   int
 }
 
-// ResponseOptions are how FairCom would write results of queries.
+// ResponseOptions are FairCom's formatting options for query results.
 type ResponseOptions struct {
 	BinaryFormat string `json:"binaryFormat"`
 	DataFormat   string `json:"dataFormat"`
 	NumberFormat string `json:"numberFormat"`
 }
 
-// Host describes the answering node.
+// Host describes the responding node.
 type Host struct {
 	Name           string
 	UUID           string
@@ -50,7 +50,7 @@ type Host struct {
 	SQLPort        int
 }
 
-// DefaultConfig has the values of FairCom's own example.
+// DefaultConfig returns the values from FairCom's documented example.
 func DefaultConfig() Config {
 	return Config{
 		Path: DefaultPath,
@@ -62,14 +62,14 @@ func DefaultConfig() Config {
 	}
 }
 
-// The limits of this protocol, beside those of sessions.
+// Limits of this protocol, in addition to the session limits.
 const (
-	MaxSettingBytes     = 256  // one setting of a session
-	MaxDescriptionBytes = 1024 // its description
+	MaxSettingBytes     = 256  // per session setting
+	MaxDescriptionBytes = 1024 // per session description
 	MaxRequestIDBytes   = 256
-	MaxTokensDescribed  = 64   // authTokens of one describeSessions
-	MaxSessionsListed   = 2048 // of one answer
-	maxTokenBytes       = 256  // of what can be a token at all, and is echoed
+	MaxTokensDescribed  = 64   // authTokens per describeSessions
+	MaxSessionsListed   = 2048 // per response
+	maxTokenBytes       = 256  // longer tokens are invalid and are not echoed
 )
 
 // Service is the part of the session service that the protocol uses.
@@ -77,7 +77,7 @@ type Service interface {
 	Login(context.Context, session.Call, session.Login) (session.Issued, error)
 	Logout(context.Context, session.Call) (session.Meta, error)
 	Check(context.Context, session.Call) (session.Checked, error)
-	Look(context.Context, session.Call) (session.Checked, error)
+	Peek(context.Context, session.Call) (session.Checked, error)
 	ListSessions(context.Context, session.Call, session.Filter, session.Page) (session.SessionList, error)
 	Ready(local bool) error
 	// Alter changes what the called session has of its own, and counts as a use. Errors: CodeConflict (a permanent session
@@ -85,13 +85,13 @@ type Service interface {
 	Alter(context.Context, session.Call, session.Alteration) (session.Checked, error)
 }
 
-// handler answers for one node. It holds no state of its own.
+// handler serves one node. It is stateless.
 type handler struct {
 	config  Config
 	service Service
 }
 
-// New returns the protocol before service.
+// New returns the protocol backed by service.
 func New(config Config, service Service) protocol.Protocol {
 	r := &handler{config: config, service: service}
 	return protocol.Protocol{

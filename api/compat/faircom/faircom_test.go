@@ -21,10 +21,10 @@ const (
 	noSessionShort = "'authToken' does not match any existing session. Use a valid 'authToken'."
 )
 
-// TestDocumentedAnswers compares whole answers with those of FairCom's documents.
-func TestDocumentedAnswers(t *testing.T) {
+// Complete responses are compared with those in FairCom's documentation.
+func TestResponses_MatchFairComDocs(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	token, _ := h.create("ada", nil)
 	for _, test := range []struct{ name, body, want string }{
 		{"ping without a token", `{"api":"admin","action":"pingSession"}`, `{"result":{},"errorCode":0,"errorMessage":""}`},
@@ -43,10 +43,10 @@ func TestDocumentedAnswers(t *testing.T) {
 	}
 }
 
-// TestPathsBelow: FairCom's own clients also post to paths below /api.
-func TestPathsBelow(t *testing.T) {
+// FairCom's clients also post to paths below /api.
+func TestRoute_AcceptsSubpaths(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for path, want := range map[string]int{"/api": 200, "/api/": 200, "/api/admin": 200, "/api/a/b": 200, "/apis": 404} {
 		w := httptest.NewRecorder()
 		ping := strings.NewReader(`{"api":"admin","action":"pingSession"}`)
@@ -57,7 +57,7 @@ func TestPathsBelow(t *testing.T) {
 	}
 }
 
-// seedMembers reads the names that FairCom's example of an answer to describeSessions has.
+// seedMembers returns the member names in FairCom's example response to describeSessions.
 func seedMembers(t *testing.T) []string {
 	t.Helper()
 	text, err := os.ReadFile("testdata/describe.json")
@@ -77,16 +77,16 @@ func memberNames(t *testing.T, of fields) []string {
 	return names
 }
 
-// TestTutorial walks through FairCom's tutorial of permanent sessions: its requests as they stand there, with names
-// filled in, and its answer's members.
+// This test follows FairCom's tutorial on permanent sessions: its requests verbatim with names filled in, and its
+// response members.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	text, err := os.ReadFile("testdata/create.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The tutorial has the user's name twice; one of them is the password.
+	// The tutorial has the user name twice; one of them should be the password.
 	if _, got := h.post(string(text)); !strings.Contains(got, `"errorCode":90400`) ||
 		!strings.Contains(got, "given twice") {
 		t.Errorf("the request to the letter: got %s", got)
@@ -94,9 +94,9 @@ func TestTutorial(t *testing.T) {
 	body := strings.Replace(string(text), `"username": "CHANGE",
     "username": "CHANGE"`, `"username": "ada", "password": "`+password+`"`, 1)
 	_, got := h.post(body)
-	answer := decode(t, got)
-	wantCode(t, answer, 0)
-	token := answer["authToken"].(string)
+	resp := decode(t, got)
+	wantCode(t, resp, 0)
+	token := resp["authToken"].(string)
 
 	text, err = os.ReadFile("testdata/describe_request.json")
 	if err != nil {
@@ -106,12 +106,12 @@ func TestTutorial(t *testing.T) {
 		token).
 		Replace(string(text))
 	_, got = h.post(body)
-	answer = decode(t, got)
-	wantCode(t, answer, 0)
-	if answer["authToken"] != token {
-		t.Errorf("got authToken %v", answer["authToken"])
+	resp = decode(t, got)
+	wantCode(t, resp, 0)
+	if resp["authToken"] != token {
+		t.Errorf("got authToken %v", resp["authToken"])
 	}
-	shown := answer["result"].(fields)["sessions"].([]any)[0].(fields)
+	shown := resp["result"].(fields)["sessions"].([]any)[0].(fields)
 	want := fields{
 		"authToken": token, "username": "ADA", "defaultDatabaseName": "faircom", "defaultOwnerName": "admin",
 		"defaultBinaryFormat":          "hex",
@@ -129,12 +129,12 @@ func TestTutorial(t *testing.T) {
 	}
 	for _, name := range seedMembers(t) {
 		if _, has := shown[name]; !has {
-			t.Errorf("the answer lacks %s, which FairCom's has", name)
+			t.Errorf("the response lacks FairCom's member %s", name)
 		}
 		delete(shown, name)
 	}
 	if _, ours := shown["sessionId"]; !ours || len(shown) != 1 {
-		t.Errorf("beyond FairCom's members the answer has %v, want sessionId alone", memberNames(t, shown))
+		t.Errorf("the response has the extra members %v, want only sessionId", memberNames(t, shown))
 	}
 	if form := regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d$`); !form.MatchString(
 		want["sessionStartTimestamp"].(string),
@@ -145,7 +145,7 @@ func TestTutorial(t *testing.T) {
 
 func TestSettings(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	token, made := h.create(
 		"ada",
 		fields{"description": "nightly <job>", "defaultApi": "db", "defaultResponseOptions": fields{"dataFormat": "arrays"},
@@ -176,14 +176,14 @@ func TestSettings(t *testing.T) {
 			"defaultVariantFormat":         "json",
 		},
 	)
-	answer := h.ask(
+	resp := h.send(
 		"alterSession",
 		token,
 		fields{"description": nil, "defaultDebug": "none", "idleConnectionTimeoutSeconds": 0, "permanentSession": false},
 	)
-	wantCode(t, answer, 0)
+	wantCode(t, resp, 0)
 	want(
-		answer["result"].(fields),
+		resp["result"].(fields),
 		"altered",
 		fields{
 			"description":                  nil,
@@ -193,9 +193,9 @@ func TestSettings(t *testing.T) {
 			"authToken":                    token,
 		},
 	)
-	answer = h.ask("describeSessions", token, fields{"authTokens": []string{token}})
+	resp = h.send("describeSessions", token, fields{"authTokens": []string{token}})
 	want(
-		answer["result"].(fields)["sessions"].([]any)[0].(fields),
+		resp["result"].(fields)["sessions"].([]any)[0].(fields),
 		"described",
 		fields{"defaultApi": "db", "defaultDebug": "none", "idleConnectionTimeoutSeconds": 0},
 	)
@@ -206,33 +206,33 @@ func TestSettings(t *testing.T) {
 		"permanentSession":             {"permanentSession": "true"},
 		"idleConnectionTimeoutSeconds": {"idleConnectionTimeoutSeconds": -1},
 	} {
-		answer := h.ask("alterSession", token, params)
-		if code := answer["errorCode"].(float64); code != 90400 && code != 90403 ||
-			!strings.Contains(answer["errorMessage"].(string), name) {
-			t.Errorf("alter %s: got %v", name, answer)
+		resp := h.send("alterSession", token, params)
+		if code := resp["errorCode"].(float64); code != 90400 && code != 90403 ||
+			!strings.Contains(resp["errorMessage"].(string), name) {
+			t.Errorf("alter %s: got %v", name, resp)
 		}
 	}
 	permanent, _ := h.create("ada", fields{"permanentSession": true, "idleConnectionTimeoutSeconds": 60})
-	wantCode(t, h.ask("alterSession", permanent, fields{"permanentSession": false}), 90403)
-	wantCode(t, h.ask("alterSession", permanent, fields{"idleConnectionTimeoutSeconds": 60}), 90409)
+	wantCode(t, h.send("alterSession", permanent, fields{"permanentSession": false}), 90403)
+	wantCode(t, h.send("alterSession", permanent, fields{"idleConnectionTimeoutSeconds": 60}), 90409)
 	wantCode(
 		t,
-		h.ask(
+		h.send(
 			"alterSession",
 			permanent,
 			fields{"idleConnectionTimeoutSeconds": -1, "permanentSession": true, "defaultApi": "mq"},
 		),
 		0,
 	)
-	wantCode(t, h.ask("alterSession", "", fields{}), 90401)
-	wantCode(t, h.ask("alterSession", "unknown", fields{}), 12031)
+	wantCode(t, h.send("alterSession", "", fields{}), 90401)
+	wantCode(t, h.send("alterSession", "unknown", fields{}), 12031)
 }
 
-// TestWhoSeesWhom: admins see all sessions of this protocol, others their own, and a token is shown to whoever brought
-// it.
-func TestWhoSeesWhom(t *testing.T) {
+// Admins see all sessions of this protocol and other users only theirs. A token is returned only to the client that
+// presented it.
+func TestListSessions_Visibility(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	root, _ := h.create("root", nil)
 	first, _ := h.create("ada", nil)
 	second, _ := h.create("ADA", fields{"permanentSession": true})
@@ -244,9 +244,9 @@ func TestWhoSeesWhom(t *testing.T) {
 			if action == "listSessions" && params != nil {
 				continue
 			}
-			answer := h.ask(action, token, params)
-			wantCode(t, answer, 0)
-			for _, s := range answer["result"].(fields)["sessions"].([]any) {
+			resp := h.send(action, token, params)
+			wantCode(t, resp, 0)
+			for _, s := range resp["result"].(fields)["sessions"].([]any) {
 				shown := s.(fields)
 				users += shown["username"].(string) + " "
 				if got := shown["authToken"].(string); got != "" {
@@ -277,49 +277,48 @@ func TestWhoSeesWhom(t *testing.T) {
 			t.Errorf("%s: got %q with tokens %q, want %q with %q", name, users, tokens, test.users, test.tokens)
 		}
 	}
-	// Sessions of other protocols are none here, and are left alone.
+	// Sessions of other protocols are invisible here and are not modified.
 	for _, action := range []string{"pingSession", "alterSession", "describeSessions", "listSessions"} {
-		wantCode(t, h.ask(action, h.root.Reveal(), nil), 12031)
+		wantCode(t, h.send(action, h.root.Reveal(), nil), 12031)
 	}
-	wantCode(t, h.ask("deleteSession", h.root.Reveal(), nil), 0)
-	if !h.service.Opens(h.root) {
+	wantCode(t, h.send("deleteSession", h.root.Reveal(), nil), 0)
+	if !h.service.HasSession(h.root) {
 		t.Error("a session of another protocol was deleted")
 	}
 }
 
-func TestLimitOfAList(t *testing.T) {
+func TestListSessions_Limit(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	root, _ := h.create("root", nil)
 	preset, _ := session.Preset(session.PresetFairCom)
-	const most = 2100
-	limits := session.PolicyChange{LimitsChange: session.LimitsChange{MaxSessions: new(2 * most)}}
+	const limit = 2100
+	limits := session.PolicyChange{LimitsChange: session.LimitsChange{MaxSessions: new(2 * limit)}}
 	if _, err := h.service.PatchPolicy(t.Context(), session.Call{Operator: true}, preset.Name, limits); err != nil {
 		t.Fatal(err)
 	}
-	for n := range most {
+	for n := range limit {
 		if _, err := h.service.Login(t.Context(), session.Call{Key: h.root}, session.Login{User: fmt.Sprint("user", n),
-			Vouched: true, Policy: preset.Name}); err != nil {
+			Trusted: true, Policy: preset.Name}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	_, text := h.post(`{"action":"listSessions","debug":"max","authToken":"` + root + `"}`)
-	answer := decode(t, text)
-	if n := len(answer["result"].(fields)["sessions"].([]any)); n != 2048 {
+	resp := decode(t, text)
+	if n := len(resp["result"].(fields)["sessions"].([]any)); n != 2048 {
 		t.Errorf("got %d sessions, want 2048", n)
 	}
-	if !strings.Contains(text, "there are more sessions than one answer shows") {
+	if !strings.Contains(text, "there are more sessions than fit in one response") {
 		t.Error("no warning of what is missing")
 	}
 }
 
-// TestNothingSecretIsLogged: neither tokens nor passwords, whatever a client does with them, and no password in an
-// answer.
-func TestNothingSecretIsLogged(t *testing.T) {
+// Tokens and passwords never reach the log, wherever a client puts them, and no response contains a password.
+func TestLog_OmitsSecrets(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	token, _ := h.create("ada", nil)
-	var answers strings.Builder
+	var responses strings.Builder
 	for _, body := range []string{
 		`{"action":"createSession","debug":"max","params":{"username":"ada","password":"a-secret-password"}}`,
 		`{"action":"createSession","debug":"max","params":{"username":"ada","password":["a-secret-password"]}}`,
@@ -329,24 +328,24 @@ func TestNothingSecretIsLogged(t *testing.T) {
 		`{"action":"alterSession","authToken":"` + token + `","params":{"description":"x","` + token + `":"a-secret-password"}}`,
 	} {
 		_, got := h.post(body)
-		answers.WriteString(got)
+		responses.WriteString(got)
 	}
 	for _, secret := range []string{token[3:], "a-secret-password"} {
 		if strings.Contains(h.log.String(), secret) {
 			t.Errorf("the log holds %.12s…", secret)
 		}
 	}
-	if strings.Contains(answers.String(), "a-secret-password") {
-		t.Errorf("an answer holds the password: %s", answers.String())
+	if strings.Contains(responses.String(), "a-secret-password") {
+		t.Errorf("a response contains the password: %s", responses.String())
 	}
 	if !strings.Contains(h.log.String(), `"operation":"alterSession"`) {
-		t.Error("the log does not tell of operations")
+		t.Error("the log does not record operations")
 	}
 }
 
-func TestFailuresOfTheService(t *testing.T) {
+func TestErrors_FromService(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	token, _ := h.create("ada", nil)
 	for code, want := range map[session.Code]float64{
 		session.CodeThrottled: 90429, session.CodeSessionLimit: 90409, session.CodeNoQuorum: 90503,
@@ -355,12 +354,12 @@ func TestFailuresOfTheService(t *testing.T) {
 		session.CodeUnauthenticated: 90401,
 	} {
 		h.service.SetHook(hook(&session.Error{Code: code, Message: "it is so", RetryAfter: time.Second}))
-		wantCode(t, h.ask("createSession", "", fields{"username": "ada", "password": password}), want)
+		wantCode(t, h.send("createSession", "", fields{"username": "ada", "password": password}), want)
 		if code != session.CodeUnauthenticated {
-			wantCode(t, h.ask("pingSession", token, nil), want)
+			wantCode(t, h.send("pingSession", token, nil), want)
 		}
 	}
 	h.service.SetHook(nil)
 	h.service.SetReady(session.Errorf(session.CodeNoQuorum, "no"))
-	wantCode(t, h.ask("pingSession", "", nil), 90503)
+	wantCode(t, h.send("pingSession", "", nil), 90503)
 }

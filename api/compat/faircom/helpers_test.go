@@ -20,20 +20,20 @@ import (
 
 const password = "correct horse battery staple"
 
-// house is an API that speaks FairCom before a service in memory.
-type house struct {
+// fixture is an API with the FairCom protocol, backed by an in-memory service.
+type fixture struct {
 	t       *testing.T
 	service *nodetest.Server
 	server  *api.Server
 	log     *logBuffer
-	root    session.Key // of an admin, under the policy "default"
+	root    session.Key // an admin's, under the policy "default"
 }
 
-func newHouse(t *testing.T) *house {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	preset, _ := session.Preset(session.PresetFairCom)
 	preset.PermanentAllowed = true
-	h := &house{t: t, service: nodetest.New(t, nodetest.Options{Policies: []session.Policy{preset}}), log: &logBuffer{}}
+	h := &fixture{t: t, service: nodetest.New(t, nodetest.Options{Policies: []session.Policy{preset}}), log: &logBuffer{}}
 	h.root = h.service.AddUser(t, "root", password, session.RoleAdmin)
 	h.service.AddUser(t, "ada", password, session.RoleUser)
 	h.service.AddUser(t, "bob", password, session.RoleUser)
@@ -55,8 +55,8 @@ func newHouse(t *testing.T) *house {
 	return h
 }
 
-// post sends a body as it is and returns the answer's status and text.
-func (h *house) post(body string) (int, string) {
+// post sends a raw body and returns the response status and body.
+func (h *fixture) post(body string) (int, string) {
 	h.t.Helper()
 	w := httptest.NewRecorder()
 	h.server.Handler(false).ServeHTTP(w, httptest.NewRequest("POST", "/api", strings.NewReader(body)))
@@ -68,8 +68,8 @@ func (h *house) post(body string) (int, string) {
 
 type fields = map[string]any
 
-// ask sends an action and returns the answer. The token "" is left out.
-func (h *house) ask(action, token string, params fields) fields {
+// send sends an action and returns the response. An empty token is omitted.
+func (h *fixture) send(action, token string, params fields) fields {
 	h.t.Helper()
 	request := fields{"api": "admin", "action": action}
 	if token != "" {
@@ -88,41 +88,41 @@ func (h *house) ask(action, token string, params fields) fields {
 
 func decode(t *testing.T, text string) fields {
 	t.Helper()
-	var answer fields
-	if err := json.Unmarshal([]byte(text), &answer); err != nil {
+	var resp fields
+	if err := json.Unmarshal([]byte(text), &resp); err != nil {
 		t.Fatalf("%v: %s", err, text)
 	}
-	return answer
+	return resp
 }
 
-// create logs in and returns the token with the description.
-func (h *house) create(user string, params fields) (string, fields) {
+// create logs in and returns the token and the session description.
+func (h *fixture) create(user string, params fields) (string, fields) {
 	h.t.Helper()
 	all := fields{"username": user, "password": password}
 	for name, value := range params {
 		all[name] = value
 	}
-	answer := h.ask("createSession", "", all)
-	wantCode(h.t, answer, 0)
-	result := answer["result"].(fields)
-	token, _ := answer["authToken"].(string)
+	resp := h.send("createSession", "", all)
+	wantCode(h.t, resp, 0)
+	result := resp["result"].(fields)
+	token, _ := resp["authToken"].(string)
 	if token == "" || result["authToken"] != token {
 		h.t.Fatalf("got token %q and in the result %v", token, result["authToken"])
 	}
 	return token, result
 }
 
-func wantCode(t *testing.T, answer fields, code float64) {
+func wantCode(t *testing.T, resp fields, code float64) {
 	t.Helper()
-	if answer["errorCode"] != code {
-		t.Fatalf("got %v, want code %v", answer, code)
+	if resp["errorCode"] != code {
+		t.Fatalf("got %v, want code %v", resp, code)
 	}
-	message, has := answer["errorMessage"].(string)
+	message, has := resp["errorMessage"].(string)
 	if !has || (message == "") != (code == 0) {
 		t.Errorf("got the message %q with code %v", message, code)
 	}
-	if _, has := answer["result"]; has != (code == 0) {
-		t.Errorf("got %v: a result belongs to successes", answer)
+	if _, has := resp["result"]; has != (code == 0) {
+		t.Errorf("got %v: a result belongs to successes", resp)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// codeNoSession and its texts are FairCom's.
+// codeNoSession and its messages are defined by FairCom.
 const (
 	codeNoSession      = 12031
 	textNoSessionShort = "'authToken' does not match any existing session. Use a valid 'authToken'."
@@ -18,14 +18,14 @@ const (
 		"'createSession' to create a valid 'authToken'."
 )
 
-// FairCom's codes for everything else are not public. Ours are 90000 and the status that REST has for the same failure,
-// so that no code can be taken for one of FairCom's. docs/protocols/faircom.md lists them.
+// FairCom's other error codes are not public. Ours are 90000 plus the REST status for the same failure, so they cannot
+// be mistaken for FairCom's. docs/protocols/faircom.md lists them.
 const (
-	ownCodes     = 90000
-	codeTooLarge = ownCodes + http.StatusRequestEntityTooLarge
+	customCodeBase = 90000
+	codeTooLarge   = customCodeBase + http.StatusRequestEntityTooLarge
 )
 
-// failure is an error and what is known of the request that met it.
+// failure is an error together with the request that caused it.
 type failure struct {
 	envelope *envelope
 	err      error
@@ -50,7 +50,7 @@ func errUnknownAction() error {
 	}
 }
 
-// reply is every answer.
+// reply is the body of every response.
 type reply struct {
 	RequestID    json.RawMessage `json:"requestId,omitempty"`
 	Result       any             `json:"result,omitempty"`
@@ -71,14 +71,14 @@ type warning struct {
 }
 
 func (e *envelope) succeed(result any, c *call) protocol.Response {
-	answer := reply{Result: result, AuthToken: e.echoedToken()}
+	resp := reply{Result: result, AuthToken: e.echoedToken()}
 	if c.issued != "" {
-		answer.AuthToken = &c.issued
+		resp.AuthToken = &c.issued
 	}
-	return e.respond(answer, c.warnings)
+	return e.respond(resp, c.warnings)
 }
 
-// fail tells a failure. f.Err says of which request, when one was understood.
+// fail renders an error. f.Err carries the request if it was parsed.
 func fail(f protocol.Failure) protocol.Response {
 	e := &envelope{}
 	var known *failure
@@ -94,19 +94,19 @@ func fail(f protocol.Failure) protocol.Response {
 	return response
 }
 
-// codeOf gives a failure its number and sentence.
+// codeOf returns a failure's error code and message.
 func (e *envelope) codeOf(f protocol.Failure) (int, string) {
-	if f.Shown.Code == session.CodeUnauthenticated && e.authToken != nil && e.action != actionCreate {
+	if f.Public.Code == session.CodeUnauthenticated && e.authToken != nil && e.action != actionCreate {
 		return codeNoSession, textNoSession
 	}
-	text := f.Shown.Message
-	if f.Shown.Field != "" {
-		text = "'" + f.Shown.Field + "' " + text
+	text := f.Public.Message
+	if f.Public.Field != "" {
+		text = "'" + f.Public.Field + "' " + text
 	}
-	return ownCodes + f.Status, text
+	return customCodeBase + f.Status, text
 }
 
-// echoedToken is the token of the request, unless it is too long for one.
+// echoedToken returns the request's token, or nil if it is too long to be one.
 func (e *envelope) echoedToken() *string {
 	if e.authToken == nil || len(*e.authToken) > maxTokenBytes {
 		return nil
@@ -114,16 +114,16 @@ func (e *envelope) echoedToken() *string {
 	return e.authToken
 }
 
-func (e *envelope) respond(answer reply, warnings []warning) protocol.Response {
-	answer.RequestID = e.requestID
+func (e *envelope) respond(resp reply, warnings []warning) protocol.Response {
+	resp.RequestID = e.requestID
 	if e.debug {
-		answer.DebugInfo = &debugInfo{Request: e.echo, Warnings: append([]warning{}, warnings...)}
+		resp.DebugInfo = &debugInfo{Request: e.echo, Warnings: append([]warning{}, warnings...)}
 	}
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
 	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(answer); err != nil {
-		panic(err) // nothing in a reply can fail to be written
+	if err := encoder.Encode(resp); err != nil {
+		panic(err) // a reply always marshals
 	}
 	return protocol.Response{
 		Status:      http.StatusOK,

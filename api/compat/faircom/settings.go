@@ -13,7 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// settingPrefix begins the names of reserved attributes of this protocol; what follows is FairCom's word.
+// settingPrefix prefixes FairCom's setting names to form reserved attribute names.
 const settingPrefix = Name + "."
 
 const (
@@ -22,71 +22,71 @@ const (
 	settingCursorTimeout   = "idleCursorTimeoutSeconds"
 )
 
-// settings are what the parameters of createSession and alterSession say of the session.
+// settings holds the session parameters of createSession and alterSession.
 type settings struct {
-	kept map[string]json.RawMessage // by FairCom's name; null = as by default
-	// idle is the session's idle timeout, nil when nothing is said. neverIdle: the value that permanent sessions report
-	// was given.
+	stored map[string]json.RawMessage // by FairCom's name; null = use the default
+	// idle is the session's idle timeout, or nil if unspecified. neverIdle is set if the request gave -1, which permanent
+	// sessions report.
 	idle      *time.Duration
 	neverIdle bool
 	permanent *bool
 }
 
-// fields say how each parameter is read.
+// fields returns the parser of each parameter.
 func (s *settings) fields() map[string]func(*jsonbody.Value) error {
-	s.kept = map[string]json.RawMessage{}
+	s.stored = map[string]json.RawMessage{}
 	fields := map[string]func(*jsonbody.Value) error{
-		settingDescription:             s.keep(settingDescription, ofText(MaxDescriptionBytes)),
-		settingResponseOptions:         s.keep(settingResponseOptions, ofOptions),
-		settingCursorTimeout:           s.keep(settingCursorTimeout, ofSeconds),
-		"idleConnectionTimeoutSeconds": s.takeIdle,
-		"permanentSession":             s.takePermanent,
+		settingDescription:             s.store(settingDescription, checkString(MaxDescriptionBytes)),
+		settingResponseOptions:         s.store(settingResponseOptions, checkResponseOptions),
+		settingCursorTimeout:           s.store(settingCursorTimeout, checkSeconds),
+		"idleConnectionTimeoutSeconds": s.parseIdle,
+		"permanentSession":             s.parsePermanent,
 	}
 	for _, name := range []string{"defaultApi", "defaultDebug", "defaultDatabaseName", "defaultOwnerName",
 		"defaultBinaryFormat", "defaultVariantFormat"} {
-		fields[name] = s.keep(name, ofText(MaxSettingBytes))
+		fields[name] = s.store(name, checkString(MaxSettingBytes))
 	}
 	return fields
 }
 
-func names(fields map[string]func(*jsonbody.Value) error) string {
+func fieldNames(fields map[string]func(*jsonbody.Value) error) string {
 	return strings.Join(slices.Sorted(maps.Keys(fields)), ", ")
 }
 
-// keep stores a value that check has judged; null takes the default again.
-func (s *settings) keep(name string, check func(*jsonbody.Value) error) func(*jsonbody.Value) error {
+// store returns a parser that validates a value with check and stores it. null restores the default.
+func (s *settings) store(name string, check func(*jsonbody.Value) error) func(*jsonbody.Value) error {
 	return func(v *jsonbody.Value) (err error) {
 		if v.Kind() != jsontext.KindNull {
 			err = check(v)
 		}
 		if err == nil {
-			s.kept[name], err = v.Raw()
+			s.stored[name], err = v.Raw()
 		}
 		return err
 	}
 }
 
-func ofText(most int) func(*jsonbody.Value) error {
+func checkString(limit int) func(*jsonbody.Value) error {
 	return func(v *jsonbody.Value) error {
-		_, err := bounded(v, most)
+		_, err := boundedString(v, limit)
 		return err
 	}
 }
 
-func ofSeconds(v *jsonbody.Value) error {
-	n, err := v.Whole()
+func checkSeconds(v *jsonbody.Value) error {
+	n, err := v.Int()
 	if err == nil && n < 0 {
 		err = v.Errorf("must not be negative")
 	}
 	return err
 }
 
-// ofOptions reads defaultResponseOptions, whose members are names of formats and flags.
-func ofOptions(v *jsonbody.Value) error {
+// checkResponseOptions validates defaultResponseOptions, whose members are format names and flags.
+func checkResponseOptions(v *jsonbody.Value) error {
 	return v.Object(func(name string, v *jsonbody.Value) error {
 		switch name {
 		case "binaryFormat", "dataFormat", "numberFormat", "variantFormat":
-			_, err := bounded(v, MaxSettingBytes)
+			_, err := boundedString(v, MaxSettingBytes)
 			return err
 		case "includeBookmarks":
 			_, err := v.Boolean()
@@ -98,11 +98,11 @@ func ofOptions(v *jsonbody.Value) error {
 	})
 }
 
-func (s *settings) takeIdle(v *jsonbody.Value) error {
+func (s *settings) parseIdle(v *jsonbody.Value) error {
 	if v.Kind() == jsontext.KindNull {
 		return nil
 	}
-	n, err := v.Whole()
+	n, err := v.Int()
 	switch {
 	case err != nil:
 		return err
@@ -117,19 +117,19 @@ func (s *settings) takeIdle(v *jsonbody.Value) error {
 	return nil
 }
 
-func (s *settings) takePermanent(v *jsonbody.Value) error {
+func (s *settings) parsePermanent(v *jsonbody.Value) error {
 	if v.Kind() == jsontext.KindNull {
 		return nil
 	}
-	permanent, err := flag(v)
+	permanent, err := parseFlag(v)
 	s.permanent = &permanent
 	return err
 }
 
-// reserved gives the settings the names under which sessions keep them.
+// reserved returns the settings as a patch of reserved attributes.
 func (s *settings) reserved() session.AttributePatch {
-	patch := make(session.AttributePatch, len(s.kept))
-	for name, value := range s.kept {
+	patch := make(session.AttributePatch, len(s.stored))
+	for name, value := range s.stored {
 		patch[settingPrefix+name] = value
 	}
 	return patch

@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// cookieHeader with cookieValue must come with a cookie: no page of another site can send it.
+	// cookieHeader with cookieValue must accompany a cookie. A cross-site page cannot send it.
 	cookieHeader = "X-Lj-Auth"
 	cookieValue  = "cookie"
 
-	// maxCookies bounds how many cookies of one request are looked at.
+	// maxCookies limits how many cookies of one request are tried.
 	maxCookies = 4
 )
 
@@ -21,7 +21,7 @@ var cookieNames = [...]string{"ljmastersession", "ljsession"}
 
 func (r *request) byCookie() bool { return r.args["auth_method"] == "cookie" }
 
-// credentials reads who asks, by the password in one of the forms that it comes in.
+// credentials returns a call with the request's clear-text password, MD5 hash or challenge response.
 func (r *request) credentials() (session.Call, error) {
 	given := &session.Credentials{User: r.user, Password: r.args["password"]}
 	switch r.args["auth_method"] {
@@ -45,9 +45,9 @@ func (r *request) credentials() (session.Call, error) {
 	return call, nil
 }
 
-// cookie finds the session of the first cookie that is good for the user, and renews it when that is due. It returns
-// the names of the cookies that came, too.
-func (d *desk) cookie(ctx context.Context, r *request) (session.Key, []string, error) {
+// authenticateCookie returns the key of the first cookie that is valid for the user, and renews its session if due. It
+// also returns the names of the cookies that were sent.
+func (h *handler) authenticateCookie(ctx context.Context, r *request) (session.Key, []string, error) {
 	wrong := session.ErrWrongCredentials()
 	if r.headers.Get(cookieHeader) != cookieValue {
 		return session.Key{}, nil, wrong
@@ -56,7 +56,7 @@ func (d *desk) cookie(ctx context.Context, r *request) (session.Key, []string, e
 	for _, key := range keys {
 		call := r.call
 		call.Key = key
-		checked, err := d.service.Look(ctx, call)
+		checked, err := h.service.Peek(ctx, call)
 		switch {
 		case session.CodeOf(err) == session.CodeUnauthenticated:
 			continue
@@ -65,19 +65,19 @@ func (d *desk) cookie(ctx context.Context, r *request) (session.Key, []string, e
 		case checked.User != r.user:
 			continue
 		}
-		return key, names, d.renew(ctx, call, checked)
+		return key, names, h.renew(ctx, call, checked)
 	}
 	return session.Key{}, nil, wrong
 }
 
-// renew extends a session when less than half of its time is left, and not before.
-func (d *desk) renew(ctx context.Context, call session.Call, checked session.Checked) error {
+// renew extends a session only when less than half of its idle timeout is left.
+func (h *handler) renew(ctx context.Context, call session.Call, checked session.Checked) error {
 	if checked.ExpiresAt.IsZero() || checked.ExpiresAt.Sub(checked.At) >= checked.IdleTimeout/2 {
 		return nil
 	}
-	_, err := d.service.Check(ctx, call)
+	_, err := h.service.Check(ctx, call)
 	if session.CodeOf(err) == session.CodeUnauthenticated {
-		return session.ErrWrongCredentials() // it ended in between
+		return session.ErrWrongCredentials() // it expired in between
 	}
 	return err
 }

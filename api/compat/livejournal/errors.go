@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The codes of LiveJournal's errors that can happen here.
+// The LiveJournal error codes that can occur here.
 const (
 	codeUserName    = 100
 	codePassword    = 101
@@ -24,7 +24,7 @@ const (
 	codeLock        = 503
 )
 
-var texts = map[int]string{
+var faultTexts = map[int]string{
 	codeUserName:    "Invalid username",
 	codePassword:    "Invalid password",
 	codeExpired:     "Challenge expired",
@@ -39,13 +39,13 @@ var texts = map[int]string{
 	codeLock:        "Error obtaining necessary database lock",
 }
 
-// fault is an error as clients are told it.
+// fault is an error in the form sent to clients.
 type fault struct {
 	code int
-	text string // whole
+	text string // the complete message
 }
 
-// newFault makes the text that LiveJournal's servers would send; detail "" = none.
+// newFault builds the message that LiveJournal's servers would send. detail is optional.
 func newFault(code int, detail string) fault {
 	prefix := ""
 	switch {
@@ -57,45 +57,45 @@ func newFault(code int, detail string) fault {
 	if detail != "" {
 		detail = ": " + detail
 	}
-	return fault{code, prefix + texts[code] + detail}
+	return fault{code, prefix + faultTexts[code] + detail}
 }
 
-// refusal is a request that no service was asked about.
-type refusal struct {
+// rejection is an error raised before the service was called.
+type rejection struct {
 	fault
 	coded *session.Error // for metrics and the log
 }
 
-func (r *refusal) Error() string { return r.text }
-func (r *refusal) Unwrap() error { return r.coded }
+func (r *rejection) Error() string { return r.text }
+func (r *rejection) Unwrap() error { return r.coded }
 
-// refused makes a refusal with one of LiveJournal's codes.
-func refused(code int, detail string) *refusal { return refusedAs(newFault(code, detail)) }
+// reject returns a rejection with a LiveJournal error code.
+func reject(code int, detail string) *rejection { return rejectWithFault(newFault(code, detail)) }
 
-// refusedInWords makes one whose text has no code of its own.
-func refusedInWords(text string) *refusal {
-	return refusedAs(fault{codeArguments, "Client error: " + text})
+// rejectWithText returns a rejection whose message has no error code of its own.
+func rejectWithText(text string) *rejection {
+	return rejectWithFault(fault{codeArguments, "Client error: " + text})
 }
 
-func refusedAs(f fault) *refusal { return &refusal{f, session.Invalid("", "%s", f.text)} }
+func rejectWithFault(f fault) *rejection { return &rejection{f, session.Invalid("", "%s", f.text)} }
 
-// asked is an error with what its answer has to know of the request.
-type asked struct {
+// requestError is an error with the request details needed to render it.
+type requestError struct {
 	err       error
 	mode      string
 	urlEncode bool
 }
 
-func (a *asked) Error() string { return a.err.Error() }
-func (a *asked) Unwrap() error { return a.err }
+func (a *requestError) Error() string { return a.err.Error() }
+func (a *requestError) Unwrap() error { return a.err }
 
-// faultOf finds the words for a failure.
+// faultOf converts a failure to a LiveJournal fault.
 func faultOf(f protocol.Failure) fault {
-	var r *refusal
+	var r *rejection
 	if errors.As(f.Err, &r) {
 		return r.fault
 	}
-	e := f.Shown
+	e := f.Public
 	switch e.Code {
 	case session.CodeUnauthenticated:
 		if e.Field == session.FieldChallenge {
@@ -105,7 +105,7 @@ func faultOf(f protocol.Failure) fault {
 	case session.CodeThrottled:
 		return newFault(codeBanned, "")
 	case session.CodeConflict:
-		return conflict(e)
+		return conflictFault(e)
 	case session.CodeInvalid, session.CodeTooLarge, session.CodeForbidden, session.CodeNotFound, session.CodeSessionLimit:
 		return newFault(codeArguments, e.Message)
 	case session.CodeNoQuorum,
@@ -116,20 +116,20 @@ func faultOf(f protocol.Failure) fault {
 		session.CodeIndexTimeout:
 		return newFault(codeUnavailable, "")
 	case session.CodeOutcomeUnknown:
-		return newFault(codeUnknown, "it is not known whether this was done")
+		return newFault(codeUnknown, "the outcome is unknown")
 	}
 	return newFault(codeInternal, "")
 }
 
-func conflict(e *session.Error) fault {
+func conflictFault(e *session.Error) fault {
 	if e.Field == "md5_login" {
-		return newFault(codeInternal, "log-ins by challenge are not set up on this server")
+		return newFault(codeInternal, "challenge logins are not configured on this server")
 	}
-	return newFault(codeLock, "ask again") // the user was changed meanwhile
+	return newFault(codeLock, "try again") // the user was modified concurrently
 }
 
-// status is what HTTP itself prescribes, and else 200: clients look into the answer.
-func status(f protocol.Failure) int {
+// httpStatus returns 200, because clients inspect the body, unless HTTP prescribes another status.
+func httpStatus(f protocol.Failure) int {
 	switch f.Status {
 	case http.StatusMethodNotAllowed, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType:
 		return f.Status

@@ -15,8 +15,8 @@ import (
 
 const expirePrefix = "expire_id_"
 
-// serveFlat answers one request of the flat protocol.
-func (d *desk) serveFlat(ctx context.Context, in *protocol.Request) (protocol.Response, error) {
+// serveFlat handles one request of the flat protocol.
+func (h *handler) serveFlat(ctx context.Context, in *protocol.Request) (protocol.Response, error) {
 	var body []byte
 	if in.Method == http.MethodPost {
 		body = in.Body
@@ -27,12 +27,12 @@ func (d *desk) serveFlat(ctx context.Context, in *protocol.Request) (protocol.Re
 	}
 	r := &request{mode: args["mode"], args: args, call: in.Call, headers: in.Header}
 	encode := args["responseenc"] == "urlenc"
-	out, err := d.flat(ctx, r)
+	out, err := h.dispatchFlat(ctx, r)
 	if err != nil {
-		return protocol.Response{}, &asked{err, r.mode, encode}
+		return protocol.Response{}, &requestError{err, r.mode, encode}
 	}
 	pairs := map[string]string{"success": "OK"}
-	maps.Copy(pairs, out.texts)
+	maps.Copy(pairs, out.strings)
 	for name, n := range out.numbers {
 		pairs[name] = strconv.FormatInt(n, 10)
 	}
@@ -42,37 +42,37 @@ func (d *desk) serveFlat(ctx context.Context, in *protocol.Request) (protocol.Re
 	}, nil
 }
 
-// flat dispatches in the order of LiveJournal's servers.
-func (d *desk) flat(ctx context.Context, r *request) (reply, error) {
+// dispatchFlat validates and dispatches a request in the same order as LiveJournal's servers.
+func (h *handler) dispatchFlat(ctx context.Context, r *request) (reply, error) {
 	switch r.mode {
 	case "":
-		return reply{}, refusedInWords("No mode specified.")
+		return reply{}, rejectWithText("No mode specified.")
 	case modeChallenge:
-		return d.answer(ctx, r)
+		return h.dispatch(ctx, r)
 	}
 	var ok bool
-	if r.user, ok = d.config.canonicalUser(r.args["user"]); !ok {
-		return reply{}, refusedInWords("No username sent.")
+	if r.user, ok = h.config.canonicalUser(r.args["user"]); !ok {
+		return reply{}, rejectWithText("No username sent.")
 	}
 	if !slices.Contains(modes(), r.mode) {
-		return reply{}, refusedInWords("Unknown mode (" + r.mode + ")")
+		return reply{}, rejectWithText("Unknown mode (" + r.mode + ")")
 	}
 	for name, value := range r.args {
 		if id, found := strings.CutPrefix(name, expirePrefix); found && isTrue(value) {
 			r.ids = append(r.ids, id)
 		}
 	}
-	out, err := d.answer(ctx, r)
+	out, err := h.dispatch(ctx, r)
 	switch r.mode {
-	case modeLogin: // the flat form of it
-		delete(out.texts, "username")
-		delete(out.texts, "fullname")
+	case modeLogin: // the flat response omits these
+		delete(out.strings, "username")
+		delete(out.strings, "fullname")
 	}
 	return out, err
 }
 
-// parseForm reads what HTML forms send. Escapes that are none stand for themselves, as with LiveJournal's servers; a
-// name that comes twice is refused, because who reads the other one would be led astray.
+// parseForm parses a URL-encoded form. Like LiveJournal's servers, it keeps invalid escapes literally. It rejects
+// duplicate names, because another parser might pick the other value.
 func parseForm(body []byte) (map[string]string, error) {
 	args := map[string]string{}
 	for rest := string(body); rest != ""; {
@@ -84,10 +84,10 @@ func parseForm(body []byte) (map[string]string, error) {
 		name, value, _ := strings.Cut(pair, "=")
 		name, value = unescape(name), unescape(value)
 		if _, twice := args[name]; twice {
-			return nil, refused(codeArguments, "an argument is given twice")
+			return nil, reject(codeArguments, "an argument is given twice")
 		}
 		if len(args) == MaxArguments {
-			return nil, refused(codeTooMany, "")
+			return nil, reject(codeTooMany, "")
 		}
 		args[name] = value
 	}
@@ -118,22 +118,22 @@ func isHex(c byte) bool {
 	return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
 }
 
-// failFlat answers a request that failed.
+// failFlat renders an error in the flat protocol.
 func failFlat(f protocol.Failure) protocol.Response {
-	var a *asked
+	var a *requestError
 	if !errors.As(f.Err, &a) {
-		a = &asked{}
+		a = &requestError{}
 	}
 	pairs := map[string]string{"success": "FAIL", "errmsg": faultOf(f).text}
 	return protocol.Response{
-		Status:      status(f),
+		Status:      httpStatus(f),
 		ContentType: "text/plain",
 		Body:        writeFlat(pairs, a.urlEncode),
 		Operation:   a.mode,
 	}
 }
 
-// writeFlat writes names and values a line each, in the order of the names, or as a form with a last "&".
+// writeFlat writes the pairs sorted by name: each name and value on its own line, or URL-encoded with a trailing "&".
 func writeFlat(pairs map[string]string, encode bool) []byte {
 	var out strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(pairs)) {

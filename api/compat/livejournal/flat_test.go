@@ -20,10 +20,10 @@ var (
 	keyForm       = regexp.MustCompile(`^ws:test:([0-9]+):[a-zA-Z0-9]{22}$`)
 )
 
-// The bytes of an answer: names in order, one line each, every line with its end.
-func TestFlatGetChallenge(t *testing.T) {
+// The exact response bytes: names sorted, one per line, each line terminated.
+func TestFlat_GetChallenge(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	for _, path := range []string{livejournal.FlatPath, livejournal.OldFlatPath} {
 		response, text := s.send("POST", path, "application/x-www-form-urlencoded", "mode=getchallenge")
 		shape := regexp.MustCompile(
@@ -51,23 +51,23 @@ func TestFlatGetChallenge(t *testing.T) {
 	}
 }
 
-// The fixed errors, in the order in which LiveJournal's servers look.
-func TestFlatErrors(t *testing.T) {
+// The fixed errors, in the order in which LiveJournal's servers check for them.
+func TestFlat_Errors(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	for form, want := range map[string]string{
-		"":                                      "Client error: No mode specified.",
-		"user=test":                             "Client error: No mode specified.",
-		"mode=login":                            "Client error: No username sent.",
-		"mode=nonsense":                         "Client error: No username sent.",
-		"mode=login&user=a+b":                   "Client error: No username sent.",
-		"mode=login&user=0123456789abcdef":      "Client error: No username sent.",
-		"mode=nonsense&user=test":               "Client error: Unknown mode (nonsense)",
-		"mode=x%0Asuccess%0AOK&user=test":       "Client error: Unknown mode (xsuccessOK)",
-		"mode=login&mode=login":                 "Client error: Invalid argument(s): an argument is given twice",
-		"mode=login&user=test":                  "Invalid password",
-		"mode=login&user=test&password=wrong":   "Invalid password",
-		"mode=login&user=nobody&password=wrong": "Invalid password",
+		"":                                       "Client error: No mode specified.",
+		"user=test":                              "Client error: No mode specified.",
+		"mode=login":                             "Client error: No username sent.",
+		"mode=nonsense":                          "Client error: No username sent.",
+		"mode=login&user=a+b":                    "Client error: No username sent.",
+		"mode=login&user=0123456789abcdef":       "Client error: No username sent.",
+		"mode=nonsense&user=test":                "Client error: Unknown mode (nonsense)",
+		"mode=x%0Asuccess%0AOK&user=test":        "Client error: Unknown mode (xsuccessOK)",
+		"mode=login&mode=login":                  "Client error: Invalid argument(s): an argument is given twice",
+		"mode=login&user=test":                   "Invalid password",
+		"mode=login&user=test&password=wrong":    "Invalid password",
+		"mode=login&user=unknown&password=wrong": "Invalid password",
 		"mode=login&user=test&auth_method=oauth&password=" + password:                 "Invalid password",
 		"mode=login&user=test&auth_method=cookie":                                     "Invalid password",
 		"mode=login&user=test&hpassword=&password=" + password:                        "Invalid password",
@@ -108,10 +108,10 @@ func manyArguments(n int) string {
 	return out.String()
 }
 
-// Every way to prove who one is, and every form of the user's name.
-func TestFlatAuthentication(t *testing.T) {
+// Every authentication method and every form of the user name.
+func TestFlat_Authentication(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	for _, way := range [][]string{
 		{"password", password}, {"auth_method", "clear", "password", password}, {"hpassword", hexMD5(password)},
 		{"hpassword", strings.ToUpper(hexMD5(password)), "password", "ignored"}, s.byChallenge(password),
@@ -129,11 +129,11 @@ func TestFlatAuthentication(t *testing.T) {
 	s.wantFail("Invalid password", used)
 	wrong := s.byChallenge("wrong-password")
 	s.wantFail("Invalid password", form(append([]string{"mode", "login", "user", "test"}, wrong...)...))
-	wrong[5] = hexMD5(wrong[3] + hexMD5(password)) // now right, and too late
+	wrong[5] = hexMD5(wrong[3] + hexMD5(password)) // correct, but the challenge is already used
 	s.wantFail("Invalid password", form(append([]string{"mode", "login", "user", "test"}, wrong...)...))
 }
 
-func (s *site) count() int {
+func (s *fixture) count() int {
 	s.t.Helper()
 	list, err := s.node.ListSessions(s.t.Context(), operator, session.Filter{User: "test"}, session.Page{})
 	if err != nil {
@@ -142,10 +142,10 @@ func (s *site) count() int {
 	return len(list.Items)
 }
 
-// At the 60th second a challenge is too old, and says so, whatever the response is.
-func TestFlatChallengeExpires(t *testing.T) {
+// A challenge expires at 60 seconds and is reported as expired, whatever the response.
+func TestFlat_ChallengeExpires(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	right := form(append([]string{"mode", "login", "user", "test"}, s.byChallenge(password)...)...)
 	wrong := form(append([]string{"mode", "login", "user", "test"}, s.byChallenge("wrong")...)...)
 	s.clock.advance(time.Minute)
@@ -161,9 +161,9 @@ func TestFlatChallengeExpires(t *testing.T) {
 	s.wantFail("Invalid password", forged)
 }
 
-func TestFlatBan(t *testing.T) {
+func TestFlat_Ban(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, func(c *node.Config) { c.Throttle.PerUser = 3 })
+	s := newFixture(t, func(c *node.Config) { c.Throttle.PerUser = 3 })
 	challenge := form(append([]string{"mode", "login", "user", "test"}, s.byChallenge(password)...)...)
 	for range 3 {
 		s.wantFail("Invalid password", "mode=login&user=test&password=wrong")
@@ -171,7 +171,7 @@ func TestFlatBan(t *testing.T) {
 	const banned = "Client error: Your IP address is temporarily banned for exceeding the login failure rate."
 	s.wantFail(banned, "mode=login&user=test&password="+password)
 	s.wantFail(banned, challenge)
-	s.wantOK(challenge, "from", "198.51.100.7") // it was not touched
+	s.wantOK(challenge, "from", "198.51.100.7") // the challenge was not consumed
 	s.clock.advance(5 * time.Minute)
 	testutil.Eventually(s.t, "the ban to end", func() error {
 		s.wantOK("mode=login&user=test&password=" + password)
@@ -179,22 +179,22 @@ func TestFlatBan(t *testing.T) {
 	})
 }
 
-// Without a safe password there is no MD5 of anybody's password, and nothing that needs one.
-func TestFlatWithoutSafePassword(t *testing.T) {
+// Without an encryption passphrase, no MD5 hashes are stored, and methods that need them fail.
+func TestFlat_WithoutPassphrase(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, func(c *node.Config) { c.Sealing.Password = "" })
+	s := newFixture(t, func(c *node.Config) { c.Sealing.Password = "" })
 	s.wantFail(
-		"Server error: Internal server error: log-ins by challenge are not set up on this server",
+		"Server error: Internal server error: challenge logins are not configured on this server",
 		"mode=getchallenge",
 	)
 	s.wantFail("Invalid password", "mode=login&user=test&hpassword="+hexMD5(password))
 	s.wantOK("mode=login&user=test&password=" + password)
 }
 
-// Sessions are numbered for each user, and their cookies open them from where they may.
-func TestFlatSessions(t *testing.T) {
+// Sessions are numbered per user, and their cookies work only from permitted addresses.
+func TestFlat_Sessions(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	first, second := s.generate(), s.generate("expiration", "long", "ipfixed", "1")
 	third := s.generate("expiration", "longer", "bindtoip", "1")
 	for i, key := range []string{first, second, third} {
@@ -203,7 +203,7 @@ func TestFlatSessions(t *testing.T) {
 			t.Fatalf("key %d is %q", i+1, key)
 		}
 		want := map[bool]string{true: session.PresetLiveJournalLong, false: session.PresetLiveJournalShort}[i == 1]
-		if got, err := s.alive(uint64(i + 1)); err != nil || got.Policy != want {
+		if got, err := s.peek(uint64(i + 1)); err != nil || got.Policy != want {
 			t.Errorf("session %d: %+v, %v", i+1, got, err)
 		}
 		if got := s.wantOK(byCookie, withCookie(key)...); got["name"] != "test" {
@@ -234,21 +234,22 @@ func TestFlatSessions(t *testing.T) {
 	if "ws:"+got["session"] != first || got["username"] != "test" || got["caps"] != "0" {
 		t.Errorf("checksession: %v", got)
 	}
-	s.wantFail("Client error: Invalid argument(s): a session makes no other one: send a password or a response",
+	s.wantFail("Client error: Invalid argument(s): a session cannot create another session: send a password or a "+
+		"challenge response",
 		"mode=sessiongenerate&user=test&auth_method=cookie", withCookie(first)...)
 }
 
-// TestFlatSessionGenerateNeedsThePolicy: whom an admin has given other policies is kept out, and nobody else.
-func TestFlatSessionGenerateNeedsThePolicy(t *testing.T) {
+// Only users who are restricted to other policies are rejected.
+func TestFlat_SessionGenerateRequiresPolicy(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
-	for name, policies := range map[string][]string{"anybody": nil, "plain": {session.DefaultPolicyName}} {
+	s := newFixture(t)
+	for name, policies := range map[string][]string{"anypolicy": nil, "plain": {session.DefaultPolicyName}} {
 		user := session.NewUser{Name: name, Password: password, Policies: policies}
 		if _, err := s.node.CreateUser(t.Context(), operator, user); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.wantOK("mode=sessiongenerate&user=anybody&password=" + password)
+	s.wantOK("mode=sessiongenerate&user=anypolicy&password=" + password)
 	s.wantFail(
 		"Client error: Invalid argument(s): the user may not log in under this policy",
 		"mode=sessiongenerate&user=plain&password="+password,
@@ -256,20 +257,20 @@ func TestFlatSessionGenerateNeedsThePolicy(t *testing.T) {
 	s.wantOK("mode=login&user=plain&password=" + password)
 }
 
-// Which sessions an expire ends; what it says of those that it cannot find: nothing.
-func TestFlatSessionExpire(t *testing.T) {
+// sessionexpire revokes the selected sessions and silently ignores unknown ones.
+func TestFlat_SessionExpire(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	var keys []string
 	for range 5 {
 		keys = append(keys, s.generate())
 	}
 	prove := "mode=sessionexpire&user=test&password=" + password
-	wantLiving := func(step string, living ...int) {
+	wantActive := func(step string, active ...int) {
 		t.Helper()
 		for i, key := range keys {
 			want := "FAIL"
-			for _, n := range living {
+			for _, n := range active {
 				if n == i+1 {
 					want = "OK"
 				}
@@ -286,18 +287,19 @@ func TestFlatSessionExpire(t *testing.T) {
 			t.Errorf("%q: %q", nothing, text)
 		}
 	}
-	wantLiving("nothing", 1, 2, 3, 4, 5)
+	wantActive("nothing", 1, 2, 3, 4, 5)
 	s.wantOK(prove + "&expire_id_2=1&expire_id_4=yes&expire_id_77=1")
-	wantLiving("two", 1, 3, 5)
+	wantActive("two", 1, 3, 5)
 	s.wantOK(
 		form(
 			append(
 				[]string{"mode", "sessionexpire", "user", "test", "expire_id_2", "1", "expire_id_1", "1"},
 				s.byChallenge(password)...)...),
 	)
-	wantLiving("one by challenge", 3, 5)
-	s.wantOK("mode=sessionexpire&user=test&auth_method=cookie&expire_id_3=1", withCookie(keys[2])...) // its own
-	wantLiving("its own", 5)
+	wantActive("one by challenge", 3, 5)
+	// the cookie's session
+	s.wantOK("mode=sessionexpire&user=test&auth_method=cookie&expire_id_3=1", withCookie(keys[2])...)
+	wantActive("its own", 5)
 	keys = append(keys, s.generate())
 	response, text := s.send(
 		"POST",
@@ -308,21 +310,21 @@ func TestFlatSessionExpire(t *testing.T) {
 	if text != "success\nOK\n" || !strings.HasPrefix(response.Header.Get("Set-Cookie"), "ljsession=; Path=/; Max-Age=0") {
 		t.Errorf("got %q, cookies %v", text, response.Header["Set-Cookie"])
 	}
-	wantLiving("all")
+	wantActive("all")
 	s.wantFail("Invalid password", "mode=sessionexpire&user=test&auth_method=cookie&expireall=1", withCookie(keys[4])...)
 }
 
-// The time lines of short and long sessions: a use leaves them alone until less than half of their time is left, and
-// then gives them all of it again.
-func TestRenewalAtHalfLife(t *testing.T) {
+// A use does not extend a short or long session until less than half of its time is left; then it restores the full
+// time.
+func TestSession_RenewedAtHalfLife(t *testing.T) {
 	t.Parallel()
 	for name, length := range map[string]time.Duration{"short": 24 * time.Hour, "long": 30 * 24 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newSite(t)
+			s := newFixture(t)
 			s.clock.stop()
 			key := s.generate("expiration", name)
-			made, err := s.alive(1)
+			made, err := s.peek(1)
 			if err != nil || made.ExpiresAt.Sub(made.CreatedAt) != length {
 				t.Fatalf("got %+v, %v", made, err)
 			}
@@ -332,17 +334,17 @@ func TestRenewalAtHalfLife(t *testing.T) {
 			}
 			at(length/2 - time.Minute)
 			s.wantOK(byCookie, withCookie(key)...)
-			if got, err := s.alive(1); err != nil || !got.ExpiresAt.Equal(made.ExpiresAt) {
+			if got, err := s.peek(1); err != nil || !got.ExpiresAt.Equal(made.ExpiresAt) {
 				t.Errorf("used a minute before half of its time was over: %+v, %v", got, err)
 			}
 			at(length/2 + time.Second)
 			s.wantOK(byCookie, withCookie(key)...)
-			renewed, err := s.alive(1)
+			renewed, err := s.peek(1)
 			if more := renewed.ExpiresAt.Sub(made.ExpiresAt); err != nil || more <= length/2 || more > length/2+20*time.Second {
 				t.Fatalf("used a second after: it lives %v longer; %+v, %v", more, renewed, err)
 			}
 			s.clock.advance(renewed.ExpiresAt.Add(-2 * time.Second).Sub(s.clock.Wall()))
-			if _, err := s.alive(1); err != nil {
+			if _, err := s.peek(1); err != nil {
 				t.Errorf("two seconds before its end: %v", err)
 			}
 			s.clock.advance(5 * time.Second)

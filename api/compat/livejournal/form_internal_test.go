@@ -37,7 +37,7 @@ func TestCanonicalUser(t *testing.T) {
 	}
 }
 
-// Whatever is sent: no panic, and never more arguments than are allowed.
+// No input causes a panic or yields more than the allowed number of arguments.
 func FuzzParseForm(f *testing.F) {
 	f.Add([]byte("mode=login&user=test&password=%20+x"))
 	f.Add([]byte("a=%&b=%4&c=%zz&&&=&"))

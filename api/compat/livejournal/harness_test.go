@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	patience = time.Minute // bound of every wait
-	password = "test-password"
+	waitTimeout = time.Minute // limits every wait
+	password    = "test-password"
 )
 
 var (
@@ -35,7 +35,7 @@ var (
 	cheap    = auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
 )
 
-// clock is one that tests move on. It runs, too, until it is stopped. The cluster's time is that of its one node.
+// clock is a test clock that runs until stopped and can be advanced. The single node's time is the cluster time.
 type clock struct {
 	mu      sync.Mutex
 	start   time.Time
@@ -49,13 +49,13 @@ func (c *clock) Monotonic() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
-		c.more += time.Microsecond // the node can still tell what came first
+		c.more += time.Microsecond // keeps events ordered
 		return c.more
 	}
 	return time.Since(c.start) + c.more
 }
 
-// stop lets time pass by advance alone, for tests that come near to a deadline.
+// stop freezes the clock except for advance, for tests that run close to a deadline.
 func (c *clock) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,32 +64,32 @@ func (c *clock) stop() {
 	}
 }
 
-func (c *clock) advance(d time.Duration) {
+func (c *clock) advance(h time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.more += d
+	c.more += h
 }
 
-// site is a cluster of one node that speaks the protocol, with the user test.
-type site struct {
+// fixture is a single-node cluster that serves the protocol, with the user test.
+type fixture struct {
 	t       *testing.T
 	node    *node.Node
 	clock   *clock
 	handler http.Handler
 }
 
-func newSite(t *testing.T, setups ...func(*node.Config)) *site {
+func newFixture(t *testing.T, setups ...func(*node.Config)) *fixture {
 	t.Helper()
 	peer, err := testutil.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &site{t: t, clock: &clock{start: time.Now()}}
+	s := &fixture{t: t, clock: &clock{start: time.Now()}}
 	c := node.DefaultConfig()
 	c.Cluster.Dir, c.Cluster.Name, c.Cluster.PeerListen, c.Cluster.GossipListen = t.TempDir(), "n1", peer, "127.0.0.1:0"
 	c.Cluster.Join, c.Cluster.BootstrapExpect = []string{peer}, 1
 	c.Hashing = auth.Config{Params: cheap}
-	c.RequestTimeout = patience // but for what a test of its own asks
+	c.RequestTimeout = waitTimeout // unless a test overrides it
 	c.Clock, c.Logger = s.clock, slog.New(slog.DiscardHandler)
 	c.Sealing = auth.Sealing{Password: "a safe password", Params: cheap}
 	c.Fatal = func(err error) { t.Errorf("the node failed: %v", err) }
@@ -123,8 +123,8 @@ func newSite(t *testing.T, setups ...func(*node.Config)) *site {
 	return s
 }
 
-// serve puts the protocol before a service.
-func (s *site) serve(service nodetest.Service) {
+// serve mounts the protocol on a service.
+func (s *fixture) serve(service nodetest.Service) {
 	s.t.Helper()
 	p := livejournal.New(livejournal.DefaultConfig(), service)
 	config := api.DefaultConfig()
@@ -137,7 +137,7 @@ func (s *site) serve(service nodetest.Service) {
 }
 
 // send sends one request from an address.
-func (s *site) send(method, path, contentType, body string, headers ...string) (*http.Response, string) {
+func (s *fixture) send(method, path, contentType, body string, headers ...string) (*http.Response, string) {
 	s.t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.RemoteAddr = "192.0.2.1:5000"
@@ -153,15 +153,15 @@ func (s *site) send(method, path, contentType, body string, headers ...string) (
 	}
 	w := httptest.NewRecorder()
 	s.handler.ServeHTTP(w, r)
-	answer, err := io.ReadAll(w.Result().Body)
+	resp, err := io.ReadAll(w.Result().Body)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return w.Result(), string(answer)
+	return w.Result(), string(resp)
 }
 
-// flat asks in the flat protocol and reads the pairs of the answer.
-func (s *site) flat(form string, headers ...string) map[string]string {
+// flat sends a flat request and returns the response pairs.
+func (s *fixture) flat(form string, headers ...string) map[string]string {
 	s.t.Helper()
 	response, text := s.send("POST", livejournal.FlatPath, "application/x-www-form-urlencoded", form, headers...)
 	if response.StatusCode != 200 || response.Header.Get("Content-Type") != "text/plain" {
@@ -174,7 +174,7 @@ func pairs(t *testing.T, text string) map[string]string {
 	t.Helper()
 	lines := strings.Split(text, "\n")
 	if len(lines)%2 != 1 || lines[len(lines)-1] != "" {
-		t.Fatalf("the answer is not lines of pairs: %q", text)
+		t.Fatalf("the response is not lines of pairs: %q", text)
 	}
 	out := map[string]string{}
 	for i := 0; i+1 < len(lines); i += 2 {
@@ -183,14 +183,14 @@ func pairs(t *testing.T, text string) map[string]string {
 	return out
 }
 
-func (s *site) wantFail(want string, form string, headers ...string) {
+func (s *fixture) wantFail(want string, form string, headers ...string) {
 	s.t.Helper()
 	if got := s.flat(form, headers...); got["success"] != "FAIL" || got["errmsg"] != want || len(got) != 2 {
 		s.t.Errorf("%s: got %v, want FAIL and %q", form, got, want)
 	}
 }
 
-func (s *site) wantOK(form string, headers ...string) map[string]string {
+func (s *fixture) wantOK(form string, headers ...string) map[string]string {
 	s.t.Helper()
 	got := s.flat(form, headers...)
 	if got["success"] != "OK" || got["errmsg"] != "" {
@@ -199,7 +199,7 @@ func (s *site) wantOK(form string, headers ...string) map[string]string {
 	return got
 }
 
-// form spells arguments as a form.
+// form URL-encodes name and value pairs.
 func form(pairs ...string) string {
 	v := url.Values{}
 	for i := 0; i < len(pairs); i += 2 {
@@ -213,8 +213,8 @@ func hexMD5(text string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// byChallenge are the arguments of a log-in by a fresh challenge.
-func (s *site) byChallenge(password string) []string {
+// byChallenge returns the arguments for a login with a fresh challenge.
+func (s *fixture) byChallenge(password string) []string {
 	s.t.Helper()
 	challenge := s.wantOK("mode=getchallenge")["challenge"]
 	return []string{
@@ -227,22 +227,22 @@ func (s *site) byChallenge(password string) []string {
 	}
 }
 
-// generate makes a session and returns its cookie.
-func (s *site) generate(more ...string) string {
+// generate creates a session and returns its cookie.
+func (s *fixture) generate(more ...string) string {
 	s.t.Helper()
 	return s.wantOK(form(append([]string{"mode", "sessiongenerate", "user", "test", "password", password},
 		more...)...))["ljsession"]
 }
 
-// withCookie are the headers of a request by cookie.
+// withCookie returns the headers for cookie authentication.
 func withCookie(key string) []string {
 	return []string{"X-LJ-Auth", "cookie", "Cookie", "ljsession=" + key}
 }
 
 const byCookie = "mode=login&user=test&auth_method=cookie"
 
-// alive looks at a session without any use of it.
-func (s *site) alive(number uint64) (session.Session, error) {
+// peek reads a session without touching it.
+func (s *fixture) peek(number uint64) (session.Session, error) {
 	list, err := s.node.ListSessions(s.t.Context(), operator, session.Filter{User: "test"}, session.Page{})
 	if err != nil {
 		return session.Session{}, err

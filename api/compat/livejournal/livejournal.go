@@ -14,24 +14,24 @@ import (
 // Paths at which the protocol is served.
 const (
 	FlatPath    = "/interface/flat"
-	OldFlatPath = "/cgi-bin/log.cgi" // the flat protocol's first place
+	OldFlatPath = "/cgi-bin/log.cgi" // the flat protocol's original path
 	XMLRPCPath  = "/interface/xmlrpc"
 )
 
-// DefaultMaxUserName is the longest user name that LiveJournal has.
+// DefaultMaxUserName is LiveJournal's maximum user name length, in bytes.
 const DefaultMaxUserName = 15
 
-// Config of the protocol. Start from DefaultConfig.
+// Config configures the protocol. Start from DefaultConfig.
 type Config struct {
-	// Short and Long name the policies of sessions with that expiration. Users need them among theirs. Default: the
-	// presets of these names.
+	// Short and Long name the policies for sessions with that expiration. Users must be allowed these policies. Default:
+	// the presets of the same names.
 	Short, Long string
-	// MaxUserName is the longest user name that is taken, in bytes. Longer ones are for clusters whose users have them;
-	// old clients may not take them. Default 15.
+	// MaxUserName is the maximum user name length, in bytes. Raise it if the cluster has longer names; old clients may not
+	// support them. Default 15.
 	MaxUserName int
 }
 
-// DefaultConfig returns the defaults that the fields of Config name.
+// DefaultConfig returns the defaults documented on the fields of Config.
 func DefaultConfig() Config {
 	return Config{
 		Short:       session.PresetLiveJournalShort,
@@ -40,7 +40,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate tells what is wrong.
+// Validate returns the first configuration error.
 func (c Config) Validate() error {
 	if c.MaxUserName < 1 || c.MaxUserName > session.MaxUserNameBytes {
 		return session.Invalid("livejournal.maxUserName", "must be between 1 and %d", session.MaxUserNameBytes)
@@ -53,15 +53,15 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// New makes the protocol for a server to mount. The Config must be valid.
+// New returns the protocol for a server to mount. c must be valid.
 func New(c Config, service Service) protocol.Protocol {
-	d := &desk{config: c, service: service}
+	h := &handler{config: c, service: service}
 	flat := func(path string) protocol.Route {
-		// GET too: who comes with it learns that no mode was in the body.
+		// GET is accepted and returns the error that no mode was specified.
 		return protocol.Route{
 			Path:    path,
 			Methods: []string{http.MethodPost, http.MethodGet},
-			Serve:   d.serveFlat,
+			Serve:   h.serveFlat,
 			Fail:    failFlat,
 		}
 	}
@@ -69,7 +69,7 @@ func New(c Config, service Service) protocol.Protocol {
 		Name: "livejournal", Operations: modes(),
 		Routes: []protocol.Route{
 			flat(FlatPath), flat(OldFlatPath),
-			{Path: XMLRPCPath, Methods: []string{http.MethodPost}, Serve: d.serveXMLRPC, Fail: failXMLRPC},
+			{Path: XMLRPCPath, Methods: []string{http.MethodPost}, Serve: h.serveXMLRPC, Fail: failXMLRPC},
 		},
 	}
 }
@@ -78,19 +78,19 @@ func New(c Config, service Service) protocol.Protocol {
 type Service interface {
 	Login(context.Context, session.Call, session.Login) (session.Issued, error)
 	Check(context.Context, session.Call) (session.Checked, error)
-	Look(context.Context, session.Call) (session.Checked, error)
+	Peek(context.Context, session.Call) (session.Checked, error)
 	RevokeUserSessions(context.Context, session.Call, string, session.UserSessions) (session.Revoked, error)
 	Identify(context.Context, session.Call) (session.Identified, error)
 	IssueChallenge(context.Context, session.Call) (session.Challenge, error)
 }
 
-// desk answers requests, whichever of the two forms they came in.
-type desk struct {
+// handler serves requests in both forms of the protocol.
+type handler struct {
 	config  Config
 	service Service
 }
 
-// The modes of the protocol that are about who somebody is.
+// The protocol's authentication and session modes.
 const (
 	modeChallenge = "getchallenge"
 	modeLogin     = "login"
@@ -103,17 +103,17 @@ func modes() []string {
 	return []string{modeChallenge, modeLogin, modeGenerate, modeExpire, modeCheck}
 }
 
-// answer does what a request asks for, once its mode is known to be one.
-func (d *desk) answer(ctx context.Context, r *request) (reply, error) {
+// dispatch executes a request whose mode has been validated.
+func (h *handler) dispatch(ctx context.Context, r *request) (reply, error) {
 	switch r.mode {
 	case modeChallenge:
-		return d.challenge(ctx, r)
+		return h.challenge(ctx, r)
 	case modeLogin:
-		return d.login(ctx, r)
+		return h.login(ctx, r)
 	case modeGenerate:
-		return d.generate(ctx, r)
+		return h.generate(ctx, r)
 	case modeExpire:
-		return d.expire(ctx, r)
+		return h.expire(ctx, r)
 	}
-	return d.check(ctx, r)
+	return h.check(ctx, r)
 }

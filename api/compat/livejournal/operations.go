@@ -8,48 +8,49 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (d *desk) challenge(ctx context.Context, r *request) (reply, error) {
-	c, err := d.service.IssueChallenge(ctx, r.call)
+func (h *handler) challenge(ctx context.Context, r *request) (reply, error) {
+	c, err := h.service.IssueChallenge(ctx, r.call)
 	if err != nil {
 		return reply{}, err
 	}
 	return reply{
-		texts:   map[string]string{"auth_scheme": "c0", "challenge": c.Text},
+		strings: map[string]string{"auth_scheme": "c0", "challenge": c.Text},
 		numbers: map[string]int64{"server_time": c.IssuedAt.Unix(), "expire_time": c.ExpiresAt.Unix()},
 	}, nil
 }
 
-// login tells only that the user is who it says: it makes no session, in this protocol.
-func (d *desk) login(ctx context.Context, r *request) (reply, error) {
-	if err := d.identify(ctx, r); err != nil {
+// login only verifies the credentials. In this protocol it creates no session.
+func (h *handler) login(ctx context.Context, r *request) (reply, error) {
+	if err := h.authenticate(ctx, r); err != nil {
 		return reply{}, err
 	}
 	return reply{
-		texts: map[string]string{"name": r.user, "username": r.user, "fullname": r.user},
-		lists: []string{"friendgroups", "usejournals"},
+		strings: map[string]string{"name": r.user, "username": r.user, "fullname": r.user},
+		lists:   []string{"friendgroups", "usejournals"},
 	}, nil
 }
 
-// identify wants proof of who asks, and nothing else.
-func (d *desk) identify(ctx context.Context, r *request) error {
+// authenticate verifies the request's cookie or credentials.
+func (h *handler) authenticate(ctx context.Context, r *request) error {
 	if r.byCookie() {
-		_, _, err := d.cookie(ctx, r)
+		_, _, err := h.authenticateCookie(ctx, r)
 		return err
 	}
 	call, err := r.credentials()
 	if err != nil {
 		return err
 	}
-	_, err = d.service.Identify(ctx, call)
+	_, err = h.service.Identify(ctx, call)
 	return err
 }
 
-func (d *desk) generate(ctx context.Context, r *request) (reply, error) {
+func (h *handler) generate(ctx context.Context, r *request) (reply, error) {
 	if r.byCookie() {
-		if _, _, err := d.cookie(ctx, r); err != nil {
+		if _, _, err := h.authenticateCookie(ctx, r); err != nil {
 			return reply{}, err
 		}
-		return reply{}, refused(codeArguments, "a session makes no other one: send a password or a response")
+		return reply{}, reject(codeArguments,
+			"a session cannot create another session: send a password or a challenge response")
 	}
 	call, err := r.credentials()
 	if err != nil {
@@ -58,29 +59,29 @@ func (d *desk) generate(ctx context.Context, r *request) (reply, error) {
 	given := call.Credentials
 	call.Credentials = nil
 	login := session.Login{
-		User: given.User, Password: given.Password, Digest: given.Digest, Policy: d.config.Short,
-		BindAddress: r.truth("ipfixed") ||
-			r.truth("bindtoip"), // the one is documented, the other is what the servers have always read
+		User: given.User, Password: given.Password, Digest: given.Digest, Policy: h.config.Short,
+		BindAddress: r.flag("ipfixed") ||
+			r.flag("bindtoip"), // ipfixed is documented, but LiveJournal's servers read bindtoip
 	}
 	if r.args["expiration"] == "long" {
-		login.Policy = d.config.Long
+		login.Policy = h.config.Long
 	}
-	issued, err := d.service.Login(ctx, call, login)
+	issued, err := h.service.Login(ctx, call, login)
 	if err != nil {
 		return reply{}, err
 	}
-	return reply{texts: map[string]string{"ljsession": issued.Key.Reveal()}}, nil
+	return reply{strings: map[string]string{"ljsession": issued.Key.Reveal()}}, nil
 }
 
-func (d *desk) expire(ctx context.Context, r *request) (reply, error) {
+func (h *handler) expire(ctx context.Context, r *request) (reply, error) {
 	var out reply
 	call := r.call
 	if r.byCookie() {
-		key, names, err := d.cookie(ctx, r)
+		key, names, err := h.authenticateCookie(ctx, r)
 		if err != nil {
 			return reply{}, err
 		}
-		if call.Key = key; r.truth("expireall") {
+		if call.Key = key; r.flag("expireall") {
 			out.cookies = names
 		}
 	} else {
@@ -91,27 +92,26 @@ func (d *desk) expire(ctx context.Context, r *request) (reply, error) {
 	}
 	numbers := sessionNumbers(r.ids)
 	switch {
-	case r.truth("expireall"):
-		return out, d.expireAll(ctx, call, r.user)
+	case r.flag("expireall"):
+		return out, h.expireAll(ctx, call, r.user)
 	case len(numbers) == 0:
 		if r.byCookie() {
 			return out, nil
 		}
-		_, err := d.service.Identify(ctx, call) // nothing is to be done, but not by anybody
+		_, err := h.service.Identify(ctx, call) // nothing to do, but still authenticate
 		return out, err
 	}
-	_, err := d.service.RevokeUserSessions(ctx, call, r.user, session.UserSessions{Numbers: numbers})
+	_, err := h.service.RevokeUserSessions(ctx, call, r.user, session.UserSessions{Numbers: numbers})
 	return out, err
 }
 
-// expireAll ends all sessions of a user. Permanent ones are none of this protocol's.
-func (d *desk) expireAll(ctx context.Context, call session.Call, user string) error {
-	_, err := d.service.RevokeUserSessions(ctx, call, user, session.UserSessions{})
+// expireAll revokes all of a user's sessions except permanent ones, which this protocol does not manage.
+func (h *handler) expireAll(ctx context.Context, call session.Call, user string) error {
+	_, err := h.service.RevokeUserSessions(ctx, call, user, session.UserSessions{})
 	return err
 }
 
-// sessionNumbers reads what can be the number of a session. Others name none, and it is no error to expire what does
-// not exist.
+// sessionNumbers parses session numbers and skips invalid ones: expiring a nonexistent session is not an error.
 func sessionNumbers(ids []string) []uint64 {
 	var numbers []uint64
 	for _, id := range ids {
@@ -122,20 +122,20 @@ func sessionNumbers(ids []string) []uint64 {
 	return numbers
 }
 
-// check tells about the session of a cookie, or else only who asks.
-func (d *desk) check(ctx context.Context, r *request) (reply, error) {
+// check describes the cookie's session or, without a cookie, only the user.
+func (h *handler) check(ctx context.Context, r *request) (reply, error) {
 	out := reply{
-		texts:   map[string]string{"username": r.user},
+		strings: map[string]string{"username": r.user},
 		numbers: map[string]int64{"caps": 0},
 		lists:   []string{"usejournals"},
 	}
 	if !r.byCookie() {
-		return out, d.identify(ctx, r)
+		return out, h.authenticate(ctx, r)
 	}
-	key, _, err := d.cookie(ctx, r)
+	key, _, err := h.authenticateCookie(ctx, r)
 	if err != nil {
 		return reply{}, err
 	}
-	out.texts["session"] = strings.TrimPrefix(key.Reveal(), "ws:")
+	out.strings["session"] = strings.TrimPrefix(key.Reveal(), "ws:")
 	return out, nil
 }

@@ -8,27 +8,27 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// MaxArguments of a request, and values in XML-RPC.
+// MaxArguments limits the arguments of a flat request and the values of an XML-RPC call.
 const MaxArguments = 2000
 
-// request is what both forms of the protocol come to.
+// request is the common representation of flat and XML-RPC requests.
 type request struct {
 	mode    string
 	args    map[string]string
-	ids     []string // of sessions to expire, as they were sent
+	ids     []string // sessions to expire, as sent
 	user    string   // canonical
 	call    session.Call
 	headers http.Header
 }
 
-// truth tells what Perl makes of an argument: absent, empty and "0" are false.
-func (r *request) truth(name string) bool { return isTrue(r.args[name]) }
+// flag evaluates an argument as Perl does: absent, empty and "0" are false.
+func (r *request) flag(name string) bool { return isTrue(r.args[name]) }
 
 func isTrue(text string) bool { return text != "" && text != "0" }
 
 var userName = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
-// canonicalUser trims and folds a name as LiveJournal does; false when it is none.
+// canonicalUser trims and folds a name as LiveJournal does. It returns false if the name is invalid.
 func (c Config) canonicalUser(name string) (string, bool) {
 	name = strings.Trim(name, " \t\r\n\v\f")
 	if len(name) > c.MaxUserName || !userName.MatchString(name) {
@@ -37,15 +37,15 @@ func (c Config) canonicalUser(name string) (string, bool) {
 	return strings.ReplaceAll(strings.ToLower(name), "-", "_"), true
 }
 
-// reply is what both forms make an answer of. Text and numbers are told apart in XML-RPC only.
+// reply is the common representation of responses. Only XML-RPC distinguishes strings from numbers.
 type reply struct {
-	texts   map[string]string
+	strings map[string]string
 	numbers map[string]int64
-	lists   []string // names of lists, all of them empty: what a journal would fill
-	cookies []string // to be cleared
+	lists   []string // names of lists that a journal would fill; always empty
+	cookies []string // cookies to clear
 }
 
-// header has what of an answer is no body.
+// header returns the reply's HTTP headers.
 func (r reply) header() http.Header {
 	if len(r.cookies) == 0 {
 		return nil

@@ -10,11 +10,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// What a service answers, in LiveJournal's words. FAIL is FAIL, in both forms and for every mode.
-func TestFailuresOfTheService(t *testing.T) {
+// Service errors are mapped to LiveJournal errors, in both forms and for every mode.
+func TestErrors_FromService(t *testing.T) {
 	t.Parallel()
 	service := nodetest.New(t, nodetest.Options{})
-	s := &site{t: t}
+	s := &fixture{t: t}
 	s.serve(service)
 	for _, v := range []struct {
 		err  error
@@ -29,10 +29,10 @@ func TestFailuresOfTheService(t *testing.T) {
 			"policy"},
 		{&session.Error{Code: session.CodeThrottled, Message: "x"}, 402,
 			"Client error: Your IP address is temporarily banned for exceeding the login failure rate."},
-		{session.ErrLoginUserChanged(), 503, "Server error: Error obtaining necessary database lock: ask again"},
+		{session.ErrLoginUserChanged(), 503, "Server error: Error obtaining necessary database lock: try again"},
 		{&session.Error{Code: session.CodeNoQuorum, Message: "x"}, 502, "Server error: Database temporarily unavailable"},
 		{&session.Error{Code: session.CodeOutcomeUnknown, Message: "x"}, 501,
-			"Server error: Database error: it is not known whether this was done"},
+			"Server error: Database error: the outcome is unknown"},
 		{errors.New("a secret cause"), 500, "Server error: Internal server error"},
 	} {
 		service.SetHook(func(context.Context, string, session.Call) error { return v.err })

@@ -13,20 +13,20 @@ import (
 
 const methodPrefix = "LJ.XMLRPC."
 
-// serveXMLRPC answers one call of XML-RPC.
-func (d *desk) serveXMLRPC(ctx context.Context, in *protocol.Request) (protocol.Response, error) {
+// serveXMLRPC handles one XML-RPC call.
+func (h *handler) serveXMLRPC(ctx context.Context, in *protocol.Request) (protocol.Response, error) {
 	call, err := xmlrpc.Parse(in.Body, xmlrpc.Limits{Values: MaxArguments})
 	if err != nil {
-		return protocol.Response{}, refused(codeArguments, err.Error())
+		return protocol.Response{}, reject(codeArguments, err.Error())
 	}
 	mode, known := strings.CutPrefix(call.Method, methodPrefix)
 	if !known || !slices.Contains(modes(), mode) {
-		return protocol.Response{}, refused(codeMethod, "")
+		return protocol.Response{}, reject(codeMethod, "")
 	}
 	r := &request{mode: mode, call: in.Call, headers: in.Header}
-	out, err := d.called(ctx, r, call.Params)
+	out, err := h.dispatchXMLRPC(ctx, r, call.Params)
 	if err != nil {
-		return protocol.Response{}, &asked{err: err, mode: mode}
+		return protocol.Response{}, &requestError{err: err, mode: mode}
 	}
 	return protocol.Response{
 		Status: http.StatusOK, ContentType: "text/xml", Body: xmlrpc.Response(out.value()), Header: out.header(),
@@ -34,38 +34,37 @@ func (d *desk) serveXMLRPC(ctx context.Context, in *protocol.Request) (protocol.
 	}, nil
 }
 
-// called reads the one parameter and answers.
-func (d *desk) called(ctx context.Context, r *request, params []xmlrpc.Value) (reply, error) {
-	if err := r.read(params); err != nil {
+// dispatchXMLRPC parses the single parameter and dispatches the request.
+func (h *handler) dispatchXMLRPC(ctx context.Context, r *request, params []xmlrpc.Value) (reply, error) {
+	if err := r.parseParams(params); err != nil {
 		return reply{}, err
 	}
 	if r.mode == modeChallenge {
-		return d.answer(ctx, r)
+		return h.dispatch(ctx, r)
 	}
 	name, sent := r.args["username"]
 	if !sent || name == "" {
-		return reply{}, refused(codeMissing, "")
+		return reply{}, reject(codeMissing, "")
 	}
 	var ok bool
-	if r.user, ok = d.config.canonicalUser(name); !ok {
-		return reply{}, refused(codeUserName, "")
+	if r.user, ok = h.config.canonicalUser(name); !ok {
+		return reply{}, reject(codeUserName, "")
 	}
-	out, err := d.answer(ctx, r)
-	delete(out.texts, "name") // of the flat form
+	out, err := h.dispatch(ctx, r)
+	delete(out.strings, "name") // flat protocol only
 	return out, err
 }
 
-// read takes the arguments out of the parameter. Structures within it are none of what is understood here, and are
-// passed over.
-func (r *request) read(params []xmlrpc.Value) error {
+// parseParams extracts the arguments from the parameter. It ignores nested structs, which no supported mode uses.
+func (r *request) parseParams(params []xmlrpc.Value) error {
 	r.args = map[string]string{}
 	switch {
 	case len(params) > 1:
-		return refused(codeTooMany, "")
+		return reject(codeTooMany, "")
 	case len(params) == 0:
 		return nil
 	case params[0].Kind != xmlrpc.Struct:
-		return refused(codeArguments, "the parameter must be a struct")
+		return reject(codeArguments, "the parameter must be a struct")
 	}
 	for name, v := range params[0].Members {
 		switch {
@@ -79,16 +78,16 @@ func (r *request) read(params []xmlrpc.Value) error {
 			}
 		}
 	}
-	if id, single := r.args["expire"]; single { // not documented, and clear
+	if id, single := r.args["expire"]; single { // undocumented, but unambiguous
 		r.ids = append(r.ids, id)
 	}
 	return nil
 }
 
-// value makes a reply what XML-RPC has for it.
+// value converts a reply to an XML-RPC struct.
 func (r reply) value() xmlrpc.Out {
 	out := xmlrpc.Out{}
-	for name, text := range r.texts {
+	for name, text := range r.strings {
 		out[name] = text
 	}
 	for name, n := range r.numbers {
@@ -101,15 +100,15 @@ func (r reply) value() xmlrpc.Out {
 }
 
 func failXMLRPC(f protocol.Failure) protocol.Response {
-	var a *asked
+	var a *requestError
 	if !errors.As(f.Err, &a) {
-		a = &asked{}
+		a = &requestError{}
 	}
-	told := faultOf(f)
+	result := faultOf(f)
 	return protocol.Response{
-		Status:      status(f),
+		Status:      httpStatus(f),
 		ContentType: "text/xml",
-		Body:        xmlrpc.Fault(told.code, told.text),
+		Body:        xmlrpc.Fault(result.code, result.text),
 		Operation:   a.mode,
 	}
 }

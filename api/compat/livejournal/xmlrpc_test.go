@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/compat/livejournal"
 )
 
-// call is a call with one struct of strings.
+// call builds an XML-RPC call with one struct of strings.
 func call(mode string, pairs ...string) string {
 	var b strings.Builder
 	b.WriteString(
@@ -26,7 +26,7 @@ func call(mode string, pairs ...string) string {
 	return b.String()
 }
 
-func (s *site) xml(body string, headers ...string) string {
+func (s *fixture) xml(body string, headers ...string) string {
 	s.t.Helper()
 	response, text := s.send("POST", livejournal.XMLRPCPath, "text/xml", body, headers...)
 	if response.StatusCode != 200 || response.Header.Get("Content-Type") != "text/xml" {
@@ -35,7 +35,7 @@ func (s *site) xml(body string, headers ...string) string {
 	return text
 }
 
-func (s *site) wantFault(code int, text, body string, headers ...string) {
+func (s *fixture) wantFault(code int, text, body string, headers ...string) {
 	s.t.Helper()
 	want := fmt.Sprintf(
 		"<fault><value><struct><member><name>faultCode</name><value><int>%d</int></value></member><member><name>faultString</name><value><string>%s</string></value></member></struct></value></fault></methodResponse>\n",
@@ -47,7 +47,7 @@ func (s *site) wantFault(code int, text, body string, headers ...string) {
 	}
 }
 
-const answerHead = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<methodResponse><params><param><value><struct>"
+const responseHead = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<methodResponse><params><param><value><struct>"
 
 func member(text, name string) string {
 	found := regexp.MustCompile(`<member><name>` + name + `</name><value><(?:string|int)>([^<]*)</(?:string|int)></value></member>`).
@@ -60,11 +60,11 @@ func member(text, name string) string {
 
 func TestXMLRPC(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	for _, body := range []string{call("getchallenge"),
 		"<methodCall><methodName>LJ.XMLRPC.getchallenge</methodName></methodCall>"} {
 		got := s.xml(body)
-		if !strings.HasPrefix(got, answerHead) || member(got, "auth_scheme") != "c0" ||
+		if !strings.HasPrefix(got, responseHead) || member(got, "auth_scheme") != "c0" ||
 			!challengeForm.MatchString(member(got, "challenge")) ||
 			!strings.Contains(got, "<name>expire_time</name><value><int>") ||
 			!strings.Contains(got, "<name>server_time</name><value><int>") {
@@ -115,7 +115,7 @@ func TestXMLRPC(t *testing.T) {
 	}
 	ids := "<array><data><value><int>1</int></value><value>77</value><value><struct></struct></value></data></array>"
 	if got := s.xml(call("sessionexpire", "username", "test", "password", password, "expire",
-		ids)); got != answerHead+"</struct></value></param></params></methodResponse>\n" {
+		ids)); got != responseHead+"</struct></value></param></params></methodResponse>\n" {
 		t.Errorf("sessionexpire: %s", got)
 	}
 	s.wantFault(
@@ -132,14 +132,14 @@ func TestXMLRPC(t *testing.T) {
 	}
 }
 
-func TestXMLRPCFaults(t *testing.T) {
+func TestXMLRPC_Faults(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	s.wantFault(200, "Client error: Missing required argument(s)", call("login", "password", password))
 	s.wantFault(200, "Client error: Missing required argument(s)", call("login", "user", "test", "password", password))
 	s.wantFault(100, "Invalid username", call("login", "username", "a b", "password", password))
 	s.wantFault(101, "Invalid password", call("login", "username", "test", "password", "wrong"))
-	s.wantFault(101, "Invalid password", call("sessiongenerate", "username", "nobody", "password", "wrong"))
+	s.wantFault(101, "Invalid password", call("sessiongenerate", "username", "unknown", "password", "wrong"))
 	s.wantFault(201, "Client error: Unknown method", call("postevent", "username", "test", "password", password))
 	s.wantFault(201, "Client error: Unknown method", strings.Replace(call("login"), "LJ.XMLRPC.", "", 1))
 	s.wantFault(

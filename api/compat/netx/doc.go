@@ -1,6 +1,6 @@
-// Package netx speaks NetX's JSON-RPC for session keys: authenticate, setUserPreference (with which clients "tickle" a
-// session), and a few methods more, of which those that NetX does not document are named so in docs/protocols/netx.md.
+// Package netx implements NetX's JSON-RPC API for session keys: authenticate, setUserPreference (with which clients
+// "tickle" a session) and a few more methods. docs/protocols/netx.md marks those that NetX does not document.
 //
-// It is JSON-RPC 2.0 with NetX's exceptions: positional parameters only, no batches. It knows the sessions of the
-// policy "netx" and no others.
+// The protocol is JSON-RPC 2.0 with NetX's restrictions: positional parameters only, no batches. It sees only sessions
+// of the policy "netx".
 package netx

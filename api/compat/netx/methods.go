@@ -13,62 +13,64 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// notAuthenticated is what authenticate answers to every failure.
+// notAuthenticated is the result of authenticate for every failure.
 const notAuthenticated = "-1"
 
-// tickleTime is the preference that is none: setting it says "keep this session alive", whatever the value.
+// tickleTime is a pseudo-preference: setting it to any value keeps the session alive.
 const tickleTime = "TickleTime"
 
-// call is one request on its way.
+// call is one request in progress.
 type call struct {
 	*handler
 	ctx context.Context
 	session.Call
 	request *request
 
-	texts []string // the parameters that are strings, in their order
-	bean  bean     // the last parameter of a method that takes one
-	told  error    // the failure that the result tells of
+	args    []string // the string parameters, in order
+	bean    bean     // the last parameter of a method that takes one
+	softErr error    // a failure reported through the result
 }
 
 // bean is NetX's LabelValueBean.
 type bean struct{ label, value string }
 
-// method is one that can be called.
+// method describes a JSON-RPC method.
 type method struct {
-	texts       int // how many strings it takes, the session key first
-	takesBean   bool
-	needsAnswer bool // it does nothing for who does not wait for the answer
-	signature   string
-	run         func(c *call) (any, error)
+	numStrings    int // number of string parameters; the session key is first
+	takesBean     bool
+	needsResponse bool // useless as a notification
+	signature     string
+	run           func(c *call) (any, error)
 }
 
 func methods() map[string]method {
 	return map[string]method{
-		"authenticate": {texts: 2, needsAnswer: true, signature: "authenticate(login, password)", run: authenticate},
+		"authenticate": {numStrings: 2, needsResponse: true, signature: "authenticate(login, password)", run: authenticate},
 		"setUserPreference": {
-			texts:     1,
-			takesBean: true,
-			signature: "setUserPreference(sessionKey, {label, value})",
-			run:       setUserPreference,
+			numStrings: 1,
+			takesBean:  true,
+			signature:  "setUserPreference(sessionKey, {label, value})",
+			run:        setUserPreference,
 		},
 		"getUserPreference": {
-			texts:       2,
-			needsAnswer: true,
-			signature:   "getUserPreference(sessionKey, label)",
-			run:         getUserPreference,
+			numStrings:    2,
+			needsResponse: true,
+			signature:     "getUserPreference(sessionKey, label)",
+			run:           getUserPreference,
 		},
-		"validateSession": {texts: 1, signature: "validateSession(sessionKey)", run: validateSession},
-		"getSessionState": {texts: 1, needsAnswer: true, signature: "getSessionState(sessionKey)", run: getSessionState},
-		"closeSession":    {texts: 1, signature: "closeSession(sessionKey)", run: closeSession},
+		"validateSession": {numStrings: 1, signature: "validateSession(sessionKey)", run: validateSession},
+		"getSessionState": {
+			numStrings: 1, needsResponse: true, signature: "getSessionState(sessionKey)", run: getSessionState,
+		},
+		"closeSession": {numStrings: 1, signature: "closeSession(sessionKey)", run: closeSession},
 	}
 }
 
 func methodNames() []string { return slices.Sorted(maps.Keys(methods())) }
 
-// bind takes the parameters that a method has.
+// bind parses the request's parameters for method m.
 func (c *call) bind(m method) error {
-	wrong := func(cause error) error {
+	paramsError := func(cause error) error {
 		text := "the parameters are " + m.signature
 		if cause != nil {
 			text += ": " + cause.Error()
@@ -76,29 +78,29 @@ func (c *call) bind(m method) error {
 		return &rpcError{codeParams, errInvalid(text)}
 	}
 	params := c.request.params
-	want := m.texts
+	want := m.numStrings
 	if m.takesBean {
 		want++
 	}
 	if len(params) != want {
-		return wrong(nil)
+		return paramsError(nil)
 	}
-	for _, p := range params[:m.texts] {
+	for _, p := range params[:m.numStrings] {
 		text, err := p.Text()
 		if err != nil {
-			return wrong(err)
+			return paramsError(err)
 		}
-		c.texts = append(c.texts, text)
+		c.args = append(c.args, text)
 	}
 	if m.takesBean {
-		if err := c.bean.take(params[m.texts]); err != nil {
-			return wrong(err)
+		if err := c.bean.parse(params[m.numStrings]); err != nil {
+			return paramsError(err)
 		}
 	}
 	return nil
 }
 
-func (b *bean) take(v *jsonbody.Value) error {
+func (b *bean) parse(v *jsonbody.Value) error {
 	labelled := false
 	err := v.Object(func(name string, v *jsonbody.Value) (err error) {
 		switch name {
@@ -120,88 +122,90 @@ func (b *bean) take(v *jsonbody.Value) error {
 	return err
 }
 
-// authenticate answers every failure alike, as NetX does; the log has the reason.
+// authenticate returns the same result for every failure, as NetX does. The log has the cause.
 func authenticate(c *call) (any, error) {
 	var issued session.Issued
-	issued, c.told = c.service.Login(
+	issued, c.softErr = c.service.Login(
 		c.ctx,
 		c.Call,
-		session.Login{User: c.texts[0], Password: c.texts[1], Policy: session.PresetNetX},
+		session.Login{User: c.args[0], Password: c.args[1], Policy: session.PresetNetX},
 	)
 	key := notAuthenticated
-	if c.told == nil {
+	if c.softErr == nil {
 		key = issued.Key.Reveal()
 	}
 	return key, nil
 }
 
-// setUserPreference is a tickle, whichever the preference: it moves the timer of use and never the one of inactivity.
+// setUserPreference tickles the session for any preference: it resets the idle timeout, never the inactivity timeout.
 func setUserPreference(c *call) (any, error) {
-	_, err := c.open()
+	_, err := c.peek()
 	if err == nil && c.bean.label == tickleTime {
 		_, err = c.service.Touch(c.ctx, c.Call)
 	} else if err == nil {
-		_, err = c.service.PatchPreferences(c.ctx, c.Call, session.AttributePatch{c.bean.label: encoded(c.bean.value)})
+		_, err = c.service.PatchPreferences(c.ctx, c.Call, session.AttributePatch{c.bean.label: mustEncode(c.bean.value)})
 	}
-	c.told = err
+	c.softErr = err
 	return err == nil, nil
 }
 
-// shownPreference is what getUserPreference answers.
-type shownPreference struct {
+// preferenceResult is the result of getUserPreference.
+type preferenceResult struct {
 	Label string  `json:"label"`
 	Value *string `json:"value"` // nil = never set
 }
 
 func getUserPreference(c *call) (any, error) {
-	if _, err := c.open(); err != nil {
+	if _, err := c.peek(); err != nil {
 		return nil, err
 	}
 	preferences, err := c.service.Preferences(c.ctx, c.Call)
 	if err != nil {
 		return nil, err
 	}
-	shown := shownPreference{Label: c.texts[1]}
-	if raw, found := preferences.Values[shown.Label]; found {
+	result := preferenceResult{Label: c.args[1]}
+	if raw, found := preferences.Values[result.Label]; found {
 		var value string
 		if err := json.Unmarshal(raw, &value); err == nil {
-			shown.Value = &value
+			result.Value = &value
 		}
 	}
-	return shown, nil
+	return result, nil
 }
 
 func validateSession(c *call) (any, error) {
-	_, err := c.open()
+	_, err := c.peek()
 	if err == nil {
 		_, err = c.service.Check(c.ctx, c.Call)
 	}
 	if session.CodeOf(err) == session.CodeUnauthenticated {
-		c.told = err
+		c.softErr = err
 		return false, nil
 	}
 	return true, err
 }
 
-// state of a session, seen without using it.
-type state struct {
+// sessionState is the result of getSessionState, which does not touch the session.
+type sessionState struct {
 	User      string `json:"user"`
-	Prompt    bool   `json:"prompt"`    // the user should be asked to stay
+	Prompt    bool   `json:"prompt"`    // the client should prompt the user to stay logged in
 	ExpiresAt string `json:"expiresAt"` // RFC 3339
 }
 
 func getSessionState(c *call) (any, error) {
-	checked, err := c.open()
+	checked, err := c.peek()
 	if err != nil {
 		return nil, err
 	}
-	return state{User: checked.User, Prompt: checked.Prompt, ExpiresAt: checked.ExpiresAt.UTC().Format(time.RFC3339)}, nil
+	return sessionState{
+		User: checked.User, Prompt: checked.Prompt, ExpiresAt: checked.ExpiresAt.UTC().Format(time.RFC3339),
+	}, nil
 }
 
-// closeSession ends the session even where its key opens nothing because it came from a wrong address: what has been
-// said to be over is over everywhere.
+// closeSession revokes the session even if the key fails its address binding: a logout must take effect from any
+// address.
 func closeSession(c *call) (any, error) {
-	checked, err := c.open()
+	checked, err := c.peek()
 	unknown := session.CodeOf(err) == session.CodeUnauthenticated
 	if err != nil && !unknown {
 		return nil, err
@@ -213,15 +217,15 @@ func closeSession(c *call) (any, error) {
 	return true, err
 }
 
-// open finds the session of the first parameter without using it; what follows does. Other protocols' sessions are none
-// here; they come with the error.
-func (c *call) open() (session.Checked, error) {
-	key, err := session.ParseKey(c.texts[0])
+// peek looks up the session of the first parameter without touching it. Other protocols' sessions count as
+// unauthenticated, but are returned with the error.
+func (c *call) peek() (session.Checked, error) {
+	key, err := session.ParseKey(c.args[0])
 	if err != nil {
 		return session.Checked{}, err
 	}
 	c.Key = key
-	checked, err := c.service.Look(c.ctx, c.Call)
+	checked, err := c.service.Peek(c.ctx, c.Call)
 	if err == nil && checked.Policy != session.PresetNetX {
 		err = session.ErrUnauthenticated()
 	}

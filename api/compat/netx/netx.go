@@ -8,13 +8,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Name of the protocol, as metrics and the log have it.
+// Name is the protocol name in metrics and logs.
 const Name = "netx"
 
-// DefaultPath of the endpoint. NetX does not document its own.
+// DefaultPath is the default endpoint path. NetX does not document its path.
 const DefaultPath = "/x7/json"
 
-// The limits of this protocol, beside those of sessions and preferences.
+// Limits of this protocol, in addition to those of sessions and preferences.
 const (
 	MaxParams  = 16
 	MaxIDBytes = 256
@@ -25,7 +25,7 @@ type Service interface {
 	Login(context.Context, session.Call, session.Login) (session.Issued, error)
 	Logout(context.Context, session.Call) (session.Meta, error)
 	Check(context.Context, session.Call) (session.Checked, error)
-	Look(context.Context, session.Call) (session.Checked, error)
+	Peek(context.Context, session.Call) (session.Checked, error)
 	Touch(context.Context, session.Call) (session.Checked, error)
 	// Preferences are what the called session's user has chosen for itself, in whichever session; reading them is a use.
 	Preferences(context.Context, session.Call) (session.Preferences, error)
@@ -33,10 +33,10 @@ type Service interface {
 	PatchPreferences(context.Context, session.Call, session.AttributePatch) (session.Checked, error)
 }
 
-// handler answers for one node. It holds no state of its own.
+// handler serves one node. It is stateless.
 type handler struct{ service Service }
 
-// New returns the protocol at path before service.
+// New returns the protocol, served at path and backed by service.
 func New(path string, service Service) protocol.Protocol {
 	r := &handler{service: service}
 	return protocol.Protocol{
@@ -54,14 +54,14 @@ func (r *handler) serve(ctx context.Context, hr *protocol.Request) (protocol.Res
 	switch {
 	case !known:
 		err = errNoMethod()
-	case request.notification && m.needsAnswer:
-		return request.succeed(nil, nil), nil // what nobody hears of is not begun
+	case request.notification && m.needsResponse:
+		return request.succeed(nil, nil), nil // skip work whose result would be discarded
 	default:
 		c := &call{handler: r, ctx: ctx, Call: hr.Call, request: request}
 		var result any
 		if err = c.bind(m); err == nil {
 			if result, err = m.run(c); err == nil {
-				return request.succeed(result, c.told), nil
+				return request.succeed(result, c.softErr), nil
 			}
 		}
 	}

@@ -23,19 +23,19 @@ import (
 
 const password = "correct horse battery staple"
 
-// house is an API that speaks NetX before a service in memory.
-type house struct {
+// fixture is an API with the NetX protocol, backed by an in-memory service.
+type fixture struct {
 	t       *testing.T
 	service *nodetest.Server
 	server  *api.Server
 	log     *logBuffer
-	foreign session.Key // of a session under another policy
+	foreign session.Key // a session under another policy
 }
 
-func newHouse(t *testing.T) *house {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	preset, _ := session.Preset(session.PresetNetX)
-	h := &house{t: t, service: nodetest.New(t, nodetest.Options{Policies: []session.Policy{preset}}), log: &logBuffer{}}
+	h := &fixture{t: t, service: nodetest.New(t, nodetest.Options{Policies: []session.Policy{preset}}), log: &logBuffer{}}
 	h.foreign = h.service.AddUser(t, "ada", password, session.RoleUser)
 	h.service.AddUser(t, "bob", password, session.RoleUser)
 	config := api.DefaultConfig()
@@ -49,7 +49,7 @@ func newHouse(t *testing.T) *house {
 	return h
 }
 
-func (h *house) post(body string) (int, string) {
+func (h *fixture) post(body string) (int, string) {
 	h.t.Helper()
 	w := httptest.NewRecorder()
 	h.server.Handler(false).ServeHTTP(w, httptest.NewRequest("POST", netx.DefaultPath, strings.NewReader(body)))
@@ -59,8 +59,8 @@ func (h *house) post(body string) (int, string) {
 	return w.Code, w.Body.String()
 }
 
-// call sends a method with its parameters and returns the answer's result as it stands.
-func (h *house) call(method string, params ...any) string {
+// call invokes a method and returns the raw result.
+func (h *fixture) call(method string, params ...any) string {
 	h.t.Helper()
 	body, err := json.Marshal(
 		map[string]any{"jsonrpc": "2.0", "id": "1", "method": method, "params": params, "dataContext": "json"},
@@ -69,21 +69,21 @@ func (h *house) call(method string, params ...any) string {
 		h.t.Fatal(err)
 	}
 	_, text := h.post(string(body))
-	var answer struct {
+	var resp struct {
 		ID     string
 		Result json.RawMessage
 		Error  json.RawMessage
 	}
-	if err := json.Unmarshal([]byte(text), &answer); err != nil || answer.ID != "1" {
+	if err := json.Unmarshal([]byte(text), &resp); err != nil || resp.ID != "1" {
 		h.t.Fatalf("%s: %v: %s", method, err, text)
 	}
-	if answer.Error != nil {
-		return string(answer.Error)
+	if resp.Error != nil {
+		return string(resp.Error)
 	}
-	return string(answer.Result)
+	return string(resp.Result)
 }
 
-func (h *house) login(user string) string {
+func (h *fixture) login(user string) string {
 	h.t.Helper()
 	var key string
 	if err := json.Unmarshal([]byte(h.call("authenticate", user, password)), &key); err != nil || len(key) < 20 {
@@ -97,10 +97,10 @@ type bean struct {
 	Value any    `json:"value"`
 }
 
-// TestDocumentedAnswers: NetX's examples, byte for byte.
-func TestDocumentedAnswers(t *testing.T) {
+// Responses match NetX's examples byte for byte.
+func TestResponses_MatchNetXDocs(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	status, text := h.post(
 		`{"id":"1","method":"authenticate","params":["ada","` + password + `"],"dataContext":"json","jsonrpc":"2.0"}`,
 	)
@@ -127,10 +127,10 @@ func TestDocumentedAnswers(t *testing.T) {
 	}
 }
 
-// TestEveryFailureToAuthenticateIsMinusOne, of the string's kind, whatever the reason.
-func TestEveryFailureToAuthenticateIsMinusOne(t *testing.T) {
+// The result is the string "-1", whatever the cause.
+func TestAuthenticate_FailuresReturnMinusOne(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, params := range [][]any{{"ada", "wrong"}, {"eve", password}, {"ada", ""}, {"", ""}, {"", password},
 		{strings.Repeat("x", 200), "x"}, {"ada", strings.Repeat("x", 2000)}} {
 		if got := h.call("authenticate", params...); got != `"-1"` {
@@ -144,14 +144,14 @@ func TestEveryFailureToAuthenticateIsMinusOne(t *testing.T) {
 			t.Errorf("%s: got %s", code, got)
 		}
 		if !strings.Contains(h.log.String(), `"code":"`+string(code)+`"`) {
-			t.Errorf("the log does not tell of %s", code)
+			t.Errorf("the log does not record %s", code)
 		}
 	}
 }
 
 func TestPreferences(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	first, second, bob := h.login("ada"), h.login("ada"), h.login("bob")
 	steps := []struct {
 		method string
@@ -183,7 +183,7 @@ func TestPreferences(t *testing.T) {
 
 func TestSessions(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	key := h.login("ada")
 	if got := h.call("getSessionState", key); got != `{"user":"ada","prompt":false,"expiresAt":"2026-01-02T03:34:05Z"}` {
 		t.Errorf("state: got %s", got)
@@ -199,7 +199,7 @@ func TestSessions(t *testing.T) {
 			t.Errorf("close %.5q: got %s", dead, got)
 		}
 	}
-	if !h.service.Opens(h.foreign) {
+	if !h.service.HasSession(h.foreign) {
 		t.Error("another protocol's session was used or closed")
 	}
 	for range 2 {
@@ -212,12 +212,12 @@ func TestSessions(t *testing.T) {
 	}
 }
 
-// TestNotifications are carried out and not answered, and what would be of no use to anybody is not begun.
+// Notifications are executed without a response; those that only return data are skipped.
 func TestNotifications(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	key := h.login("ada")
-	live := h.service.Live()
+	live := h.service.SessionCount()
 	for _, body := range []string{
 		`{"jsonrpc":"2.0","method":"authenticate","params":["ada","` + password + `"]}`,
 		`{"jsonrpc":"2.0","method":"getUserPreference","params":["` + key + `","a"]}`,
@@ -229,19 +229,19 @@ func TestNotifications(t *testing.T) {
 			t.Errorf("%s: got %d %q, want nothing", body, status, got)
 		}
 	}
-	if got := h.service.Live(); got != live {
+	if got := h.service.SessionCount(); got != live {
 		t.Errorf("%d sessions live, want %d", got, live)
 	}
 	if status, _ := h.post(`{"jsonrpc":"2.0","method":"closeSession","params":["` + key + `"]}`); status != 204 ||
-		h.service.Live() != live-1 {
+		h.service.SessionCount() != live-1 {
 		t.Errorf("the session was not closed: %d", status)
 	}
 }
 
-// TestBadInput: what clients get wrong, and what they are told.
+// Invalid requests get the expected errors.
 func TestBadInput(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, test := range []struct{ name, body, want string }{
 		{"nothing", "", `{"id":null,"error":{"code":-32700`},
 		{"no JSON", "hello", `-32700`},
@@ -250,7 +250,7 @@ func TestBadInput(t *testing.T) {
 		{"twice", `{"jsonrpc":"2.0","id":1,"id":2,"method":"validateSession","params":["x"]}`, `-32700`},
 		{"wrong UTF-8", "{\"jsonrpc\":\"2.0\",\"method\":\"\xff\"}", `-32700`},
 		{"deep", `{"jsonrpc":"2.0","id":1,"params":` + strings.Repeat("[", 100) + strings.Repeat("]", 100) + `}`, `-32700`},
-		{"a batch", ` [{"jsonrpc":"2.0","id":1,"method":"validateSession","params":["x"]}]`, `{"id":null,"error":{"code":-32600,"message":"batches are not taken`},
+		{"a batch", ` [{"jsonrpc":"2.0","id":1,"method":"validateSession","params":["x"]}]`, `{"id":null,"error":{"code":-32600,"message":"batches are not supported`},
 		{"an empty batch", `[]`, `-32600`},
 		{"a number", `1`, `-32700`},
 		{"no version", `{"id":1,"method":"validateSession","params":["x"]}`, `{"id":1,"error":{"code":-32600`},
@@ -297,9 +297,9 @@ func TestBadInput(t *testing.T) {
 	}
 }
 
-func TestFailuresOfTheService(t *testing.T) {
+func TestErrors_FromService(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	key := h.login("ada")
 	for code, want := range map[session.Code]string{
 		session.CodeNoQuorum: "-32004", session.CodeOutcomeUnknown: "-32005", session.CodeTooLarge: "-32003",
@@ -315,15 +315,15 @@ func TestFailuresOfTheService(t *testing.T) {
 			t.Errorf("%s: set: got %s, want false", code, got)
 		}
 		if got := h.call("validateSession", key); code != session.CodeUnauthenticated && !strings.Contains(got, want) {
-			t.Errorf("%s: validate: got %s: not to know is not to say no", code, got)
+			t.Errorf("%s: validate: got %s: an unknown result must not be reported as false", code, got)
 		}
 	}
 }
 
-// TestOthersClient: a JSON-RPC client of other people's making finds what it expects.
-func TestOthersClient(t *testing.T) {
+// A third-party JSON-RPC client works with the protocol.
+func TestJSONRPC_ThirdPartyClient(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	server := httptest.NewServer(h.server.Handler(false))
 	defer server.Close()
 	client := jrpc2.NewClient(jhttp.NewChannel(server.URL+netx.DefaultPath, nil), nil)
@@ -351,7 +351,7 @@ func TestOthersClient(t *testing.T) {
 	if err := client.Notify(ctx, "closeSession", []any{key}); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); ; { // the client does not wait for what it notifies of
+	for deadline := time.Now().Add(time.Minute); ; { // the client does not wait for notifications
 		if err := call("validateSession", &done, key); err != nil {
 			t.Fatal(err)
 		}
@@ -372,9 +372,9 @@ func TestOthersClient(t *testing.T) {
 	}
 }
 
-func TestNothingSecretIsLogged(t *testing.T) {
+func TestLog_OmitsSecrets(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	key := h.login("ada")
 	for _, body := range []string{
 		`{"jsonrpc":"2.0","id":"` + key + `","method":"` + key + `","params":["` + key + `"]}`,
@@ -391,12 +391,12 @@ func TestNothingSecretIsLogged(t *testing.T) {
 	}
 	if !strings.Contains(h.log.String(), `"operation":"validateSession"`) ||
 		!strings.Contains(h.log.String(), `"operation":"other"`) {
-		t.Error("the log does not tell of operations")
+		t.Error("the log does not record operations")
 	}
 }
 
-// FuzzRequests: no body makes the protocol panic or answer something else than JSON-RPC, and none makes it hold much
-// more than the body.
+// FuzzRequests checks that no body causes a panic, a response that is not JSON-RPC, or memory use far beyond the body's
+// size.
 func FuzzRequests(f *testing.F) {
 	for _, seed := range []string{
 		`{"id":"1","method":"authenticate","params":["ada","correct horse battery staple"],"dataContext":"json","jsonrpc":"2.0"}`,
@@ -407,25 +407,25 @@ func FuzzRequests(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		h := newHouse(t)
+		h := newFixture(t)
 		status, got := h.post(string(body))
 		if status == 204 && got == "" {
 			return
 		}
-		var answer struct {
+		var resp struct {
 			JSONRPC string
 			ID      json.RawMessage
 			Result  json.RawMessage
 			Error   *struct{ Code int }
 		}
-		if err := json.Unmarshal([]byte(got), &answer); err != nil || answer.JSONRPC != "2.0" || len(answer.ID) == 0 {
+		if err := json.Unmarshal([]byte(got), &resp); err != nil || resp.JSONRPC != "2.0" || len(resp.ID) == 0 {
 			t.Fatalf("got %d %s, %v", status, got, err)
 		}
-		if (answer.Error == nil) == (answer.Result == nil) || answer.Error != nil && answer.Error.Code == -32603 {
+		if (resp.Error == nil) == (resp.Result == nil) || resp.Error != nil && resp.Error.Code == -32603 {
 			t.Errorf("got %d %s", status, got)
 		}
 		if len(got) > 4<<10+6*len(body) {
-			t.Errorf("%d bytes were answered to %d", len(got), len(body))
+			t.Errorf("got a response of %d bytes to a request of %d", len(got), len(body))
 		}
 	})
 }

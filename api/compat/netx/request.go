@@ -11,8 +11,8 @@ import (
 
 // request is one JSON-RPC request.
 type request struct {
-	id           json.RawMessage // as it came; null when it is not known
-	notification bool            // it came without id: nobody waits for an answer
+	id           json.RawMessage // verbatim; null if unknown
+	notification bool            // the request has no id and gets no response
 	method       string
 	params       []*jsonbody.Value
 }
@@ -26,17 +26,17 @@ type rpcError struct {
 func (e *rpcError) Error() string { return e.err.Error() }
 func (e *rpcError) Unwrap() error { return e.err }
 
-// parseRequest reads a request. With an error it returns what it has understood until then, so that the answer can name
+// parseRequest parses a request. On error it also returns the members parsed so far, so that the response can identify
 // the request.
 func parseRequest(body []byte) (*request, error) {
 	r := &request{id: json.RawMessage("null"), notification: true}
 	if trimmed := bytes.TrimLeft(body, " \t\r\n"); len(trimmed) > 0 && trimmed[0] == '[' {
-		return r, invalidRequest("batches are not taken: send one request at a time")
+		return r, invalidRequest("batches are not supported: send one request at a time")
 	}
-	var wrong error // in the request's form: told when all of it has been read, id included
+	var firstErr error // reported after the whole request is read, so that the id is known
 	note := func(err error) {
-		if wrong == nil {
-			wrong = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
 	version := ""
@@ -49,16 +49,16 @@ func parseRequest(body []byte) (*request, error) {
 				note(invalidRequest("method must be a string that is not empty"))
 			}
 		case "id":
-			note(r.takeID(v))
+			note(r.parseID(v))
 		case "params":
-			note(r.takeParams(v))
+			note(r.parseParams(v))
 		case "dataContext":
 			if textOf(v) != "json" {
 				note(invalidRequest(`dataContext, where it is given, must be "json"`))
 			}
 		default:
-			if wrong == nil { // one error is enough for many members
-				wrong = invalidRequest("a request has jsonrpc, method, params, id and dataContext, no other member")
+			if firstErr == nil { // one error is enough
+				firstErr = invalidRequest("a request has jsonrpc, method, params, id and dataContext, no other member")
 			}
 		}
 		return nil
@@ -67,11 +67,11 @@ func parseRequest(body []byte) (*request, error) {
 	case err != nil:
 		return r, &rpcError{codeParse, err}
 	case version != "2.0":
-		wrong = invalidRequest(`jsonrpc must be "2.0"`)
-	case wrong == nil && r.method == "":
-		wrong = invalidRequest("method is missing")
+		firstErr = invalidRequest(`jsonrpc must be "2.0"`)
+	case firstErr == nil && r.method == "":
+		firstErr = invalidRequest("method is missing")
 	}
-	return r, wrong
+	return r, firstErr
 }
 
 func textOf(v *jsonbody.Value) string {
@@ -82,7 +82,7 @@ func textOf(v *jsonbody.Value) string {
 	return text
 }
 
-func (r *request) takeID(v *jsonbody.Value) error {
+func (r *request) parseID(v *jsonbody.Value) error {
 	r.notification = false
 	switch v.Kind() {
 	case jsontext.KindString, jsontext.KindNumber, jsontext.KindNull:
@@ -100,7 +100,7 @@ func (r *request) takeID(v *jsonbody.Value) error {
 	return nil
 }
 
-func (r *request) takeParams(v *jsonbody.Value) error {
+func (r *request) parseParams(v *jsonbody.Value) error {
 	if v.Kind() == jsontext.KindBeginObject {
 		return &rpcError{codeParams, errInvalid("parameters go by their position, in an array")}
 	}

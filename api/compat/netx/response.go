@@ -19,16 +19,16 @@ const (
 	codeInternal = -32603
 )
 
-// Ours, of those that JSON-RPC leaves to servers.
+// Our codes, from the range that JSON-RPC reserves for servers.
 const (
-	codeKey         = -32001 // the session key is not valid, whatever the reason
+	codeKey         = -32001 // the session key is invalid, for any reason
 	codeForbidden   = -32002
-	codeLimit       = -32003 // a limit of preferences or sessions, or too many attempts
-	codeUnavailable = -32004 // certainly not done
-	codeUnknown     = -32005 // may have been done
+	codeLimit       = -32003 // a preference or session limit, or throttling
+	codeUnavailable = -32004 // definitely not applied
+	codeUnknown     = -32005 // may have been applied
 )
 
-// failure is an error and what is known of the request that met it.
+// failure is an error together with the request that caused it.
 type failure struct {
 	request *request
 	err     error
@@ -47,7 +47,7 @@ func errNoMethod() error {
 	return &rpcError{codeMethod, &session.Error{Code: session.CodeNotFound, Message: "there is no such method here"}}
 }
 
-// reply is every answer, in the order of NetX's examples.
+// reply is the body of every response, in the member order of NetX's examples.
 type reply struct {
 	ID      json.RawMessage `json:"id"`
 	Result  json.RawMessage `json:"result,omitempty"`
@@ -61,24 +61,24 @@ type errorObject struct {
 	Data    errorData `json:"data"`
 }
 
-// errorData has the word that REST uses for the failure.
+// errorData carries the REST error code.
 type errorData struct {
 	Code session.Code `json:"code"`
 }
 
-// succeed answers with a result; told is a failure that the result tells of in NetX's way.
-func (r *request) succeed(result any, told error) protocol.Response {
+// succeed responds with a result. softErr is a failure that NetX reports through the result instead of an error.
+func (r *request) succeed(result any, softErr error) protocol.Response {
 	var response protocol.Response
 	if r.notification {
 		response = protocol.Response{Status: http.StatusNoContent, Operation: r.method}
 	} else {
-		response = r.respond(reply{Result: encoded(result)})
+		response = r.respond(reply{Result: mustEncode(result)})
 	}
-	response.Err = told
+	response.Err = softErr
 	return response
 }
 
-// fail tells a failure. f.Err says of which request, when one was understood.
+// fail renders an error. f.Err carries the request if it was parsed.
 func fail(f protocol.Failure) protocol.Response {
 	r := &request{id: json.RawMessage("null")}
 	var known *failure
@@ -89,11 +89,11 @@ func fail(f protocol.Failure) protocol.Response {
 	if r.notification && code != codeParse && code != codeRequest {
 		return r.succeed(nil, nil)
 	}
-	text := f.Shown.Message
-	if f.Shown.Field != "" {
-		text = f.Shown.Field + ": " + text
+	text := f.Public.Message
+	if f.Public.Field != "" {
+		text = f.Public.Field + ": " + text
 	}
-	response := r.respond(reply{Error: &errorObject{Code: code, Message: text, Data: errorData{f.Shown.Code}}})
+	response := r.respond(reply{Error: &errorObject{Code: code, Message: text, Data: errorData{f.Public.Code}}})
 	if f.Status == http.StatusMethodNotAllowed || f.Status == http.StatusRequestEntityTooLarge ||
 		f.Status == http.StatusUnsupportedMediaType {
 		response.Status = f.Status
@@ -101,13 +101,13 @@ func fail(f protocol.Failure) protocol.Response {
 	return response
 }
 
-// codeOf finds the number for a failure.
+// codeOf returns the JSON-RPC code of a failure.
 func codeOf(f protocol.Failure) int {
 	var prescribed *rpcError
 	if errors.As(f.Err, &prescribed) {
 		return prescribed.code
 	}
-	switch f.Shown.Code {
+	switch f.Public.Code {
 	case session.CodeUnauthenticated:
 		return codeKey
 	case session.CodeForbidden:
@@ -124,18 +124,18 @@ func codeOf(f protocol.Failure) int {
 	return codeRequest
 }
 
-func (r *request) respond(answer reply) protocol.Response {
-	answer.ID, answer.JSONRPC = r.id, "2.0"
+func (r *request) respond(resp reply) protocol.Response {
+	resp.ID, resp.JSONRPC = r.id, "2.0"
 	return protocol.Response{
 		Status:      http.StatusOK,
 		ContentType: "application/json",
-		Body:        encoded(answer),
+		Body:        mustEncode(resp),
 		Operation:   r.method,
 	}
 }
 
-// encoded writes what nothing can fail to be written of.
-func encoded(v any) json.RawMessage {
+// mustEncode marshals a value that cannot fail to encode.
+func mustEncode(v any) json.RawMessage {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetEscapeHTML(false)

@@ -1,32 +1,32 @@
-// Everything works without this. It searches while one types, refreshes what changes, and asks in place.
+// The console works without this script. It adds search-as-you-type, live refresh and confirmation dialogs.
 document.documentElement.classList.add("scripted")
 const live = document.getElementById("live")
 const dialog = document.querySelector("dialog")
 
-const noAnswer = `<h1 id="ask">No answer</h1><p role="alert">This server does not answer.</p>
+const noResponse = `<h1 id="ask">No response</h1><p role="alert">This server is unreachable.</p>
 <p class="buttons"><a class="button" data-close href="">Try again</a></p>`
 
-// part asks an address for what changes on its page. null: another page has to be shown, which is under way.
+// part fetches the dynamic part of a page. It returns null if the whole page is being reloaded instead.
 async function part(address, why, options = {}) {
-  const answer = await fetch(address, {...options, headers: {"Console-Part": why}})
-    .catch(() => new Response(noAnswer, {status: 504}))
-  if (answer.status !== 401) return answer
-  location.reload() // leads to the log-in page
+  const response = await fetch(address, {...options, headers: {"Console-Part": why}})
+    .catch(() => new Response(noResponse, {status: 504}))
+  if (response.status !== 401) return response
+  location.reload() // redirects to the login page
   return null
 }
 
-// show puts a part in its place, and the keyboard back to where it was.
-function show(place, text) {
-  if (place.shown === text) return
-  const at = place.contains(document.activeElement) && document.activeElement.getAttribute("href")
-  place.innerHTML = place.shown = text
-  if (at) place.querySelector(`a[href="${CSS.escape(at)}"]`)?.focus()
-  localTimes(place)
+// show replaces an element's content and restores the keyboard focus.
+function show(element, text) {
+  if (element.shown === text) return
+  const at = element.contains(document.activeElement) && document.activeElement.getAttribute("href")
+  element.innerHTML = element.shown = text
+  if (at) element.querySelector(`a[href="${CSS.escape(at)}"]`)?.focus()
+  localTimes(element)
 }
 
-// localTimes tells times by the reader's clock.
-function localTimes(place) {
-  for (const time of place.querySelectorAll("time")) {
+// localTimes converts times to the browser's time zone.
+function localTimes(element) {
+  for (const time of element.querySelectorAll("time")) {
     const at = new Date(time.dateTime)
     time.title = at.toLocaleString()
     if (time.dataset.as === "clock") time.textContent = at.toLocaleTimeString([], {hour: "2-digit", minute: "2-digit"})
@@ -34,24 +34,24 @@ function localTimes(place) {
   }
 }
 
-// tellAge says how old the page is while nothing newer can be had.
+// showAge displays the page's age while refreshes fail.
 const stale = document.getElementById("stale")
 let shownAt = new Date()
-function tellAge(isNew) {
+function showAge(isNew) {
   if (isNew) shownAt = new Date()
-  else if (stale.hidden) stale.textContent = `No answer since ${shownAt.toLocaleTimeString()}. What you see is from then.`
+  else if (stale.hidden) stale.textContent = `No response since ${shownAt.toLocaleTimeString()}. This page may be out of date.`
   stale.hidden = isNew
 }
 
-let asked = 0 // the newest question; later answers to earlier ones are dropped
+let latest = 0 // number of the latest request; responses to earlier ones are dropped
 async function load(address, why) {
-  const mine = ++asked
-  const answer = await part(address, why)
-  const text = await answer?.text()
-  if (text === undefined || mine !== asked) return
-  const tells = answer.ok || why !== "refresh"
-  if (tells) show(live, text)
-  tellAge(tells)
+  const mine = ++latest
+  const response = await part(address, why)
+  const text = await response?.text()
+  if (text === undefined || mine !== latest) return
+  const fresh = response.ok || why !== "refresh"
+  if (fresh) show(live, text)
+  showAge(fresh)
 }
 
 for (const form of document.querySelectorAll("form[data-live]")) {
@@ -72,7 +72,7 @@ if (live?.dataset.refresh) setInterval(() => {
   load(location.href, "refresh")
 }, live.dataset.refresh * 1000)
 
-// Questions open in place. Without a script they are pages of their own.
+// Confirmations open in a dialog. Without the script they are separate pages.
 document.addEventListener("click", async (event) => {
   const link = event.target.closest("a")
   if (link?.hasAttribute("data-close") && dialog.contains(link)) {
@@ -81,26 +81,26 @@ document.addEventListener("click", async (event) => {
   }
   if (!link?.hasAttribute("data-dialog") || event.ctrlKey || event.metaKey || event.shiftKey) return
   event.preventDefault()
-  const answer = await part(link.href, "dialog")
-  if (!answer) return
-  show(dialog, await answer.text())
+  const response = await part(link.href, "dialog")
+  if (!response) return
+  show(dialog, await response.text())
   dialog.showModal()
 })
 
 dialog?.addEventListener("submit", async (event) => {
   event.preventDefault()
-  const answer = await part(event.target.action, "dialog", {method: "POST", body: new URLSearchParams(new FormData(event.target))})
-  if (!answer) return
-  const text = await answer.text()
-  if (!answer.ok) return show(dialog, text)
-  if (document.getElementById("history")) return location.replace(answer.url) // what was done is in the history now
-  asked++
+  const response = await part(event.target.action, "dialog", {method: "POST", body: new URLSearchParams(new FormData(event.target))})
+  if (!response) return
+  const text = await response.text()
+  if (!response.ok) return show(dialog, text)
+  if (document.getElementById("history")) return location.replace(response.url) // reload to update the history
+  latest++
   dialog.close()
   show(live, text)
   live.querySelector("[role=status]")?.focus()
 })
 
-// What a form has done is told once.
+// Report the result of a form only once.
 const here = new URL(location)
 if (here.searchParams.has("ended")) {
   here.searchParams.delete("ended")

@@ -1,4 +1,4 @@
-// Package agent says in words what client a session was made with.
+// Package agent derives a short client description from a User-Agent header.
 package agent
 
 import (
@@ -9,15 +9,15 @@ import (
 
 const maxAgentNameBytes = 40
 
-// Describe names a browser and its system, such as Firefox and Linux, or else a program. What is neither a known
-// browser nor has a plain name stays unnamed: anybody can write anything there.
+// Describe returns a browser and its operating system, such as Firefox and Linux, or else a program name. It returns
+// nothing for an unknown client without a simple name, because the header is untrusted.
 func Describe(userAgent string) (browser, system, program string) {
-	known := useragent.Parse(userAgent)
-	if known.OS != "" {
-		if known.Device == "iPhone" || known.Device == "iPad" {
-			return known.Name, known.Device, ""
+	parsed := useragent.Parse(userAgent)
+	if parsed.OS != "" {
+		if parsed.Device == "iPhone" || parsed.Device == "iPad" {
+			return parsed.Name, parsed.Device, ""
 		}
-		return known.Name, known.OS, ""
+		return parsed.Name, parsed.OS, ""
 	}
 	name, _, _ := strings.Cut(userAgent, "/")
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_. "

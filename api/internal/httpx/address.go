@@ -6,31 +6,31 @@ import (
 	"strings"
 )
 
-// Addresses tells who really asks. Only a trusted proxy is believed about others.
-type Addresses struct {
+// AddressResolver tells who really asks. Only a trusted proxy is believed about others.
+type AddressResolver struct {
 	trusted []netip.Prefix
 	// Unix marks the operator socket, whose clients have no address.
 	Unix bool
 }
 
-// NewAddresses trusts the proxies in the given networks.
-func NewAddresses(trusted []netip.Prefix) Addresses {
+// NewAddressResolver trusts the proxies in the given networks.
+func NewAddressResolver(trusted []netip.Prefix) AddressResolver {
 	normal := make([]netip.Prefix, len(trusted))
 	for i, p := range trusted {
 		normal[i] = unmapPrefix(p)
 	}
-	return Addresses{trusted: normal}
+	return AddressResolver{trusted: normal}
 }
 
 // Client returns the address of the client, without zone and with v4-mapped v6 as v4; the zero Addr when it is unknown.
 //
 // Each proxy appends to X-Forwarded-For whom it speaks for. So the list is read from the right, and only as long as
 // the one who wrote an entry is trusted: everything further left may be made up.
-func (a Addresses) Client(r *http.Request) netip.Addr {
+func (a AddressResolver) Client(r *http.Request) netip.Addr {
 	if a.Unix {
 		return netip.Addr{}
 	}
-	client := Peer(r.RemoteAddr)
+	client := PeerAddr(r.RemoteAddr)
 	if !a.IsTrusted(client) {
 		return client
 	}
@@ -43,9 +43,9 @@ func (a Addresses) Client(r *http.Request) netip.Addr {
 			} else {
 				rest, entry = "", rest
 			}
-			before, err := parseEntry(strings.TrimSpace(entry))
+			before, err := parseForwardedEntry(strings.TrimSpace(entry))
 			if err != nil {
-				return client // the last one that somebody trusted vouches for
+				return client // the last address reported by a trusted proxy
 			}
 			if client = before; !a.IsTrusted(client) {
 				return client
@@ -56,7 +56,7 @@ func (a Addresses) Client(r *http.Request) netip.Addr {
 }
 
 // Extract is Client in the form of Echo's IPExtractor.
-func (a Addresses) Extract(r *http.Request) string {
+func (a AddressResolver) Extract(r *http.Request) string {
 	if client := a.Client(r); client.IsValid() {
 		return client.String()
 	}
@@ -64,7 +64,7 @@ func (a Addresses) Extract(r *http.Request) string {
 }
 
 // IsTrusted reports whether the address belongs to a trusted proxy.
-func (a Addresses) IsTrusted(address netip.Addr) bool {
+func (a AddressResolver) IsTrusted(address netip.Addr) bool {
 	if !address.IsValid() {
 		return false
 	}
@@ -76,28 +76,28 @@ func (a Addresses) IsTrusted(address netip.Addr) bool {
 	return false
 }
 
-// Peer parses http.Request.RemoteAddr. It returns the zero Addr for a Unix socket.
-func Peer(remote string) netip.Addr {
-	both, err := netip.ParseAddrPort(remote)
+// PeerAddr parses http.Request.RemoteAddr. It returns the zero Addr for a Unix socket.
+func PeerAddr(remote string) netip.Addr {
+	addrPort, err := netip.ParseAddrPort(remote)
 	if err != nil {
-		return netip.Addr{} // a Unix socket has none
+		return netip.Addr{} // a Unix socket has no address
 	}
-	return normalAddress(both.Addr())
+	return normalAddress(addrPort.Addr())
 }
 
-// parseEntry takes an address with or without a port: some proxies add it.
-func parseEntry(entry string) (netip.Addr, error) {
+// parseForwardedEntry parses an address with an optional port, which some proxies add.
+func parseForwardedEntry(entry string) (netip.Addr, error) {
 	if len(entry) > 1 && entry[0] == '[' && entry[len(entry)-1] == ']' {
 		entry = entry[1 : len(entry)-1]
 	}
 	if address, err := netip.ParseAddr(entry); err == nil {
 		return normalAddress(address), nil
 	}
-	both, err := netip.ParseAddrPort(entry)
+	addrPort, err := netip.ParseAddrPort(entry)
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	return normalAddress(both.Addr()), nil
+	return normalAddress(addrPort.Addr()), nil
 }
 
 func normalAddress(address netip.Addr) netip.Addr { return address.Unmap().WithZone("") }

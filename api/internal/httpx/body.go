@@ -15,12 +15,12 @@ const (
 	// JSONType is the media type of JSON bodies.
 	JSONType = "application/json"
 
-	// pooledBytes is the largest buffer that goes back to a pool: one huge body must not stay in memory for ever.
-	pooledBytes = 64 << 10
+	// maxPooledBytes is the largest buffer returned to the pool, so that one huge body does not stay in memory.
+	maxPooledBytes = 64 << 10
 )
 
 // Buffer returns an empty pooled buffer for a request or response body.
-func (b *Budget) Buffer() *[]byte {
+func (b *BodyBudget) Buffer() *[]byte {
 	if buffer, ok := b.buffers.Get().(*[]byte); ok {
 		return buffer
 	}
@@ -29,8 +29,8 @@ func (b *Budget) Buffer() *[]byte {
 }
 
 // Recycle takes a buffer back. Nothing may refer to its bytes any more.
-func (b *Budget) Recycle(buffer *[]byte) {
-	if cap(*buffer) <= pooledBytes {
+func (b *BodyBudget) Recycle(buffer *[]byte) {
+	if cap(*buffer) <= maxPooledBytes {
 		*buffer = (*buffer)[:0]
 		b.buffers.Put(buffer)
 	}
@@ -39,13 +39,13 @@ func (b *Budget) Recycle(buffer *[]byte) {
 // RequireUncompressed returns a 415 error if the request has a Content-Encoding.
 func RequireUncompressed(r *http.Request) error {
 	if encoding := r.Header.Get(echo.HeaderContentEncoding); encoding != "" && encoding != "identity" {
-		return Unsupported(echo.HeaderContentEncoding, "compressed bodies are not taken")
+		return UnsupportedMediaType(echo.HeaderContentEncoding, "compressed bodies are not supported")
 	}
 	return nil
 }
 
-// Unsupported returns a 415 error about the header named by field.
-func Unsupported(field, message string) error {
+// UnsupportedMediaType returns a 415 error about the header named by field.
+func UnsupportedMediaType(field, message string) error {
 	return &StatusError{http.StatusUnsupportedMediaType, session.Invalid(field, "%s", message)}
 }
 
@@ -54,22 +54,22 @@ func ReadAll(r *http.Request, buffer *[]byte, limit int64) error {
 	if r.ContentLength > limit {
 		return bodyTooLarge(limit)
 	}
-	held, counted := r.Body.(*Holding)
-	if !counted { // there is none
+	held, counted := r.Body.(*Reservation)
+	if !counted { // no body
 		return nil
 	}
-	held.await(false)
-	defer held.arrived()
+	held.beginWait(false)
+	defer held.endWait()
 	b := (*buffer)[:0]
 	if !held.grow(headerBytes(r) + int64(cap(b))) {
-		return errBodiesFull()
+		return errBudgetExhausted()
 	}
 	for {
 		if len(b) == cap(b) {
 			before := cap(b)
 			b = append(b, 0)[:len(b)]
 			if !held.grow(int64(cap(b) - before)) {
-				return errBodiesFull()
+				return errBudgetExhausted()
 			}
 		}
 		n, err := r.Body.Read(b[len(b):cap(b)])
@@ -78,8 +78,8 @@ func ReadAll(r *http.Request, buffer *[]byte, limit int64) error {
 		switch {
 		case int64(len(b)) > limit:
 			return bodyTooLarge(limit)
-		case err != nil && !held.arrived():
-			return errBodiesFull()
+		case err != nil && !held.endWait():
+			return errBudgetExhausted()
 		case errors.Is(err, io.EOF):
 			held.Drained = true
 			return nil
@@ -90,7 +90,7 @@ func ReadAll(r *http.Request, buffer *[]byte, limit int64) error {
 }
 
 func errUnreadable() error {
-	return session.Invalid(jsonbody.FieldBody, "could not be read to its end")
+	return session.Invalid(jsonbody.FieldBody, "could not be read completely")
 }
 
 func bodyTooLarge(limit int64) error {
@@ -100,21 +100,21 @@ func bodyTooLarge(limit int64) error {
 
 // RejectBody holds the routes that take none to it: a body there is a misunderstanding.
 func RejectBody(r *http.Request) error {
-	held, counted := r.Body.(*Holding)
+	held, counted := r.Body.(*Reservation)
 	if !counted {
 		return nil
 	}
 	if r.ContentLength < 0 { // it may be empty
-		held.await(false)
-		defer held.arrived()
+		held.beginWait(false)
+		defer held.endWait()
 		if !held.grow(headerBytes(r)) {
-			return errBodiesFull()
+			return errBudgetExhausted()
 		}
 		var one [1]byte
 		n, err := io.ReadFull(r.Body, one[:])
 		switch {
-		case !held.arrived():
-			return errBodiesFull()
+		case !held.endWait():
+			return errBudgetExhausted()
 		case errors.Is(err, io.EOF):
 			held.Drained = true
 			return nil

@@ -12,13 +12,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Budget bounds the bytes of all bodies that one router holds at once: those that arrive, those of requests being
+// BodyBudget bounds the bytes of all bodies that one router holds at once: those that arrive, those of requests being
 // served, and answers on their way out.
 //
 // A client that keeps its body unfinished, or does not read its answer, makes the server wait. When the budget is
 // spent, the one that has made it wait longest is cut off. So slow clients never keep others out. Only when all bytes
 // belong to requests that are being served is a new body refused.
-type Budget struct {
+type BodyBudget struct {
 	Limit   int64 // in bytes
 	buffers sync.Pool
 
@@ -27,62 +27,62 @@ type Budget struct {
 	waiting list.List // of *Holding whose client is awaited, the longest first
 }
 
-// Holding is what one request holds of the budget. It stands in the place of the request's body.
-type Holding struct {
+// Reservation is what one request holds of the budget. It stands in the place of the request's body.
+type Reservation struct {
 	io.ReadCloser
-	budget *Budget
+	budget *BodyBudget
 	writer http.ResponseWriter
 
 	// Guarded by budget.mu.
 	bytes   int64
-	place   *list.Element // among the waiting; nil = nobody waits for this client
-	writing bool          // the client is awaited to read, not to send
-	cutOff  bool
+	element *list.Element // in budget.waiting; nil = not waiting for the client
+	writing bool          // waiting for the client to read rather than to send
+	evicted bool
 
-	Drained bool // the body was read to its end; for the request's own goroutine
+	Drained bool // the body reached EOF; owned by the request's goroutine
 }
 
-// Hold begins a request's holding; End must follow.
-func (b *Budget) Hold(c echo.Context) *Holding {
+// Reserve begins a request's holding; End must follow.
+func (b *BodyBudget) Reserve(c echo.Context) *Reservation {
 	r := c.Request()
-	h := &Holding{ReadCloser: r.Body, budget: b, writer: c.Response().Writer}
+	h := &Reservation{ReadCloser: r.Body, budget: b, writer: c.Response().Writer}
 	r.Body = h
 	return h
 }
 
-// End gives everything back.
-func (h *Holding) End(r *http.Request) {
-	r.Body = h.ReadCloser // net/http looks at it once more
+// Release gives everything back.
+func (h *Reservation) Release(r *http.Request) {
+	r.Body = h.ReadCloser // net/http inspects it once more
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
-	h.budget.leave(h)
+	h.budget.removeWaiting(h)
 	h.budget.held -= h.bytes
 	h.bytes = 0
 }
 
-// await says that the server waits for the client from now on: to send its body, or with writing, to read its answer.
-func (h *Holding) await(writing bool) {
+// beginWait marks the request as waiting for the client to send its body or, if writing, to read the response.
+func (h *Reservation) beginWait(writing bool) {
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
-	h.budget.leave(h)
-	h.writing, h.place = writing, h.budget.waiting.PushBack(h)
+	h.budget.removeWaiting(h)
+	h.writing, h.element = writing, h.budget.waiting.PushBack(h)
 }
 
-// arrived ends await, and reports whether the client was not cut off: from now on it cannot be.
-func (h *Holding) arrived() bool {
+// endWait ends the wait and returns false if the client was evicted. It cannot be evicted afterwards.
+func (h *Reservation) endWait() bool {
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
-	h.budget.leave(h)
-	return !h.cutOff
+	h.budget.removeWaiting(h)
+	return !h.evicted
 }
 
-// grow takes more bytes, at the cost of those who keep the server waiting. false = there are none to be had, or this
-// request was cut off itself.
-func (h *Holding) grow(bytes int64) bool {
+// grow reserves more bytes, evicting stalled clients if needed. It returns false if the budget is exhausted or this
+// request was evicted.
+func (h *Reservation) grow(bytes int64) bool {
 	b := h.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.makeRoom(h, bytes) || h.cutOff {
+	if !b.evictFor(h, bytes) || h.evicted {
 		return false
 	}
 	h.bytes += bytes
@@ -90,15 +90,15 @@ func (h *Holding) grow(bytes int64) bool {
 	return true
 }
 
-// send holds the bytes of an answer while write hands them to the client. An answer is never refused: what it tells has
-// been done.
-func (h *Holding) send(bytes int64, write func() error) error {
-	h.await(true)
-	defer h.arrived()
+// send reserves a response's bytes while write delivers them. A response is never rejected, because the operation has
+// already taken effect.
+func (h *Reservation) send(bytes int64, write func() error) error {
+	h.beginWait(true)
+	defer h.endWait()
 	b := h.budget
 	b.mu.Lock()
-	b.makeRoom(h, bytes)
-	if !h.cutOff {
+	b.evictFor(h, bytes)
+	if !h.evicted {
 		h.bytes += bytes
 		b.held += bytes
 	}
@@ -106,48 +106,48 @@ func (h *Holding) send(bytes int64, write func() error) error {
 	return write()
 }
 
-// makeRoom cuts off the slowest clients, except the one that asks, until so many bytes are free.
-func (b *Budget) makeRoom(asking *Holding, bytes int64) bool {
+// evictFor evicts the slowest clients other than the requester until the given number of bytes is free.
+func (b *BodyBudget) evictFor(requester *Reservation, bytes int64) bool {
 	for b.held+bytes > b.Limit {
 		slowest := b.waiting.Front()
-		if slowest != nil && slowest.Value == asking {
+		if slowest != nil && slowest.Value == requester {
 			slowest = slowest.Next()
 		}
 		if slowest == nil {
 			return false
 		}
-		slowest.Value.(*Holding).cut()
+		slowest.Value.(*Reservation).evict()
 	}
 	return true
 }
 
-// cut ends the wait for a client. The request ends by itself then; its bytes count as free from now on.
-func (h *Holding) cut() {
-	h.budget.leave(h)
+// evict aborts the wait for a client, which fails its request. Its bytes count as free immediately.
+func (h *Reservation) evict() {
+	h.budget.removeWaiting(h)
 	h.budget.held -= h.bytes
-	h.bytes, h.cutOff = 0, true
+	h.bytes, h.evicted = 0, true
 	controller := http.NewResponseController(h.writer)
-	long := time.Unix(1, 0) // ago
+	past := time.Unix(1, 0)
 	if h.writing {
-		_ = controller.SetWriteDeadline(long)
+		_ = controller.SetWriteDeadline(past)
 	} else {
-		_ = controller.SetReadDeadline(long)
+		_ = controller.SetReadDeadline(past)
 	}
 }
 
-func (b *Budget) leave(h *Holding) {
-	if h.place != nil {
-		b.waiting.Remove(h.place)
-		h.place = nil
+func (b *BodyBudget) removeWaiting(h *Reservation) {
+	if h.element != nil {
+		b.waiting.Remove(h.element)
+		h.element = nil
 	}
 }
 
-func errBodiesFull() error {
+func errBudgetExhausted() error {
 	return &session.Error{Code: session.CodeOverloaded, RetryAfter: time.Second,
-		Message: "this node holds as many bytes of requests as it may; nothing was done"}
+		Message: "request memory limit reached; the request was not processed"}
 }
 
-// headerBytes is about what a request's header takes while its body is awaited.
+// headerBytes estimates the memory that a request's header occupies while the server waits for the body.
 func headerBytes(r *http.Request) int64 {
 	n := len(r.RequestURI)
 	for name, values := range r.Header {

@@ -21,25 +21,26 @@ const (
 	TokenAlphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 )
 
-// Cookies is the session cookie of one server; the zero value is off.
-type Cookies struct {
+// CookieManager is the session cookie of one server; the zero value is off.
+type CookieManager struct {
 	name    string
-	Devices device.Paths // where browsers bind sessions to their devices
+	Devices device.Paths // device binding endpoints
 }
 
-// NewCookies names the cookie "__Host-"+name; an empty name turns cookies off. prefix is that of the device routes.
-func NewCookies(name, prefix string) Cookies {
+// NewCookieManager names the cookie "__Host-"+name; an empty name turns cookies off. prefix is that of the device
+// routes.
+func NewCookieManager(name, prefix string) CookieManager {
 	if name == "" {
-		return Cookies{}
+		return CookieManager{}
 	}
-	return Cookies{name: CookiePrefix + strings.TrimPrefix(name, CookiePrefix), Devices: device.PathsBelow(prefix)}
+	return CookieManager{name: CookiePrefix + strings.TrimPrefix(name, CookiePrefix), Devices: device.PathsBelow(prefix)}
 }
 
 // Enabled reports whether the server uses a session cookie.
-func (k Cookies) Enabled() bool { return k.name != "" }
+func (k CookieManager) Enabled() bool { return k.name != "" }
 
 // Value returns the text of the session cookie. Two cookies of the name are nobody's: no browser sends them.
-func (k Cookies) Value(r *http.Request) (string, bool) {
+func (k CookieManager) Value(r *http.Request) (string, bool) {
 	if !k.Enabled() {
 		return "", false
 	}
@@ -54,7 +55,7 @@ func (k Cookies) Value(r *http.Request) (string, bool) {
 }
 
 // Key returns the key of the session cookie; zero where there is none that a session could have.
-func (k Cookies) Key(r *http.Request) session.Key {
+func (k CookieManager) Key(r *http.Request) session.Key {
 	text, presented := k.Value(r)
 	if !presented {
 		return session.Key{}
@@ -67,7 +68,7 @@ func (k Cookies) Key(r *http.Request) session.Key {
 }
 
 // Set issues a key, or with a zero key clears the cookie.
-func (k Cookies) Set(header http.Header, r *http.Request, issued *session.Issued) {
+func (k CookieManager) Set(header http.Header, r *http.Request, issued *session.Issued) {
 	if issued.Key.IsZero() {
 		k.Clear(header, r)
 		return
@@ -76,35 +77,35 @@ func (k Cookies) Set(header http.Header, r *http.Request, issued *session.Issued
 }
 
 // CheckOrigin refuses a change that a page of another origin may have caused: the browser adds the cookie to that, too.
-func (k Cookies) CheckOrigin(r *http.Request) error {
+func (k CookieManager) CheckOrigin(r *http.Request) error {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead || SameOrigin(r) {
 		return nil
 	}
 	return session.Errorf(session.CodeForbidden,
-		"a change with a session cookie must come from the same origin: neither Sec-Fetch-Site nor Origin says so")
+		"a write with a session cookie must come from the same origin: neither Sec-Fetch-Site nor Origin confirms that")
 }
 
 // Issue gives the key to a browser that logs in from this origin, and lets it bind the session to its device if that is
 // wanted. Programs, which send no Origin, get no cookie.
-func (k Cookies) Issue(header http.Header, r *http.Request, issued *session.Issued) {
+func (k CookieManager) Issue(header http.Header, r *http.Request, issued *session.Issued) {
 	if !k.Enabled() || !SameOrigin(r) {
 		return
 	}
-	header.Add("Set-Cookie", k.Cookie(issued.Key.Reveal(), apiv1.CeilSeconds(issued.CookieLife)).String())
+	header.Add("Set-Cookie", k.Cookie(issued.Key.Reveal(), apiv1.CeilSeconds(issued.CookieLifetime)).String())
 	if issued.Registration != "" {
 		header.Set(device.HeaderRegistration, k.Devices.Registration(issued.Registration))
 	}
 }
 
 // Clear takes the cookie back from whoever presented it.
-func (k Cookies) Clear(header http.Header, r *http.Request) {
+func (k CookieManager) Clear(header http.Header, r *http.Request) {
 	if _, presented := k.Value(r); presented {
 		header.Add("Set-Cookie", k.Cookie("", -1).String())
 	}
 }
 
 // Cookie returns the session cookie. maxAge is in seconds, as in http.Cookie.
-func (k Cookies) Cookie(value string, maxAge int) *http.Cookie {
+func (k CookieManager) Cookie(value string, maxAge int) *http.Cookie {
 	return &http.Cookie{
 		Name:     k.name,
 		Value:    value,
@@ -140,7 +141,7 @@ func isLoopback(host string) bool {
 
 // SiteCookies returns the request's cookies without Hydrastore's, as one Cookie header value. It avoids
 // Request.Cookies, which drops values that browsers send and sites accept, such as JSON.
-func (k Cookies) SiteCookies(r *http.Request) string {
+func (k CookieManager) SiteCookies(r *http.Request) string {
 	var kept []string
 	for _, line := range r.Header["Cookie"] {
 		for pair := range strings.SplitSeq(line, ";") {

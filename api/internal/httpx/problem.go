@@ -12,8 +12,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// kinds maps each code to its status and title: the one place where codes become HTTP. The client has the way back.
-var kinds = map[session.Code]struct {
+// problemKinds maps each error code to its HTTP status and title. The client has the reverse mapping.
+var problemKinds = map[session.Code]struct {
 	status int
 	title  string
 }{
@@ -21,20 +21,20 @@ var kinds = map[session.Code]struct {
 	session.CodeTooLarge:              {http.StatusBadRequest, "A limit is exceeded"}, // 413 for a whole body
 	session.CodeUnauthenticated:       {http.StatusUnauthorized, "Not authenticated"},
 	session.CodeCallerUnauthenticated: {http.StatusUnauthorized, "The caller is not authenticated"},
-	session.CodeReauthenticate:        {http.StatusUnauthorized, "Proof of identity too old"},
+	session.CodeReauthenticate:        {http.StatusUnauthorized, "Reauthentication required"},
 	session.CodeForbidden:             {http.StatusForbidden, "Not allowed"},
 	session.CodeNotFound:              {http.StatusNotFound, "Not found"},
-	session.CodeExists:                {http.StatusConflict, "It exists already"},
+	session.CodeExists:                {http.StatusConflict, "Already exists"},
 	session.CodeConflict:              {http.StatusConflict, "Conflict with the current state"},
-	session.CodeSessionLimit:          {http.StatusConflict, "As many sessions as allowed"},
-	session.CodeHistoryMismatch:       {http.StatusConflict, "Index of another history"},
-	session.CodeVersionMismatch:       {http.StatusPreconditionFailed, "Not the current version"},
+	session.CodeSessionLimit:          {http.StatusConflict, "Session limit reached"},
+	session.CodeHistoryMismatch:       {http.StatusConflict, "Index from another history"},
+	session.CodeVersionMismatch:       {http.StatusPreconditionFailed, "Version mismatch"},
 	session.CodeIdempotencyMismatch:   {http.StatusUnprocessableEntity, "Idempotency key used before"},
 	session.CodeThrottled:             {http.StatusTooManyRequests, "Too many attempts"},
 	session.CodeOutOfMemory:           {http.StatusInsufficientStorage, "Memory budget exhausted"},
 	session.CodeOverloaded:            {http.StatusServiceUnavailable, "Overloaded"},
-	session.CodeNoQuorum:              {http.StatusServiceUnavailable, "No majority of nodes"},
-	session.CodeTooStale:              {http.StatusServiceUnavailable, "Data too old"},
+	session.CodeNoQuorum:              {http.StatusServiceUnavailable, "No quorum"},
+	session.CodeTooStale:              {http.StatusServiceUnavailable, "Data too stale"},
 	session.CodeUnavailable:           {http.StatusServiceUnavailable, "Not available"},
 	session.CodeOutcomeUnknown:        {http.StatusGatewayTimeout, "Outcome unknown"},
 	session.CodeIndexTimeout:          {http.StatusGatewayTimeout, "Index not reached in time"},
@@ -56,55 +56,55 @@ func (e *StatusError) Error() string { return e.Coded.Error() }
 func (e *StatusError) Unwrap() error { return e.Coded }
 
 // ProblemOf makes err fit to be shown: whatever is not a coded error is internal, and its text stays inside.
-func ProblemOf(err error) (status int, shown *session.Error) {
+func ProblemOf(err error) (status int, public *session.Error) {
 	var withStatus *StatusError
 	if errors.As(err, &withStatus) {
 		return withStatus.Status, withStatus.Coded
 	}
-	var ofEcho *echo.HTTPError
-	if errors.As(err, &ofEcho) {
-		return ofRouter(ofEcho)
+	var echoErr *echo.HTTPError
+	if errors.As(err, &echoErr) {
+		return routerProblem(echoErr)
 	}
 	var coded *session.Error
 	if !errors.As(err, &coded) || coded.Code == session.CodeInternal {
-		return http.StatusInternalServerError, internal(err)
+		return http.StatusInternalServerError, internalError(err)
 	}
-	kind, known := kinds[coded.Code]
+	kind, known := problemKinds[coded.Code]
 	if !known {
-		return http.StatusInternalServerError, internal(err)
+		return http.StatusInternalServerError, internalError(err)
 	}
 	return kind.status, coded
 }
 
-func internal(err error) *session.Error {
+func internalError(err error) *session.Error {
 	return &session.Error{
 		Code:    session.CodeInternal,
-		Message: "a defect of the server; its log has the cause under this request id",
+		Message: "internal server error; the server log has the cause under this request id",
 		Err:     err,
 	}
 }
 
-// ofRouter translates what Echo's router and net/http say by themselves.
-func ofRouter(err *echo.HTTPError) (int, *session.Error) {
+// routerProblem translates errors raised by Echo's router and net/http.
+func routerProblem(err *echo.HTTPError) (int, *session.Error) {
 	switch err.Code {
 	case http.StatusNotFound:
 		return err.Code, session.Errorf(session.CodeNotFound, "there is no such route; /openapi.yaml lists them")
 	case http.StatusMethodNotAllowed:
 		return err.Code, session.Errorf(
 			session.CodeInvalid,
-			"this route does not take this method; Allow lists those that it takes",
+			"method not allowed on this route; the Allow header lists the supported methods",
 		)
 	}
-	return http.StatusInternalServerError, internal(err)
+	return http.StatusInternalServerError, internalError(err)
 }
 
 // WriteProblem answers with a problem document. Nothing of err but code, message and field is shown.
-func WriteProblem(c echo.Context, requestID string, status int, shown *session.Error) error {
-	problem := ProblemModel(requestID, status, shown)
-	SetRetryAfter(c, shown)
+func WriteProblem(c echo.Context, requestID string, status int, public *session.Error) error {
+	problem := ProblemModel(requestID, status, public)
+	SetRetryAfter(c, public)
 	header := c.Response().Header()
 	if status == http.StatusUnauthorized {
-		header.Set(echo.HeaderWWWAuthenticate, Challenge(shown.Code))
+		header.Set(echo.HeaderWWWAuthenticate, AuthChallenge(public.Code))
 	}
 	body, err := json.Marshal(problem)
 	if err != nil {
@@ -120,8 +120,8 @@ func SetRetryAfter(c echo.Context, e *session.Error) {
 	}
 }
 
-// Challenge is how a 401 tells programs what is missing; RFC 9470 has the word for a proof that is too old.
-func Challenge(code session.Code) string {
+// AuthChallenge is how a 401 tells programs what is missing; RFC 9470 has the word for a proof that is too old.
+func AuthChallenge(code session.Code) string {
 	if code == session.CodeReauthenticate {
 		return `Bearer realm="hydrastore", error="insufficient_user_authentication"`
 	}
@@ -129,10 +129,11 @@ func Challenge(code session.Code) string {
 }
 
 // ProblemModel returns the problem document (RFC 9457) of an error that ProblemOf has returned, with keys redacted.
-func ProblemModel(requestID string, status int, shown *session.Error) apiv1.Problem {
+func ProblemModel(requestID string, status int, public *session.Error) apiv1.Problem {
 	return apiv1.Problem{
-		Type: typePrefix + string(shown.Code), Title: kinds[shown.Code].title, Status: status, Detail: Redact(shown.Message),
-		Code: apiv1.ProblemCode(shown.Code), RequestID: requestID, Field: Redact(shown.Field),
-		RetryAfterS: apiv1.Seconds(max(0, shown.RetryAfter)),
+		Type: typePrefix +
+			string(public.Code), Title: problemKinds[public.Code].title, Status: status, Detail: Redact(public.Message),
+		Code: apiv1.ProblemCode(public.Code), RequestID: requestID, Field: Redact(public.Field),
+		RetryAfterS: apiv1.Seconds(max(0, public.RetryAfter)),
 	}
 }

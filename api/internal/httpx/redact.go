@@ -7,19 +7,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// keyShapes finds keys of the format ws, and runs of letters and digits that are long enough for a key without a
-// prefix.
-var keyShapes = regexp.MustCompile(`ws:[^\s:]*:[^\s:]*:[A-Za-z0-9]*|[A-Za-z0-9]{25,}`)
+// keyPattern matches keys in the ws format, and alphanumeric runs long enough to be an unprefixed key.
+var keyPattern = regexp.MustCompile(`ws:[^\s:]*:[^\s:]*:[A-Za-z0-9]*|[A-Za-z0-9]{25,}`)
 
 // Redact takes whatever looks like a session key out of a text that is shown or logged. Texts name what a client sent,
 // and a client may put its key where it does not belong. Keys that have a prefix are found wherever they stand, others
 // where nothing is stuck to them that could be a part of them.
 func Redact(text string) string {
-	return keyShapes.ReplaceAllStringFunc(redactNative(text), func(found string) string {
+	return keyPattern.ReplaceAllStringFunc(redactNative(text), func(found string) string {
 		switch {
 		case strings.HasPrefix(found, "ws:"):
 			return "ws:[redacted]"
-		case IsKey(found), IsKey(strings.ToLower(found)): // in upper case it opens nothing, and says what would
+		case IsKey(found), IsKey(strings.ToLower(found)): // an upper-cased key is invalid but reveals the valid one
 			return "[redacted]"
 		}
 		return found

@@ -16,7 +16,7 @@ func TestRedact(t *testing.T) {
 		"params[0]: NVvdBOKjcvm2nIYt6xzN5rKGv":                  "params[0]: [redacted]",
 		"ws:ada%3Ax:7:zfFG136kSzabcdefghijkl, ws:a:1:, ws":      "ws:[redacted], ws:[redacted], ws",
 		"ws://node1:8700":                                       "ws://node1:8700",
-		"3megksdyo5wthsjek6uegl7ypy":                            "3megksdyo5wthsjek6uegl7ypy", // the id of a node
+		"3megksdyo5wthsjek6uegl7ypy":                            "3megksdyo5wthsjek6uegl7ypy", // a node ID
 		strings.Repeat("a", 24) + "_" + strings.Repeat("b", 26): strings.Repeat("a", 24) + "_" + strings.Repeat("b", 26),
 	} {
 		if got := Redact(text); got != want {

@@ -12,9 +12,9 @@ import (
 // HeaderRequestID identifies a request in responses and in the log.
 const HeaderRequestID = "X-Request-Id"
 
-// bufferedByNet is up to which size net/http finds the length by itself. Where it does, the header stays out: with nine
-// entries a header map leaves its small form, and that costs more than all our own work on an answer.
-const bufferedByNet = 2048
+// autoLengthLimit is the body size below which net/http sets Content-Length itself. The header is omitted there: a
+// ninth entry makes the header map outgrow its small representation, which costs more than building the response.
+const autoLengthLimit = 2048
 
 // WriteBlob writes a whole answer in one piece.
 func WriteBlob(c echo.Context, status int, contentType string, body []byte) error {
@@ -24,24 +24,24 @@ func WriteBlob(c echo.Context, status int, contentType string, body []byte) erro
 
 func writeBody(c echo.Context, status int, body []byte) error {
 	response := c.Response()
-	if len(body) >= bufferedByNet || c.Request().Method == http.MethodHead {
+	if len(body) >= autoLengthLimit || c.Request().Method == http.MethodHead {
 		response.Header()[echo.HeaderContentLength] = []string{strconv.Itoa(len(body))}
 	}
 	response.WriteHeader(status)
-	_, _ = response.Write(body) // a client that does not wait for its answer is no failure of ours
+	_, _ = response.Write(body) // a client that disconnects early is not a server error
 	return nil
 }
 
 // Send is writeBody for what may be large. Its bytes count as held until the client has taken them.
-func (b *Budget) Send(c echo.Context, status int, body []byte) error {
+func (b *BodyBudget) Send(c echo.Context, status int, body []byte) error {
 	write := func() error { return writeBody(c, status, body) }
-	if len(body) < bufferedByNet {
+	if len(body) < autoLengthLimit {
 		return write()
 	}
-	held, begun := c.Request().Body.(*Holding)
-	if !begun {
-		held = b.Hold(c)
-		defer held.End(c.Request())
+	held, reserved := c.Request().Body.(*Reservation)
+	if !reserved {
+		held = b.Reserve(c)
+		defer held.Release(c.Request())
 	}
 	return held.send(int64(len(body)), write)
 }

@@ -1,8 +1,8 @@
-// Package jsonbody reads JSON bodies member by member. jsontext refuses whatever RFC 8259 does not know, invalid UTF-8
-// and repeated names. This package says where a mistake is, and reads no further than its caller wants.
+// Package jsonbody parses JSON bodies member by member. It builds on jsontext, which rejects anything outside RFC 8259,
+// invalid UTF-8 and duplicate names. It reports the position of an error and reads no further than the caller needs.
 //
-// encoding/json takes the last of two equal names, replaces invalid UTF-8, and matches names in any case. Between a
-// load balancer that reads one way and a server that reads another, each of these is an attack.
+// encoding/json keeps the last of two equal names, replaces invalid UTF-8 and matches names case-insensitively. Each of
+// these enables an attack when a load balancer and the server parse a body differently.
 package jsonbody
 
 import (
@@ -18,17 +18,17 @@ import (
 )
 
 const (
-	// MaxDepth bounds nesting.
+	// MaxDepth limits nesting.
 	MaxDepth = 64
-	// FieldBody is the field of errors about a body as a whole.
+	// FieldBody is the field name for errors about the body as a whole.
 	FieldBody = "body"
 )
 
-// ReadObject reads a body that is one JSON object and nothing else. It calls member for each member in order, before
-// the member's value is read. An error of member ends the reading and is returned as it is. All other errors are
-// CodeInvalid; their field is the dotted path of the member, or FieldBody.
+// ReadObject parses a body that consists of exactly one JSON object. It calls member for each member in order, before
+// reading its value. An error from member stops parsing and is returned unchanged. All other errors are CodeInvalid;
+// their field is the member's dotted path, or FieldBody.
 func ReadObject(body []byte, member func(name string, v *Value) error) error {
-	d := open(body, 0, "")
+	d := newDocument(body, 0, "")
 	if d.PeekKind() != jsontext.KindBeginObject {
 		at, empty := d.skip(space), ""
 		if at == len(body) {
@@ -45,51 +45,51 @@ func ReadObject(body []byte, member func(name string, v *Value) error) error {
 	return nil
 }
 
-// document is a body, or a value in it, while it is read.
+// document is the parser state for a body or for one value in it.
 type document struct {
 	jsontext.Decoder
-	source bytes.Buffer // which the decoder reads without copying it
+	source bytes.Buffer // the decoder reads it without copying
 	body   []byte
-	from   int    // where the decoder began
-	path   string // of what it reads
+	start  int    // offset at which the decoder started
+	path   string // of the value being read
 }
 
-func open(body []byte, from int, path string) *document {
-	d := &document{source: *bytes.NewBuffer(body[from:]), body: body, from: from, path: path}
+func newDocument(body []byte, from int, path string) *document {
+	d := &document{source: *bytes.NewBuffer(body[from:]), body: body, start: from, path: path}
 	d.Reset(&d.source)
 	return d
 }
 
-// at is where the last token has ended.
-func (d *document) at() int { return d.from + int(d.InputOffset()) }
+// offset returns the end of the last token.
+func (d *document) offset() int { return d.start + int(d.InputOffset()) }
 
 const space = " \t\r\n"
 
-// skip is where the text goes on behind the last token and what else is to be passed.
-func (d *document) skip(passed string) int {
-	return len(d.body) - len(bytes.TrimLeft(d.body[d.at():], passed))
+// skip returns the first offset after the last token whose byte is not in cutset.
+func (d *document) skip(cutset string) int {
+	return len(d.body) - len(bytes.TrimLeft(d.body[d.offset():], cutset))
 }
 
-// next is where the next token begins, if there is one.
-func (d *document) next() int { return d.skip(space + ":,") }
+// nextOffset returns the start of the next token.
+func (d *document) nextOffset() int { return d.skip(space + ":,") }
 
-// value is the next one.
+// value returns the next value, unread.
 func (d *document) value(field string) *Value {
-	return &Value{Field: field, document: d, from: d.next(), outside: d.StackDepth()}
+	return &Value{Field: field, document: d, start: d.nextOffset(), outerDepth: d.StackDepth()}
 }
 
-// members reads an object. What member leaves unread is read after it.
+// members reads an object, consuming whatever the member callback leaves unread.
 func (d *document) members(path string, member func(name string, v *Value) error) error {
 	if _, err := d.ReadToken(); err != nil {
-		return d.wrong(err)
+		return d.syntaxError(err)
 	}
 	for d.PeekKind() != jsontext.KindEndObject {
 		token, err := d.ReadToken()
 		if err != nil {
-			return d.wrong(err)
+			return d.syntaxError(err)
 		}
 		name := token.String()
-		v := d.value(join(path, name))
+		v := d.value(joinPath(path, name))
 		if err := member(name, v); err != nil {
 			return err
 		}
@@ -98,13 +98,13 @@ func (d *document) members(path string, member func(name string, v *Value) error
 		}
 	}
 	_, err := d.ReadToken()
-	return d.wrong(err)
+	return d.syntaxError(err)
 }
 
-// elements reads an array as members reads an object.
+// elements is like members, for an array.
 func (d *document) elements(path string, element func(*Value) error) error {
 	if _, err := d.ReadToken(); err != nil {
-		return d.wrong(err)
+		return d.syntaxError(err)
 	}
 	for n := 0; d.PeekKind() != jsontext.KindEndArray; n++ {
 		v := d.value(path + "[" + strconv.Itoa(n) + "]")
@@ -116,11 +116,11 @@ func (d *document) elements(path string, element func(*Value) error) error {
 		}
 	}
 	_, err := d.ReadToken()
-	return d.wrong(err)
+	return d.syntaxError(err)
 }
 
-// wrong says what jsontext has found, and where.
-func (d *document) wrong(err error) error {
+// syntaxError converts a jsontext error to one with a field and position.
+func (d *document) syntaxError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -128,12 +128,12 @@ func (d *document) wrong(err error) error {
 	if !errors.As(err, &found) {
 		return d.errorf(d.path, len(d.body), "the text ends too early")
 	}
-	field, at := d.path, d.from+int(found.ByteOffset)
-	const readable = 4
+	field, at := d.path, d.start+int(found.ByteOffset)
+	const maxPathNames = 4
 	names := 0
 	for name := range found.JSONPointer.Tokens() {
-		if names++; names <= readable {
-			field = join(field, name)
+		if names++; names <= maxPathNames {
+			field = joinPath(field, name)
 		}
 	}
 	switch rest := d.body[min(at, len(d.body)):]; {
@@ -141,24 +141,23 @@ func (d *document) wrong(err error) error {
 		return d.errorf(field, at, "given twice in one object")
 	case errors.Is(err, io.ErrUnexpectedEOF) || len(rest) == 0:
 		return d.errorf(field, at, "the text ends too early")
-	case d.wantsName(at):
-		return d.errorf(field, d.next(), "a name in double quotes should be here")
+	case d.missingName(at):
+		return d.errorf(field, d.nextOffset(), "a name in double quotes should be here")
 	case !startsValid(rest):
 		return d.errorf(field, at, "not valid UTF-8")
-	case rest[0] == '\\': // jsontext would repeat what follows, which may be a secret
+	case rest[0] == '\\': // jsontext would quote the following text, which may be a secret
 		return d.errorf(field, at, "no JSON string knows this escape, or it is half of a surrogate pair")
 	}
 	return d.errorf(field, at, "%v", found.Err)
 }
 
-// wantsName reports whether what is wrong at an offset is that a name is missing: where an object begins, or behind a
-// comma.
-func (d *document) wantsName(at int) bool {
+// missingName reports whether the error at an offset is a missing name, at the start of an object or after a comma.
+func (d *document) missingName(at int) bool {
 	kind, read := d.StackIndex(d.StackDepth()) // names and values
-	return kind == jsontext.KindBeginObject && read%2 == 0 && (d.body[at] == ',' || read == 0 && at == d.next())
+	return kind == jsontext.KindBeginObject && read%2 == 0 && (d.body[at] == ',' || read == 0 && at == d.nextOffset())
 }
 
-// errorf makes an error about the text at an offset.
+// errorf returns an error with the line and column of an offset.
 func (d *document) errorf(field string, at int, format string, args ...any) error {
 	if field == "" {
 		field = FieldBody
@@ -168,17 +167,17 @@ func (d *document) errorf(field string, at int, format string, args ...any) erro
 	return session.Invalid(field, "line %d, column %d: "+format, append([]any{line, column}, args...)...)
 }
 
-// startsValid reports whether a text begins with a whole character.
+// startsValid reports whether text begins with a valid UTF-8 sequence.
 func startsValid(text []byte) bool {
 	r, size := utf8.DecodeRune(text)
 	return r != utf8.RuneError || size > 1
 }
 
-// join extends a path by a foreign name, shortened to what an answer can bear.
-func join(path, name string) string {
-	const most = 64
-	if len(name) > most {
-		cut := most
+// joinPath appends a client-supplied name to a path, truncated to fit in an error message.
+func joinPath(path, name string) string {
+	const limit = 64
+	if len(name) > limit {
+		cut := limit
 		for cut > 0 && !utf8.RuneStart(name[cut]) {
 			cut--
 		}

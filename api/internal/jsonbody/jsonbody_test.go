@@ -15,7 +15,7 @@ import (
 
 func ignore(string, *jsonbody.Value) error { return nil }
 
-func TestPlaces(t *testing.T) {
+func TestErrors_Positions(t *testing.T) {
 	t.Parallel()
 	deep := strings.Repeat("[", jsonbody.MaxDepth)
 	for _, test := range []struct{ body, field, place, about string }{
@@ -101,8 +101,8 @@ func TestValues(t *testing.T) {
 	}
 }
 
-// TestManyNames: repeated names are found in objects that outgrow the small set.
-func TestManyNames(t *testing.T) {
+// Duplicate names are also detected in objects that outgrow the small name set.
+func TestReadObject_DuplicatesInLargeObjects(t *testing.T) {
 	t.Parallel()
 	var body strings.Builder
 	body.WriteString("{")
@@ -120,20 +120,20 @@ func TestManyNames(t *testing.T) {
 	}
 }
 
-func TestRefusalOfTheCallerIsReturned(t *testing.T) {
+func TestReadObject_ReturnsCallbackError(t *testing.T) {
 	t.Parallel()
-	refusal := errors.New("no")
+	callerErr := errors.New("no")
 	calls := 0
 	err := jsonbody.ReadObject([]byte(`{"a":1,"b":2}`), func(string, *jsonbody.Value) error {
 		calls++
-		return refusal
+		return callerErr
 	})
-	if err != refusal || calls != 1 {
+	if err != callerErr || calls != 1 {
 		t.Errorf("got %v after %d calls", err, calls)
 	}
 }
 
-// FuzzReadObject: whatever is accepted is JSON to encoding/json too, with the same members, and valid UTF-8.
+// FuzzReadObject checks that accepted input is valid UTF-8 and that encoding/json finds the same members.
 func FuzzReadObject(f *testing.F) {
 	for _, seed := range []string{`{}`, `{"a":1}`, `{},`, `{"a":"\ud83d\ude42","b":[1.5e-3,null,{"c":true}]}`, "{\"a\":\"\xff\"}", `{"a":1,"a":2}`, ` {"":[]} `, `{"a":"\u0000"}`} {
 		f.Add([]byte(seed))
@@ -141,7 +141,7 @@ func FuzzReadObject(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		got := map[string]string{}
 		err := jsonbody.ReadObject(body, func(name string, v *jsonbody.Value) error {
-			// A caller may give up in the middle of a value, and go on behind it.
+			// A caller may stop in the middle of a value and continue after it.
 			stop := func(string, *jsonbody.Value) error { return errors.New("enough") }
 			_, _ = v.Texts(1)
 			_ = v.Object(stop)
@@ -169,7 +169,7 @@ func FuzzReadObject(f *testing.F) {
 		}
 		var want map[string]json.RawMessage
 		if err := json.Unmarshal(body, &want); err != nil || !utf8.Valid(body) {
-			t.Fatalf("accepted %q, encoding/json says %v", body, err)
+			t.Fatalf("accepted %q, but encoding/json returns %v", body, err)
 		}
 		if len(got) != len(want) {
 			t.Fatalf("got %d members, want %d", len(got), len(want))
@@ -182,12 +182,13 @@ func FuzzReadObject(f *testing.F) {
 	})
 }
 
-func TestElementsAndKinds(t *testing.T) {
+func TestValue_ElementsAndKinds(t *testing.T) {
 	t.Parallel()
 	const kinds = `{"a":[null,true,false,-1,2.5,"s",[1],{"b":2}]}`
 	var got string
-	read := func(body string, most int, element func(v *jsonbody.Value) error) error {
-		return jsonbody.ReadObject([]byte(body), func(_ string, v *jsonbody.Value) error { return v.Elements(most, element) })
+	read := func(body string, limit int, element func(v *jsonbody.Value) error) error {
+		return jsonbody.ReadObject([]byte(body),
+			func(_ string, v *jsonbody.Value) error { return v.Elements(limit, element) })
 	}
 	if err := read(kinds, 8, func(v *jsonbody.Value) error {
 		raw, err := v.Raw()
@@ -200,9 +201,9 @@ func TestElementsAndKinds(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	nothing := func(*jsonbody.Value) error { return nil }
-	for body, most := range map[string]int{`{"a":[1,2]}`: 1, `{"a":1}`: 9, `{"a":{}}`: 9, `{"a":"[]"}`: 9} {
-		if err := read(body, most, nothing); err == nil {
-			t.Errorf("%s with at most %d: no error", body, most)
+	for body, limit := range map[string]int{`{"a":[1,2]}`: 1, `{"a":1}`: 9, `{"a":{}}`: 9, `{"a":"[]"}`: 9} {
+		if err := read(body, limit, nothing); err == nil {
+			t.Errorf("%s with at most %d: no error", body, limit)
 		}
 	}
 	if err := read(`{"a":[]}`, 0, nothing); err != nil {

@@ -10,41 +10,41 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Value is one value within a body. It is valid as long as the body is. It may be read more than once.
+// Value is one value within a body. It is valid as long as the body is, and may be read more than once.
 type Value struct {
-	Field    string // dotted path
-	document *document
-	from     int
-	outside  int // the depth around it
-	to       int // 0 = not read yet
+	Field      string // dotted path
+	document   *document
+	start      int
+	outerDepth int // nesting depth around the value
+	end        int // 0 = not read yet
 }
 
-// read checks the value, or what is left of it, and finds its end.
+// read validates the rest of the value and finds its end.
 func (v *Value) read() error {
-	for d := v.document; v.to == 0; {
+	for d := v.document; v.end == 0; {
 		if _, err := d.ReadToken(); err != nil {
-			return d.wrong(err)
+			return d.syntaxError(err)
 		}
 		switch d.StackDepth() {
 		case MaxDepth + 1:
-			return d.errorf(v.Field, d.at()-1, "nested more than %d levels deep", MaxDepth)
-		case v.outside:
-			v.to = d.at()
+			return d.errorf(v.Field, d.offset()-1, "nested more than %d levels deep", MaxDepth)
+		case v.outerDepth:
+			v.end = d.offset()
 		}
 	}
 	return nil
 }
 
-// text is the value as it stands in the body, once it was read.
-func (v *Value) text() []byte { return v.document.body[v.from:v.to] }
+// raw returns the value's bytes in the body. The value must have been read.
+func (v *Value) raw() []byte { return v.document.body[v.start:v.end] }
 
-// Errorf makes an error about v at v's place.
+// Errorf returns an error with v's field and position.
 func (v *Value) Errorf(format string, args ...any) error {
-	return v.document.errorf(v.Field, v.from, format, args...)
+	return v.document.errorf(v.Field, v.start, format, args...)
 }
 
-// of checks that the value is of a kind, or else gives the error in words.
-func (v *Value) of(kind jsontext.Kind, otherwise string) error {
+// expectKind returns an error with the given message unless the value has that kind.
+func (v *Value) expectKind(kind jsontext.Kind, otherwise string) error {
 	if v.Kind() == kind {
 		return nil
 	}
@@ -54,12 +54,12 @@ func (v *Value) of(kind jsontext.Kind, otherwise string) error {
 	return v.Errorf("%s", otherwise)
 }
 
-// Kind tells what the value begins like.
+// Kind returns the value's kind, based on its first byte.
 func (v *Value) Kind() jsontext.Kind {
-	if v.from == len(v.document.body) {
+	if v.start == len(v.document.body) {
 		return jsontext.KindInvalid
 	}
-	return jsontext.Value(v.document.body[v.from : v.from+1]).Kind()
+	return jsontext.Value(v.document.body[v.start : v.start+1]).Kind()
 }
 
 // Raw returns a copy of the value's bytes.
@@ -67,10 +67,10 @@ func (v *Value) Raw() (json.RawMessage, error) {
 	if err := v.read(); err != nil {
 		return nil, err
 	}
-	return bytes.Clone(v.text()), nil
+	return bytes.Clone(v.raw()), nil
 }
 
-// Text returns a string.
+// Text returns the value as a string.
 func (v *Value) Text() (string, error) {
 	if err := v.read(); err != nil {
 		return "", err
@@ -78,7 +78,7 @@ func (v *Value) Text() (string, error) {
 	if v.Kind() != jsontext.KindString {
 		return "", v.Errorf("must be a string")
 	}
-	quoted := v.text()
+	quoted := v.raw()
 	if bytes.IndexByte(quoted, '\\') < 0 {
 		return string(quoted[1 : len(quoted)-1]), nil
 	}
@@ -86,7 +86,7 @@ func (v *Value) Text() (string, error) {
 	return string(text), err
 }
 
-// Boolean returns true or false.
+// Boolean returns the value as a bool.
 func (v *Value) Boolean() (bool, error) {
 	err := v.read()
 	if k := v.Kind(); err == nil && k != jsontext.KindTrue && k != jsontext.KindFalse {
@@ -95,40 +95,40 @@ func (v *Value) Boolean() (bool, error) {
 	return v.Kind() == jsontext.KindTrue, err
 }
 
-// Whole returns a whole number, written without fraction and exponent.
-func (v *Value) Whole() (int, error) {
+// Int returns the value as a 32-bit integer. Fractions and exponents are rejected.
+func (v *Value) Int() (int, error) {
 	n, err := v.integer(32)
 	return int(n), err
 }
 
-// Int64 returns an integer of at most 64 bits.
+// Int64 is like Int, for 64 bits.
 func (v *Value) Int64() (int64, error) { return v.integer(64) }
 
 func (v *Value) integer(bits int) (int64, error) {
 	if err := v.read(); err != nil {
 		return 0, err
 	}
-	if v.Kind() != jsontext.KindNumber || bytes.ContainsAny(v.text(), ".eE") {
+	if v.Kind() != jsontext.KindNumber || bytes.ContainsAny(v.raw(), ".eE") {
 		return 0, v.Errorf("must be a whole number")
 	}
-	n, err := strconv.ParseInt(string(v.text()), 10, bits)
+	n, err := strconv.ParseInt(string(v.raw()), 10, bits)
 	if err != nil {
 		return 0, v.Errorf("is out of range")
 	}
 	return n, nil
 }
 
-// Seconds returns a number of seconds as a duration of whole milliseconds.
+// Seconds returns a number of seconds as a duration. It must be a whole number of milliseconds.
 func (v *Value) Seconds() (time.Duration, error) {
 	if err := v.read(); err != nil {
 		return 0, err
 	}
-	number, err := strconv.ParseFloat(string(v.text()), 64)
-	const most = math.MaxInt64 / float64(time.Second) / 2
+	number, err := strconv.ParseFloat(string(v.raw()), 64)
+	const limit = math.MaxInt64 / float64(time.Second) / 2
 	switch {
 	case v.Kind() != jsontext.KindNumber:
 		return 0, v.Errorf("must be a number of seconds")
-	case err != nil || math.Abs(number) > most:
+	case err != nil || math.Abs(number) > limit:
 		return 0, v.Errorf("is out of range")
 	}
 	ms := math.Round(number * 1000)
@@ -138,15 +138,15 @@ func (v *Value) Seconds() (time.Duration, error) {
 	return time.Duration(ms) * time.Millisecond, nil
 }
 
-// Texts returns an array of at most most strings.
-func (v *Value) Texts(most int) ([]string, error) {
-	if err := v.of(jsontext.KindBeginArray, "must be an array of strings"); err != nil {
+// Texts returns an array of at most limit strings.
+func (v *Value) Texts(limit int) ([]string, error) {
+	if err := v.expectKind(jsontext.KindBeginArray, "must be an array of strings"); err != nil {
 		return nil, err
 	}
 	texts := []string{}
-	err := v.Elements(most, func(e *Value) error {
+	err := v.Elements(limit, func(e *Value) error {
 		e.Field = v.Field
-		if err := e.of(jsontext.KindString, "must be an array of strings"); err != nil {
+		if err := e.expectKind(jsontext.KindString, "must be an array of strings"); err != nil {
 			return err
 		}
 		text, err := e.Text()
@@ -158,37 +158,36 @@ func (v *Value) Texts(most int) ([]string, error) {
 
 // Object calls member for each member of an object, as ReadObject does.
 func (v *Value) Object(member func(name string, v *Value) error) error {
-	if err := v.of(jsontext.KindBeginObject, "must be an object"); err != nil {
+	if err := v.expectKind(jsontext.KindBeginObject, "must be an object"); err != nil {
 		return err
 	}
 	return v.stream(func(d *document) error { return d.members(v.Field, member) })
 }
 
-// Elements calls element for each element of an array that has at most most of them.
-func (v *Value) Elements(most int, element func(*Value) error) error {
-	if err := v.of(jsontext.KindBeginArray, "must be an array"); err != nil {
+// Elements calls element for each element of an array. More than limit elements is an error.
+func (v *Value) Elements(limit int, element func(*Value) error) error {
+	if err := v.expectKind(jsontext.KindBeginArray, "must be an array"); err != nil {
 		return err
 	}
 	n := 0
 	return v.stream(func(d *document) error {
 		return d.elements(v.Field, func(e *Value) error {
-			if n++; n > most {
-				return d.errorf(v.Field, e.from, "has at most %d elements", most)
+			if n++; n > limit {
+				return d.errorf(v.Field, e.start, "has at most %d elements", limit)
 			}
 			return element(e)
 		})
 	})
 }
 
-// stream reads the value in parts: the first time from the body itself, so that an error of a part ends the reading
-// there.
+// stream reads the value incrementally. The first pass uses the body's decoder, so that an error stops parsing there.
 func (v *Value) stream(parts func(*document) error) error {
-	if v.to != 0 {
-		return parts(open(v.document.body, v.from, v.Field))
+	if v.end != 0 {
+		return parts(newDocument(v.document.body, v.start, v.Field))
 	}
 	err := parts(v.document)
 	if err == nil {
-		v.to = v.document.at()
+		v.end = v.document.offset()
 	}
 	return err
 }

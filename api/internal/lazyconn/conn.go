@@ -1,13 +1,12 @@
-// Package lazyconn makes connections cheaper for the server of net/http.
+// Package lazyconn reduces the per-request connection overhead of the net/http server.
 //
-// For each request, net/http does work that hardly any request needs:
+// For each request, net/http does work that few requests need:
+//   - It changes deadlines about eight times. A Conn only records a deadline while an earlier one is set on the
+//     underlying connection. When that one fires, the Conn sets the correct one and retries.
+//   - It starts a one-byte background read to detect a disconnect. A Conn starts that read only if the request takes
+//     longer than ReadDelay.
 //
-//   - It changes deadlines about eight times. Here, a deadline is only noted while an earlier one is set below. When
-//     that one passes, the connection sets the one that it should have, and goes on.
-//   - It tries to read one more byte while the request is answered, to notice that the client has gone. Here, such a
-//     read begins only when the request takes longer than Patience.
-//
-// A Conn does what its user asks, whoever that is: reads of one byte are later at most, and never lost.
+// A Conn behaves correctly for any caller: one-byte reads may be delayed, but are never lost.
 package lazyconn
 
 import (
@@ -16,10 +15,10 @@ import (
 	"time"
 )
 
-// Patience is how long a read of one byte waits, at least, before it begins. It may be twice as long.
-const Patience = 100 * time.Millisecond
+// ReadDelay is the minimum delay before a one-byte read starts. The maximum is twice as long.
+const ReadDelay = 100 * time.Millisecond
 
-// Listener returns l with connections of type *Conn.
+// Listener wraps l so that it returns connections of type *Conn.
 func Listener(l net.Listener) net.Listener { return &listener{l, newSweeper()} }
 
 type listener struct {
@@ -29,33 +28,33 @@ type listener struct {
 
 // Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
-	below, err := l.Listener.Accept()
+	inner, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return newConn(below, l.sweeper), nil
+	return newConn(inner, l.sweeper), nil
 }
 
-// Conn is a connection as net/http's server likes it.
+// Conn is a net.Conn optimized for the net/http server.
 type Conn struct {
 	net.Conn
 	reads, writes deadline
 	sweeper       *sweeper
 
-	// Reads of one byte, numbered from 1. Those after resumed wait. Guarded by reads.mu.
-	single, resumed uint64
-	resume          sync.Cond
-	closed          bool
+	// One-byte reads are numbered from 1; those after resumed wait. Guarded by reads.mu.
+	lastRead, resumed uint64
+	resume            sync.Cond
+	closed            bool
 }
 
-func newConn(below net.Conn, s *sweeper) *Conn {
-	c := &Conn{Conn: below, sweeper: s}
-	c.reads.set, c.writes.set = below.SetReadDeadline, below.SetWriteDeadline
+func newConn(inner net.Conn, s *sweeper) *Conn {
+	c := &Conn{Conn: inner, sweeper: s}
+	c.reads.set, c.writes.set = inner.SetReadDeadline, inner.SetWriteDeadline
 	c.resume.L = &c.reads.mu
 	return c
 }
 
-// NetConn returns the connection below.
+// NetConn returns the underlying connection.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
 // Read implements net.Conn.
@@ -68,28 +67,28 @@ func (c *Conn) Read(b []byte) (int, error) {
 			return 0, err
 		}
 		n, err := c.Conn.Read(b)
-		if goOn := c.reads.end(err); !goOn || n > 0 {
+		if retry := c.reads.end(err); !retry || n > 0 {
 			return n, err
 		}
 	}
 }
 
-// pause returns after Patience, or as soon as somebody wants something else of the reads.
+// pause returns after ReadDelay, or as soon as a read deadline is set or the connection is closed.
 func (c *Conn) pause() {
 	c.reads.mu.Lock()
 	defer c.reads.mu.Unlock()
 	if c.closed || !c.reads.wanted.IsZero() {
 		return
 	}
-	c.single++
-	number := c.single
+	c.lastRead++
+	number := c.lastRead
 	c.sweeper.add(c, number)
 	for c.resumed < number {
 		c.resume.Wait()
 	}
 }
 
-// resumeLocked lets the reads of one byte begin, up to the one with that number.
+// resumeLocked releases the one-byte reads up to the given number.
 func (c *Conn) resumeLocked(number uint64) {
 	if c.resumed < number {
 		c.resumed = number
@@ -105,7 +104,7 @@ func (c *Conn) Write(b []byte) (written int, err error) {
 		}
 		n, err := c.Conn.Write(b[written:])
 		written += n
-		if goOn := c.writes.end(err); !goOn {
+		if retry := c.writes.end(err); !retry {
 			return written, err
 		}
 	}
@@ -116,16 +115,16 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.reads.mu.Lock()
 	defer c.reads.mu.Unlock()
 	if !t.IsZero() {
-		c.resumeLocked(c.single)
+		c.resumeLocked(c.lastRead)
 	}
-	return c.reads.want(t)
+	return c.reads.update(t)
 }
 
 // SetWriteDeadline implements net.Conn.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.writes.mu.Lock()
 	defer c.writes.mu.Unlock()
-	return c.writes.want(t)
+	return c.writes.update(t)
 }
 
 // SetDeadline implements net.Conn.
@@ -142,6 +141,6 @@ func (c *Conn) Close() error {
 	c.reads.mu.Lock()
 	defer c.reads.mu.Unlock()
 	c.closed = true
-	c.resumeLocked(c.single)
+	c.resumeLocked(c.lastRead)
 	return err
 }

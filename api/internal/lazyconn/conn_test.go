@@ -11,9 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/lazyconn"
 )
 
-// TestConnsDoWhatNetConnPromises runs the conformance tests of golang.org/x/net, which race reads, writes, deadlines
-// and Close with each other.
-func TestConnsDoWhatNetConnPromises(t *testing.T) {
+// This runs the conformance tests of golang.org/x/net, which race reads, writes, deadlines and Close.
+func TestConn_Conformance(t *testing.T) {
 	t.Parallel()
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
 		c1, c2, err = pair()
@@ -24,7 +23,7 @@ func TestConnsDoWhatNetConnPromises(t *testing.T) {
 	})
 }
 
-// pair is a TCP connection, whose first end is of this package.
+// pair returns both ends of a TCP connection; the first is a *Conn.
 func pair() (ours, theirs net.Conn, err error) {
 	raw, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -49,8 +48,8 @@ func mustPair(t *testing.T) (ours, theirs net.Conn) {
 	return ours, theirs
 }
 
-// TestAReadOfOneByteIsOnlyLater: whoever makes such reads gets all bytes and the end.
-func TestAReadOfOneByteIsOnlyLater(t *testing.T) {
+// One-byte reads are delayed, but return every byte and EOF.
+func TestConn_OneByteReadsLoseNothing(t *testing.T) {
 	t.Parallel()
 	ours, theirs := mustPair(t)
 	if _, err := theirs.Write([]byte("ab")); err != nil {
@@ -68,8 +67,8 @@ func TestAReadOfOneByteIsOnlyLater(t *testing.T) {
 	}
 }
 
-// TestADeadlineEndsAReadThatWaits, whether it was set before the read or is set while it waits.
-func TestADeadlineEndsAReadThatWaits(t *testing.T) {
+// The deadline may be set before or during the read.
+func TestConn_DeadlineEndsDelayedRead(t *testing.T) {
 	t.Parallel()
 	for name, size := range map[string]int{"one byte": 1, "more bytes": 100} {
 		t.Run(name, func(t *testing.T) {
@@ -98,9 +97,8 @@ func TestADeadlineEndsAReadThatWaits(t *testing.T) {
 	}
 }
 
-// TestOldDeadlinesAreForgotten: a deadline that was taken back or moved does not end a call, although the connection
-// below still has it.
-func TestOldDeadlinesAreForgotten(t *testing.T) {
+// A cleared or extended deadline does not end a call, although the underlying connection still has it.
+func TestConn_IgnoresOutdatedDeadlines(t *testing.T) {
 	t.Parallel()
 	ours, theirs := mustPair(t)
 	for _, next := range []time.Time{{}, time.Now().Add(time.Hour)} {
@@ -117,7 +115,7 @@ func TestOldDeadlinesAreForgotten(t *testing.T) {
 			if _, err := theirs.Write(make([]byte, 10)); err != nil {
 				t.Fatal(err)
 			}
-			if err := <-ended; err != nil && !err.(net.Error).Timeout() { // it may have ended before it was moved
+			if err := <-ended; err != nil && !err.(net.Error).Timeout() { // it may have fired before it was extended
 				t.Fatal(err)
 			} else if err != nil {
 				if _, err := io.ReadFull(ours, make([]byte, 10)); err != nil {

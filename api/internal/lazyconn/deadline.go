@@ -7,49 +7,49 @@ import (
 	"time"
 )
 
-// deadline is that of the reads or of the writes of one connection.
+// deadline is the read or write deadline of one connection.
 //
-// The connection below has never a later deadline than the wanted one while a call is under way: it may only wake the
-// call too early. Then end sets the wanted one, and the call is made again.
+// While a call is in progress, the underlying deadline is never later than the wanted one, so it can only wake the call
+// too early. In that case end sets the wanted deadline and the call is retried.
 type deadline struct {
-	set func(time.Time) error // of the connection below
+	set func(time.Time) error // sets the underlying deadline
 
-	mu     sync.Mutex
-	wanted time.Time // zero = none
-	below  time.Time // what was set last; zero = none
-	calls  int       // under way
+	mu      sync.Mutex
+	wanted  time.Time // zero = none
+	applied time.Time // last set on the underlying connection; zero = none
+	calls   int       // in progress
 }
 
-// want notes a new deadline. A call that is under way must know an earlier one at once. mu is held.
-func (d *deadline) want(t time.Time) error {
+// update records a new deadline. An earlier one is applied immediately if a call is in progress. The caller holds mu.
+func (d *deadline) update(t time.Time) error {
 	d.wanted = t
 	if d.calls == 0 || !d.isLate() {
 		return nil
 	}
-	return d.setBelow()
+	return d.apply()
 }
 
-// isLate reports whether the connection below would wake a call too late.
+// isLate reports whether the underlying deadline is later than the wanted one.
 func (d *deadline) isLate() bool {
-	return !d.wanted.IsZero() && (d.below.IsZero() || d.wanted.Before(d.below))
+	return !d.wanted.IsZero() && (d.applied.IsZero() || d.wanted.Before(d.applied))
 }
 
-func (d *deadline) setBelow() error {
-	d.below = d.wanted
+func (d *deadline) apply() error {
+	d.applied = d.wanted
 	return d.set(d.wanted)
 }
 
-func (d *deadline) isOver() bool { return !d.wanted.IsZero() && !time.Now().Before(d.wanted) }
+func (d *deadline) expired() bool { return !d.wanted.IsZero() && !time.Now().Before(d.wanted) }
 
-// begin comes before a call, and end after it unless begin has failed.
+// begin precedes each call. If it succeeds, end must follow the call.
 func (d *deadline) begin() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.isLate() {
-		if d.isOver() {
+		if d.expired() {
 			return os.ErrDeadlineExceeded
 		}
-		if err := d.setBelow(); err != nil {
+		if err := d.apply(); err != nil {
 			return err
 		}
 	}
@@ -57,13 +57,13 @@ func (d *deadline) begin() error {
 	return nil
 }
 
-// end reports whether a call that returned err has only met an old deadline, and shall be made again.
-func (d *deadline) end(err error) (goOn bool) {
+// end reports whether a call failed only because of an outdated deadline and should be retried.
+func (d *deadline) end(err error) (retry bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.calls--
-	if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || d.isOver() {
+	if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || d.expired() {
 		return false
 	}
-	return d.setBelow() == nil
+	return d.apply() == nil
 }

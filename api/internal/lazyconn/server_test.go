@@ -18,10 +18,10 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(testutil.VerifyNoLeaks(m)) }
 
-// bound is how long a test waits for a fact before it gives up.
-const bound = time.Minute
+// waitTimeout is how long a test waits for a condition.
+const waitTimeout = time.Minute
 
-// serve answers with a handler on such connections.
+// serve serves handler on lazy connections.
 func serve(t *testing.T, s *http.Server, handler http.HandlerFunc) (address string) {
 	t.Helper()
 	raw, err := net.Listen("tcp", "127.0.0.1:0")
@@ -42,11 +42,11 @@ func serve(t *testing.T, s *http.Server, handler http.HandlerFunc) (address stri
 	return raw.Addr().String()
 }
 
-// client is a connection with what was read of it.
+// client is a connection with a buffered reader.
 type client struct {
 	*testing.T
 	*net.TCPConn
-	answers *bufio.Reader
+	responses *bufio.Reader
 }
 
 func connect(t *testing.T, address string) client {
@@ -56,7 +56,7 @@ func connect(t *testing.T, address string) client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(bound))
+	conn.SetDeadline(time.Now().Add(waitTimeout))
 	return client{t, conn.(*net.TCPConn), bufio.NewReader(conn)}
 }
 
@@ -67,12 +67,12 @@ func (c client) send(text string) {
 	}
 }
 
-// want reads an answer with that body.
+// want reads a response and checks its body.
 func (c client) want(body string) {
 	c.Helper()
-	r, err := http.ReadResponse(c.answers, nil)
+	r, err := http.ReadResponse(c.responses, nil)
 	if err != nil {
-		c.Fatalf("no answer %q: %v", body, err)
+		c.Fatalf("no response %q: %v", body, err)
 	}
 	got, err := io.ReadAll(r.Body)
 	if err != nil || string(got) != body {
@@ -80,15 +80,15 @@ func (c client) want(body string) {
 	}
 }
 
-// wantEnd waits until the server closes.
-func (c client) wantEnd() {
+// wantClosed waits until the server closes the connection.
+func (c client) wantClosed() {
 	c.Helper()
-	if rest, err := io.ReadAll(c.answers); err != nil || len(rest) > 0 {
+	if rest, err := io.ReadAll(c.responses); err != nil || len(rest) > 0 {
 		c.Fatalf("got %q, %v; want the end", rest, err)
 	}
 }
 
-// echo answers with the path and the body.
+// echo responds with the request's path and body.
 func echo(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -98,12 +98,12 @@ func echo(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, "%s %s", r.URL.Path, body)
 }
 
-func TestRequestsInEveryRhythm(t *testing.T) {
+func TestServer_RequestTimings(t *testing.T) {
 	t.Parallel()
-	server := &http.Server{ReadTimeout: bound, WriteTimeout: bound}
+	server := &http.Server{ReadTimeout: waitTimeout, WriteTimeout: waitTimeout}
 	address := serve(t, server, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/slow" {
-			time.Sleep(3 * lazyconn.Patience) // the read of one byte has begun
+			time.Sleep(3 * lazyconn.ReadDelay) // the one-byte read has started
 		}
 		echo(w, r)
 	})
@@ -115,8 +115,8 @@ func TestRequestsInEveryRhythm(t *testing.T) {
 		c.want(want)
 	}
 	c.send("GET /slow" + head + "\r\n")
-	time.Sleep(2 * lazyconn.Patience)
-	c.send("GET /next" + head + "\r\n") // while the one before is answered
+	time.Sleep(2 * lazyconn.ReadDelay)
+	c.send("GET /next" + head + "\r\n") // during the previous request
 	c.want("/slow ")
 	c.want("/next ")
 	chunked := "POST /slow" + head + "Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n2\r\nyz\r\n0\r\n\r\n"
@@ -125,10 +125,10 @@ func TestRequestsInEveryRhythm(t *testing.T) {
 	}
 	c.want("/slow xyz")
 	c.send("POST /e" + head + "Expect: 100-continue\r\nContent-Length: 1\r\n\r\n")
-	if line, err := c.answers.ReadString('\n'); err != nil || line != "HTTP/1.1 100 Continue\r\n" {
+	if line, err := c.responses.ReadString('\n'); err != nil || line != "HTTP/1.1 100 Continue\r\n" {
 		t.Fatalf("got %q, %v", line, err)
 	}
-	_, _ = c.answers.ReadString('\n')
+	_, _ = c.responses.ReadString('\n')
 	c.send("!")
 	c.want("/e !")
 	c.send("GET /last" + head + "\r\n")
@@ -136,11 +136,11 @@ func TestRequestsInEveryRhythm(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.want("/last ")
-	c.wantEnd()
+	c.wantClosed()
 }
 
-// TestALongRequestLearnsThatItsClientHasLeft, also one that has a body, and the second on a connection.
-func TestALongRequestLearnsThatItsClientHasLeft(t *testing.T) {
+// A long request detects a disconnect, also if it has a body or is the second on its connection.
+func TestServer_DetectsDisconnect(t *testing.T) {
 	t.Parallel()
 	left := make(chan bool)
 	address := serve(t, &http.Server{}, func(w http.ResponseWriter, r *http.Request) {
@@ -152,7 +152,7 @@ func TestALongRequestLearnsThatItsClientHasLeft(t *testing.T) {
 		select {
 		case <-r.Context().Done():
 			left <- true
-		case <-time.After(bound):
+		case <-time.After(waitTimeout):
 			left <- false
 		}
 	})
@@ -169,8 +169,8 @@ func TestALongRequestLearnsThatItsClientHasLeft(t *testing.T) {
 	}
 }
 
-// TestTimeoutsCutOff clients that are slow, each at its place, although earlier requests had later deadlines.
-func TestTimeoutsCutOff(t *testing.T) {
+// Each timeout disconnects a slow client, although earlier requests had later deadlines.
+func TestServer_Timeouts(t *testing.T) {
 	t.Parallel()
 	const short = 200 * time.Millisecond
 	const request = "GET / HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -180,10 +180,10 @@ func TestTimeoutsCutOff(t *testing.T) {
 		server *http.Server
 		sent   string
 	}{
-		"headers":              {&http.Server{ReadHeaderTimeout: short, IdleTimeout: bound}, "GET / HT"},
-		"a body":               {&http.Server{ReadTimeout: short, IdleTimeout: bound}, cut},
-		"nothing":              {&http.Server{ReadHeaderTimeout: bound, IdleTimeout: short}, ""},
-		"an answer nobody has": {&http.Server{WriteTimeout: short, IdleTimeout: bound}, endless},
+		"headers":            {&http.Server{ReadHeaderTimeout: short, IdleTimeout: waitTimeout}, "GET / HT"},
+		"a body":             {&http.Server{ReadTimeout: short, IdleTimeout: waitTimeout}, cut},
+		"nothing":            {&http.Server{ReadHeaderTimeout: waitTimeout, IdleTimeout: short}, ""},
+		"an unread response": {&http.Server{WriteTimeout: short, IdleTimeout: waitTimeout}, endless},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -211,21 +211,21 @@ func TestTimeoutsCutOff(t *testing.T) {
 				}
 				return
 			}
-			if _, err := io.ReadAll(c.answers); errors.Is(err, os.ErrDeadlineExceeded) {
+			if _, err := io.ReadAll(c.responses); errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Error("the client was not cut off")
 			}
 		})
 	}
 }
 
-// TestQuietConnectionsStay: a connection outlives the deadlines of its requests, which stay set below.
-func TestQuietConnectionsStay(t *testing.T) {
+// A connection outlives its requests' deadlines, which remain set on the underlying connection.
+func TestServer_KeepsIdleConnections(t *testing.T) {
 	t.Parallel()
 	const short = 100 * time.Millisecond
-	address := serve(t, &http.Server{ReadHeaderTimeout: short, WriteTimeout: short, IdleTimeout: bound}, echo)
+	address := serve(t, &http.Server{ReadHeaderTimeout: short, WriteTimeout: short, IdleTimeout: waitTimeout}, echo)
 	c := connect(t, address)
 	for range 4 {
-		c.send("GET / HTTP/1.1\r\n") // in two parts, so that the headers are waited for
+		c.send("GET / HTTP/1.1\r\n") // in two parts, so that the server waits for the headers
 		c.send("Host: x\r\n\r\n")
 		c.want("/ ")
 		time.Sleep(2 * short)

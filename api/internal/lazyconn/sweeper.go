@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// sweeper lets reads of one byte begin after a while. All connections of a listener share it and its only timer.
+// sweeper releases delayed one-byte reads. All connections of a listener share one sweeper and its timer.
 //
-// Nearly all of these reads end before. So nobody takes them out: each sweep looks at those of the time before the last
-// sweep, and most need nothing any more.
+// Nearly all of these reads are canceled earlier, so entries are not removed individually: each sweep visits those
+// added before the previous sweep, and most need no action.
 type sweeper struct {
 	timer *time.Timer
 
 	mu         sync.Mutex
-	young, old []single // since the last sweep, and before it
-	running    bool     // the timer is set
+	young, old []delayedRead // added since the last sweep, and before it
+	running    bool          // the timer is set
 }
 
-// single is a read of one byte.
-type single struct {
+// delayedRead identifies a one-byte read.
+type delayedRead struct {
 	conn   *Conn
 	number uint64
 }
@@ -33,10 +33,10 @@ func newSweeper() *sweeper {
 func (s *sweeper) add(c *Conn, number uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.young = append(s.young, single{c, number})
+	s.young = append(s.young, delayedRead{c, number})
 	if !s.running {
 		s.running = true
-		s.timer.Reset(Patience)
+		s.timer.Reset(ReadDelay)
 	}
 }
 
@@ -50,13 +50,13 @@ func (s *sweeper) sweep() {
 		read.conn.resumeLocked(read.number)
 		read.conn.reads.mu.Unlock()
 	}
-	clear(due) // it shall not keep closed connections
+	clear(due) // do not retain closed connections
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.young == nil {
 		s.young = due[:0]
 	}
 	if s.running = len(s.old)+len(s.young) > 0; s.running {
-		s.timer.Reset(Patience)
+		s.timer.Reset(ReadDelay)
 	}
 }

@@ -48,7 +48,7 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// A reader that called itself for each would need more stack than a process may have.
+// A reader that recursed for each line would overflow the stack.
 func TestReader_SkipsBlankLines(t *testing.T) {
 	t.Parallel()
 	text := append(bytes.Repeat([]byte(" \n"), 8<<20), "PING\n"...)

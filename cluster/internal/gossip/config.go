@@ -15,10 +15,10 @@ import (
 // Profile is a set of gossip timers.
 type Profile string
 
-// The profiles. A failed node of three is noticed after about 4 s (LAN), 30 s (WAN) or 2 s (Loopback).
+// The profiles. In a three-node pool a failure is detected after about 4 s (LAN), 30 s (WAN) or 2 s (Loopback).
 const (
-	LAN      Profile = "lan"      // one site; the default
-	WAN      Profile = "wan"      // sites apart: slower, fewer false alarms
+	LAN      Profile = "lan"      // one data center; the default
+	WAN      Profile = "wan"      // several data centers: slower, fewer false positives
 	Loopback Profile = "loopback" // all nodes on one machine: fast, not for real networks
 )
 
@@ -28,7 +28,8 @@ const (
 	MaxLabelBytes = memberlist.LabelMaxSize // 255
 	maxNameBytes  = 128
 	maxKeys       = 16
-	// deadNodeReclaim is how long a dead name keeps its address: after it a node may come back elsewhere.
+	// deadNodeReclaim is how long a dead node's name stays bound to its address. After that the node may return at another
+	// one.
 	deadNodeReclaim = 30 * time.Second
 )
 
@@ -36,17 +37,17 @@ const (
 type Config struct {
 	// Name is the node id, unique in the pool. Required.
 	Name string
-	// BindAddr is the host:port of the UDP and TCP sockets; port 0 takes a free one. Required.
+	// BindAddr is the host:port of the UDP and TCP sockets. Port 0 picks a free port. Required.
 	BindAddr string
-	// AdvertiseAddr is the host:port that others use; a name is resolved once, at Start; port 0 means the bound one.
-	// Default: the bound address, or a private one of this machine when all are bound.
+	// AdvertiseAddr is the host:port that other nodes use. A host name is resolved once, at Start. Port 0 means the bound
+	// port. Default: the bound address, or a private address of this machine if all interfaces are bound.
 	AdvertiseAddr string
 	// Label is the cluster id. Pools with different labels never merge. Required.
 	Label string
-	// Keyring holds AES keys of 16, 24 or 32 bytes, the first encrypts, any decrypts. Required: what is not encrypted is
-	// neither sent nor taken.
+	// Keyring holds AES keys of 16, 24 or 32 bytes: the first encrypts, any decrypts. Required, because plaintext is
+	// neither sent nor accepted.
 	Keyring [][]byte
-	// Meta is told to all members, at most MaxMetaBytes.
+	// Meta is broadcast to all members. It is at most MaxMetaBytes long.
 	Meta []byte
 	// Profile sets the timers. Default LAN.
 	Profile Profile
@@ -54,7 +55,7 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Validate reports the first setting that Start would refuse. No error holds a key.
+// Validate returns an error for the first invalid setting. Its errors never contain a key.
 func (c Config) Validate() error {
 	switch {
 	case c.Name == "" || len(c.Name) > maxNameBytes:
@@ -62,13 +63,13 @@ func (c Config) Validate() error {
 	case c.Label == "":
 		return errors.New("gossip: the label is required: without the cluster id as label two clusters could merge")
 	case len(c.Label) > MaxLabelBytes:
-		return fmt.Errorf("gossip: the label has %d bytes, at most %d are possible", len(c.Label), MaxLabelBytes)
+		return fmt.Errorf("gossip: the label has %d bytes, the maximum is %d", len(c.Label), MaxLabelBytes)
 	case len(c.Meta) > MaxMetaBytes:
 		return fmt.Errorf("gossip: the node's meta data has %d bytes, at most %d are possible", len(c.Meta), MaxMetaBytes)
 	case len(c.Keyring) == 0:
 		return errors.New("gossip: a key is required")
 	case len(c.Keyring) > maxKeys:
-		return fmt.Errorf("gossip: %d keys, at most %d are possible", len(c.Keyring), maxKeys)
+		return fmt.Errorf("gossip: %d keys, the maximum is %d", len(c.Keyring), maxKeys)
 	case c.Profile != "" && c.Profile != LAN && c.Profile != WAN && c.Profile != Loopback:
 		return fmt.Errorf("gossip: profile %q, want %s, %s or %s", c.Profile, LAN, WAN, Loopback)
 	}
@@ -95,7 +96,7 @@ func (c Config) timers() *memberlist.Config {
 	return memberlist.DefaultLANConfig()
 }
 
-// memberlistConfig resolves the addresses and fills in memberlist's settings but for the delegates.
+// memberlistConfig resolves the addresses and returns memberlist's settings, without the delegates.
 func (c Config) memberlistConfig(ctx context.Context) (*memberlist.Config, error) {
 	m := c.timers()
 	m.Name, m.Label = c.Name, c.Label
@@ -129,8 +130,8 @@ func (c Config) memberlistConfig(ctx context.Context) (*memberlist.Config, error
 	return m, nil
 }
 
-// resolve makes an IP address of host:port. memberlist would take a name for "every interface". An empty host is
-// 0.0.0.0.
+// resolve resolves host:port to an IP address, because memberlist would treat a host name as "all interfaces". An empty
+// host is 0.0.0.0.
 func resolve(ctx context.Context, hostPort string) (*net.TCPAddr, error) {
 	host, portText, err := net.SplitHostPort(hostPort)
 	if err != nil {
@@ -152,7 +153,7 @@ func resolve(ctx context.Context, hostPort string) (*net.TCPAddr, error) {
 	}
 	best := ips[0]
 	for _, ip := range ips {
-		if ip.Unmap().Is4() { // what the other nodes are most likely to reach
+		if ip.Unmap().Is4() { // prefer IPv4, which other nodes most likely reach
 			best = ip
 			break
 		}

@@ -11,12 +11,12 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 )
 
-func TestStartRefuses(t *testing.T) {
+func TestStart_RejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		name string
-		set  func(*gossip.Config)
-		says string
+		name     string
+		set      func(*gossip.Config)
+		contains string
 	}{
 		{"no name", func(c *gossip.Config) { c.Name = "" }, "node name"},
 		{"no label", func(c *gossip.Config) { c.Label = "" }, "label is required"},
@@ -48,15 +48,15 @@ func TestStartRefuses(t *testing.T) {
 				p.Shutdown()
 				t.Fatal("started")
 			}
-			if !strings.Contains(err.Error(), tc.says) {
-				t.Errorf("error %q does not say %q", err, tc.says)
+			if !strings.Contains(err.Error(), tc.contains) {
+				t.Errorf("error %q does not contain %q", err, tc.contains)
 			}
 			noKeys(t, err.Error())
 		})
 	}
 }
 
-func TestAddresses(t *testing.T) {
+func TestStart_Addresses(t *testing.T) {
 	t.Parallel()
 	byName := start(t, gossip.Config{Name: "a", BindAddr: "localhost:0"})
 	host, _, err := net.SplitHostPort(byName.Addr())
@@ -69,24 +69,24 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
-// logBook is a log that a test can read while it is written.
-type logBook struct {
+// logBuffer is a log that a test can read while it is written.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (b *logBook) Write(p []byte) (int, error) {
+func (b *logBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.buf.Write(p)
 }
 
-func (b *logBook) String() string {
+func (b *logBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.buf.String()
 }
 
-func (b *logBook) logger() *slog.Logger {
+func (b *logBuffer) logger() *slog.Logger {
 	return slog.New(slog.NewJSONHandler(b, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }

@@ -8,18 +8,17 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// leavingMeta is what a node tells in place of its meta data just before it leaves. memberlist knows which nodes left
-// and which died but does not say: the State of the nodes that it shows is never set (nodeState.State hides it,
-// v0.6.0).
+// leavingMeta replaces a node's metadata just before it leaves. memberlist does not expose whether a node left or died:
+// Node.State is never set (nodeState.State shadows it, v0.6.0).
 const leavingMeta = "\x00leaving\x00\xb5\x1f\x8e\x9c\x4a\xd3"
 
 func isLeaving(meta []byte) bool { return string(meta) == leavingMeta }
 
-// delegate is what memberlist calls.
+// delegate receives memberlist's callbacks.
 type delegate struct {
 	table *table
 	mu    sync.Mutex
-	meta  []byte // told to the others
+	meta  []byte // broadcast to the other members
 }
 
 // NotifyJoin implements memberlist.EventDelegate.
@@ -42,7 +41,7 @@ func (d *delegate) AckPayload() []byte { return nil }
 
 // NotifyPingComplete implements memberlist.PingDelegate.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ []byte) {
-	d.table.heard(n.Name, rtt)
+	d.table.recordAck(n.Name, rtt)
 }
 
 // NodeMeta implements memberlist.Delegate.

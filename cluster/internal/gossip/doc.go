@@ -1,9 +1,9 @@
-// Package gossip finds out which nodes are there: a thin, strict wrapper of hashicorp/memberlist.
+// Package gossip discovers live nodes. It is a thin, strict wrapper around hashicorp/memberlist.
 //
-// What it says is a hint. Membership and leadership are Raft's to decide; gossip tells who to ask, how far a node is
-// and that one has gone quiet. The pool's label is the cluster id, under encryption authenticated with every packet, so
-// that two clusters never merge whatever addresses they are given.
+// Its results are hints. Raft decides membership and leadership; gossip only reports addresses, round-trip times and
+// unresponsive nodes. The pool's label is the cluster id and is authenticated with every packet, so two clusters never
+// merge, whatever addresses they are given.
 //
-// memberlist calls its delegates with its own lock held. Here they copy what they are shown into a table of
-// this package, wake whoever waits, and call nothing back.
+// memberlist calls its delegates with its lock held. The delegates here only copy their arguments into a table and
+// signal waiters. They never call back into memberlist.
 package gossip

@@ -9,22 +9,22 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/loglimit"
 )
 
-// maxLineBytes bounds a log line: memberlist writes what strangers send.
+// maxLineBytes limits a log line, because memberlist logs untrusted input.
 const maxLineBytes = 1 << 10
 
-// newLogger makes the logger that memberlist wants out of ours. memberlist writes no keys. suspected is told of members
-// that answer no probe: memberlist has no event for that, the line it logs is the only sign.
+// newLogger adapts an slog.Logger for memberlist, which logs no keys. suspected is called for members that fail a
+// probe. memberlist has no event for that, so its log line is parsed.
 func newLogger(to *slog.Logger, suspected func(name string)) *log.Logger {
 	return log.New(&lineWriter{to: to, suspected: suspected}, "", 0)
 }
 
-// What memberlist v0.6.0 logs around the name of a member that failed a probe, directly and through others.
+// The text that memberlist v0.6.0 logs around the name of a member that failed direct and indirect probes.
 const (
 	suspectPrefix = "Suspect "
 	suspectSuffix = " has failed, no acks received"
 )
 
-// lineWriter gives each line of memberlist's to slog at its own level.
+// lineWriter forwards each memberlist line to slog at the line's level.
 type lineWriter struct {
 	to        *slog.Logger
 	suspected func(name string)
@@ -45,8 +45,8 @@ func (w *lineWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// kindOf is the beginning of a line, which strangers have no part in: up to a number, a quotation or an error's text.
-// Lines that tell of the members' life are all written.
+// kindOf returns a line's rate-limit key: the prefix that peers cannot control, up to a number, a quote or an error
+// text. Lines about membership changes are their own key, so all of them are logged.
 func kindOf(level slog.Level, text string) string {
 	if level < slog.LevelWarn && !strings.Contains(text, "from=") {
 		return text
@@ -57,7 +57,7 @@ func kindOf(level slog.Level, text string) string {
 	return text
 }
 
-// splitLevel takes the level off a line; a line without one is an error that memberlist forgot to mark.
+// splitLevel removes the level prefix from a line. A line without one is treated as an error.
 func splitLevel(line string) (slog.Level, string) {
 	for _, l := range []struct {
 		mark  string

@@ -11,33 +11,33 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// State is what gossip believes of a member.
+// State is a member's state according to gossip.
 type State string
 
 // The states of a member.
 const (
-	Alive State = "alive" // suspected ones too, until the pool gives them up
-	Left  State = "left"  // said good-bye
-	Dead  State = "dead"  // given up by the pool
+	Alive State = "alive" // includes suspects until they are declared dead
+	Left  State = "left"  // left gracefully
+	Dead  State = "dead"  // declared dead by the pool
 )
 
 // Member is one node as gossip knows it.
 type Member struct {
 	Name  string
-	Addr  string // host:port of its gossip
+	Addr  string // gossip host:port
 	Meta  []byte // must not be changed
 	State State
-	Since time.Time     // of the state, by this node's clock
-	RTT   time.Duration // of the last probe that was answered, 0 = none yet
+	Since time.Time     // when State was entered, by this node's clock
+	RTT   time.Duration // of the last successful probe; 0 = none yet
 }
 
 // maxGone bounds the members that are remembered after they left or died.
 const maxGone = 128
 
-// table is this package's own copy of the pool. Its lock is held for map operations alone, so the delegates, which
-// memberlist calls under its own lock, never wait for anything.
+// table is this package's copy of the member list. Its lock covers only map operations, so the delegates, which run
+// under memberlist's lock, never block.
 type table struct {
-	events chan struct{} // one slot: many changes make one event
+	events chan struct{} // capacity 1: changes are coalesced
 
 	mu      sync.Mutex
 	members map[string]*entry
@@ -53,7 +53,7 @@ func newTable() *table {
 	return &table{events: make(chan struct{}, 1), members: make(map[string]*entry)}
 }
 
-// set records what memberlist shows. n is memberlist's own record: everything kept of it is copied.
+// set records a node. memberlist owns n, so all retained data is copied.
 func (t *table) set(n *memberlist.Node, state State) {
 	t.mu.Lock()
 	now := time.Now()
@@ -70,16 +70,16 @@ func (t *table) set(n *memberlist.Node, state State) {
 	if !isLeaving(n.Meta) && !bytes.Equal(e.Meta, n.Meta) {
 		e.Meta = bytes.Clone(n.Meta)
 	}
-	t.forgetGone()
+	t.pruneGone()
 	t.mu.Unlock()
 	select {
 	case t.events <- struct{}{}:
-	default: // an event is waiting already
+	default: // already signaled
 	}
 }
 
-// forgetGone drops the longest gone members when there are too many. mu is held.
-func (t *table) forgetGone() {
+// pruneGone drops the oldest departed members beyond maxGone. The caller holds mu.
+func (t *table) pruneGone() {
 	var gone []*entry
 	for _, e := range t.members {
 		if e.State != Alive {
@@ -95,8 +95,8 @@ func (t *table) forgetGone() {
 	}
 }
 
-// heard records an answered probe.
-func (t *table) heard(name string, rtt time.Duration) {
+// recordAck records a successful probe.
+func (t *table) recordAck(name string, rtt time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if e := t.members[name]; e != nil {
@@ -104,7 +104,7 @@ func (t *table) heard(name string, rtt time.Duration) {
 	}
 }
 
-// list returns all members by name.
+// list returns all members sorted by name.
 func (t *table) list() []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -116,7 +116,7 @@ func (t *table) list() []Member {
 	return members
 }
 
-// suspected records a probe that nobody saw answered.
+// suspected records a failed probe.
 func (t *table) suspected(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -14,10 +14,10 @@ import (
 // defaultWait bounds Leave and SetMeta when their context has no deadline.
 const defaultWait = 5 * time.Second
 
-// ErrShutdown: the pool was shut down.
+// ErrShutdown means that the pool was shut down.
 var ErrShutdown = errors.New("gossip: the pool is shut down")
 
-// Pool is this node's membership of a gossip pool. Its methods may be called from any goroutine.
+// Pool is this node's membership in a gossip pool. It is safe for concurrent use.
 type Pool struct {
 	list     *memberlist.Memberlist
 	table    *table
@@ -26,13 +26,13 @@ type Pool struct {
 	ringMu   sync.Mutex
 	ring     *memberlist.Keyring
 
-	work sync.WaitGroup // Leave and SetMeta under way; added to under mu while not down
+	work sync.WaitGroup // Leave and SetMeta in progress; added to under mu while not down
 	mu   sync.Mutex
 	down bool
 }
 
-// Start binds the sockets and begins to gossip, alone until Join or until somebody joins this node. ctx bounds the
-// look-up of names.
+// Start binds the sockets and starts gossiping. The node is alone until it calls Join or another node joins it. ctx
+// limits name resolution.
 func Start(ctx context.Context, cfg Config) (*Pool, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -68,16 +68,16 @@ func Start(ctx context.Context, cfg Config) (*Pool, error) {
 // Addr returns the host:port that others use.
 func (p *Pool) Addr() string { return p.addr }
 
-// Members returns every known member by name, this node and the recently gone ones among them. It never waits for the
-// network.
+// Members returns all known members sorted by name, including this node and recently departed ones. It never waits for
+// the network.
 func (p *Pool) Members() []Member { return p.table.list() }
 
 // Events receives after one or more changes of Members. There is one channel for all readers.
 func (p *Pool) Events() <-chan struct{} { return p.table.events }
 
-// Join contacts the addresses (host:port, names are looked up) one after another and exchanges members with each. It
-// returns how many were reached, and an error when none was. When ctx ends first, only the address under way is still
-// tried, in the background, for as long as a TCP connect and an exchange may take (10 s each, 30 s with WAN).
+// Join contacts the addresses (host:port; names are resolved) in sequence and exchanges member lists with each. It
+// returns how many were reached, and an error if none was. If ctx is done first, the current attempt continues in the
+// background until its TCP connect and exchange time out (10 s each, 30 s with WAN).
 func (p *Pool) Join(ctx context.Context, addrs []string) (reached int, err error) {
 	var failures []error
 	for _, addr := range addrs {
@@ -96,7 +96,7 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (reached int, err error
 	return 0, errors.Join(failures...)
 }
 
-// joinOne contacts one address; a name may stand for several.
+// joinOne contacts one address. A name may resolve to several.
 func (p *Pool) joinOne(ctx context.Context, addr string) (int, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err
@@ -121,34 +121,34 @@ func (p *Pool) joinOne(ctx context.Context, addr string) (int, error) {
 	}
 }
 
-// SetMeta tells new meta data to the others and waits until the first of them has it, or until ctx ends.
+// SetMeta broadcasts new metadata and waits until it has reached one member, or until ctx is done.
 func (p *Pool) SetMeta(ctx context.Context, meta []byte) error {
 	if len(meta) > MaxMetaBytes {
 		return fmt.Errorf("gossip: the node's meta data has %d bytes, at most %d are possible", len(meta), MaxMetaBytes)
 	}
 	if isLeaving(meta) {
-		return errors.New("gossip: these meta data mean that the node leaves")
+		return errors.New("gossip: this metadata value is reserved for leaving")
 	}
 	return p.do(func() error {
 		p.delegate.setMeta(meta)
-		return p.list.UpdateNode(waitOf(ctx))
+		return p.list.UpdateNode(timeoutOf(ctx))
 	})
 }
 
-// Leave tells the others that this node goes on purpose, and waits until they have heard or ctx ends. It takes two
-// rounds of gossip: about 2 s (LAN), 4 s (WAN). The pool is to be shut down after it.
+// Leave broadcasts that this node is leaving, and waits until the message has spread or ctx is done. It takes two
+// gossip rounds: about 2 s (LAN) or 4 s (WAN). Call Shutdown afterward.
 func (p *Pool) Leave(ctx context.Context) error {
 	return p.do(func() error {
-		wait := waitOf(ctx)
+		wait := timeoutOf(ctx)
 		p.delegate.setMeta([]byte(leavingMeta))
-		// Should this time out, the others will call the node dead instead of left.
+		// If this times out, the others report the node as dead instead of left.
 		updateErr := p.list.UpdateNode(wait / 2)
-		return errors.Join(updateErr, p.list.Leave(waitOf(ctx)))
+		return errors.Join(updateErr, p.list.Leave(timeoutOf(ctx)))
 	})
 }
 
-// Shutdown stops gossiping and closes the sockets. Without Leave the others will find this node dead. Only the first
-// call does anything.
+// Shutdown stops gossiping and closes the sockets. Without Leave, the others report this node as dead. Only the first
+// call has an effect.
 func (p *Pool) Shutdown() error {
 	p.mu.Lock()
 	if p.down {
@@ -157,7 +157,7 @@ func (p *Pool) Shutdown() error {
 	}
 	p.down = true
 	p.mu.Unlock()
-	p.work.Wait() // memberlist allows nothing after its shutdown
+	p.work.Wait() // memberlist must not be used after its shutdown
 	if err := p.list.Shutdown(); err != nil {
 		return fmt.Errorf("gossip: shut down: %w", err)
 	}
@@ -166,16 +166,16 @@ func (p *Pool) Shutdown() error {
 
 // Stats describe the pool as this node sees it.
 type Stats struct {
-	Alive int // this node and suspected ones included
-	// Suspect counts alive members that answered this node's last probe neither directly nor through others. Suspicions of
-	// other nodes are not counted.
+	Alive int // including this node and suspects
+	// Suspect counts live members that failed this node's last direct and indirect probe. Other nodes' suspicions are not
+	// counted.
 	Suspect int
-	Left    int // remembered ones
-	Dead    int // remembered ones
+	Left    int // still in the table
+	Dead    int // still in the table
 	Health  int // memberlist's awareness of this node's own slowness: 0 = none, 8 = severe
 }
 
-// Stats returns the numbers of this moment.
+// Stats returns the current statistics.
 func (p *Pool) Stats() Stats {
 	s := p.table.count()
 	s.Health = p.list.GetHealthScore()
@@ -210,8 +210,8 @@ func (p *Pool) isDown() bool {
 	return p.down
 }
 
-// waitOf returns the time that ctx leaves, never 0, which memberlist takes for no limit.
-func waitOf(ctx context.Context) time.Duration {
+// timeoutOf returns the time until ctx's deadline. It is never 0, which memberlist treats as no limit.
+func timeoutOf(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return defaultWait

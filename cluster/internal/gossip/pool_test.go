@@ -22,7 +22,7 @@ import (
 // TestMain fails the package when a goroutine outlives the pools that the tests shut down.
 func TestMain(m *testing.M) { os.Exit(testutil.VerifyNoLeaks(m)) }
 
-// waitLimit bounds every wait for a fact.
+// waitLimit limits every wait for a condition.
 const waitLimit = time.Minute
 
 var (
@@ -30,11 +30,11 @@ var (
 	key2 = []byte("gossip-key-2-of-32-bytes--------")
 )
 
-// start starts a pool on a free loopback port, with key1 if no other is asked for, and shuts it down with the test.
+// start starts a pool on a free loopback port, with key1 by default, and shuts it down when the test ends.
 func start(t *testing.T, cfg gossip.Config) *gossip.Pool {
 	t.Helper()
 	if cfg.BindAddr == "" {
-		address, err := testutil.FreeAddress() // nobody takes it before a restart
+		address, err := testutil.FreeAddress() // stays free across a restart
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +66,7 @@ func bounded(t *testing.T) context.Context {
 	return ctx
 }
 
-// until waits for events of p until ok, and looks now and then besides.
+// until waits until ok returns true, checking on events of p and periodically.
 func until(t *testing.T, p *gossip.Pool, what string, ok func() bool) {
 	t.Helper()
 	limit := time.After(waitLimit)
@@ -82,7 +82,7 @@ func until(t *testing.T, p *gossip.Pool, what string, ok func() bool) {
 	}
 }
 
-// states spells the members of p as "a alive, b dead".
+// states formats the members of p as "a alive, b dead".
 func states(p *gossip.Pool) string {
 	var s []string
 	for _, m := range p.Members() {
@@ -101,7 +101,7 @@ func member(p *gossip.Pool, name string) gossip.Member {
 	return gossip.Member{}
 }
 
-// join makes p and to know each other: Join itself waits for p's side only.
+// join waits until p and to know each other. Join itself waits only for p's side.
 func join(t *testing.T, p, to *gossip.Pool) {
 	t.Helper()
 	if n, err := p.Join(bounded(t), []string{to.Addr()}); n != 1 || err != nil {
@@ -121,7 +121,7 @@ func nameOf(p *gossip.Pool) string {
 	return ""
 }
 
-func TestMembersFindEachOther(t *testing.T) {
+func TestPool_DiscoversMembers(t *testing.T) {
 	t.Parallel()
 	a := start(t, gossip.Config{Name: "a", Meta: []byte("meta-a"), Keyring: [][]byte{key1}})
 	b := start(t, gossip.Config{Name: "b", Meta: []byte("meta-b"), Keyring: [][]byte{key1}})
@@ -139,11 +139,11 @@ func TestMembersFindEachOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, c, "c sees b's new meta data", func() bool { return string(member(c, "b").Meta) == "meta-b2" })
-	until(t, a, "probes are answered", func() bool { return member(a, "b").RTT > 0 })
+	until(t, a, "probes succeed", func() bool { return member(a, "b").RTT > 0 })
 	until(
 		t,
 		a,
-		"three alive are counted, and nobody else",
+		"exactly three live members are counted",
 		func() bool { // a busy machine may raise a suspicion for a moment
 			s := a.Stats()
 			return s.Alive == 3 && s.Left+s.Dead+s.Suspect == 0
@@ -151,7 +151,7 @@ func TestMembersFindEachOther(t *testing.T) {
 	)
 }
 
-func TestLeaveIsNotDeath(t *testing.T) {
+func TestLeave_ReportedAsLeft(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, gossip.Config{Name: "a"}), start(t, gossip.Config{Name: "b", Meta: []byte("meta-b")})
 	join(t, b, a)
@@ -172,7 +172,7 @@ func TestLeaveIsNotDeath(t *testing.T) {
 	})
 }
 
-func TestSilentMemberIsSuspectThenDead(t *testing.T) {
+func TestPool_SilentMemberIsSuspectThenDead(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, gossip.Config{Name: "a"}), start(t, gossip.Config{Name: "b"})
 	join(t, b, a)
@@ -193,7 +193,7 @@ func TestSilentMemberIsSuspectThenDead(t *testing.T) {
 }
 
 // Two clusters given each other's addresses by mistake stay two.
-func TestLabelsNeverMerge(t *testing.T) {
+func TestPool_LabelsNeverMerge(t *testing.T) {
 	t.Parallel()
 	a := start(t, gossip.Config{Name: "a", Label: "cluster-1"})
 	b := start(t, gossip.Config{Name: "b", Label: "cluster-1"})
@@ -213,13 +213,13 @@ func TestLabelsNeverMerge(t *testing.T) {
 	)
 }
 
-func TestWrongKeyIsLeftOutAndNeverLogged(t *testing.T) {
+func TestPool_RejectsWrongKeyWithoutLoggingIt(t *testing.T) {
 	t.Parallel()
-	var book logBook
-	a := start(t, gossip.Config{Name: "a", Keyring: [][]byte{key1}, Logger: book.logger()})
-	b := start(t, gossip.Config{Name: "b", Keyring: [][]byte{key2}, Logger: book.logger()})
+	var logs logBuffer
+	a := start(t, gossip.Config{Name: "a", Keyring: [][]byte{key1}, Logger: logs.logger()})
+	b := start(t, gossip.Config{Name: "b", Keyring: [][]byte{key2}, Logger: logs.logger()})
 	_, another := b.Join(bounded(t), []string{a.Addr()})
-	_, none := inTheClear(t).Join([]string{a.Addr()})
+	_, none := plaintextMemberlist(t).Join([]string{a.Addr()})
 	for name, err := range map[string]error{"another": another, "none": none} {
 		if err == nil {
 			t.Errorf("%s key: joined", name)
@@ -227,15 +227,15 @@ func TestWrongKeyIsLeftOutAndNeverLogged(t *testing.T) {
 		}
 		noKeys(t, err.Error())
 	}
-	until(t, a, "the intruders are logged", func() bool { return strings.Contains(book.String(), `"part":"gossip"`) })
+	until(t, a, "the intruders are logged", func() bool { return strings.Contains(logs.String(), `"part":"gossip"`) })
 	if got := states(a); got != "a alive" {
 		t.Errorf("members = %s, want a alone", got)
 	}
-	noKeys(t, book.String())
+	noKeys(t, logs.String())
 }
 
-// inTheClear is a program that gossips without a key, as no Pool does.
-func inTheClear(t *testing.T) *memberlist.Memberlist {
+// plaintextMemberlist starts a memberlist without encryption, which a Pool never does.
+func plaintextMemberlist(t *testing.T) *memberlist.Memberlist {
 	t.Helper()
 	cfg := memberlist.DefaultLocalConfig()
 	cfg.Name, cfg.Label, cfg.BindAddr, cfg.BindPort = "c", "cluster-1", "127.0.0.1", 0
@@ -260,7 +260,7 @@ func noKeys(t *testing.T, text string) {
 	}
 }
 
-func TestKeyRotation(t *testing.T) {
+func TestPool_KeyRotation(t *testing.T) {
 	t.Parallel()
 	a := start(t, gossip.Config{Name: "a", Keyring: [][]byte{key1}})
 	b := start(t, gossip.Config{Name: "b", Keyring: [][]byte{key1}})
@@ -293,7 +293,7 @@ func TestKeyRotation(t *testing.T) {
 	}
 }
 
-func TestJoinEndsWithItsContext(t *testing.T) {
+func TestJoin_HonorsContext(t *testing.T) {
 	t.Parallel()
 	p := start(t, gossip.Config{Name: "a"})
 	ctx, cancel := context.WithCancel(bounded(t))
@@ -303,7 +303,7 @@ func TestJoinEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestAfterShutdown(t *testing.T) {
+func TestPool_AfterShutdown(t *testing.T) {
 	t.Parallel()
 	p := start(t, gossip.Config{Name: "a"})
 	for range 2 {

@@ -12,15 +12,15 @@ import (
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
 
-// What strangers may make a node hold: memberlist reads a stream to its end before it knows who has sent it. An
-// exchange of members takes some milliseconds every 30 s, and less than 1 KiB for each member.
+// Limits for unauthenticated peers: memberlist reads a whole stream before it authenticates the sender. A state
+// exchange takes a few milliseconds every 30 s, and less than 1 KiB per member.
 const (
-	maxStreams        = 32 // at once; a new one takes the place of the oldest
-	maxStreamsPerSite = 16
-	maxStreamBytes    = 1 << 20
+	maxStreams          = 32 // concurrent; a new one evicts the oldest
+	maxStreamsPerSubnet = 16
+	maxStreamBytes      = 1 << 20
 )
 
-// transport is memberlist's own, with bounds for the streams that others open.
+// transport is memberlist's transport with limits on inbound streams.
 type transport struct {
 	*memberlist.NetTransport
 	limits  *connlimit.Set
@@ -29,10 +29,10 @@ type transport struct {
 	work    sync.WaitGroup
 }
 
-// bindTries is how often a free port is looked for that neither TCP nor UDP uses.
+// bindTries is the number of attempts to find a port that is free for both TCP and UDP.
 const bindTries = 10
 
-// listen binds the sockets. Port 0 takes a free one, which mc has then.
+// listen binds the sockets. For port 0 it picks a free port and stores it in mc.
 func listen(mc *memberlist.Config, logger *log.Logger) (*transport, error) {
 	tries := 1
 	if mc.BindPort == 0 {
@@ -59,17 +59,17 @@ func listen(mc *memberlist.Config, logger *log.Logger) (*transport, error) {
 	}
 	t := &transport{
 		NetTransport: inner, bounded: make(chan net.Conn), done: make(chan struct{}),
-		limits: connlimit.New(connlimit.Limits{Total: maxStreams, PerSite: maxStreamsPerSite}),
+		limits: connlimit.New(connlimit.Limits{Total: maxStreams, PerSubnet: maxStreamsPerSubnet}),
 	}
-	t.work.Go(t.bound)
+	t.work.Go(t.limitStreams)
 	return t, nil
 }
 
 // StreamCh implements memberlist.Transport.
 func (t *transport) StreamCh() <-chan net.Conn { return t.bounded }
 
-// bound passes streams on until Shutdown.
-func (t *transport) bound() {
+// limitStreams forwards inbound streams, with limits applied, until Shutdown.
+func (t *transport) limitStreams() {
 	for {
 		select {
 		case raw := <-t.NetTransport.StreamCh():
@@ -91,16 +91,16 @@ func (t *transport) bound() {
 
 // Shutdown implements memberlist.Transport.
 func (t *transport) Shutdown() error {
-	err := t.NetTransport.Shutdown() // it waits until its last stream was taken
+	err := t.NetTransport.Shutdown() // blocks until its last stream is received
 	close(t.done)
 	t.work.Wait()
 	return err
 }
 
-// errStreamTooLong: nothing that members send is that long.
-var errStreamTooLong = errors.New("the stream is longer than the state of a cluster can be")
+// errStreamTooLong means that a stream exceeds the size of any valid message.
+var errStreamTooLong = errors.New("the stream exceeds the maximum size of a cluster's state")
 
-// stream ends after so many bytes.
+// stream is a connection with a read limit.
 type stream struct {
 	net.Conn
 	left int

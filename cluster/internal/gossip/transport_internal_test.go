@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Strangers can hold few streams: a new one takes the place of the oldest.
-func TestStreamsOfStrangersAreBounded(t *testing.T) {
+// Unauthenticated streams are limited: a new one evicts the oldest.
+func TestTransport_LimitsStreamCount(t *testing.T) {
 	t.Parallel()
 	mc := memberlist.DefaultLocalConfig()
 	mc.BindAddr, mc.BindPort = "127.0.0.1", 0
@@ -31,12 +31,12 @@ func TestStreamsOfStrangersAreBounded(t *testing.T) {
 		defer (<-sockets.StreamCh()).Close()
 		ends = append(ends, conn)
 	}
-	for i, conn := range ends[:streams-maxStreamsPerSite] {
+	for i, conn := range ends[:streams-maxStreamsPerSubnet] {
 		if _, err := conn.Read(make([]byte, 1)); err == nil {
 			t.Errorf("stream %d: something was read", i)
 		}
 	}
-	if got := sockets.limits.Stats().Open; got != maxStreamsPerSite {
-		t.Errorf("%d streams are open, want %d", got, maxStreamsPerSite)
+	if got := sockets.limits.Stats().Open; got != maxStreamsPerSubnet {
+		t.Errorf("%d streams are open, want %d", got, maxStreamsPerSubnet)
 	}
 }

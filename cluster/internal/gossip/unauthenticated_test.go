@@ -12,17 +12,17 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 )
 
-// labelled is the beginning of a stream to a pool of start's: memberlist's label header, then the message's type.
+// labelled returns the start of a stream to a test pool: memberlist's label header and the message type.
 func labelled(messageType byte) []byte {
 	const label, labelHeader = "cluster-1", 244
 	return append(append([]byte{labelHeader, byte(len(label))}, label...), messageType)
 }
 
-// encrypted is the type of a message that a key of the ring opens.
+// encrypted is memberlist's type of an encrypted message.
 const encrypted = 10
 
-// A stream that announces more than a cluster's members can have to say is not read to its end.
-func TestALongStreamIsNotHeld(t *testing.T) {
+// A stream that announces more data than any cluster state is not read to its end.
+func TestTransport_LimitsStreamSize(t *testing.T) {
 	t.Parallel()
 	p := start(t, gossip.Config{Name: "a"})
 	conn, err := net.Dial("tcp", p.Addr())
@@ -30,7 +30,7 @@ func TestALongStreamIsNotHeld(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	const announced = 15 << 20 // memberlist takes up to 20 MiB
+	const announced = 15 << 20 // memberlist accepts up to 20 MiB
 	if _, err := conn.Write(binary.BigEndian.AppendUint32(labelled(encrypted), announced)); err != nil {
 		t.Fatal(err)
 	}
@@ -43,14 +43,14 @@ func TestALongStreamIsNotHeld(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("the node took %d bytes from a stranger", written)
+	t.Errorf("the node read %d bytes from an unauthenticated peer", written)
 }
 
-// Whatever strangers send, the log stays readable.
-func TestStrangersDoNotFillTheLog(t *testing.T) {
+// Unauthenticated peers cause few log lines, whatever they send.
+func TestLogger_RateLimitsUnauthenticatedPeers(t *testing.T) {
 	t.Parallel()
-	var book logBook
-	p := start(t, gossip.Config{Name: "a", Logger: book.logger()})
+	var logs logBuffer
+	p := start(t, gossip.Config{Name: "a", Logger: logs.logger()})
 	packets, err := net.Dial("udp", p.Addr())
 	if err != nil {
 		t.Fatal(err)
@@ -62,19 +62,19 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := fmt.Fprintf(stream, "%d, says a stranger", i); err != nil {
+		if _, err := fmt.Fprintf(stream, "%d, sent by an intruder", i); err != nil {
 			t.Fatal(err)
 		}
-		_, _ = io.Copy(io.Discard, stream) // until it is judged
+		_, _ = io.Copy(io.Discard, stream) // until the node rejects it
 		stream.Close()
-		if _, err := fmt.Fprintf(packets, "%d, says a stranger", i); err != nil {
+		if _, err := fmt.Fprintf(packets, "%d, sent by an intruder", i); err != nil {
 			t.Fatal(err)
 		}
 	}
 	until(t, p, "both are logged", func() bool {
-		return strings.Contains(book.String(), "packet") && strings.Contains(book.String(), "stream")
+		return strings.Contains(logs.String(), "packet") && strings.Contains(logs.String(), "stream")
 	})
-	if n := strings.Count(book.String(), "\n"); n > 20 {
-		t.Errorf("%d lines about %d packets and streams:\n%s", n, 2*sent, book.String())
+	if n := strings.Count(logs.String(), "\n"); n > 20 {
+		t.Errorf("%d lines about %d packets and streams:\n%s", n, 2*sent, logs.String())
 	}
 }

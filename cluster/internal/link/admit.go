@@ -5,105 +5,104 @@ import (
 	"fmt"
 )
 
-// refusal is why a side ends the handshake. It crosses the wire as a number; each side makes its own sentence of it, so
-// that no text of a stranger gets into a log.
-type refusal byte
+// rejectReason is why one side aborts the handshake. It is sent as a number, and each side formats its own message, so
+// that no peer-controlled text reaches a log.
+type rejectReason byte
 
 const (
-	admitted         refusal = 0
-	refusedVersion   refusal = 1
-	refusedProofKind refusal = 2
-	refusedProof     refusal = 3
-	refusedCluster   refusal = 4
-	refusedUnborn    refusal = 5
-	refusedSameNode  refusal = 6
-	refusedWrongNode refusal = 7
+	admitted         rejectReason = 0
+	rejectVersion    rejectReason = 1
+	rejectAuthMethod rejectReason = 2
+	rejectProof      rejectReason = 3
+	rejectCluster    rejectReason = 4
+	rejectNotJoined  rejectReason = 5
+	rejectSameNode   rejectReason = 6
+	rejectWrongNode  rejectReason = 7
 )
 
-// judge decides on the remote's hello. dialer tells which side this is; expect is the node id that must answer, "" =
-// any.
-func (l *Link) judge(local, remote hello, dialer bool, expect string) refusal {
+// authorize checks the remote hello. dialer is true on the dialing side. expect is the required node id, or "" for any.
+func (l *Link) authorize(local, remote hello, dialer bool, expect string) rejectReason {
 	switch {
 	case remote.proof != local.proof:
-		return refusedProofKind
+		return rejectAuthMethod
 	case expect != "" && remote.id.NodeID != expect:
-		return refusedWrongNode
+		return rejectWrongNode
 	case local.purpose == PurposeRaft && remote.id.NodeID == local.id.NodeID:
-		return refusedSameNode
+		return rejectSameNode
 	case local.purpose == PurposeBootstrap:
 		return admitted
 	}
-	return l.judgeCluster(local, remote, dialer)
+	return l.authorizeCluster(local, remote, dialer)
 }
 
-// judgeCluster compares the cluster ids for a purpose that needs a common one.
-func (l *Link) judgeCluster(local, remote hello, dialer bool) refusal {
+// authorizeCluster compares the cluster ids, for purposes that require a common cluster.
+func (l *Link) authorizeCluster(local, remote hello, dialer bool) rejectReason {
 	mine, theirs := local.id.ClusterID, remote.id.ClusterID
 	switch {
 	case mine != "" && theirs != "":
 		if mine != theirs {
-			return refusedCluster
+			return rejectCluster
 		}
 		return admitted
 	case mine == "":
 		if l.cfg.AllowBeforeJoin != nil && l.cfg.AllowBeforeJoin(remote.id, local.purpose) {
 			return admitted
 		}
-		return refusedUnborn
+		return rejectNotJoined
 	case dialer:
-		// The peer holds no cluster id yet. Whether it speaks with us is for its AllowBeforeJoin to say.
+		// The peer has no cluster id yet, so its AllowBeforeJoin decides.
 		return admitted
 	}
-	return refusedUnborn
+	return rejectNotJoined
 }
 
-// sentence says for the operator of this side what is wrong and what to do about it. keysFrom is Config.KeysFrom.
-func (r refusal) sentence(local, remote hello, expect, keysFrom string) string {
+// message tells the local operator what is wrong and how to fix it. keysFrom is Config.KeysFrom.
+func (r rejectReason) message(local, remote hello, expect, keysFrom string) string {
 	switch r {
-	case refusedVersion:
-		return "the peers speak different protocol versions: run releases that are at most one apart"
-	case refusedProofKind:
-		return fmt.Sprintf("this node proves itself by %s, node %s by %s: "+setAlike,
+	case rejectVersion:
+		return "the peers use different protocol versions: run releases that are at most one apart"
+	case rejectAuthMethod:
+		return fmt.Sprintf("this node authenticates with %s, node %s with %s: "+tlsMismatchHint,
 			local.proof, remote.id.NodeID, remote.proof)
-	case refusedProof:
-		return fmt.Sprintf("node %s proves none of this node's gossip keys: give both the same ones "+
-			"(this node has them from %s). If they are the same, somebody on the way intercepts the connection",
+	case rejectProof:
+		return fmt.Sprintf("node %s has none of this node's gossip keys: give both the same keys (this node reads them "+
+			"from %s); if they are the same, the connection is being intercepted",
 			remote.id.NodeID, keysFrom)
-	case refusedCluster:
+	case rejectCluster:
 		return fmt.Sprintf("this node belongs to cluster %s, node %s to cluster %s: "+
 			"two clusters never merge; correct the join list, or remove the data of the node that is to move",
 			local.id.ClusterID, remote.id.NodeID, remote.id.ClusterID)
-	case refusedUnborn:
-		return fmt.Sprintf("cluster id of this node %q, of node %s %q: a node without a cluster must join first",
+	case rejectNotJoined:
+		return fmt.Sprintf("this node has cluster id %q, node %s has %q: a node without a cluster must join first",
 			local.id.ClusterID, remote.id.NodeID, remote.id.ClusterID)
-	case refusedSameNode:
-		return fmt.Sprintf("both sides call themselves node %s: a data folder was copied; remove the data of one",
+	case rejectSameNode:
+		return fmt.Sprintf("both sides have node id %s: a data directory was copied; remove the data of one",
 			local.id.NodeID)
-	case refusedWrongNode:
+	case rejectWrongNode:
 		if expect == "" {
-			return fmt.Sprintf("node %s dialled this address and expected another node than %s here: "+
-				"the addresses of the cluster's members are out of date", remote.id.NodeID, local.id.NodeID)
+			return fmt.Sprintf("node %s dialed this address and expected a node other than %s: the members' addresses are out "+
+				"of date", remote.id.NodeID, local.id.NodeID)
 		}
-		return fmt.Sprintf("expected node %s, but node %s answers: the address changed hands or its node lost its disk",
+		return fmt.Sprintf("expected node %s, but found node %s: the address was reassigned or its node lost its disk",
 			expect, remote.id.NodeID)
 	}
-	return fmt.Sprintf("refused by node %s for a reason that this release does not know (%d)", remote.id.NodeID, byte(r))
+	return fmt.Sprintf("rejected by node %s for a reason that this release does not know (%d)", remote.id.NodeID, byte(r))
 }
 
-// refusedError is a refused handshake. It matches ErrRefused, and ErrWrongNode when that is the reason.
-type refusedError struct {
-	refusal refusal
-	text    string
+// rejectedError is a rejected handshake. It matches ErrRejected, and also ErrWrongNode if that is the reason.
+type rejectedError struct {
+	reason rejectReason
+	text   string
 }
 
-func (e *refusedError) Error() string { return ErrRefused.Error() + ": " + e.text }
+func (e *rejectedError) Error() string { return ErrRejected.Error() + ": " + e.text }
 
-func (e *refusedError) Unwrap() []error {
-	if e.refusal == refusedWrongNode {
-		return []error{ErrRefused, ErrWrongNode}
+func (e *rejectedError) Unwrap() []error {
+	if e.reason == rejectWrongNode {
+		return []error{ErrRejected, ErrWrongNode}
 	}
-	return []error{ErrRefused}
+	return []error{ErrRejected}
 }
 
-// isRefusal tells a refused handshake from a lost connection.
-func isRefusal(err error) bool { return errors.Is(err, ErrRefused) }
+// isRejection distinguishes a rejected handshake from a lost connection.
+func isRejection(err error) bool { return errors.Is(err, ErrRejected) }

@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// BenchmarkCalls prints the small calls a second that many callers get through one connection on loopback, client
-// and server in one process.
+// BenchmarkCalls measures small calls per second from many callers over one loopback connection, with client and server
+// in one process.
 func BenchmarkCalls(b *testing.B) {
 	for _, bc := range []struct {
 		name    string

@@ -6,20 +6,20 @@ import (
 	"fmt"
 )
 
-// Peer is where to call and who must answer there.
+// Peer is the address to call and the node expected there.
 type Peer struct {
 	Addr   string // host:port
-	NodeID string // the identity that the remote must prove; "" = any
+	NodeID string // required identity of the remote; "" = any
 }
 
-// Call sends payload to method at addr and waits for the answer, which the caller owns. It blocks until the answer,
-// until ctx ends or until the connection is known to be dead; without a deadline in ctx, Config.CallTimeout applies.
-// The remaining time travels with the request. payload is not kept. See ErrUnreachable for the errors.
+// Call sends payload to method at addr and returns the response, which the caller owns. It blocks until the response
+// arrives, ctx is done, or the connection fails. If ctx has no deadline, Config.CallTimeout applies. The remaining time
+// is sent with the request. payload is not retained. See ErrUnreachable for the errors.
 func (l *Link) Call(ctx context.Context, addr string, p Purpose, method string, payload []byte) ([]byte, error) {
 	return l.CallExpect(ctx, Peer{Addr: addr}, p, method, payload)
 }
 
-// CallExpect is Call that is sent only to the node that proved to be to.NodeID; else it fails with ErrWrongNode.
+// CallExpect is like Call, but fails with ErrWrongNode unless the remote authenticates as to.NodeID.
 func (l *Link) CallExpect(ctx context.Context, to Peer, p Purpose, method string, payload []byte) ([]byte, error) {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
@@ -28,15 +28,15 @@ func (l *Link) CallExpect(ctx context.Context, to Peer, p Purpose, method string
 	}
 	l.counters.callsSent.Add(1)
 	l.counters.callsInFlight.Add(1)
-	answer, err := l.attemptCall(ctx, to, p, method, payload)
+	response, err := l.attemptCall(ctx, to, p, method, payload)
 	l.counters.callsInFlight.Add(-1)
 	if err != nil {
 		err = l.callFailed(err, to, method)
 	}
-	return answer, err
+	return response, err
 }
 
-// attemptCall sends the request, once more if the connection turned out to be dead before the request left.
+// attemptCall sends the request, and retries once if the connection failed before the request was sent.
 func (l *Link) attemptCall(ctx context.Context, to Peer, p Purpose, method string, payload []byte) ([]byte, error) {
 	if err := l.checkCall(p, method, payload); err != nil {
 		return nil, &linkError{kind: ErrUnreachable, cause: err}
@@ -47,9 +47,9 @@ func (l *Link) attemptCall(ctx context.Context, to Peer, p Purpose, method strin
 		if err != nil {
 			return nil, &linkError{kind: ErrUnreachable, cause: err}
 		}
-		answer, err := c.call(ctx, method, payload)
+		response, err := c.call(ctx, method, payload)
 		if !errors.Is(err, errNotSent) {
-			return answer, err
+			return response, err
 		}
 		if retried {
 			return nil, &linkError{kind: ErrUnreachable, cause: err}
@@ -57,10 +57,10 @@ func (l *Link) attemptCall(ctx context.Context, to Peer, p Purpose, method strin
 	}
 }
 
-// checkCall refuses what cannot be sent.
+// checkCall rejects calls that cannot be sent.
 func (l *Link) checkCall(p Purpose, method string, payload []byte) error {
 	if p != PurposeRPC && p != PurposeBootstrap {
-		return fmt.Errorf("calls of purpose %s do not exist", p)
+		return fmt.Errorf("purpose %s does not support calls", p)
 	}
 	if method == "" || len(method) > maxMethodBytes {
 		return fmt.Errorf("method name has %d bytes, want 1 to %d", len(method), maxMethodBytes)
@@ -72,7 +72,7 @@ func (l *Link) checkCall(p Purpose, method string, payload []byte) error {
 	return nil
 }
 
-// callFailed counts a failure and adds what was attempted to an error of the link; a handler's error stays as it is.
+// callFailed counts a link error and annotates it with the operation. Handler errors are returned unchanged.
 func (l *Link) callFailed(err error, to Peer, method string) error {
 	var failure *linkError
 	if !errors.As(err, &failure) {
@@ -87,7 +87,7 @@ func (l *Link) callFailed(err error, to Peer, method string) error {
 	return failure
 }
 
-// PeerIdentity returns what the node at addr proved about itself, dialling it when there is no connection of that
+// PeerIdentity returns the authenticated identity of the node at addr, dialing it if there is no connection of that
 // purpose.
 func (l *Link) PeerIdentity(ctx context.Context, addr string, p Purpose) (Identity, error) {
 	if p != PurposeRPC && p != PurposeBootstrap {

@@ -14,8 +14,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// calls opens a served link with the methods and a client for it.
-func calls(t *testing.T, server, client link.Config, methods map[string]link.Handler) (s, c *link.Link) {
+// newCallPair opens a server with the given methods, and a client for it.
+func newCallPair(t *testing.T, server, client link.Config, methods map[string]link.Handler) (s, c *link.Link) {
 	t.Helper()
 	server.Identity, client.Identity = as("b", "c1"), as("a", "c1")
 	s, c = open(t, server), open(t, client)
@@ -26,7 +26,7 @@ func calls(t *testing.T, server, client link.Config, methods map[string]link.Han
 	return s, c
 }
 
-func TestCallsAreMultiplexed(t *testing.T) {
+func TestCall_Multiplexed(t *testing.T) {
 	t.Parallel()
 	ca := testutil.NewCA()
 	files := issue(t, ca, t.TempDir(), "node.blue", ca)
@@ -41,10 +41,10 @@ func TestCallsAreMultiplexed(t *testing.T) {
 	}
 }
 
-// multiplex makes many calls of all sizes at once; each must get its own answer.
+// multiplex makes many concurrent calls of all sizes. Each must get its own response.
 func multiplex(t *testing.T, cfg link.Config) {
 	const callers, callsEach = 32, 25
-	s, c := calls(t, cfg, cfg, map[string]link.Handler{"echo": echo})
+	s, c := newCallPair(t, cfg, cfg, map[string]link.Handler{"echo": echo})
 	ctx := bounded(t)
 	var wg sync.WaitGroup
 	for caller := range callers {
@@ -70,10 +70,10 @@ func multiplex(t *testing.T, cfg link.Config) {
 	}
 }
 
-func TestSlowHandlerDelaysNobody(t *testing.T) {
+func TestCall_SlowHandlerDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
-	s, c := calls(t, link.Config{}, link.Config{}, map[string]link.Handler{
+	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{
 		"echo": echo,
 		"slow": func(context.Context, link.Identity, []byte) ([]byte, error) { <-release; return []byte("slow"), nil },
 	})
@@ -92,9 +92,9 @@ func TestSlowHandlerDelaysNobody(t *testing.T) {
 	}
 }
 
-func TestErrorsKeepTheirCode(t *testing.T) {
+func TestCall_PreservesErrorCode(t *testing.T) {
 	t.Parallel()
-	s, c := calls(t, link.Config{}, link.Config{}, map[string]link.Handler{
+	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{
 		"coded": func(context.Context, link.Identity, []byte) ([]byte, error) {
 			return nil, link.Error("not_leader", "ask b")
 		},
@@ -118,14 +118,14 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 			t.Errorf("%s: error = %v, want %v", method, err, &want)
 		}
 		if errors.Is(err, link.ErrUnreachable) || errors.Is(err, link.ErrUnknownOutcome) {
-			t.Errorf("%s: a handler's answer counts as a failure of the link: %v", method, err)
+			t.Errorf("%s: a handler's error counts as a link failure: %v", method, err)
 		}
 	}
 }
 
-func TestNotExecuted(t *testing.T) {
+func TestCall_NotExecuted(t *testing.T) {
 	t.Parallel()
-	s, c := calls(t, link.Config{}, link.Config{MaxFrameBytes: 64 << 10}, map[string]link.Handler{"echo": echo})
+	s, c := newCallPair(t, link.Config{}, link.Config{MaxFrameBytes: 64 << 10}, map[string]link.Handler{"echo": echo})
 	for _, tc := range []struct {
 		name    string
 		method  string
@@ -149,30 +149,30 @@ func TestNotExecuted(t *testing.T) {
 		t.Errorf("%d handlers ran, want none", got)
 	}
 	if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "echo", nil); err != nil {
-		t.Errorf("call after refused ones: %v", err)
+		t.Errorf("call after rejected ones: %v", err)
 	}
 }
 
-func TestLargestFrames(t *testing.T) {
+func TestCall_FrameLimit(t *testing.T) {
 	t.Parallel()
 	const limit, head = 64 << 10, 13
-	s, c := calls(t, link.Config{MaxFrameBytes: limit}, link.Config{MaxFrameBytes: limit}, map[string]link.Handler{
+	s, c := newCallPair(t, link.Config{MaxFrameBytes: limit}, link.Config{MaxFrameBytes: limit}, map[string]link.Handler{
 		"grow": func(_ context.Context, _ link.Identity, p []byte) ([]byte, error) {
 			return make([]byte, limit-head+len(p)), nil
 		},
 	})
 	got, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "grow", nil)
 	if err != nil || len(got) != limit-head {
-		t.Errorf("answer at the limit: %d bytes, %v", len(got), err)
+		t.Errorf("response at the limit: %d bytes, %v", len(got), err)
 	}
 	_, err = c.Call(bounded(t), s.Addr(), link.PurposeRPC, "grow", []byte{1})
 	var coded *link.CallError
 	if !errors.As(err, &coded) || coded.Code != link.CodeReplyTooLarge {
-		t.Errorf("answer over the limit: %v, want code %s", err, link.CodeReplyTooLarge)
+		t.Errorf("response over the limit: %v, want code %s", err, link.CodeReplyTooLarge)
 	}
 }
 
-func TestDeadlineTravels(t *testing.T) {
+func TestCall_PropagatesDeadline(t *testing.T) {
 	t.Parallel()
 	const longest = 4 * time.Second
 	type seen struct {
@@ -181,7 +181,7 @@ func TestDeadlineTravels(t *testing.T) {
 		end  error
 	}
 	handled := make(chan seen, 20)
-	s, c := calls(t, link.Config{}, link.Config{}, map[string]link.Handler{
+	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{
 		"wait": func(ctx context.Context, _ link.Identity, _ []byte) ([]byte, error) {
 			deadline, some := ctx.Deadline()
 			left := time.Until(deadline)
@@ -190,7 +190,7 @@ func TestDeadlineTravels(t *testing.T) {
 			return nil, ctx.Err()
 		},
 	})
-	// the call must get there in time
+	// The call must arrive before its deadline.
 	for within := 50 * time.Millisecond; s.Stats().CallsServed == 0 && s.Stats().HandlersRunning == 0; within *= 2 {
 		if within > longest {
 			t.Fatalf("no call has reached the handler within %v", longest)
@@ -214,10 +214,10 @@ func TestDeadlineTravels(t *testing.T) {
 	}
 }
 
-func TestCancelReachesTheHandler(t *testing.T) {
+func TestCall_PropagatesCancellation(t *testing.T) {
 	t.Parallel()
 	ended := make(chan error, 1)
-	s, c := calls(t, link.Config{}, link.Config{}, map[string]link.Handler{
+	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{
 		"echo": echo,
 		"wait": func(ctx context.Context, _ link.Identity, _ []byte) ([]byte, error) {
 			child, cancel := context.WithCancel(ctx) // derived contexts follow
@@ -249,9 +249,9 @@ func TestCancelReachesTheHandler(t *testing.T) {
 	}
 }
 
-func TestEndedContextSendsNothing(t *testing.T) {
+func TestCall_CanceledContextSendsNothing(t *testing.T) {
 	t.Parallel()
-	s, c := calls(t, link.Config{}, link.Config{}, map[string]link.Handler{"echo": echo})
+	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{"echo": echo})
 	if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "echo", nil); err != nil {
 		t.Fatal(err)
 	}
@@ -266,7 +266,7 @@ func TestEndedContextSendsNothing(t *testing.T) {
 	}
 }
 
-func TestHandleMisuse(t *testing.T) {
+func TestHandle_PanicsOnMisuse(t *testing.T) {
 	t.Parallel()
 	l := open(t, link.Config{Identity: as("a", "c1")})
 	l.Handle("m", link.PurposeRPC, echo)

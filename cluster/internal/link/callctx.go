@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// callContext is the context of one running handler. Most handlers answer from memory and never look at it, so its
-// channel and timer are made only when somebody asks.
+// callContext is the context of one running handler. Most handlers never use it, so its channel and timer are created
+// lazily.
 type callContext struct {
 	deadline time.Time // zero = none
 
@@ -35,7 +35,7 @@ func (c *callContext) Done() <-chan struct{} {
 	case c.err != nil:
 		close(c.done)
 	case !c.deadline.IsZero():
-		c.timer = time.AfterFunc(time.Until(c.deadline), func() { c.end(context.DeadlineExceeded) })
+		c.timer = time.AfterFunc(time.Until(c.deadline), func() { c.cancel(context.DeadlineExceeded) })
 	}
 	return c.done
 }
@@ -45,19 +45,19 @@ func (c *callContext) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err == nil && !c.deadline.IsZero() && !time.Now().Before(c.deadline) {
-		c.endLocked(context.DeadlineExceeded)
+		c.cancelLocked(context.DeadlineExceeded)
 	}
 	return c.err
 }
 
-// end ends the context for the reason given; only the first reason counts.
-func (c *callContext) end(err error) {
+// cancel cancels the context with err. Only the first call has an effect.
+func (c *callContext) cancel(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.endLocked(err)
+	c.cancelLocked(err)
 }
 
-func (c *callContext) endLocked(err error) {
+func (c *callContext) cancelLocked(err error) {
 	if c.err != nil {
 		return
 	}

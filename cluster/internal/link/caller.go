@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// errNotSent: the connection ended before the request left this node; sending it elsewhere is safe.
+// errNotSent means that the connection closed before the request was sent, so a retry is safe.
 var errNotSent = errors.New("the connection ended before the request was sent")
 
 // caller is the dialing side of a connection that carries calls.
@@ -18,20 +18,20 @@ type caller struct {
 	remote Identity
 
 	// Guarded by wire.mu.
-	pending map[uint64]*pendingCall // by call id
-	arrived uint64                  // the peer has read so much of wire.queued, because it answered
-	nextID  uint64
-	lastID  uint64 // nextID an interval ago
-	unused  int    // intervals without a call
-	retired bool   // idle for too long: closing, takes no more calls
+	pending     map[uint64]*pendingCall // by call id
+	ackedOffset uint64                  // offset in wire.queued up to which responses prove receipt
+	nextID      uint64
+	lastID      uint64 // nextID one interval ago
+	unused      int    // intervals without a call
+	retired     bool   // closing after the idle timeout; accepts no calls
 }
 
-// pendingCall is a call that waits for its answer. They are used again: done is empty whenever one is in the pool.
+// pendingCall is a call that awaits its response. Instances are pooled, and done is empty while one is in the pool.
 type pendingCall struct {
-	done   chan struct{} // receives once when answer and err are set
-	end    uint64        // wire.queued after the request: once so many bytes are sent it may be executed
-	answer []byte
-	err    error
+	done      chan struct{} // receives once when response and err are set
+	endOffset uint64        // wire.queued after the request; once sent reaches it, the call may execute
+	response  []byte
+	err       error
 }
 
 var pendingCalls = sync.Pool{New: func() any { return &pendingCall{done: make(chan struct{}, 1)} }}
@@ -40,19 +40,19 @@ func newCaller(l *Link, w *wire, remote Identity) *caller {
 	return &caller{wire: w, link: l, remote: remote, pending: make(map[uint64]*pendingCall)}
 }
 
-// start runs the connection's goroutines; ended is called when the last of them is done.
+// start starts the connection's goroutines. ended is called when the connection has failed.
 func (c *caller) start(ended func()) {
 	c.link.wg.Go(c.writeLoop)
-	c.link.wg.Go(func() { c.watch(c.link.cfg.PingInterval, clientSilence, true, c.retire) })
+	c.link.wg.Go(func() { c.watch(c.link.cfg.PingInterval, clientSilentIntervals, true, c.retire) })
 	c.link.wg.Go(func() {
 		c.fail(c.readLoop())
 		ended()
-		<-c.written // only now is it certain what was sent
+		<-c.written // sent is final only after the writer has exited
 		c.failPending()
 	})
 }
 
-// readLoop hands out answers until the connection ends.
+// readLoop dispatches responses until the connection closes.
 func (c *caller) readLoop() error {
 	for {
 		f, err := readFrame(c.reader, c.link.cfg.MaxFrameBytes)
@@ -60,14 +60,14 @@ func (c *caller) readLoop() error {
 			return err
 		}
 		switch f.kind {
-		case frameAnswer:
+		case frameResponse:
 			c.resolve(f.id, f.body, nil)
-		case frameFailure, frameRefusal:
+		case frameFailure, frameRejection:
 			coded, err := decodeError(f.body)
 			if err != nil {
 				return err
 			}
-			if f.kind == frameRefusal {
+			if f.kind == frameRejection {
 				c.resolve(f.id, nil, &linkError{kind: ErrUnreachable, cause: coded})
 			} else {
 				c.resolve(f.id, nil, coded)
@@ -79,31 +79,31 @@ func (c *caller) readLoop() error {
 	}
 }
 
-// resolve gives call id its answer. An unknown id belongs to a caller that gave up.
-func (c *caller) resolve(id uint64, answer []byte, err error) {
+// resolve delivers the response of call id. An unknown id belongs to an abandoned call.
+func (c *caller) resolve(id uint64, response []byte, err error) {
 	c.mu.Lock()
 	p := c.pending[id]
 	if p != nil {
 		delete(c.pending, id)
-		c.arrived = max(c.arrived, p.end)
-		c.freeRoom()
+		c.ackedOffset = max(c.ackedOffset, p.endOffset)
+		c.signalSpace()
 	}
 	c.mu.Unlock()
 	if p != nil {
-		p.answer, p.err = answer, err
+		p.response, p.err = response, err
 		p.done <- struct{}{}
 	}
 }
 
-// failPending ends every waiting call: those whose last byte did not leave were certainly not executed. The writer has
-// ended.
+// failPending fails all pending calls, after the writer has exited. Calls that were not sent completely were definitely
+// not executed.
 func (c *caller) failPending() {
 	c.mu.Lock()
 	pending, sent, cause := c.pending, c.sent, c.err
 	c.pending = nil
 	c.mu.Unlock()
 	for _, p := range pending {
-		if p.end > sent {
+		if p.endOffset > sent {
 			p.err = errNotSent
 		} else {
 			p.err = &linkError{kind: ErrUnknownOutcome, cause: cause}
@@ -127,22 +127,22 @@ func (c *caller) call(ctx context.Context, method string, payload []byte) ([]byt
 			pendingCalls.Put(p)
 			return nil, &linkError{kind: ErrUnknownOutcome, cause: ctx.Err()}
 		}
-		<-p.done // the answer is being handed over: take it
+		<-p.done // the response is being delivered
 	}
-	answer, err := p.answer, p.err
-	p.answer, p.err = nil, nil
+	response, err := p.response, p.err
+	p.response, p.err = nil, nil
 	pendingCalls.Put(p)
-	return answer, err
+	return response, err
 }
 
-// send queues the request once there is room for it.
+// send queues the request, waiting for capacity if necessary.
 func (c *caller) send(ctx context.Context, p *pendingCall, method string, payload []byte) (id uint64, err error) {
 	c.mu.Lock()
 	for !c.closed && !c.retired && (c.full() || len(c.pending) >= c.link.cfg.MaxInFlight) {
-		room := c.waitRoom()
+		space := c.spaceChan()
 		c.mu.Unlock()
 		select {
-		case <-room:
+		case <-space:
 		case <-ctx.Done():
 			return 0, &linkError{kind: ErrUnreachable, cause: ctx.Err()}
 		}
@@ -156,18 +156,18 @@ func (c *caller) send(ctx context.Context, p *pendingCall, method string, payloa
 	if err != nil {
 		return 0, err
 	}
-	// When the peer has read all before, the socket has room: the write does not wait.
-	alone := c.arrived == c.queued && len(payload) <= bulkBytes
+	// If the peer has read everything so far, the socket has space and the write will not block.
+	direct := c.ackedOffset == c.queued && len(payload) <= bulkBytes
 	c.nextID++
 	id, before := c.nextID, len(c.buf)
 	c.buf = appendRequest(c.buf, id, remaining, method, payload)
-	p.end = c.queued + uint64(len(c.buf)-before)
+	p.endOffset = c.queued + uint64(len(c.buf)-before)
 	c.pending[id] = p
-	c.appended(before, alone)
+	c.appended(before, direct)
 	return id, nil
 }
 
-// timeLeft returns what travels with the request; 0 = no deadline. An ended context sends nothing.
+// timeLeft returns the timeout to send with the request, or 0 for none. It fails if ctx is done.
 func timeLeft(ctx context.Context) (time.Duration, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, &linkError{kind: ErrUnreachable, cause: err}
@@ -176,18 +176,18 @@ func timeLeft(ctx context.Context) (time.Duration, error) {
 	if !ok {
 		return 0, nil
 	}
-	// Less than what the wire can say is sent as the least it can say: 0 would mean no deadline.
+	// Round up to the wire's resolution, because 0 means no deadline.
 	return max(time.Until(deadline), time.Microsecond), nil
 }
 
-// abandon gives up call id; false = its answer is on the way to the caller. The peer is told unless the deadline
-// passed, which it sees by itself.
+// abandon cancels call id. It returns false if the response is already being delivered. It notifies the peer unless the
+// deadline passed, which the peer detects itself.
 func (c *caller) abandon(id uint64, cause error) bool {
 	c.mu.Lock()
 	_, waiting := c.pending[id]
 	if waiting {
 		delete(c.pending, id)
-		c.freeRoom()
+		c.signalSpace()
 	}
 	c.mu.Unlock()
 	if waiting && !errors.Is(cause, context.DeadlineExceeded) {
@@ -196,12 +196,12 @@ func (c *caller) abandon(id uint64, cause error) bool {
 	return waiting
 }
 
-// idleIntervals is after how many ping intervals without a call a connection is closed: five minutes at the default, so
-// that removed members are let go.
+// idleIntervals is the number of ping intervals without a call after which a connection is closed (five minutes by
+// default). This releases connections to removed members.
 const idleIntervals = 300
 
-// retire reports whether nobody has called for idleIntervals in a row, and then takes no further call. Called once an
-// interval.
+// retire reports whether the connection has been idle for idleIntervals, after which it accepts no calls. It is called
+// once per interval.
 func (c *caller) retire() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,18 +15,18 @@ import (
 	"time"
 )
 
-// certificates are what this node shows in TLS, and what it asks of a peer.
+// certificates provides this node's TLS configuration and its checks of a peer.
 type certificates interface {
-	// current returns the configuration for one handshake, of either side.
+	// current returns the configuration for one handshake, as client or server.
 	current() *tls.Config
-	// admit judges a peer after the TLS handshake.
-	admit(tls.ConnectionState) error
-	// explain makes a refusal of an error that an operator must mend, and leaves a lost connection as it is. A dialer
-	// meets the acceptor's alert only when it reads, after its own side of the handshake is done.
+	// verifyPeer checks a peer after the TLS handshake.
+	verifyPeer(tls.ConnectionState) error
+	// explain converts a misconfiguration error to a rejection and returns connection errors unchanged. A dialer sees the
+	// acceptor's TLS alert only on its first read after the TLS handshake.
 	explain(error) error
 }
 
-// openCertificates reads the operator's certificates, or makes one that nobody signed.
+// openCertificates loads the operator's certificates, or generates a self-signed one.
 func openCertificates(cfg Config) (certificates, error) {
 	if cfg.TLS != nil {
 		return loadCredentials(*cfg.TLS, cfg.ClusterName, cfg.Logger)
@@ -34,8 +34,8 @@ func openCertificates(cfg Config) (certificates, error) {
 	return newSelfSigned()
 }
 
-// secure runs the TLS handshake.
-func (l *Link) secure(ctx context.Context, conn net.Conn, dialer bool) (*tls.Conn, error) {
+// tlsHandshake runs the TLS handshake and verifies the peer.
+func (l *Link) tlsHandshake(ctx context.Context, conn net.Conn, dialer bool) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.HandshakeTimeout)
 	defer cancel()
 	secured := tls.Server(conn, l.certs.current())
@@ -45,47 +45,47 @@ func (l *Link) secure(ctx context.Context, conn net.Conn, dialer bool) (*tls.Con
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, l.certs.explain(err)
 	}
-	return secured, l.certs.admit(secured.ConnectionState())
+	return secured, l.certs.verifyPeer(secured.ConnectionState())
 }
 
-// selfSignedName marks the certificate of a node that proves the gossip key. It proves nothing: it is for messages, so
-// that a node with the operator's certificates can say what the other one lacks.
+// selfSignedName marks the certificate of a node that authenticates with the gossip key. It is not trusted; it only
+// lets a node with operator certificates report the mismatch.
 const selfSignedName = "hydrastore peer by gossip key"
 
-// selfSigned is TLS without an authority: it encrypts. Who the peer is, the gossip key proves over the connection.
+// selfSigned is TLS without a CA, for encryption only. The inner handshake authenticates the peer with the gossip key.
 type selfSigned struct{ config *tls.Config }
 
-// newSelfSigned makes a key and a certificate that live as long as the Link.
+// newSelfSigned generates a key and a certificate for the lifetime of the Link.
 func newSelfSigned() (*selfSigned, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make a key for TLS: %w", err)
+		return nil, fmt.Errorf("generate a TLS key: %w", err)
 	}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: selfSignedName},
-		NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC), // nobody looks at its dates
+		NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC), // never checked
 		KeyUsage: x509.KeyUsageDigitalSignature,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate for TLS: %w", err)
+		return nil, fmt.Errorf("generate a TLS certificate: %w", err)
 	}
 	cert := tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 	return &selfSigned{&tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{cert},
-		// Only a peer with the operator's certificates asks for it, and learns by it what this node is.
+		// Only a peer with operator certificates requests this, and uses it to report the mismatch.
 		GetClientCertificate:        func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },
-		InsecureSkipVerify:          true, // the handshake inside proves the peer, see handshake.go
-		SessionTicketsDisabled:      true, // connections live long
+		InsecureSkipVerify:          true, // the inner handshake authenticates the peer, see handshake.go
+		SessionTicketsDisabled:      true, // connections are long-lived
 		DynamicRecordSizingDisabled: true, // small records cost a system call each
 	}}, nil
 }
 
 func (s *selfSigned) current() *tls.Config { return s.config }
 
-// admit turns away an acceptor with certificates of an authority: it will not take this node.
-func (s *selfSigned) admit(state tls.ConnectionState) error {
+// verifyPeer rejects an acceptor with CA-signed certificates, which would reject this node anyway.
+func (s *selfSigned) verifyPeer(state tls.ConnectionState) error {
 	if certs := state.PeerCertificates; len(certs) > 0 && !isSelfSigned(certs) {
 		return errPeerHasCertificates
 	}
@@ -97,35 +97,35 @@ func (s *selfSigned) explain(err error) error {
 	if errors.As(err, &remote) && remote.Op == alertOp {
 		return errPeerHasCertificates
 	}
-	return explainPlain(err)
+	return explainNonTLS(err)
 }
 
 func isSelfSigned(certs []*x509.Certificate) bool {
 	return len(certs) > 0 && certs[0].Subject.CommonName == selfSignedName
 }
 
-// setAlike is the next step where one node has certificates and another has none.
-const setAlike = "set peer.tls on all nodes of a cluster, or on none"
+// tlsMismatchHint is the fix when only one of two nodes has certificates.
+const tlsMismatchHint = "set peer.tls on all nodes of a cluster, or on none"
 
-// errPeerHasCertificates and errPeerHasNone are the two sides of one mistake.
+// errPeerHasCertificates and errPeerHasNoCertificates report the same misconfiguration from either side.
 var (
-	errPeerHasCertificates = &refusedError{refusal: refusedProofKind,
-		text: "the peer proves itself by certificates, this node by the gossip key: " + setAlike}
-	errPeerHasNone = &refusedError{refusal: refusedProofKind,
-		text: "the peer proves itself by the gossip key, this node by certificates: " + setAlike}
+	errPeerHasCertificates = &rejectedError{reason: rejectAuthMethod,
+		text: "the peer authenticates with certificates, this node with the gossip key: " + tlsMismatchHint}
+	errPeerHasNoCertificates = &rejectedError{reason: rejectAuthMethod,
+		text: "the peer authenticates with the gossip key, this node with certificates: " + tlsMismatchHint}
 )
 
-// explainPlain tells a peer that does not speak TLS.
-func explainPlain(err error) error {
+// explainNonTLS converts the error caused by a non-TLS peer to a rejection.
+func explainNonTLS(err error) error {
 	var record tls.RecordHeaderError
 	switch {
 	case !errors.As(err, &record):
 		return err
 	case string(record.RecordHeader[:len(magic)]) == magic:
-		return &refusedError{refusal: refusedVersion,
+		return &rejectedError{reason: rejectVersion,
 			text: "the peer runs an older release, which does not encrypt: " +
 				"stop all nodes of the cluster and start them with this release"}
 	}
-	return &refusedError{refusal: refusedProofKind,
-		text: "the peer does not speak TLS: check that the address is a peer port"}
+	return &rejectedError{reason: rejectAuthMethod,
+		text: "the peer does not use TLS: check that the address is a peer port"}
 }

@@ -9,60 +9,61 @@ import (
 	"time"
 )
 
-// Config is copied by Open and never changed after it. A zero limit means its default.
+// Config configures a Link. Open copies it. A zero limit selects its default.
 type Config struct {
 	// Listen is the host:port to listen on, "127.0.0.1:0" in tests. Default: none, for a node that has no peers.
 	Listen string
 	// Advertise is the host:port that others dial. Default: the listener's address.
 	Advertise string
-	// Identity is asked at every handshake, because the cluster id appears at bootstrap. It must not block. Required.
+	// Identity is called on every handshake, because the cluster id is set at bootstrap. It must not block. Required.
 	Identity func() Identity
-	// AllowBeforeJoin is asked when this node holds no cluster id and a peer wants PurposeRaft or PurposeRPC. It lets in
-	// who knows already that this node belongs to its cluster. It must check the peer's cluster id, and must not block.
-	// Default: nobody.
+	// AllowBeforeJoin is called when this node has no cluster id and a peer requests PurposeRaft or PurposeRPC. It admits
+	// peers that already count this node as a member. It must check the peer's cluster id and must not block. Default:
+	// reject all.
 	AllowBeforeJoin func(remote Identity, p Purpose) bool
 
-	// TLS names the operator's certificates, by which peers prove themselves. Both must be signed by the CA and name
-	// node.<ClusterName> in a SAN. nil = peers prove the gossip key, over TLS 1.3 with certificates that nobody signed.
+	// TLS names the operator's certificates for authenticating peers. Both sides' certificates must be signed by the CA
+	// and have the SAN node.<ClusterName>. If nil, peers authenticate with the gossip key, over TLS 1.3 with self-signed
+	// certificates.
 	TLS *TLSFiles
-	// ClusterName is the configured name of the cluster that certificates name. Required with TLS.
+	// ClusterName is the cluster name expected in certificates. Required with TLS.
 	ClusterName string
-	// GossipKey is proved by both sides when TLS is nil, of at least 16 bytes. Required to listen then, unless GossipKeys
-	// is set.
+	// GossipKey, of at least 16 bytes, authenticates both sides if TLS is nil. It is then required for listening, unless
+	// GossipKeys is set.
 	GossipKey []byte
-	// GossipKeys, when set, is asked for the key ring at every handshake in place of GossipKey: the first key proves this
-	// node, any of them proves a peer, so that keys can be rotated. It must not block.
+	// GossipKeys, if set, replaces GossipKey and is called on every handshake. This node authenticates with the first key
+	// and accepts any of them, so keys can be rotated. It must not block.
 	GossipKeys func() [][]byte
-	// KeysFrom says where the operator finds this node's gossip keys: a file or a setting. It is for messages only.
-	// Default: the settings of that name.
+	// KeysFrom names the file or setting that holds this node's gossip keys, for error messages. Default: the names of the
+	// settings.
 	KeysFrom string
 
-	// Logger receives refused handshakes and lost connections. Default: discarded.
+	// Logger receives rejected handshakes and lost connections. Default: discard.
 	Logger *slog.Logger
-	// Dial opens the TCP connection below TLS and handshake; for fault injection. Default: net.Dialer with keep-alive.
+	// Dial opens the underlying TCP connection, for fault injection. Default: net.Dialer with keep-alive.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-	// HandshakeTimeout bounds the TLS handshake of one connection, and again the peers' own after it. Default 5 s.
+	// HandshakeTimeout limits the TLS handshake and, separately, the peer handshake that follows it. Default 5 s.
 	HandshakeTimeout time.Duration
-	// DialTimeout bounds the TCP connect. Callers wait for it at most once: others share the attempt. Default 2 s.
+	// DialTimeout limits the TCP connect. Concurrent callers share one attempt. Default 2 s.
 	DialTimeout time.Duration
-	// DialBackoff is how long a failed dial is remembered; calls in that time fail at once with its error. Default and
-	// maximum 50 ms: more would delay the first call to a peer that has just come back.
+	// DialBackoff is how long a dial error is cached; calls fail immediately during that time. Default and maximum 50 ms,
+	// because more would delay the first call to a peer that has just recovered.
 	DialBackoff time.Duration
-	// CallTimeout is the time of a call whose context has no deadline. Default 30 s.
+	// CallTimeout applies to calls whose context has no deadline. Default 30 s.
 	CallTimeout time.Duration
-	// PingInterval is how often a silent connection is probed; four unanswered probes close it. Default 1 s.
+	// PingInterval is how often a silent connection is pinged. Four intervals without a response close it. Default 1 s.
 	PingInterval time.Duration
-	// MaxFrameBytes bounds one request or answer with its header. Default 16 MiB.
+	// MaxFrameBytes limits one request or response, including its header. Default 16 MiB.
 	MaxFrameBytes int
-	// MaxInFlight bounds the unanswered calls on one connection: callers over it wait, and a server refuses more as
-	// not executed. Default 4096.
+	// MaxInFlight limits the pending calls on one connection. Beyond it, callers wait and a server rejects calls as not
+	// executed. Default 4096.
 	MaxInFlight int
-	// MaxConns bounds the accepted connections, handshaking ones included. Default 1024.
+	// MaxConns limits accepted connections, including those still in the handshake. Default 1024.
 	MaxConns int
 }
 
-// TLSFiles names PEM files. They are read again when they change on disk; connections that exist are left alone.
+// TLSFiles names PEM files. They are reloaded when they change; existing connections are not affected.
 type TLSFiles struct {
 	CA   string // certificates that sign the peers' certificates
 	Cert string // this node's certificate, with its intermediates
@@ -83,7 +84,7 @@ const (
 	defaultMaxConns         = 1024
 )
 
-// Validate reports the first setting that Open would refuse, with what to do about it.
+// Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
 	if c.Identity == nil {
 		return errors.New("link: Identity is required")
@@ -100,13 +101,13 @@ func (c Config) Validate() error {
 		return errors.New("link: TLS needs the cluster name, which the certificates must name as node.<cluster name>")
 	}
 	if c.Listen != "" && c.TLS == nil && c.GossipKeys == nil && c.GossipKey == nil {
-		return errors.New("link: peers need something to prove: set TLS or a gossip key")
+		return errors.New("link: peers need credentials: set TLS or a gossip key")
 	}
 	if c.GossipKey != nil && len(c.GossipKey) < minKeyBytes {
-		return fmt.Errorf("link: the gossip key has %d bytes, the least is %d", len(c.GossipKey), minKeyBytes)
+		return fmt.Errorf("link: the gossip key has %d bytes, the minimum is %d", len(c.GossipKey), minKeyBytes)
 	}
 	if c.MaxFrameBytes != 0 && c.MaxFrameBytes < minMaxFrameBytes {
-		return fmt.Errorf("link: MaxFrameBytes is %d, the least is %d", c.MaxFrameBytes, minMaxFrameBytes)
+		return fmt.Errorf("link: MaxFrameBytes is %d, the minimum is %d", c.MaxFrameBytes, minMaxFrameBytes)
 	}
 	return nil
 }

@@ -7,12 +7,12 @@ import (
 	"sync/atomic"
 )
 
-// trackedConn is a TCP connection of a Link: it counts bytes and is closed with the Link whoever owns it by then.
+// trackedConn is a TCP connection that counts bytes and is closed with its Link, regardless of its current owner.
 type trackedConn struct {
 	net.Conn
 	set      *connSet
 	counters *counters
-	received atomic.Uint64 // bytes read; tells a silent connection from a live one
+	received atomic.Uint64 // bytes read, for detecting a silent connection
 	once     sync.Once
 	closeErr error
 }
@@ -41,17 +41,17 @@ func (c *trackedConn) Close() error {
 	return c.closeErr
 }
 
-// errTooManyConns: as many peers are connected as may be.
+// errTooManyConns means that Config.MaxConns is reached.
 var errTooManyConns = errors.New("too many connections")
 
-// connSet holds every open connection of a Link, so that Close reaches those that Raft owns too.
+// connSet holds every open connection of a Link, so that Close also closes those that Raft owns.
 type connSet struct {
 	mu     sync.Mutex
 	conns  map[*trackedConn]struct{}
 	closed bool
 }
 
-// add starts tracking conn. After an error the caller closes conn itself.
+// add starts tracking conn. On error the caller must close conn.
 func (s *connSet) add(conn net.Conn, n *counters) (*trackedConn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,7 +71,7 @@ func (s *connSet) remove(t *trackedConn) {
 	t.counters.connections.Add(-1)
 }
 
-// closeAll closes every connection and lets no further one in.
+// closeAll closes every connection and rejects new ones.
 func (s *connSet) closeAll() {
 	s.mu.Lock()
 	s.closed = true
@@ -81,6 +81,6 @@ func (s *connSet) closeAll() {
 	}
 	s.mu.Unlock()
 	for _, t := range open {
-		t.Close() // an error of a connection that is given up tells nobody anything
+		t.Close() // the error is irrelevant at shutdown
 	}
 }

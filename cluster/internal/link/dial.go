@@ -10,12 +10,12 @@ import (
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
-// keepAlive finds a peer that vanished from an idle Raft stream within half a minute; calls have their own probes.
+// keepAlive detects a vanished peer on an idle Raft stream within 30 s. RPC connections use pings instead.
 func keepAlive() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
 }
 
-// dialTCP is the default Config.Dial. Go turns Nagle's algorithm off by itself.
+// dialTCP is the default Config.Dial. Go disables Nagle's algorithm by default.
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: keepAlive()}
 	return d.DialContext(ctx, "tcp", addr)
@@ -28,15 +28,15 @@ type connection struct {
 	remote  Identity
 }
 
-// connect dials within timeout and shakes hands. A refusal is logged besides being returned: heartbeats and retries
-// drop their errors, and the operator must learn of it on both sides.
+// connect dials within timeout and runs the handshake. A rejection is both logged and returned, because heartbeats and
+// retries discard their errors and the operator must see it on both sides.
 func (l *Link) connect(ctx context.Context, to Peer, p Purpose, timeout time.Duration) (connection, error) {
 	l.counters.dials.Add(1)
 	c, err := l.tryConnect(ctx, to, p, timeout)
 	if err != nil {
 		l.counters.dialErrors.Add(1)
-		if isRefusal(err) {
-			l.logRefusedBy(to.Addr, p, err)
+		if isRejection(err) {
+			l.logOutboundRejection(to.Addr, p, err)
 		}
 		err = fmt.Errorf("dial %s: %w", to.Addr, err)
 	}
@@ -54,21 +54,21 @@ func (l *Link) tryConnect(ctx context.Context, to Peer, p Purpose, timeout time.
 	if err != nil {
 		return connection{}, errors.Join(err, raw.Close())
 	}
-	c, err := l.greet(ctx, tracked, to, p)
+	c, err := l.clientHandshake(ctx, tracked, to, p)
 	if err != nil {
-		tracked.Close() // the error that matters is err
+		tracked.Close() // err takes precedence
 		return connection{}, err
 	}
 	return c, nil
 }
 
-// greet runs TLS and the dialer's side of the handshake.
-func (l *Link) greet(ctx context.Context, tracked *trackedConn, to Peer, p Purpose) (connection, error) {
-	conn, err := l.secure(ctx, tracked, true)
+// clientHandshake runs TLS and the dialer's side of the handshake.
+func (l *Link) clientHandshake(ctx context.Context, tracked *trackedConn, to Peer, p Purpose) (connection, error) {
+	conn, err := l.tlsHandshake(ctx, tracked, true)
 	if err != nil {
 		return connection{}, err
 	}
-	g, err := l.newGreeting(conn)
+	g, err := l.newHandshake(conn)
 	if err != nil {
 		return connection{}, err
 	}

@@ -1,10 +1,9 @@
-// Package link is the peer port: one TCP port that carries Raft and the peers' calls, always over TLS 1.3.
+// Package link implements the peer port: one TCP port that carries Raft and peer RPC, always over TLS 1.3.
 //
-// Every connection begins with a handshake in which both sides say who they are (node id, cluster id), what the
-// connection is for (Purpose) and prove that they belong together: by the operator's certificates, or by an HMAC of the
-// gossip key that covers the TLS connection. After it the connection is either handed to Raft as a plain byte stream or
-// carries framed, multiplexed calls.
+// Every connection begins with a handshake in which both sides send their identity (node id, cluster id) and the
+// connection's Purpose. They authenticate with the operator's certificates, or with an HMAC of the gossip key bound to
+// the TLS connection. The connection is then passed to Raft as a byte stream, or carries framed, multiplexed calls.
 //
-// The package knows nothing of sessions, membership or Raft's state. DESIGN.md has the flow, the formats and
-// the trade-offs.
+// The package knows nothing of sessions, membership or Raft state. DESIGN.md describes the flow, the formats and the
+// trade-offs.
 package link

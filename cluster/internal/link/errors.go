@@ -5,47 +5,47 @@ import (
 	"fmt"
 )
 
-// A failed Call is one of three things, told apart with errors.Is and errors.As:
+// A failed Call returns one of three errors, distinguished with errors.Is and errors.As:
 //
-//   - *CallError: the remote handler ran and answered with an error.
-//   - ErrUnreachable: the request was certainly not executed; sending it again is safe.
-//   - ErrUnknownOutcome: the request was sent and no answer came; it may have been executed, or may yet be.
+//   - *CallError: the remote handler ran and returned an error.
+//   - ErrUnreachable: the request was definitely not executed, so a retry is safe.
+//   - ErrUnknownOutcome: the request was sent but no response arrived; it may have executed or may still execute.
 //
-// The context's own error is in the chain as well when it ended the call.
+// If the context ended the call, its error is in the chain too.
 var (
-	// ErrUnreachable: the request was certainly not executed.
+	// ErrUnreachable means that the request was definitely not executed.
 	ErrUnreachable = errors.New("peer unreachable, nothing was executed")
-	// ErrUnknownOutcome: the request was sent and no answer came.
-	ErrUnknownOutcome = errors.New("no answer from the peer, the outcome is unknown")
-	// ErrRefused: the handshake failed (another cluster, another key, a certificate that does not fit). Always together
-	// with ErrUnreachable.
-	ErrRefused = errors.New("peer handshake refused")
-	// ErrWrongNode: another node than the expected one answered at the address. Always together with ErrUnreachable.
-	ErrWrongNode = errors.New("another node answers at this address")
-	// ErrTooLarge: the request exceeds MaxFrameBytes. Always together with ErrUnreachable.
+	// ErrUnknownOutcome means that the request was sent but no response arrived.
+	ErrUnknownOutcome = errors.New("no response from the peer, the outcome is unknown")
+	// ErrRejected means that the handshake failed: wrong cluster, key or certificate. It always accompanies
+	// ErrUnreachable.
+	ErrRejected = errors.New("peer handshake rejected")
+	// ErrWrongNode means that the node at the address is not the expected one. It always accompanies ErrUnreachable.
+	ErrWrongNode = errors.New("a different node is at this address")
+	// ErrTooLarge means that the request exceeds MaxFrameBytes. It always accompanies ErrUnreachable.
 	ErrTooLarge = errors.New("request exceeds the frame limit")
-	// ErrClosed: this Link is closed.
+	// ErrClosed means that the Link is closed.
 	ErrClosed = errors.New("link closed")
 )
 
-// Codes that the package itself gives to a CallError. Handlers choose their own for everything else.
+// CallError codes set by this package. Handlers define their own.
 const (
 	CodeInternal      = "internal"        // the handler returned an error without a code
-	CodeDeadline      = "deadline"        // the handler gave up at the caller's deadline
-	CodeCanceled      = "canceled"        // the handler gave up because the caller or the connection went away
-	CodeReplyTooLarge = "reply_too_large" // the handler ran, its answer exceeds MaxFrameBytes
+	CodeDeadline      = "deadline"        // the caller's deadline passed
+	CodeCanceled      = "canceled"        // the caller canceled or the connection closed
+	CodeReplyTooLarge = "reply_too_large" // the handler ran, but its response exceeds MaxFrameBytes
 	CodeNoMethod      = "no_method"       // not executed: nothing is registered under that name and purpose
 	CodeOverloaded    = "overloaded"      // not executed: too many calls in flight
 	CodeClosing       = "closing"         // not executed: the peer is shutting down
 )
 
-// Bounds of what a CallError carries over the wire; longer texts are cut.
+// Size limits of a CallError on the wire. Longer strings are truncated.
 const (
 	maxCodeBytes    = 64
 	maxMessageBytes = 1 << 10
 )
 
-// CallError is an error that a handler returned at the other side. Code is stable and for programs, Message for people.
+// CallError is an error returned by a remote handler. Code is stable and machine-readable; Message is human-readable.
 type CallError struct {
 	Code    string
 	Message string
@@ -59,10 +59,10 @@ func (e *CallError) Error() string {
 	return e.Code + ": " + e.Message
 }
 
-// Error makes the error that a Handler returns to send a stable code to its caller.
+// Error returns an error with which a Handler sends a stable code to its caller.
 func Error(code, message string) error { return &CallError{Code: code, Message: message} }
 
-// linkError is a failure of the link itself: what was attempted, of what kind it is and why.
+// linkError is a failure of the link itself, with the operation, kind and cause.
 type linkError struct {
 	op    string
 	kind  error // ErrUnreachable or ErrUnknownOutcome

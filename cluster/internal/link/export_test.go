@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The decoders of bytes that come from strangers, for the fuzz targets.
+// Decoders of untrusted input, exported for the fuzz targets.
 
 // DecodeHello decodes a hello's body and encodes it again.
 func DecodeHello(body []byte) (again []byte, err error) {
@@ -27,7 +27,7 @@ func EncodeHello(p Purpose, id Identity) []byte {
 	return h.encode()
 }
 
-// SelfSignedTLS returns the TLS configuration of a node that proves the gossip key.
+// SelfSignedTLS returns the TLS configuration of a node that authenticates with the gossip key.
 func SelfSignedTLS() (*tls.Config, error) {
 	s, err := newSelfSigned()
 	if err != nil {
@@ -63,7 +63,7 @@ func ReadFrames(b []byte, max int) (frames int, err error) {
 		switch f.kind {
 		case frameRequest:
 			_, _, _, err = decodeRequest(f.body)
-		case frameFailure, frameRefusal:
+		case frameFailure, frameRejection:
 			_, err = decodeError(f.body)
 		}
 		if err != nil {
@@ -90,15 +90,14 @@ func EncodeProof(proof []byte) []byte {
 	return v.encode()
 }
 
-// DecodeVerdict returns what a verdict's body says.
+// DecodeVerdict decodes the body of a verdict.
 func DecodeVerdict(body []byte) (admits bool, proof []byte, err error) {
 	v, err := decodeVerdict(body)
-	return v.refusal == admitted, v.proof[:], err
+	return v.reason == admitted, v.proof[:], err
 }
 
-// RetiresAfter counts the intervals without a call until a connection retires, and reports whether it refuses calls
-// then.
-func RetiresAfter() (intervals int, refuses bool) {
+// RetiresAfter returns the number of idle intervals until a connection retires, and whether it then rejects calls.
+func RetiresAfter() (intervals int, rejects bool) {
 	near, far := net.Pipe()
 	defer far.Close()
 	set := connSet{conns: make(map[*trackedConn]struct{})}
@@ -114,5 +113,5 @@ func RetiresAfter() (intervals int, refuses bool) {
 	return intervals, errors.Is(err, errNotSent) && !c.alive()
 }
 
-// LetHandlersTake makes Close wait for handlers for that long.
-func LetHandlersTake(l *Link, most time.Duration) { l.grace = most }
+// SetCloseGrace sets how long Close waits for handlers.
+func SetCloseGrace(l *Link, limit time.Duration) { l.grace = limit }

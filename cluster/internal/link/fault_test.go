@@ -16,11 +16,10 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// pingInterval makes dead connections known in a second; a live one, whose pongs are held up by a busy machine, needs
-// as long.
+// pingInterval detects dead connections within a second, and gives a live one on a busy machine as long to respond.
 const pingInterval = 250 * time.Millisecond
 
-// faults dials real connections and can harm them.
+// faults dials real connections and can inject faults into them.
 type faults struct {
 	mu    sync.Mutex
 	conns []*faultyConn
@@ -46,7 +45,7 @@ func (f *faults) last() *faultyConn {
 	return f.conns[len(f.conns)-1]
 }
 
-// faultyConn loses or holds what is written once it is told to.
+// faultyConn drops or blocks writes on demand.
 type faultyConn struct {
 	net.Conn
 	lose, hold atomic.Bool
@@ -70,9 +69,9 @@ func (c *faultyConn) Close() error {
 	return c.Conn.Close()
 }
 
-func TestServerRestart(t *testing.T) {
+func TestCall_AfterServerRestart(t *testing.T) {
 	t.Parallel()
-	s, c := calls(t, link.Config{}, link.Config{}, map[string]link.Handler{"echo": echo})
+	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{"echo": echo})
 	addr := s.Addr()
 	if _, err := c.Call(bounded(t), addr, link.PurposeRPC, "echo", nil); err != nil {
 		t.Fatal(err)
@@ -93,17 +92,17 @@ func TestServerRestart(t *testing.T) {
 	})
 }
 
-func TestDeadPeerFailsFastWithoutDialStorm(t *testing.T) {
+func TestDial_DeadPeerFailsFast(t *testing.T) {
 	t.Parallel()
 	var dials, atOnce, most atomic.Int64
-	refused := errors.New("connection refused")
+	rejected := errors.New("connection refused")
 	c := open(t, link.Config{Identity: as("a", "c1"), Dial: func(context.Context, string) (net.Conn, error) {
 		dials.Add(1)
 		if n := atOnce.Add(1); n > most.Load() {
 			most.Store(n)
 		}
 		defer atOnce.Add(-1)
-		return nil, refused
+		return nil, rejected
 	}})
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -111,7 +110,7 @@ func TestDeadPeerFailsFastWithoutDialStorm(t *testing.T) {
 		wg.Go(func() {
 			for range 50 {
 				_, err := c.Call(bounded(t), "dead:1", link.PurposeRPC, "echo", nil)
-				if !errors.Is(err, link.ErrUnreachable) || !errors.Is(err, refused) {
+				if !errors.Is(err, link.ErrUnreachable) || !errors.Is(err, rejected) {
 					t.Errorf("error = %v, want ErrUnreachable with its cause", err)
 				}
 			}
@@ -123,7 +122,7 @@ func TestDeadPeerFailsFastWithoutDialStorm(t *testing.T) {
 	}
 }
 
-func TestHangingDialEndsWithTheCaller(t *testing.T) {
+func TestDial_HonorsCallerContext(t *testing.T) {
 	t.Parallel()
 	c := open(t, link.Config{Identity: as("a", "c1"), Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 		<-ctx.Done()
@@ -137,11 +136,11 @@ func TestHangingDialEndsWithTheCaller(t *testing.T) {
 	}
 }
 
-func TestLostConnectionMidCallIsUnknown(t *testing.T) {
+func TestCall_LostConnectionIsUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	var f faults
 	ended := make(chan error, 1)
-	s, c := calls(t, link.Config{}, link.Config{Dial: f.dial}, map[string]link.Handler{
+	s, c := newCallPair(t, link.Config{}, link.Config{Dial: f.dial}, map[string]link.Handler{
 		"wait": func(ctx context.Context, _ link.Identity, _ []byte) ([]byte, error) {
 			<-ctx.Done()
 			ended <- ctx.Err()
@@ -166,12 +165,12 @@ func TestLostConnectionMidCallIsUnknown(t *testing.T) {
 	}
 }
 
-// What did not leave this node is sent again by itself, and runs once.
-func TestUnsentCallMovesToANewConnection(t *testing.T) {
+// An unsent request is retried automatically and executes once.
+func TestCall_RetriesUnsentRequest(t *testing.T) {
 	t.Parallel()
 	var f faults
 	var runs atomic.Int64
-	s, c := calls(t, link.Config{}, link.Config{Dial: f.dial, PingInterval: pingInterval}, map[string]link.Handler{
+	s, c := newCallPair(t, link.Config{}, link.Config{Dial: f.dial, PingInterval: pingInterval}, map[string]link.Handler{
 		"count": func(context.Context, link.Identity, []byte) ([]byte, error) { runs.Add(1); return nil, nil },
 	})
 	if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "count", nil); err != nil {
@@ -186,10 +185,10 @@ func TestUnsentCallMovesToANewConnection(t *testing.T) {
 	}
 }
 
-func TestBlackholeIsDroppedAndDialledAgain(t *testing.T) {
+func TestPing_RedialsBlackholedConn(t *testing.T) {
 	t.Parallel()
 	var f faults
-	s, c := calls(
+	s, c := newCallPair(
 		t,
 		link.Config{},
 		link.Config{Dial: f.dial, PingInterval: pingInterval},
@@ -207,11 +206,11 @@ func TestBlackholeIsDroppedAndDialledAgain(t *testing.T) {
 	}
 }
 
-// A long handler is no dead connection: probes are answered meanwhile.
-func TestProbesKeepASilentCallAlive(t *testing.T) {
+// A slow handler does not look like a dead connection, because pings still get responses.
+func TestPing_KeepsSlowCallAlive(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
-	s, c := calls(t, link.Config{}, link.Config{PingInterval: 100 * time.Millisecond}, map[string]link.Handler{
+	s, c := newCallPair(t, link.Config{}, link.Config{PingInterval: 100 * time.Millisecond}, map[string]link.Handler{
 		"slow": func(context.Context, link.Identity, []byte) ([]byte, error) { <-release; return nil, nil },
 	})
 	failed := make(chan error, 1)
@@ -232,11 +231,11 @@ func TestProbesKeepASilentCallAlive(t *testing.T) {
 	}
 }
 
-// A dialer that vanished without a word is let go by the acceptor, with its handlers.
-func TestAcceptorDropsASilentDialer(t *testing.T) {
+// The acceptor closes the connection of a vanished dialer and cancels its handlers.
+func TestListener_DropsSilentDialer(t *testing.T) {
 	t.Parallel()
 	var f faults
-	s, c := calls(
+	s, c := newCallPair(
 		t,
 		link.Config{PingInterval: 20 * time.Millisecond},
 		link.Config{Dial: f.dial, PingInterval: time.Hour},
@@ -248,9 +247,10 @@ func TestAcceptorDropsASilentDialer(t *testing.T) {
 	testutil.Eventually(t, "the silent connection is closed", func() bool { return s.Stats().Connections == 0 })
 }
 
-func TestStrangersOnThePort(t *testing.T) {
+func TestListener_SurvivesForeignTraffic(t *testing.T) {
 	t.Parallel()
-	s, c := calls(t, link.Config{HandshakeTimeout: time.Second}, link.Config{}, map[string]link.Handler{"echo": echo})
+	s, c := newCallPair(t, link.Config{HandshakeTimeout: time.Second}, link.Config{},
+		map[string]link.Handler{"echo": echo})
 	for name, bytes := range map[string]string{
 		"silence":        "",
 		"http":           "GET / HTTP/1.1\r\nHost: x\r\n\r\n",
@@ -274,25 +274,25 @@ func TestStrangersOnThePort(t *testing.T) {
 			conn.Close()
 		}
 	}
-	testutil.Eventually(t, "all sixteen are counted", func() bool { return s.Stats().HandshakesRefused == 16 })
+	testutil.Eventually(t, "all sixteen are counted", func() bool { return s.Stats().HandshakesRejected == 16 })
 	if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "echo", nil); err != nil {
-		t.Errorf("call after strangers: %v", err)
+		t.Errorf("call after foreign traffic: %v", err)
 	}
 }
 
-// A peer that shook hands and then sends garbage loses its connection, not more.
-func TestGarbageAfterTheHandshake(t *testing.T) {
+// A peer that sends garbage after the handshake loses only its connection.
+func TestServer_ClosesConnOnMalformedFrame(t *testing.T) {
 	t.Parallel()
 	for name, garbage := range map[string]string{
 		"random":       "\x8f\x01\x02\x03 garbage garbage",
 		"oversized":    "\x7f\xff\xff\xff\x01\x00\x00\x00\x00\x00\x00\x00\x01",
 		"too short":    "\x00\x00\x00\x01\x01\x00\x00\x00\x00\x00\x00\x00\x01",
-		"an answer":    "\x00\x00\x00\x09\x02\x00\x00\x00\x00\x00\x00\x00\x01",
+		"a response":   "\x00\x00\x00\x09\x02\x00\x00\x00\x00\x00\x00\x00\x01",
 		"empty method": "\x00\x00\x00\x0a\x01\x00\x00\x00\x00\x00\x00\x00\x01\x00",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s, c := calls(t, link.Config{}, link.Config{}, map[string]link.Handler{"echo": echo})
+			s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{"echo": echo})
 			conn, err := link.ConnectForCalls(c, s.Addr())
 			if err != nil {
 				t.Fatal(err)

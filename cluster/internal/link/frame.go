@@ -9,34 +9,34 @@ import (
 	"time"
 )
 
-// A frame is length of the rest (4 bytes), kind (1), call id (8), body. Integers are big-endian.
+// A frame is: length of the rest (4 bytes), kind (1), call id (8), body. Integers are big-endian. The bodies are:
 //
-//	request  remaining time in µs, 0 = none (8) · method length (1) · method · payload
-//	answer   payload
-//	failure  code length (1) · code · message     the handler ran and failed
-//	refusal  as failure                           the handler did not run
-//	cancel, ping, pong                            no body
+//	request    remaining time in µs, 0 = none (8) · method length (1) · method · payload
+//	response   payload
+//	failure    code length (1) · code · message (the handler ran and failed)
+//	rejection  same as failure (the handler did not run)
+//	cancel, ping and pong have no body
 const (
 	frameHeaderBytes = 4 + 1 + 8
 	frameRestBytes   = frameHeaderBytes - 4
 	requestHeadBytes = 8 + 1
 
-	frameRequest byte = 1
-	frameAnswer  byte = 2
-	frameFailure byte = 3
-	frameRefusal byte = 4
-	frameCancel  byte = 5
-	framePing    byte = 6
-	framePong    byte = 7
+	frameRequest   byte = 1
+	frameResponse  byte = 2
+	frameFailure   byte = 3
+	frameRejection byte = 4
+	frameCancel    byte = 5
+	framePing      byte = 6
+	framePong      byte = 7
 )
 
 // maxMethodBytes bounds a method's name.
 const maxMethodBytes = 255
 
-// errFrame: the peer sent what no release of this protocol sends; the connection cannot go on.
+// errFrame means that the peer violated the protocol. The connection must be closed.
 var errFrame = errors.New("malformed frame")
 
-// frame is one frame as read. body is not shared with anything.
+// frame is a decoded frame. It owns its body.
 type frame struct {
 	kind byte
 	id   uint64
@@ -55,7 +55,7 @@ func readFrame(r *bufio.Reader, max int) (frame, error) {
 	case size < 0 || f.kind < frameRequest || f.kind > framePong:
 		return frame{}, errFrame
 	case size+frameHeaderBytes > int64(max):
-		return frame{}, fmt.Errorf("%w: %d bytes, at most %d are taken", errFrame, size+frameHeaderBytes, max)
+		return frame{}, fmt.Errorf("%w: %d bytes, the limit is %d", errFrame, size+frameHeaderBytes, max)
 	}
 	if _, err := r.Discard(frameHeaderBytes); err != nil {
 		return frame{}, err
@@ -83,7 +83,7 @@ func appendRequest(b []byte, id uint64, remaining time.Duration, method string, 
 	return append(b, payload...)
 }
 
-// maxRemaining bounds the time that a request may claim, so that it cannot overflow a Duration.
+// maxRemaining caps a request's timeout, so that it cannot overflow a Duration.
 const maxRemaining = 24 * time.Hour
 
 // decodeRequest splits a request's body; method and payload alias it.
@@ -101,7 +101,7 @@ func decodeRequest(body []byte) (remaining time.Duration, method, payload []byte
 	return remaining, body[:n], body[n:], nil
 }
 
-// appendError appends a failure or refusal frame; overlong texts are cut.
+// appendError appends a failure or rejection frame, truncating long strings.
 func appendError(b []byte, kind byte, id uint64, e *CallError) []byte {
 	code, message := e.Code, e.Message
 	code = code[:min(len(code), maxCodeBytes)]
@@ -112,9 +112,9 @@ func appendError(b []byte, kind byte, id uint64, e *CallError) []byte {
 	return append(b, message...)
 }
 
-// decodeError reads a failure's or refusal's body.
+// decodeError decodes the body of a failure or rejection frame.
 func decodeError(body []byte) (*CallError, error) {
-	code, message, ok := cutShort(body)
+	code, message, ok := cutLengthPrefixed(body)
 	if !ok {
 		return nil, errFrame
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// A hello either is refused or means exactly what it says: encoding it again gives the same bytes.
+// A hello is either rejected or round-trips to the same bytes.
 func FuzzHello(f *testing.F) {
 	f.Add(link.EncodeHello(link.PurposeRaft, link.Identity{NodeID: "n1", ClusterID: "c1"}))
 	f.Add(link.EncodeHello(link.PurposeBootstrap, link.Identity{NodeID: strings.Repeat("n", link.MaxIDBytes)}))
@@ -23,7 +23,7 @@ func FuzzHello(f *testing.F) {
 	})
 }
 
-// A handshake message is read without a byte too many, since what follows belongs to somebody else.
+// Reading a handshake message consumes no extra bytes, since they belong to the next layer.
 func FuzzMessage(f *testing.F) {
 	f.Add([]byte("HYDR\x00\x03abcrest"))
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"))
@@ -36,7 +36,7 @@ func FuzzMessage(f *testing.F) {
 	})
 }
 
-// Frames from a broken peer end in an error, never in a panic or in an allocation past the limit.
+// Malformed frames cause an error, never a panic or an allocation beyond the limit.
 func FuzzFrames(f *testing.F) {
 	f.Add(link.AppendRequest(nil, 7, time.Second, "echo", []byte("payload")))
 	f.Add(link.AppendFailure(nil, 7, &link.CallError{Code: "code", Message: "message"}))

@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// The handshake, inside TLS:
+// The handshake runs inside TLS:
 //
 //	dialer   → hello
 //	acceptor → hello, verdict + proof
 //	dialer   → verdict + proof
 //	acceptor → verdict
 //
-// A proof is HMAC-SHA256(gossip key, role ‖ channel binding ‖ dialer's hello ‖ acceptor's hello): both nonces, both
-// identities, the purpose and the version are in it, and the role keeps one side's proof from being played back as the
-// other's. The channel binding is a value of this TLS connection alone (RFC 9266, tls-exporter). Somebody on the way
-// who speaks TLS with each side has two connections, and so passes on proofs that are wrong.
+// A proof is HMAC-SHA256(gossip key, role ‖ channel binding ‖ dialer's hello ‖ acceptor's hello). It covers both
+// nonces, both identities, the purpose and the version. The role prevents reflecting one side's proof as the other's.
+// The channel binding is unique to this TLS connection (RFC 9266, tls-exporter), so a man in the middle, who has two
+// TLS connections, relays invalid proofs.
 const (
 	dialerRole   = "hydrastore peer dialer\x00"
 	acceptorRole = "hydrastore peer acceptor\x00"
@@ -29,24 +29,24 @@ const (
 	bindingBytes = 32
 )
 
-// greeting is a handshake under way.
-type greeting struct {
+// handshake is the state of one handshake in progress.
+type handshake struct {
 	link       *Link
 	conn       *tls.Conn
 	keys       [][]byte
-	binding    []byte // the TLS connection's own value, which proofs cover
+	binding    []byte // TLS channel binding, covered by the proofs
 	local      hello
 	remote     hello
 	transcript []byte // both hellos as sent, the dialer's first
-	expect     string // the node id that must answer the dialer; "" = any
+	expect     string // node id that the dialer requires; "" = any
 }
 
-// newGreeting takes the identity and the keys of this moment and bounds the handshake in time.
-func (l *Link) newGreeting(conn *tls.Conn) (*greeting, error) {
+// newHandshake captures the current identity and keys, and sets the handshake deadline.
+func (l *Link) newHandshake(conn *tls.Conn) (*handshake, error) {
 	if err := conn.SetDeadline(time.Now().Add(l.cfg.HandshakeTimeout)); err != nil {
 		return nil, err
 	}
-	g := &greeting{link: l, conn: conn}
+	g := &handshake{link: l, conn: conn}
 	g.local.proof = proofTLS
 	if l.cfg.TLS == nil {
 		if err := g.bind(l.gossipKeys()); err != nil {
@@ -55,17 +55,17 @@ func (l *Link) newGreeting(conn *tls.Conn) (*greeting, error) {
 	}
 	g.local.id = l.cfg.Identity()
 	if !g.local.id.valid() {
-		return nil, fmt.Errorf("own node id %q, cluster id %q: want 1 to %d printable ASCII characters without spaces",
+		return nil, fmt.Errorf("local node id %q, cluster id %q: want 1 to %d printable ASCII characters without spaces",
 			g.local.id.NodeID, g.local.id.ClusterID, MaxIDBytes)
 	}
 	_, err := rand.Read(g.local.nonce[:])
 	return g, err
 }
 
-// bind readies the proof of keys over this connection.
-func (g *greeting) bind(keys [][]byte) error {
+// bind prepares key authentication on this connection.
+func (g *handshake) bind(keys [][]byte) error {
 	if len(keys) == 0 {
-		return errors.New("this node has no gossip key to prove")
+		return errors.New("this node has no gossip key")
 	}
 	state := g.conn.ConnectionState()
 	binding, err := state.ExportKeyingMaterial(bindingLabel, nil, bindingBytes)
@@ -76,8 +76,8 @@ func (g *greeting) bind(keys [][]byte) error {
 	return nil
 }
 
-// dial runs the dialer's side. The returned error is a refusedError when either side refused.
-func (g *greeting) dial(p Purpose, expect string) (Identity, error) {
+// dial runs the dialer's side. It returns a rejectedError if either side rejects the other.
+func (g *handshake) dial(p Purpose, expect string) (Identity, error) {
 	g.local.purpose, g.expect = p, expect
 	mine := g.local.encode()
 	if _, err := g.conn.Write(appendMessage(nil, mine)); err != nil {
@@ -88,33 +88,33 @@ func (g *greeting) dial(p Purpose, expect string) (Identity, error) {
 		return Identity{}, err
 	}
 	if g.remote, err = decodeHello(theirs); err != nil {
-		return Identity{}, versionRefusal(err)
+		return Identity{}, asVersionRejection(err)
 	}
 	if g.remote.purpose != p {
 		return Identity{}, errNotHandshake
 	}
 	g.transcript = append(append(g.transcript, mine...), theirs...)
-	answer, err := g.readVerdict()
+	response, err := g.readVerdict()
 	if err != nil {
 		return g.remote.id, err
 	}
-	return g.remote.id, g.finishDial(answer)
+	return g.remote.id, g.finishDial(response)
 }
 
-// finishDial judges the acceptor, proves this side and waits for the acceptor's last word.
-func (g *greeting) finishDial(answer verdict) error {
-	v := verdict{refusal: g.link.judge(g.local, g.remote, true, g.expect)}
-	if v.refusal == admitted && !g.proves(answer.proof, acceptorRole) {
-		v.refusal = refusedProof
+// finishDial verifies the acceptor, sends this side's proof and waits for the final verdict.
+func (g *handshake) finishDial(response verdict) error {
+	v := verdict{reason: g.link.authorize(g.local, g.remote, true, g.expect)}
+	if v.reason == admitted && !g.verifyProof(response.proof, acceptorRole) {
+		v.reason = rejectProof
 	}
-	if v.refusal == admitted {
+	if v.reason == admitted {
 		v.proof = g.proof(dialerRole)
 	}
 	if _, err := g.conn.Write(appendMessage(nil, v.encode())); err != nil {
 		return err
 	}
-	if v.refusal != admitted {
-		return g.refused(v.refusal)
+	if v.reason != admitted {
+		return g.rejection(v.reason)
 	}
 	if _, err := g.readVerdict(); err != nil {
 		return err
@@ -122,80 +122,81 @@ func (g *greeting) finishDial(answer verdict) error {
 	return g.conn.SetDeadline(time.Time{})
 }
 
-// accept runs the acceptor's side and returns what the peer is and wants.
-func (g *greeting) accept() (Identity, Purpose, error) {
+// accept runs the acceptor's side and returns the peer's identity and purpose.
+func (g *handshake) accept() (Identity, Purpose, error) {
 	theirs, err := readMessage(g.conn)
 	if err != nil {
 		return Identity{}, 0, err
 	}
 	if g.remote, err = decodeHello(theirs); err != nil {
-		return Identity{}, 0, g.turnAway(err)
+		return Identity{}, 0, g.rejectHello(err)
 	}
 	g.local.purpose = g.remote.purpose
 	mine := g.local.encode()
 	g.transcript = append(append(g.transcript, theirs...), mine...)
-	v := verdict{refusal: g.link.judge(g.local, g.remote, false, "")}
-	if v.refusal == admitted {
+	v := verdict{reason: g.link.authorize(g.local, g.remote, false, "")}
+	if v.reason == admitted {
 		v.proof = g.proof(acceptorRole)
 	}
-	if err := g.answer(v); err != nil {
+	if err := g.sendHello(v); err != nil {
 		return g.remote.id, g.remote.purpose, err
 	}
-	if v.refusal != admitted {
-		return g.remote.id, g.remote.purpose, g.refused(v.refusal)
+	if v.reason != admitted {
+		return g.remote.id, g.remote.purpose, g.rejection(v.reason)
 	}
 	return g.remote.id, g.remote.purpose, g.finishAccept()
 }
 
-// finishAccept checks the dialer's proof and says the last word.
-func (g *greeting) finishAccept() error {
-	answer, err := g.readVerdict()
+// finishAccept verifies the dialer's proof and sends the final verdict.
+func (g *handshake) finishAccept() error {
+	response, err := g.readVerdict()
 	if err != nil {
 		return err
 	}
 	var last verdict
-	if !g.proves(answer.proof, dialerRole) {
-		last.refusal = refusedProof
+	if !g.verifyProof(response.proof, dialerRole) {
+		last.reason = rejectProof
 	}
 	if _, err := g.conn.Write(appendMessage(nil, last.encode())); err != nil {
 		return err
 	}
-	if last.refusal != admitted {
-		return g.refused(last.refusal)
+	if last.reason != admitted {
+		return g.rejection(last.reason)
 	}
 	return g.conn.SetDeadline(time.Time{})
 }
 
-// answer sends the acceptor's hello and verdict in one write.
-func (g *greeting) answer(v verdict) error {
+// sendHello sends the acceptor's hello and verdict in one write.
+func (g *handshake) sendHello(v verdict) error {
 	b := appendMessage(nil, g.local.encode())
 	_, err := g.conn.Write(appendMessage(b, v.encode()))
 	return err
 }
 
-// readVerdict reads the peer's verdict; a refusal is an error.
-func (g *greeting) readVerdict() (verdict, error) {
+// readVerdict reads the peer's verdict. A rejection is returned as an error.
+func (g *handshake) readVerdict() (verdict, error) {
 	body, err := readMessage(g.conn)
 	if err != nil {
 		return verdict{}, err
 	}
 	v, err := decodeVerdict(body)
-	if err == nil && v.refusal != admitted {
-		err = g.refused(v.refusal)
+	if err == nil && v.reason != admitted {
+		err = g.rejection(v.reason)
 	}
 	return v, err
 }
 
-// proof returns this side's proof, made with the first key; zeros when certificates have proved it.
-func (g *greeting) proof(role string) (p [proofBytes]byte) {
+// proof returns this side's proof, made with the first key, or zeros if certificates are used.
+func (g *handshake) proof(role string) (p [proofBytes]byte) {
 	if g.local.proof == proofKey {
 		copy(p[:], g.hmac(g.keys[0], role))
 	}
 	return p
 }
 
-// proves reports whether p was made with any key of the ring: while keys are rotated the two first keys may differ.
-func (g *greeting) proves(p [proofBytes]byte, role string) bool {
+// verifyProof reports whether p was made with any key of the keyring. During a rotation the two sides' first keys may
+// differ.
+func (g *handshake) verifyProof(p [proofBytes]byte, role string) bool {
 	if g.local.proof != proofKey {
 		return true
 	}
@@ -207,7 +208,7 @@ func (g *greeting) proves(p [proofBytes]byte, role string) bool {
 	return false
 }
 
-func (g *greeting) hmac(key []byte, role string) []byte {
+func (g *handshake) hmac(key []byte, role string) []byte {
 	m := hmac.New(sha256.New, key)
 	m.Write([]byte(role))
 	m.Write(g.binding)
@@ -215,26 +216,27 @@ func (g *greeting) hmac(key []byte, role string) []byte {
 	return m.Sum(nil)
 }
 
-func (g *greeting) refused(r refusal) error {
-	return &refusedError{refusal: r, text: r.sentence(g.local, g.remote, g.expect, g.link.cfg.KeysFrom)}
+func (g *handshake) rejection(r rejectReason) error {
+	return &rejectedError{reason: r, text: r.message(g.local, g.remote, g.expect, g.link.cfg.KeysFrom)}
 }
 
-// turnAway tells a peer of another version so, in a hello whose version it can read, and hangs up on anything else.
-func (g *greeting) turnAway(err error) error {
-	refused := versionRefusal(err)
-	if isRefusal(refused) {
-		if err := g.answer(verdict{refusal: refusedVersion}); err != nil {
+// rejectHello handles a hello that cannot be decoded. It sends a version rejection to a peer of another version, and
+// nothing otherwise.
+func (g *handshake) rejectHello(err error) error {
+	rejected := asVersionRejection(err)
+	if isRejection(rejected) {
+		if err := g.sendHello(verdict{reason: rejectVersion}); err != nil {
 			return err
 		}
 	}
-	return refused
+	return rejected
 }
 
-// versionRefusal makes a refusal of another version and leaves every other error as it is.
-func versionRefusal(err error) error {
+// asVersionRejection converts a versionError to a rejection and returns other errors unchanged.
+func asVersionRejection(err error) error {
 	var v versionError
 	if errors.As(err, &v) {
-		return &refusedError{refusal: refusedVersion, text: v.Error()}
+		return &rejectedError{reason: rejectVersion, text: v.Error()}
 	}
 	return err
 }

@@ -26,13 +26,13 @@ var (
 // pair is a server and a client with their logs.
 type pair struct {
 	server, client       *link.Link
-	serverLog, clientLog *logBook
+	serverLog, clientLog *logBuffer
 }
 
 // openPair opens both sides with an echo method for both purposes that carry calls, and serves.
 func openPair(t *testing.T, server, client link.Config) pair {
 	t.Helper()
-	p := pair{serverLog: &logBook{}, clientLog: &logBook{}}
+	p := pair{serverLog: &logBuffer{}, clientLog: &logBuffer{}}
 	server.Logger, client.Logger = p.serverLog.logger(), p.clientLog.logger()
 	p.server, p.client = open(t, server), open(t, client)
 	p.server.Handle("echo", link.PurposeRPC, echo)
@@ -53,12 +53,12 @@ func (p pair) call(t *testing.T, purpose link.Purpose) error {
 	}
 	got, err := p.client.Call(bounded(t), p.server.Addr(), purpose, "echo", []byte("hello"))
 	if err == nil && string(got) != "hello" {
-		t.Errorf("answer = %q, want the payload", got)
+		t.Errorf("response = %q, want the payload", got)
 	}
 	return err
 }
 
-func TestHandshakeAdmits(t *testing.T) {
+func TestHandshake_Accepts(t *testing.T) {
 	t.Parallel()
 	both := func(f func(*link.Config)) func(a, b *link.Config) { return func(a, b *link.Config) { f(a); f(b) } }
 	allow := func(remote link.Identity, p link.Purpose) bool {
@@ -78,7 +78,7 @@ func TestHandshakeAdmits(t *testing.T) {
 		{"bootstrap between nodes without a cluster", link.PurposeBootstrap, func(a, b *link.Config) {
 			a.Identity, b.Identity = as("a", ""), as("b", "")
 		}},
-		{"bootstrap: a newcomer asks a member", link.PurposeBootstrap, func(a, b *link.Config) { a.Identity = as("a", "") }},
+		{"bootstrap: a new node calls a member", link.PurposeBootstrap, func(a, b *link.Config) { a.Identity = as("a", "") }},
 		{"raft of a stored proposal's member to a node without a cluster", link.PurposeRaft, func(a, b *link.Config) {
 			b.Identity, b.AllowBeforeJoin = as("b", ""), allow
 		}},
@@ -88,19 +88,19 @@ func TestHandshakeAdmits(t *testing.T) {
 			client, server := link.Config{Identity: as("a", "c1")}, link.Config{Identity: as("b", "c1")}
 			tc.set(&client, &server)
 			if err := openPair(t, server, client).call(t, tc.purpose); err != nil {
-				t.Errorf("refused: %v", err)
+				t.Errorf("rejected: %v", err)
 			}
 		})
 	}
 }
 
-func TestHandshakeRefuses(t *testing.T) {
+func TestHandshake_Rejects(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		name    string
-		purpose link.Purpose
-		set     func(a, b *link.Config)
-		says    []string // what the sentence on each side holds
+		name     string
+		purpose  link.Purpose
+		set      func(a, b *link.Config)
+		contains []string // substrings of the message on each side
 	}{
 		{"another cluster, calls", link.PurposeRPC, func(a, b *link.Config) { b.Identity = as("b", "c2") }, []string{"c1",
 			"c2"}},
@@ -127,9 +127,9 @@ func TestHandshakeRefuses(t *testing.T) {
 			b.Identity = as("b", "")
 			b.AllowBeforeJoin = func(remote link.Identity, _ link.Purpose) bool { return remote.ClusterID == "c9" }
 		}, []string{"must join first"}},
-		{"a copied data folder", link.PurposeRaft, func(a, b *link.Config) { a.Identity = as("b", "c1") },
-			[]string{"data folder was copied"}},
-		{"another node answers", link.PurposeRaft, func(a, b *link.Config) { b.Identity = as("x", "c1") },
+		{"a copied data directory", link.PurposeRaft, func(a, b *link.Config) { a.Identity = as("b", "c1") },
+			[]string{"data directory was copied"}},
+		{"wrong node at the address", link.PurposeRaft, func(a, b *link.Config) { b.Identity = as("x", "c1") },
 			[]string{"expected"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -138,15 +138,16 @@ func TestHandshakeRefuses(t *testing.T) {
 			tc.set(&client, &server)
 			p := openPair(t, server, client)
 			err := p.call(t, tc.purpose)
-			if !errors.Is(err, link.ErrRefused) {
+			if !errors.Is(err, link.ErrRejected) {
 				t.Fatalf("error = %v, want ErrRefused", err)
 			}
-			for _, want := range tc.says {
+			for _, want := range tc.contains {
 				if !strings.Contains(err.Error(), want) {
-					t.Errorf("error %q does not say %q", err, want)
+					t.Errorf("error %q does not contain %q", err, want)
 				}
-				for side, log := range map[string]*logBook{"server": p.serverLog, "client": p.clientLog} {
-					testutil.Eventually(t, fmt.Sprintf("%s logs %q", side, want), func() bool { return strings.Contains(log.String(), want) })
+				for side, log := range map[string]*logBuffer{"server": p.serverLog, "client": p.clientLog} {
+					testutil.Eventually(t, fmt.Sprintf("%s logs %q", side, want),
+						func() bool { return strings.Contains(log.String(), want) })
 				}
 			}
 			noKeys(t, err.Error()+p.serverLog.String()+p.clientLog.String())
@@ -154,7 +155,7 @@ func TestHandshakeRefuses(t *testing.T) {
 	}
 }
 
-// noKeys fails when text holds a gossip key in any usual spelling.
+// noKeys fails the test if text contains a gossip key in any common encoding.
 func noKeys(t *testing.T, text string) {
 	t.Helper()
 	for _, key := range [][]byte{keyA, keyB} {
@@ -167,23 +168,23 @@ func noKeys(t *testing.T, text string) {
 	}
 }
 
-func TestRefusedSentenceIsNotRepeated(t *testing.T) {
+func TestHandshake_LogsRejectionOnce(t *testing.T) {
 	t.Parallel()
 	p := openPair(t, link.Config{Identity: as("b", "c2")}, link.Config{Identity: as("a", "c1")})
 	for range 5 {
-		if _, err := p.client.RaftStreams().Dial("b@"+addressOf(p.server), waitLimit); !errors.Is(err, link.ErrRefused) {
+		if _, err := p.client.RaftStreams().Dial("b@"+addressOf(p.server), waitLimit); !errors.Is(err, link.ErrRejected) {
 			t.Fatalf("error = %v, want ErrRefused", err)
 		}
 	}
-	testutil.Eventually(t, "five refusals are counted", func() bool { return p.server.Stats().HandshakesRefused == 5 })
-	for side, log := range map[string]*logBook{"server": p.serverLog, "client": p.clientLog} {
+	testutil.Eventually(t, "five rejections are counted", func() bool { return p.server.Stats().HandshakesRejected == 5 })
+	for side, log := range map[string]*logBuffer{"server": p.serverLog, "client": p.clientLog} {
 		if got := bytes.Count([]byte(log.String()), []byte("\n")); got != 1 {
 			t.Errorf("the %s wrote %d lines, want 1", side, got)
 		}
 	}
 }
 
-func TestWrongNodeNeverGetsTheCall(t *testing.T) {
+func TestCallExpect_NeverReachesWrongNode(t *testing.T) {
 	t.Parallel()
 	p := openPair(t, link.Config{Identity: as("b", "c1")}, link.Config{Identity: as("a", "c1")})
 	_, err := p.client.CallExpect(bounded(t), link.Peer{Addr: p.server.Addr(), NodeID: "z"}, link.PurposeRPC, "echo", nil)
@@ -203,7 +204,7 @@ func TestWrongNodeNeverGetsTheCall(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesUnsafePort(t *testing.T) {
+func TestOpen_RejectsUnsafePort(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string
@@ -233,8 +234,8 @@ func TestOpenRefusesUnsafePort(t *testing.T) {
 	}
 }
 
-// A dialer without the key gets in neither with nothing, nor with the acceptor's own proof played back.
-func TestAcceptorChecksTheDialersProof(t *testing.T) {
+// A dialer without the key is rejected, both with an empty proof and with the acceptor's proof reflected.
+func TestHandshake_VerifiesDialerProof(t *testing.T) {
 	t.Parallel()
 	s := open(t, link.Config{Identity: as("b", "c1"), GossipKey: keyA})
 	s.Serve()
@@ -252,7 +253,7 @@ func TestAcceptorChecksTheDialersProof(t *testing.T) {
 			}
 			send(t, conn, link.EncodeProof(proofOf(proof)))
 			if admits, _, err := link.DecodeVerdict(receive(t, conn)); err != nil || admits {
-				t.Errorf("last verdict: admits %v, %v; want a refusal", admits, err)
+				t.Errorf("last verdict: admits %v, %v; want a rejection", admits, err)
 			}
 			if n, err := conn.Read(make([]byte, 1)); err == nil {
 				t.Errorf("the connection gave %d bytes more, want its end", n)
@@ -261,8 +262,7 @@ func TestAcceptorChecksTheDialersProof(t *testing.T) {
 	}
 }
 
-// dialSelfSigned speaks TLS as a peer without the operator's certificates does, and leaves the handshake inside to the
-// test.
+// dialSelfSigned connects with self-signed TLS and leaves the inner handshake to the test.
 func dialSelfSigned(t *testing.T, addr string) *tls.Conn {
 	t.Helper()
 	conn, err := tls.Dial("tcp", addr, selfSignedTLS(t))

@@ -7,13 +7,13 @@ import (
 	"io"
 )
 
-// A handshake message is magic, body length (2 bytes), body. The body's first byte is its kind; a hello's version
-// follows it at once, so that a later version can still be told apart and named.
+// A handshake message is: magic, body length (2 bytes), body. The body starts with its kind. In a hello the version
+// comes next, so that any later version can be recognized and reported.
 const (
 	magic            = "HYDR"
 	protocolVersion  = 1
 	prefixBytes      = len(magic) + 2
-	maxHandshakeBody = 512 // a hello with both ids at their longest fits
+	maxHandshakeBody = 512 // fits a hello with both ids at maximum length
 	nonceBytes       = 32
 	proofBytes       = 32 // HMAC-SHA256
 
@@ -21,18 +21,18 @@ const (
 	kindVerdict byte = 2
 )
 
-// errNotHandshake: what came is no handshake of this protocol.
+// errNotHandshake means that the data is not a handshake of this protocol.
 var errNotHandshake = errors.New("not a Hydrastore peer handshake: check that the address is a peer port")
 
-// versionError: the peer speaks another version of the handshake.
+// versionError is the peer's unsupported handshake version.
 type versionError uint16
 
 func (v versionError) Error() string {
-	return fmt.Sprintf("the peer speaks protocol version %d, this node %d: run releases that are at most one apart",
+	return fmt.Sprintf("the peer uses protocol version %d, this node %d: run releases that are at most one apart",
 		uint16(v), protocolVersion)
 }
 
-// proofKind says how the peers prove that they belong together. Both sides must be configured alike.
+// proofKind is the authentication method. Both sides must use the same one.
 type proofKind byte
 
 const (
@@ -71,7 +71,7 @@ func (h *hello) encode() []byte {
 	return append(b, h.id.ClusterID...)
 }
 
-// decodeHello reads a body that came from anybody. It returns a versionError for another version.
+// decodeHello decodes an untrusted hello. It returns a versionError for another version.
 func decodeHello(body []byte) (hello, error) {
 	var h hello
 	if len(body) < 3 || body[0] != kindHello {
@@ -88,10 +88,10 @@ func decodeHello(body []byte) (hello, error) {
 	copy(h.nonce[:], body[2:])
 	body = body[2+nonceBytes:]
 	var ok bool
-	if h.id.NodeID, body, ok = cutShort(body); !ok {
+	if h.id.NodeID, body, ok = cutLengthPrefixed(body); !ok {
 		return h, errNotHandshake
 	}
-	if h.id.ClusterID, body, ok = cutShort(body); !ok || len(body) != 0 {
+	if h.id.ClusterID, body, ok = cutLengthPrefixed(body); !ok || len(body) != 0 {
 		return h, errNotHandshake
 	}
 	if !h.purpose.valid() || !h.id.valid() {
@@ -100,8 +100,8 @@ func decodeHello(body []byte) (hello, error) {
 	return h, nil
 }
 
-// cutShort takes a string with a one-byte length off b.
-func cutShort(b []byte) (s string, rest []byte, ok bool) {
+// cutLengthPrefixed removes a string with a one-byte length prefix from b.
+func cutLengthPrefixed(b []byte) (s string, rest []byte, ok bool) {
 	if len(b) == 0 || len(b)-1 < int(b[0]) {
 		return "", nil, false
 	}
@@ -109,14 +109,14 @@ func cutShort(b []byte) (s string, rest []byte, ok bool) {
 	return string(b[1 : 1+n]), b[1+n:], true
 }
 
-// verdict tells the peer whether the sender goes on, with its proof when the two prove a key.
+// verdict accepts or rejects the peer. With key authentication it carries the sender's proof.
 type verdict struct {
-	refusal refusal
-	proof   [proofBytes]byte
+	reason rejectReason
+	proof  [proofBytes]byte
 }
 
 func (v *verdict) encode() []byte {
-	return append([]byte{kindVerdict, byte(v.refusal)}, v.proof[:]...)
+	return append([]byte{kindVerdict, byte(v.reason)}, v.proof[:]...)
 }
 
 func decodeVerdict(body []byte) (verdict, error) {
@@ -124,7 +124,7 @@ func decodeVerdict(body []byte) (verdict, error) {
 	if len(body) != 2+proofBytes || body[0] != kindVerdict {
 		return v, errNotHandshake
 	}
-	v.refusal = refusal(body[1])
+	v.reason = rejectReason(body[1])
 	copy(v.proof[:], body[2:])
 	return v, nil
 }
@@ -136,7 +136,7 @@ func appendMessage(b, body []byte) []byte {
 	return append(b, body...)
 }
 
-// readMessage reads one message and not a byte more, because what follows belongs to Raft or to the calls.
+// readMessage reads exactly one message, because the bytes after it belong to Raft or RPC.
 func readMessage(r io.Reader) ([]byte, error) {
 	var prefix [prefixBytes]byte
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// waitLimit bounds every wait for a fact. It is for what hangs: megabytes in a thousand calls take long on a machine
-// that does much else.
+// waitLimit limits every wait. It only detects hangs: a thousand calls with megabytes of data are slow on a busy
+// machine.
 const waitLimit = 2 * time.Minute
 
 // as returns an Identity setting that never changes.
@@ -21,14 +21,14 @@ func as(node, cluster string) func() link.Identity {
 	return func() link.Identity { return link.Identity{NodeID: node, ClusterID: cluster} }
 }
 
-// open opens a link on a free loopback port and closes it with the test. Links that have nothing to prove hold keyA.
+// open opens a link on a free loopback port and closes it when the test ends. Links without credentials get keyA.
 func open(tb testing.TB, cfg link.Config) *link.Link {
 	tb.Helper()
 	if cfg.TLS == nil && cfg.GossipKey == nil && cfg.GossipKeys == nil {
 		cfg.GossipKey = keyA
 	}
 	if cfg.Listen == "" {
-		address, err := testutil.FreeAddress() // nobody takes it before a restart
+		address, err := testutil.FreeAddress() // stays free across a restart
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -46,10 +46,10 @@ func open(tb testing.TB, cfg link.Config) *link.Link {
 	return l
 }
 
-// echo answers with what it got.
+// echo returns its payload.
 func echo(_ context.Context, _ link.Identity, payload []byte) ([]byte, error) { return payload, nil }
 
-// bounded returns a context that outlasts everything but a hang.
+// bounded returns a context that expires only if the test hangs.
 func bounded(tb testing.TB) context.Context {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
@@ -57,22 +57,22 @@ func bounded(tb testing.TB) context.Context {
 	return ctx
 }
 
-// logBook is a log that a test can read while it is written.
-type logBook struct {
+// logBuffer is a log that a test can read while it is written.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (b *logBook) Write(p []byte) (int, error) {
+func (b *logBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.buf.Write(p)
 }
 
-func (b *logBook) String() string {
+func (b *logBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.buf.String()
 }
 
-func (b *logBook) logger() *slog.Logger { return slog.New(slog.NewJSONHandler(b, nil)) }
+func (b *logBuffer) logger() *slog.Logger { return slog.New(slog.NewJSONHandler(b, nil)) }

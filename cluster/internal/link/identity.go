@@ -2,17 +2,17 @@ package link
 
 import "fmt"
 
-// Purpose says what a connection is for. It is fixed by the handshake and covered by its proofs.
+// Purpose specifies what a connection is for. The handshake fixes and authenticates it.
 type Purpose byte
 
 // The purposes of a connection.
 const (
-	// PurposeRaft carries Raft's own stream. Both sides must be of one cluster.
+	// PurposeRaft carries the Raft stream. Both sides must belong to the same cluster.
 	PurposeRaft Purpose = 1
 	// PurposeRPC carries calls between members of one cluster.
 	PurposeRPC Purpose = 2
-	// PurposeBootstrap carries the calls that nodes make before they share a cluster: bootstrap and join. It is the only
-	// purpose that needs no common cluster id; the peers prove the gossip key or their certificates all the same.
+	// PurposeBootstrap carries bootstrap and join calls. It is the only purpose that needs no common cluster id. The peers
+	// still authenticate with the gossip key or certificates.
 	PurposeBootstrap Purpose = 3
 )
 
@@ -31,7 +31,7 @@ func (p Purpose) String() string {
 
 func (p Purpose) valid() bool { return p >= PurposeRaft && p <= PurposeBootstrap }
 
-// Identity is what a node says about itself in the handshake. Both ids are printable ASCII of at most MaxIDBytes.
+// Identity identifies a node in the handshake. Both ids are printable ASCII of at most MaxIDBytes.
 type Identity struct {
 	NodeID    string // generated once and kept with the data
 	ClusterID string // "" before bootstrap

@@ -7,40 +7,40 @@ import (
 	"time"
 )
 
-// bulkBytes divides the calls to a peer between two connections, so that a vote or a read index never waits behind the
-// bytes of a large batch.
+// bulkBytes is the payload size above which calls use a second connection, so that a vote or a read index never waits
+// behind a large batch.
 const bulkBytes = 16 << 10
 
-// maxLanes is the number of remembered lanes from which on those without a connection are dropped.
+// maxLanes is the number of lanes at which unconnected ones are dropped.
 const maxLanes = 1024
 
-// laneKey names a connection that may be shared: calls that expect different nodes never share one.
+// laneKey identifies a shared connection. Calls that expect different nodes never share one.
 type laneKey struct {
 	to      Peer
 	purpose Purpose
 	bulk    bool
 }
 
-// lane keeps at most one connection, and makes it with at most one dial at a time.
+// lane holds at most one connection and runs at most one dial at a time.
 type lane struct {
 	link *Link
 	key  laneKey
 
 	mu       sync.Mutex
 	conn     *caller
-	attempt  *attempt  // under way
-	failure  error     // of the last attempt
-	failedAt time.Time // zero = it did not fail
+	attempt  *dialAttempt // in progress
+	failure  error        // of the last attempt
+	failedAt time.Time    // zero unless the last attempt failed
 }
 
-// attempt is one dial that all callers of the lane wait for together.
-type attempt struct {
+// dialAttempt is one dial, shared by all callers of a lane.
+type dialAttempt struct {
 	done chan struct{} // closed when conn and err are set
 	conn *caller
 	err  error
 }
 
-// laneFor returns the lane for a call of so many bytes.
+// laneFor returns the lane for key, creating it if necessary.
 func (l *Link) laneFor(key laneKey) *lane {
 	l.lanesMu.Lock()
 	defer l.lanesMu.Unlock()
@@ -55,7 +55,7 @@ func (l *Link) laneFor(key laneKey) *lane {
 	return n
 }
 
-// dropUnusedLanes forgets addresses that nobody is connected to. lanesMu is held.
+// dropUnusedLanes drops the lanes without a connection. The caller holds lanesMu.
 func (l *Link) dropUnusedLanes() {
 	for key, n := range l.lanes {
 		if n.unused() {
@@ -70,8 +70,8 @@ func (n *lane) unused() bool {
 	return n.conn == nil && n.attempt == nil
 }
 
-// get returns a live connection, waiting for a dial if need be. Just after a failed dial it fails at once with the same
-// error.
+// get returns a live connection, dialing if necessary. Within DialBackoff of a failed dial it returns that error
+// immediately.
 func (n *lane) get(ctx context.Context) (*caller, error) {
 	n.mu.Lock()
 	if n.conn != nil && n.conn.alive() {
@@ -83,7 +83,7 @@ func (n *lane) get(ctx context.Context) (*caller, error) {
 			defer n.mu.Unlock()
 			return nil, n.failure
 		}
-		n.attempt = &attempt{done: make(chan struct{})}
+		n.attempt = &dialAttempt{done: make(chan struct{})}
 		if err := n.link.spawn(n.dial); err != nil {
 			n.attempt = nil
 			n.mu.Unlock()
@@ -100,8 +100,8 @@ func (n *lane) get(ctx context.Context) (*caller, error) {
 	}
 }
 
-// dial makes the lane's connection. It runs on its own time, because the caller that began it may give up before the
-// others.
+// dial opens the lane's connection. It uses the Link's context, because the caller that started it may cancel before
+// the others.
 func (n *lane) dial() {
 	conn, err := n.link.dialCaller(n.link.ctx, n.key)
 	n.mu.Lock()
@@ -119,7 +119,7 @@ func (n *lane) dial() {
 	close(a.done)
 }
 
-// drop forgets a connection that ended.
+// drop removes a closed connection from the lane.
 func (n *lane) drop(conn *caller) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -128,7 +128,7 @@ func (n *lane) drop(conn *caller) {
 	}
 }
 
-// dialCaller connects, shakes hands and prepares the connection for calls.
+// dialCaller connects, runs the handshake and prepares the connection for calls.
 func (l *Link) dialCaller(ctx context.Context, key laneKey) (*caller, error) {
 	c, err := l.connect(ctx, key.to, key.purpose, l.cfg.DialTimeout)
 	if err != nil {

@@ -14,13 +14,13 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// blocking returns a handler that waits for release, whatever its context says.
+// blocking returns a handler that ignores its context and waits for release.
 func blocking() (h link.Handler, release func()) {
 	gate := make(chan struct{})
 	return func(context.Context, link.Identity, []byte) ([]byte, error) { <-gate; return nil, nil }, func() { close(gate) }
 }
 
-// occupy begins n calls and waits until their handlers run.
+// occupy starts n calls and waits until their handlers run.
 func occupy(t *testing.T, s, c *link.Link, n int) (results chan error) {
 	t.Helper()
 	results = make(chan error, n)
@@ -34,18 +34,18 @@ func occupy(t *testing.T, s, c *link.Link, n int) (results chan error) {
 	return results
 }
 
-func TestServerRefusesMoreThanItsLimit(t *testing.T) {
+func TestServer_RejectsCallsOverLimit(t *testing.T) {
 	t.Parallel()
 	block, release := blocking()
-	s, c := calls(t, link.Config{MaxInFlight: 2}, link.Config{}, map[string]link.Handler{"block": block})
+	s, c := newCallPair(t, link.Config{MaxInFlight: 2}, link.Config{}, map[string]link.Handler{"block": block})
 	results := occupy(t, s, c, 2)
 	_, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "block", nil)
 	var coded *link.CallError
 	if !errors.Is(err, link.ErrUnreachable) || !errors.As(err, &coded) || coded.Code != link.CodeOverloaded {
 		t.Errorf("third call: %v, want ErrUnreachable with code %s", err, link.CodeOverloaded)
 	}
-	if got := s.Stats().CallsRefused; got != 1 {
-		t.Errorf("refused %d calls, want 1", got)
+	if got := s.Stats().CallsRejected; got != 1 {
+		t.Errorf("rejected %d calls, want 1", got)
 	}
 	release()
 	for range 2 {
@@ -55,10 +55,10 @@ func TestServerRefusesMoreThanItsLimit(t *testing.T) {
 	}
 }
 
-func TestCallersWaitAtTheirLimit(t *testing.T) {
+func TestCall_WaitsAtInFlightLimit(t *testing.T) {
 	t.Parallel()
 	block, release := blocking()
-	s, c := calls(t, link.Config{}, link.Config{MaxInFlight: 2}, map[string]link.Handler{"block": block})
+	s, c := newCallPair(t, link.Config{}, link.Config{MaxInFlight: 2}, map[string]link.Handler{"block": block})
 	results := occupy(t, s, c, 2)
 	ctx, cancel := context.WithTimeout(bounded(t), 10*time.Millisecond)
 	defer cancel()
@@ -82,10 +82,10 @@ func TestCallersWaitAtTheirLimit(t *testing.T) {
 	}
 }
 
-// Strangers who hold all connections keep no peer out, and a peer that has proved itself is not closed for others.
-func TestStrangersMakeRoomForPeers(t *testing.T) {
+// Unauthenticated connections cannot lock out a peer, and an authenticated connection is never evicted.
+func TestListener_EvictsUnauthenticatedConns(t *testing.T) {
 	t.Parallel()
-	s, c := calls(
+	s, c := newCallPair(
 		t,
 		link.Config{MaxConns: 3, HandshakeTimeout: waitLimit},
 		link.Config{},
@@ -94,19 +94,20 @@ func TestStrangersMakeRoomForPeers(t *testing.T) {
 	call := func() {
 		t.Helper()
 		if _, err := c.Call(bounded(t), s.Addr(), link.PurposeRPC, "echo", nil); err != nil {
-			t.Errorf("a call beside strangers: %v", err)
+			t.Errorf("call with unauthenticated connections open: %v", err)
 		}
 	}
 	crowd := func() {
 		t.Helper()
 		for range 20 {
-			stranger, err := net.Dial("tcp", s.Addr())
+			unauthenticated, err := net.Dial("tcp", s.Addr())
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(func() { stranger.Close() })
+			t.Cleanup(func() { unauthenticated.Close() })
 		}
-		testutil.Eventually(t, "as many strangers are connected as may be", func() bool { return s.Stats().Connections == 3 })
+		testutil.Eventually(t, "unauthenticated connections reach the limit",
+			func() bool { return s.Stats().Connections == 3 })
 	}
 	crowd()
 	call()
@@ -114,52 +115,52 @@ func TestStrangersMakeRoomForPeers(t *testing.T) {
 	crowd()
 	call()
 	if got := c.Stats().Dials; got != dials {
-		t.Errorf("the peer's connection was closed for strangers: it dialled %d times more", got-dials)
+		t.Errorf("the peer's connection was evicted: it dialed %d more times", got-dials)
 	}
 }
 
-// Strangers write few lines into the log, whatever they send.
-func TestStrangersDoNotFillTheLog(t *testing.T) {
+// Unauthenticated peers cause few log lines, whatever they send.
+func TestListener_RateLimitsLogs(t *testing.T) {
 	t.Parallel()
-	var book logBook
-	s, _ := calls(t, link.Config{Logger: book.logger()}, link.Config{}, map[string]link.Handler{"echo": echo})
-	const strangers = 200
-	for i := range strangers {
+	var logs logBuffer
+	s, _ := newCallPair(t, link.Config{Logger: logs.logger()}, link.Config{}, map[string]link.Handler{"echo": echo})
+	const idleConns = 200
+	for i := range idleConns {
 		local := &net.TCPAddr{IP: net.IPv4(127, 0, byte(i), 1)}
-		if runtime.GOOS != "linux" { // which has all of 127.0.0.0/8
+		if runtime.GOOS != "linux" { // only Linux binds all of 127.0.0.0/8
 			local = nil
 		}
-		stranger, err := (&net.Dialer{LocalAddr: local}).Dial("tcp", s.Addr())
+		unauthenticated, err := (&net.Dialer{LocalAddr: local}).Dial("tcp", s.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := fmt.Fprintf(stranger, "%d is no TLS record", i); err != nil {
+		if _, err := fmt.Fprintf(unauthenticated, "%d is no TLS record", i); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { stranger.Close() })
+		t.Cleanup(func() { unauthenticated.Close() })
 	}
-	testutil.Eventually(t, "all are turned away", func() bool { return s.Stats().HandshakesRefused == strangers })
-	if n := strings.Count(book.String(), "\n"); n < 1 || n > 5 {
-		t.Errorf("%d lines, want 1 to 5:\n%s", n, book.String())
+	testutil.Eventually(t, "all are turned away", func() bool { return s.Stats().HandshakesRejected == idleConns })
+	if n := strings.Count(logs.String(), "\n"); n < 1 || n > 5 {
+		t.Errorf("%d lines, want 1 to 5:\n%s", n, logs.String())
 	}
 }
 
-func TestCloseLetsHandlersAnswer(t *testing.T) {
+func TestClose_LetsHandlersRespond(t *testing.T) {
 	t.Parallel()
 	finish := make(chan struct{})
-	s, c := calls(t, link.Config{}, link.Config{}, map[string]link.Handler{
+	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{
 		"block": func(ctx context.Context, _ link.Identity, _ []byte) ([]byte, error) {
 			<-ctx.Done()
 			<-finish
 			return nil, link.Error("stopped", "")
 		},
 	})
-	link.LetHandlersTake(s, time.Hour) // else a busy machine closes the connection before it has answered a call
+	link.SetCloseGrace(s, time.Hour) // otherwise a busy machine may close the connection before responding
 	results := occupy(t, s, c, 1)
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close() }()
 	var err error
-	testutil.Eventually(t, "calls that come while closing are refused as not executed", func() bool {
+	testutil.Eventually(t, "calls during Close are rejected as not executed", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		defer cancel()
 		_, err = c.Call(ctx, s.Addr(), link.PurposeRPC, "block", nil)
@@ -169,14 +170,14 @@ func TestCloseLetsHandlersAnswer(t *testing.T) {
 	close(finish)
 	var coded *link.CallError
 	if err := <-results; !errors.As(err, &coded) || coded.Code != "stopped" {
-		t.Errorf("the running call got %v, want the handler's answer", err)
+		t.Errorf("the running call got %v, want the handler's response", err)
 	}
 	if err := <-closed; err != nil {
 		t.Errorf("close: %v", err)
 	}
 }
 
-func TestCloseReportsHandlersThatIgnoreTheirContext(t *testing.T) {
+func TestClose_ReportsStuckHandlers(t *testing.T) {
 	t.Parallel()
 	block, release := blocking()
 	s, err := link.Open(link.Config{GossipKey: keyA, Listen: "127.0.0.1:0", Identity: as("b", "c1")})
@@ -188,7 +189,7 @@ func TestCloseReportsHandlersThatIgnoreTheirContext(t *testing.T) {
 	c := open(t, link.Config{Identity: as("a", "c1")})
 	results := occupy(t, s, c, 1)
 	if err := s.Close(); err == nil {
-		t.Error("close said nothing of a handler that still runs")
+		t.Error("Close did not report a running handler")
 	}
 	if err := <-results; !errors.Is(err, link.ErrUnknownOutcome) {
 		t.Errorf("its caller got %v, want ErrUnknownOutcome", err)
@@ -199,9 +200,9 @@ func TestCloseReportsHandlersThatIgnoreTheirContext(t *testing.T) {
 	}
 }
 
-func TestClosedLinkCallsNobody(t *testing.T) {
+func TestCall_FailsAfterClose(t *testing.T) {
 	t.Parallel()
-	s, c := calls(t, link.Config{}, link.Config{}, map[string]link.Handler{"echo": echo})
+	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{"echo": echo})
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -211,9 +212,9 @@ func TestClosedLinkCallsNobody(t *testing.T) {
 	}
 }
 
-func TestUnusedConnectionRetires(t *testing.T) {
+func TestCaller_RetiresWhenIdle(t *testing.T) {
 	t.Parallel()
-	if intervals, refuses := link.RetiresAfter(); intervals != 300 || !refuses {
-		t.Errorf("retired after %d intervals, refuses calls: %v; want 300 and true", intervals, refuses)
+	if intervals, rejects := link.RetiresAfter(); intervals != 300 || !rejects {
+		t.Errorf("retired after %d intervals, rejects calls: %v; want 300 and true", intervals, rejects)
 	}
 }

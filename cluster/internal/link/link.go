@@ -12,20 +12,20 @@ import (
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
 
-// Handler answers one call. It runs in its own goroutine and owns payload; the returned bytes are copied before the
-// goroutine ends. from is what the peer proved in the handshake. ctx ends at the caller's deadline, when the caller
-// gives up, when its connection is lost and when the Link closes. Return an error made by Error to send a stable code.
-// A panic ends the process.
+// Handler serves one call. It runs on its own goroutine and owns payload; the returned bytes are copied before the
+// goroutine exits. from is the peer's authenticated identity. ctx is done when the caller's deadline passes, the caller
+// cancels, the connection is lost, or the Link closes. Return the result of Error to send a stable code. A panic
+// crashes the process.
 type Handler func(ctx context.Context, from Identity, payload []byte) ([]byte, error)
 
-// QuickHandler answers a call from memory. It runs on the goroutine that reads the connection, so it must not wait for
-// anything. It owns neither payload nor the right to fail: with ok false, the method's Handler answers.
-type QuickHandler func(from Identity, payload []byte) (answer []byte, ok bool)
+// InlineHandler serves a call from memory. It runs on the connection's reader goroutine, so it must not block. It must
+// not retain payload and cannot return an error: if ok is false, the method's Handler serves the call.
+type InlineHandler func(from Identity, payload []byte) (response []byte, ok bool)
 
-// closeGrace is how long Close lets handlers answer after their contexts have ended.
+// closeGrace is how long Close waits for handlers to respond after canceling their contexts.
 const closeGrace = time.Second
 
-// Link is one node's peer port: it accepts and dials. Its methods may be called from any goroutine.
+// Link is a node's peer port. It accepts and dials connections, and is safe for concurrent use.
 type Link struct {
 	cfg      Config
 	listener net.Listener // nil = no port is open
@@ -33,19 +33,19 @@ type Link struct {
 	certs    certificates
 	streams  *raftStreams
 	methods  map[Purpose]map[string]Handler // read-only once serving
-	quick    map[string]QuickHandler        // of PurposeRPC; read-only once serving
+	inline   map[string]InlineHandler       // of PurposeRPC; read-only once serving
 	counters counters
-	quiet    loglimit.Limit
-	accepted *connlimit.Set // peers that have not proved themselves make room for others
+	logLimit loglimit.Limit
+	accepted *connlimit.Set // evicts unauthenticated connections when full
 	conns    connSet
 
-	ctx    context.Context // ends with Close; dials run under it
-	cancel context.CancelFunc
-	grace  time.Duration  // closeGrace; longer in tests
-	giveUp chan struct{}  // closed when Close waits for handlers no longer
-	wg     sync.WaitGroup // every goroutine but handlers; added to under mu while not closed
+	ctx       context.Context // canceled by Close; used for dials
+	cancel    context.CancelFunc
+	grace     time.Duration  // closeGrace; longer in tests
+	abandoned chan struct{}  // closed when Close stops waiting for handlers
+	wg        sync.WaitGroup // all goroutines except handlers; added to under mu while not closed
 
-	lanesMu sync.Mutex // taken before a lane's, which is taken before mu
+	lanesMu sync.Mutex // lock order: lanesMu, lane.mu, mu
 	lanes   map[laneKey]*lane
 
 	mu      sync.Mutex
@@ -54,19 +54,19 @@ type Link struct {
 	servers map[*server]struct{}
 }
 
-// Open listens. Nothing is accepted before Serve.
+// Open opens the port. No connection is accepted before Serve.
 func Open(cfg Config) (*Link, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	l := &Link{
-		cfg:     cfg.withDefaults(),
-		methods: map[Purpose]map[string]Handler{PurposeRPC: {}, PurposeBootstrap: {}},
-		quick:   map[string]QuickHandler{},
-		grace:   closeGrace,
-		giveUp:  make(chan struct{}),
-		lanes:   make(map[laneKey]*lane),
-		servers: make(map[*server]struct{}),
+		cfg:       cfg.withDefaults(),
+		methods:   map[Purpose]map[string]Handler{PurposeRPC: {}, PurposeBootstrap: {}},
+		inline:    map[string]InlineHandler{},
+		grace:     closeGrace,
+		abandoned: make(chan struct{}),
+		lanes:     make(map[laneKey]*lane),
+		servers:   make(map[*server]struct{}),
 	}
 	l.conns = connSet{conns: make(map[*trackedConn]struct{})}
 	l.accepted = connlimit.New(connlimit.Limits{Total: l.cfg.MaxConns})
@@ -83,11 +83,11 @@ func Open(cfg Config) (*Link, error) {
 	return l, nil
 }
 
-// Addr returns the host:port that others dial; "" where no port is open.
+// Addr returns the advertised host:port, or "" if no port is open.
 func (l *Link) Addr() string { return l.addr }
 
-// Handle registers h for calls of method on connections of purpose p. It must be called before Serve; a second
-// registration of the same pair panics, as does PurposeRaft, which carries no calls.
+// Handle registers h for calls of method on connections of purpose p. It must be called before Serve. It panics on a
+// duplicate registration, and for PurposeRaft, which carries no calls.
 func (l *Link) Handle(method string, p Purpose, h Handler) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,14 +105,14 @@ func (l *Link) Handle(method string, p Purpose, h Handler) {
 	methods[method] = h
 }
 
-// HandleQuickly registers h to be asked before the Handler of an RPC method. It must be called before Serve.
-func (l *Link) HandleQuickly(method string, h QuickHandler) {
+// HandleInline registers h to be tried before the Handler of an RPC method. It must be called before Serve.
+func (l *Link) HandleInline(method string, h InlineHandler) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.serving {
-		panic("link: HandleQuickly after Serve: " + method)
+		panic("link: HandleInline after Serve: " + method)
 	}
-	l.quick[method] = h
+	l.inline[method] = h
 }
 
 // Serve starts accepting and returns at once. Further calls, and calls after Close, do nothing.
@@ -139,7 +139,7 @@ func (l *Link) spawn(f func()) error {
 	return nil
 }
 
-// gossipKeys returns the key ring of this moment.
+// gossipKeys returns the current keyring.
 func (l *Link) gossipKeys() [][]byte {
 	if l.cfg.GossipKeys != nil {
 		return l.cfg.GossipKeys()
@@ -147,12 +147,12 @@ func (l *Link) gossipKeys() [][]byte {
 	return [][]byte{l.cfg.GossipKey}
 }
 
-// errHandlersRun: Close gave up waiting.
-var errHandlersRun = errors.New("link: handlers still run after their contexts ended")
+// errHandlersRunning means that Close timed out waiting for handlers.
+var errHandlersRunning = errors.New("link: handlers are still running after their contexts were canceled")
 
-// Close stops accepting, ends running handlers through their contexts, gives their answers a moment to leave, closes
-// every connection, Raft's too, and waits for all goroutines of the Link. It returns an error when handlers ignored
-// their contexts. Only the first call does anything.
+// Close stops accepting, cancels running handlers, waits briefly for their responses to be sent, closes every
+// connection including Raft's, and waits for the Link's goroutines. It returns an error if handlers ignore their
+// contexts. Only the first call has an effect.
 func (l *Link) Close() error {
 	l.mu.Lock()
 	if l.closed {
@@ -167,17 +167,17 @@ func (l *Link) Close() error {
 	l.mu.Unlock()
 
 	l.cancel()
-	err := errors.Join(l.stopListening(), l.streams.Close(), l.endServers(servers))
+	err := errors.Join(l.stopListening(), l.streams.Close(), l.drainServers(servers))
 	l.conns.closeAll()
 	l.wg.Wait()
 	return err
 }
 
-// endServers lets running handlers answer within l.grace.
-func (l *Link) endServers(servers []*server) error {
-	defer close(l.giveUp)
+// drainServers cancels running handlers and gives them l.grace to respond.
+func (l *Link) drainServers(servers []*server) error {
+	defer close(l.abandoned)
 	for _, s := range servers {
-		s.endAll()
+		s.cancelAll()
 	}
 	grace := time.NewTimer(l.grace)
 	defer grace.Stop()
@@ -185,7 +185,7 @@ func (l *Link) endServers(servers []*server) error {
 		select {
 		case <-s.idle:
 		case <-grace.C:
-			return errHandlersRun
+			return errHandlersRunning
 		}
 	}
 	for _, s := range servers {
@@ -195,7 +195,7 @@ func (l *Link) endServers(servers []*server) error {
 		select {
 		case <-s.written:
 		case <-grace.C:
-			return nil // a peer that does not read gets no answer
+			return nil // the peer is not reading
 		}
 	}
 	return nil

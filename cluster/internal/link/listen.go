@@ -13,10 +13,10 @@ import (
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
-// acceptBackoff is the wait after a failed accept (out of file descriptors, for one).
+// acceptBackoff is the delay after a failed accept, for example when out of file descriptors.
 const acceptBackoff = 50 * time.Millisecond
 
-// listen opens the port if others can dial it.
+// listen opens the port, if one is configured. It requires an address that peers can dial.
 func (l *Link) listen() error {
 	if l.cfg.Listen == "" {
 		return nil
@@ -45,7 +45,7 @@ func (l *Link) stopListening() error {
 	return l.listener.Close()
 }
 
-// acceptLoop takes connections until Close.
+// acceptLoop accepts connections until Close.
 func (l *Link) acceptLoop() {
 	for {
 		raw, err := l.listener.Accept()
@@ -53,8 +53,8 @@ func (l *Link) acceptLoop() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			l.quiet.Log(l.cfg.Logger, slog.LevelError, "accept",
-				"the peer port takes no connections, so other nodes cannot reach this one; trying again", "error", err)
+			l.logLimit.Log(l.cfg.Logger, slog.LevelError, "accept",
+				"cannot accept connections on the peer port, so other nodes cannot reach this one; retrying", "error", err)
 			select {
 			case <-time.After(acceptBackoff):
 			case <-l.ctx.Done():
@@ -65,13 +65,12 @@ func (l *Link) acceptLoop() {
 	}
 }
 
-// admitConn starts the handshake of an accepted connection. When there are too many, a peer that has not proved itself
-// makes room.
+// admitConn starts the handshake of an accepted connection. At the limit, it evicts an unauthenticated connection.
 func (l *Link) admitConn(raw net.Conn) {
 	limited := l.accepted.Add(socket.New(raw))
 	if limited == nil {
-		l.counters.handshakesRefused.Add(1)
-		l.logRefused(raw.RemoteAddr(), Identity{}, errTooManyConns)
+		l.counters.handshakesRejected.Add(1)
+		l.logInboundRejection(raw.RemoteAddr(), Identity{}, errTooManyConns)
 		return
 	}
 	tracked, err := l.conns.add(limited, &l.counters)
@@ -84,13 +83,13 @@ func (l *Link) admitConn(raw net.Conn) {
 	}
 }
 
-// serveConn shakes hands and then runs the connection's purpose.
+// serveConn runs the handshake and then serves the connection according to its purpose.
 func (l *Link) serveConn(limited *connlimit.Conn, tracked *trackedConn) {
-	conn, from, purpose, err := l.welcome(tracked)
+	conn, from, purpose, err := l.serverHandshake(tracked)
 	if err != nil {
-		tracked.Close() // err is what matters
-		l.counters.handshakesRefused.Add(1)
-		l.logRefused(tracked.RemoteAddr(), from, err)
+		tracked.Close() // err takes precedence
+		l.counters.handshakesRejected.Add(1)
+		l.logInboundRejection(tracked.RemoteAddr(), from, err)
 		return
 	}
 	limited.SetInUse(true)
@@ -100,17 +99,17 @@ func (l *Link) serveConn(limited *connlimit.Conn, tracked *trackedConn) {
 	}
 	if !l.streams.offer(conn) {
 		tracked.Close() // the dialer tries again
-		l.logRefused(tracked.RemoteAddr(), from, errors.New("raft takes no connections now"))
+		l.logInboundRejection(tracked.RemoteAddr(), from, errors.New("raft is not accepting connections"))
 	}
 }
 
-// welcome runs TLS and the acceptor's side of the handshake.
-func (l *Link) welcome(tracked *trackedConn) (net.Conn, Identity, Purpose, error) {
-	conn, err := l.secure(l.ctx, tracked, false)
+// serverHandshake runs TLS and the acceptor's side of the handshake.
+func (l *Link) serverHandshake(tracked *trackedConn) (net.Conn, Identity, Purpose, error) {
+	conn, err := l.tlsHandshake(l.ctx, tracked, false)
 	if err != nil {
 		return nil, Identity{}, 0, err
 	}
-	g, err := l.newGreeting(conn)
+	g, err := l.newHandshake(conn)
 	if err != nil {
 		return nil, Identity{}, 0, err
 	}
@@ -118,7 +117,7 @@ func (l *Link) welcome(tracked *trackedConn) (net.Conn, Identity, Purpose, error
 	return conn, from, purpose, l.certs.explain(err)
 }
 
-// serveCalls runs s until its connection ends and Close cannot miss it.
+// serveCalls registers s so that Close can find it, and runs it until its connection closes.
 func (l *Link) serveCalls(s *server) {
 	l.mu.Lock()
 	if l.closed {
@@ -134,7 +133,7 @@ func (l *Link) serveCalls(s *server) {
 	l.mu.Unlock()
 	if errors.Is(s.err, errFrame) {
 		l.cfg.Logger.Warn(
-			"another node sent what this release cannot read, so the connection was closed: compare their versions",
+			"closed a peer connection after a malformed frame: compare the nodes' versions",
 			"peer",
 			s.tracked.RemoteAddr().String(),
 			"peer_id",
@@ -145,36 +144,36 @@ func (l *Link) serveCalls(s *server) {
 	}
 }
 
-// logRefused writes why a peer was turned away, now and then for each kind of reason. Port probes that say nothing and
-// connections lost on the way are no news.
-func (l *Link) logRefused(remote net.Addr, from Identity, err error) {
+// logInboundRejection logs why a peer was rejected, rate-limited per kind of reason. It ignores port scans and lost
+// connections.
+func (l *Link) logInboundRejection(remote net.Addr, from Identity, err error) {
 	if l.ctx.Err() != nil || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) || errors.Is(err, net.ErrClosed) {
 		return
 	}
-	var refused *refusedError
-	if errors.As(err, &refused) && refused.refusal == refusedUnborn {
-		l.quiet.Log(l.cfg.Logger, slog.LevelInfo, "accepted: "+kindOf(err),
-			"another node called before both are in one cluster, as is usual while a node joins",
+	var rejected *rejectedError
+	if errors.As(err, &rejected) && rejected.reason == rejectNotJoined {
+		l.logLimit.Log(l.cfg.Logger, slog.LevelInfo, "accepted: "+kindOf(err),
+			"a node connected before both were in the same cluster, which is normal during a join",
 			"peer", remote.String(), "peer_id", from.NodeID, "cause", err)
 		return
 	}
-	l.quiet.Log(l.cfg.Logger, slog.LevelWarn, "accepted: "+kindOf(err),
-		"a connection to the peer port was refused; if it came from a node of this cluster, correct that node",
+	l.logLimit.Log(l.cfg.Logger, slog.LevelWarn, "accepted: "+kindOf(err),
+		"rejected a connection to the peer port; if it came from a node of this cluster, correct that node",
 		"peer", remote.String(), "peer_id", from.NodeID, "error", err)
 }
 
-// logRefusedBy writes why a peer turned this node away.
-func (l *Link) logRefusedBy(addr string, p Purpose, err error) {
-	l.quiet.Log(l.cfg.Logger, slog.LevelWarn, "dialled "+addr+": "+kindOf(err),
-		"no connection to another node: one of the two refused the other",
+// logOutboundRejection logs why the handshake with a dialed peer was rejected.
+func (l *Link) logOutboundRejection(addr string, p Purpose, err error) {
+	l.logLimit.Log(l.cfg.Logger, slog.LevelWarn, "dialed "+addr+": "+kindOf(err),
+		"cannot connect to another node: the handshake was rejected",
 		"peer", addr, "purpose", p.String(), "error", err)
 }
 
-// kindOf names the kind of a failed handshake. It has nothing of the error's text, which can hold what strangers send.
+// kindOf classifies a handshake error for rate limiting. It omits the error text, which the peer can influence.
 func kindOf(err error) string {
-	var refused *refusedError
-	if errors.As(err, &refused) {
-		return fmt.Sprint("refusal ", refused.refusal)
+	var rejected *rejectedError
+	if errors.As(err, &rejected) {
+		return fmt.Sprint("rejection ", rejected.reason)
 	}
 	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
 		err = inner

@@ -9,13 +9,13 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-func TestAQuickHandlerAnswersWhatItCanAndLeavesTheRest(t *testing.T) {
+func TestInlineHandler_FallsBackToHandler(t *testing.T) {
 	t.Parallel()
 	server := open(t, link.Config{Identity: as("b", "c1")})
 	server.Handle("ask", link.PurposeRPC, func(_ context.Context, _ link.Identity, payload []byte) ([]byte, error) {
 		return append([]byte("slow "), payload...), nil
 	})
-	server.HandleQuickly("ask", func(from link.Identity, payload []byte) ([]byte, bool) {
+	server.HandleInline("ask", func(from link.Identity, payload []byte) ([]byte, bool) {
 		return append([]byte("quick "), payload...), from.NodeID == "a" && payload[0]%2 == 0
 	})
 	server.Serve()
@@ -25,14 +25,14 @@ func TestAQuickHandlerAnswersWhatItCanAndLeavesTheRest(t *testing.T) {
 	for caller := range 8 {
 		callers.Go(func() {
 			for i := range 200 {
-				question := fmt.Sprint(i%10, " of ", caller)
-				want := "quick " + question
+				request := fmt.Sprint(i%10, " of ", caller)
+				want := "quick " + request
 				if i%2 == 1 {
-					want = "slow " + question
+					want = "slow " + request
 				}
-				answer, err := client.Call(ctx, server.Addr(), link.PurposeRPC, "ask", []byte(question))
-				if err != nil || string(answer) != want {
-					t.Errorf("got %q, %v; want %q", answer, err, want)
+				response, err := client.Call(ctx, server.Addr(), link.PurposeRPC, "ask", []byte(request))
+				if err != nil || string(response) != want {
+					t.Errorf("got %q, %v; want %q", response, err, want)
 					return
 				}
 			}

@@ -8,20 +8,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftBacklog is how many accepted Raft connections may wait for Raft to take them; it takes none before it runs.
+// raftBacklog is how many accepted Raft connections can be queued. Raft accepts none until it runs.
 const raftBacklog = 64
 
-// RaftStreams returns the stream layer for raft.NewNetworkTransportWithConfig. Every call returns the same one.
-// Connections that arrive before Raft accepts wait in a bounded queue. Closing it ends its Accept, not the Link.
+// RaftStreams returns the stream layer for raft.NewNetworkTransportWithConfig, the same one on every call. Connections
+// wait in a bounded queue until Raft accepts them. Closing it stops its Accept, not the Link.
 func (l *Link) RaftStreams() raft.StreamLayer { return l.streams }
 
-// ExpectNode returns an address for the stream layer's Dial that is satisfied only by the node that proves nodeID: Raft
-// names servers by id but its transport dials by address, and a vote from another node at that address must not count.
+// ExpectNode returns an address with which the stream layer's Dial accepts only the node nodeID. Raft identifies
+// servers by id but dials by address, and a vote from a different node at that address must not count.
 func ExpectNode(nodeID string, addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(nodeID) + "@" + addr
 }
 
-// Expected undoes ExpectNode; without a node id, anybody may answer. A node id may hold an @, a host:port does not.
+// Expected is the inverse of ExpectNode. Without a node id, any node is accepted. A node id may contain @, but a
+// host:port cannot.
 func Expected(addr raft.ServerAddress) Peer {
 	s := string(addr)
 	if i := strings.LastIndexByte(s, '@'); i >= 0 {
@@ -50,7 +51,7 @@ func (s *raftStreams) Accept() (net.Conn, error) {
 	}
 }
 
-// offer hands an accepted connection over; false = Raft is closed or takes none.
+// offer queues an accepted connection for Raft. It returns false if the stream layer is closed or the queue is full.
 func (s *raftStreams) offer(conn net.Conn) bool {
 	if s.closed.isClosed() {
 		return false
@@ -63,13 +64,13 @@ func (s *raftStreams) offer(conn net.Conn) bool {
 	}
 }
 
-// Close implements net.Listener. Connections that Raft has taken are Raft's to close.
+// Close implements net.Listener. Raft closes the connections that it has accepted.
 func (s *raftStreams) Close() error {
 	s.closed.close()
 	for {
 		select {
 		case conn := <-s.arrived:
-			conn.Close() // nobody will ever use it
+			conn.Close() // never accepted by Raft
 		default:
 			return nil
 		}
@@ -91,7 +92,7 @@ func (s *raftStreams) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	return c.conn, nil
 }
 
-// advertised is a net.Addr whose text is exactly what was configured, DNS names included.
+// advertised is a net.Addr that preserves the configured string, including DNS names.
 type advertised string
 
 // Network implements net.Addr.

@@ -23,7 +23,7 @@ func transport(t *testing.T, node string) (*raft.NetworkTransport, *link.Link) {
 	return trans, l
 }
 
-func TestRaftTransportOverLink(t *testing.T) {
+func TestRaftStreams_CarryRaftTransport(t *testing.T) {
 	t.Parallel()
 	a, _ := transport(t, "a")
 	b, linkB := transport(t, "b")
@@ -31,7 +31,7 @@ func TestRaftTransportOverLink(t *testing.T) {
 		t.Fatalf("raft's own address = %q, want %q", got, linkB.Addr())
 	}
 	const appends = 100
-	go answer(t, b, appends)
+	go serveFollower(t, b, appends)
 	target := link.ExpectNode("b", addressOf(linkB))
 	for i := range uint64(appends) {
 		args := &raft.AppendEntriesRequest{
@@ -44,7 +44,7 @@ func TestRaftTransportOverLink(t *testing.T) {
 			t.Fatalf("append %d: %v", i, err)
 		}
 		if !resp.Success || resp.LastLog != i+1 {
-			t.Fatalf("append %d: answer %+v", i, resp)
+			t.Fatalf("append %d: response %+v", i, resp)
 		}
 	}
 	var resp raft.InstallSnapshotResponse
@@ -61,12 +61,12 @@ func TestRaftTransportOverLink(t *testing.T) {
 	}
 	if err := a.AppendEntries("x", link.ExpectNode("x", addressOf(linkB)), &raft.AppendEntriesRequest{},
 		&raft.AppendEntriesResponse{}); err == nil {
-		t.Error("an append for node x was answered by node b")
+		t.Error("an append for node x was served by node b")
 	}
 }
 
-// answer is the follower's side: it agrees to everything and reads a snapshot whole.
-func answer(t *testing.T, trans *raft.NetworkTransport, appends int) {
+// serveFollower acts as the follower: it accepts everything and reads snapshots completely.
+func serveFollower(t *testing.T, trans *raft.NetworkTransport, appends int) {
 	for range appends + 1 {
 		rpc := <-trans.Consumer()
 		switch cmd := rpc.Command.(type) {
@@ -81,7 +81,7 @@ func answer(t *testing.T, trans *raft.NetworkTransport, appends int) {
 	}
 }
 
-// zeros reads as so many zero bytes.
+// zeros is a reader of a fixed number of zero bytes.
 type zeros struct{ left int }
 
 func (z *zeros) Read(p []byte) (int, error) {
@@ -94,7 +94,7 @@ func (z *zeros) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func TestRaftStreamsCloseLeavesCallsAlone(t *testing.T) {
+func TestRaftStreams_CloseDoesNotAffectCalls(t *testing.T) {
 	t.Parallel()
 	p := openPair(t, link.Config{Identity: as("b", "c1")}, link.Config{Identity: as("a", "c1")})
 	streams := p.server.RaftStreams()

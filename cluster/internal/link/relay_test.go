@@ -16,11 +16,11 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// relay stands on the way between two nodes and passes on, and keeps, every byte that it can read.
+// relay is a man in the middle that forwards and records every byte it can read.
 type relay struct {
 	net.Listener
 	target string
-	// With a configuration it speaks TLS with each side, and so reads the text; without one it passes on what it gets.
+	// If set, the relay terminates TLS on both sides and sees plaintext. Otherwise it forwards raw bytes.
 	tls *tls.Config
 
 	mu    sync.Mutex
@@ -41,7 +41,7 @@ func startRelay(t *testing.T, target string, config *tls.Config) *relay {
 	r.wg.Go(r.accept)
 	t.Cleanup(func() {
 		listener.Close()
-		r.cut()
+		r.closeAll()
 		r.wg.Wait()
 	})
 	return r
@@ -53,19 +53,19 @@ func (r *relay) accept() {
 		if err != nil {
 			return
 		}
-		r.wg.Go(func() { r.between(near) })
+		r.wg.Go(func() { r.proxy(near) })
 	}
 }
 
-// between joins near to a connection of its own to the target, until one of them ends.
-func (r *relay) between(near net.Conn) {
+// proxy connects near to the target until either side closes.
+func (r *relay) proxy(near net.Conn) {
 	defer near.Close()
 	far, err := net.Dial("tcp", r.target)
 	if err != nil {
 		return
 	}
 	defer far.Close()
-	if !r.keep(near, far) {
+	if !r.track(near, far) {
 		return
 	}
 	if r.tls != nil {
@@ -81,16 +81,16 @@ func (r *relay) between(near net.Conn) {
 	wg.Wait()
 }
 
-// keep notes connections for cut; false = it came too late.
-func (r *relay) keep(conns ...net.Conn) bool {
+// track records connections for closeAll. It returns false if the relay is already closed.
+func (r *relay) track(conns ...net.Conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.conns = append(r.conns, conns...)
 	return !r.ended
 }
 
-// cut ends all connections.
-func (r *relay) cut() {
+// closeAll closes all connections.
+func (r *relay) closeAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ended = true
@@ -99,7 +99,7 @@ func (r *relay) cut() {
 	}
 }
 
-// Write keeps what was read.
+// Write records the relayed bytes.
 func (r *relay) Write(b []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,16 +112,16 @@ func (r *relay) saw(text string) bool {
 	return bytes.Contains(r.read.Bytes(), []byte(text))
 }
 
-// passing lets the client reach the server by way of r only.
-func passing(r **relay) func(context.Context, string) (net.Conn, error) {
+// dialVia returns a dialer that always connects to r.
+func dialVia(r **relay) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", (*r).Addr().String())
 	}
 }
 
-// Somebody on the way speaks TLS with each of two nodes and passes on all that they say: both must notice and end it.
-// The same relay without TLS of its own shows that it is that which they notice.
-func TestRelayBetweenTwoTLSConnections(t *testing.T) {
+// Both nodes must detect a relay that terminates TLS on each side. The same relay without TLS termination is the
+// control.
+func TestHandshake_DetectsManInTheMiddle(t *testing.T) {
 	t.Parallel()
 	for _, purpose := range []link.Purpose{link.PurposeRPC, link.PurposeRaft, link.PurposeBootstrap} {
 		t.Run(purpose.String(), func(t *testing.T) {
@@ -130,32 +130,33 @@ func TestRelayBetweenTwoTLSConnections(t *testing.T) {
 			p := openPair(
 				t,
 				link.Config{Identity: as("node-of-the-server", "c1")},
-				link.Config{Identity: as("a", "c1"), Dial: passing(&r)},
+				link.Config{Identity: as("a", "c1"), Dial: dialVia(&r)},
 			)
 			r = startRelay(t, p.server.Addr(), selfSignedTLS(t))
-			if err := reach(t, p, purpose); !errors.Is(err, link.ErrRefused) {
+			if err := reach(t, p, purpose); !errors.Is(err, link.ErrRejected) {
 				t.Fatalf("through a relay that reads: %v, want ErrRefused", err)
 			}
 			if !r.saw("node-of-the-server") {
 				t.Error("the relay did not read the server's hello: it tested nothing")
 			}
-			for side, log := range map[string]*logBook{"server": p.serverLog, "client": p.clientLog} {
+			for side, log := range map[string]*logBuffer{"server": p.serverLog, "client": p.clientLog} {
 				testutil.Eventually(
 					t,
-					side+" says what it may be",
-					func() bool { return strings.Contains(log.String(), "somebody on the way") },
+					side+" logs the possible interception",
+					func() bool { return strings.Contains(log.String(), "being intercepted") },
 				)
 			}
 			if n := p.server.Stats().CallsServed; n != 0 {
 				t.Errorf("the server served %d calls", n)
 			}
 			r = startRelay(t, p.server.Addr(), nil)
-			testutil.Eventually(t, "a relay that only passes on is none's business", func() bool { return reach(t, p, purpose) == nil })
+			testutil.Eventually(t, "a relay that only passes on is none's business",
+				func() bool { return reach(t, p, purpose) == nil })
 		})
 	}
 }
 
-// reach sends something over purpose to whoever answers at the server's address.
+// reach sends a message of the given purpose to the server's address.
 func reach(t *testing.T, p pair, purpose link.Purpose) error {
 	t.Helper()
 	if purpose != link.PurposeRaft {
@@ -169,10 +170,10 @@ func reach(t *testing.T, p pair, purpose link.Purpose) error {
 	return err
 }
 
-// Nothing that nodes say can be read on the way, whatever they say it for and however they prove themselves.
-func TestNothingCanBeReadOnTheWay(t *testing.T) {
+// No traffic is readable in transit, for any purpose or authentication method.
+func TestLink_EncryptsAllTraffic(t *testing.T) {
 	t.Parallel()
-	const secret = "hs_a-key-of-a-session-that-nobody-may-read"
+	const secret = "hs_a-key-of-a-session-that-must-stay-secret"
 	ca := testutil.NewCA()
 	for name, cfg := range map[string]link.Config{
 		"key":          {GossipKey: keyA},
@@ -182,7 +183,7 @@ func TestNothingCanBeReadOnTheWay(t *testing.T) {
 			t.Parallel()
 			var r *relay
 			server, client := cfg, cfg
-			server.Identity, client.Identity, client.Dial = as("b", "c1"), as("a", "c1"), passing(&r)
+			server.Identity, client.Identity, client.Dial = as("b", "c1"), as("a", "c1"), dialVia(&r)
 			p := openPair(t, server, client)
 			r = startRelay(t, p.server.Addr(), nil)
 			for _, purpose := range []link.Purpose{link.PurposeRPC, link.PurposeBootstrap} {
@@ -210,7 +211,7 @@ func TestNothingCanBeReadOnTheWay(t *testing.T) {
 				t.Errorf("raft: %q, %v", got, err)
 			}
 			if r.saw(secret) {
-				t.Error("what the nodes said could be read on the way")
+				t.Error("the traffic was readable in transit")
 			}
 			if !r.saw("\x17\x03\x03") {
 				t.Error("no TLS record passed the relay: it tested nothing")
@@ -219,12 +220,11 @@ func TestNothingCanBeReadOnTheWay(t *testing.T) {
 	}
 }
 
-// A program without the key gets no further than its first word, on loopback as elsewhere: neither in the clear, as
-// earlier releases spoke, nor over TLS.
-func TestLoopbackAsksForTheKeyToo(t *testing.T) {
+// A client without the key is rejected even on loopback, both in plaintext (as earlier releases used) and over TLS.
+func TestHandshake_RequiresKeyOnLoopback(t *testing.T) {
 	t.Parallel()
-	book := &logBook{}
-	s := open(t, link.Config{Identity: as("b", "c1"), Logger: book.logger()})
+	logs := &logBuffer{}
+	s := open(t, link.Config{Identity: as("b", "c1"), Logger: logs.logger()})
 	s.Serve()
 	t.Run("in the clear", func(t *testing.T) {
 		conn, err := net.Dial("tcp", s.Addr())
@@ -234,10 +234,11 @@ func TestLoopbackAsksForTheKeyToo(t *testing.T) {
 		defer conn.Close()
 		conn.SetDeadline(time.Now().Add(waitLimit))
 		send(t, conn, link.EncodeHello(link.PurposeRPC, link.Identity{NodeID: "a", ClusterID: "c1"}))
-		if answer, _ := io.ReadAll(conn); len(answer) > 0 {
-			t.Errorf("answer = %q, want none", answer)
+		if response, _ := io.ReadAll(conn); len(response) > 0 {
+			t.Errorf("response = %q, want none", response)
 		}
-		testutil.Eventually(t, "the node says what to do", func() bool { return strings.Contains(book.String(), "older release") })
+		testutil.Eventually(t, "the node logs the fix",
+			func() bool { return strings.Contains(logs.String(), "older release") })
 	})
 	t.Run("over TLS", func(t *testing.T) {
 		conn := dialSelfSigned(t, s.Addr())
@@ -246,7 +247,7 @@ func TestLoopbackAsksForTheKeyToo(t *testing.T) {
 		receive(t, conn) // the acceptor's proof
 		send(t, conn, link.EncodeProof(nil))
 		if admits, _, err := link.DecodeVerdict(receive(t, conn)); err != nil || admits {
-			t.Errorf("verdict: admits %v, %v; want a refusal", admits, err)
+			t.Errorf("verdict: admits %v, %v; want a rejection", admits, err)
 		}
 	})
 }

@@ -13,12 +13,12 @@ type server struct {
 	link    *Link
 	from    Identity
 	methods map[string]Handler // of the connection's purpose; read-only
-	quick   map[string]QuickHandler
+	inline  map[string]InlineHandler
 
 	// Guarded by wire.mu.
 	running map[uint64]*callContext // by call id
-	closing bool                    // nothing more is executed
-	idle    chan struct{}           // closed when closing and nothing runs
+	closing bool                    // new calls are rejected
+	idle    chan struct{}           // closed once closing is set and no handler runs
 }
 
 func newServer(l *Link, w *wire, from Identity, p Purpose) *server {
@@ -31,29 +31,30 @@ func newServer(l *Link, w *wire, from Identity, p Purpose) *server {
 		idle:    make(chan struct{}),
 	}
 	if p == PurposeRPC {
-		s.quick = l.quick
+		s.inline = l.inline
 	}
 	return s
 }
 
-// serve reads requests until the connection ends, then waits for its handlers, whose contexts have ended, but not
-// longer than Close does.
+// serve reads requests until the connection closes. It then cancels its handlers and waits for them, but no longer than
+// Close does.
 func (s *server) serve() {
 	s.link.wg.Go(s.writeLoop)
 	s.link.wg.Go(func() {
-		s.watch(s.link.cfg.PingInterval, serverSilence, false, func() bool { return false })
+		s.watch(s.link.cfg.PingInterval, serverSilentIntervals, false, func() bool { return false })
 	})
 	err := s.readLoop()
 	s.fail(err)
 	<-s.written
-	s.endAll()
+	s.cancelAll()
 	select {
 	case <-s.idle:
-	case <-s.link.giveUp:
+	case <-s.link.abandoned:
 	}
 }
 
-// readLoop takes frames one by one. It never waits for a handler, but it may for a peer that does not read its answers.
+// readLoop reads and dispatches frames. It never waits for a Handler, but may block on a peer that does not read its
+// responses.
 func (s *server) readLoop() error {
 	for {
 		f, err := readFrame(s.reader, s.link.cfg.MaxFrameBytes)
@@ -76,7 +77,7 @@ func (s *server) readLoop() error {
 	}
 }
 
-// request starts the handler of one call, or says that it was not executed.
+// request starts the handler of a call, or rejects the call as not executed.
 func (s *server) request(f frame) error {
 	remaining, method, payload, err := decodeRequest(f.body)
 	if err != nil {
@@ -84,10 +85,10 @@ func (s *server) request(f frame) error {
 	}
 	h := s.methods[string(method)]
 	if h == nil {
-		s.refuse(f.id, CodeNoMethod, "nothing is registered under the method: is the peer of another release?")
+		s.reject(f.id, CodeNoMethod, "unknown method; the peer may run another release")
 		return nil
 	}
-	if s.answerQuickly(f.id, string(method), payload) {
+	if s.serveInline(f.id, string(method), payload) {
 		return nil
 	}
 	call := &callContext{}
@@ -99,41 +100,41 @@ func (s *server) request(f frame) error {
 	case err != nil:
 		return err
 	case code != "":
-		s.refuse(f.id, code, "")
+		s.reject(f.id, code, "")
 		return nil
 	}
 	go s.run(f.id, call, h, payload)
 	return nil
 }
 
-// answerQuickly answers a call that needs no goroutine of its own.
-func (s *server) answerQuickly(id uint64, method string, payload []byte) bool {
-	h := s.quick[method]
+// serveInline tries to serve a call on the reader goroutine and reports whether it did.
+func (s *server) serveInline(id uint64, method string, payload []byte) bool {
+	h := s.inline[method]
 	if h == nil {
 		return false
 	}
-	answer, ok := h(s.from, payload)
+	response, ok := h(s.from, payload)
 	if !ok {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closing || s.running[id] != nil || !s.awaitRoom() {
-		return false // admit knows what to say
+	if s.closing || s.running[id] != nil || !s.awaitSpace() {
+		return false // the regular path handles these cases
 	}
 	s.link.counters.callsServed.Add(1)
-	s.answer(id, answer, len(s.running) == 0 && s.reader.Buffered() == 0)
+	s.appendResponse(id, response, len(s.running) == 0 && s.reader.Buffered() == 0)
 	return true
 }
 
-// answer queues an answer. mu is held.
-func (s *server) answer(id uint64, answer []byte, alone bool) {
+// appendResponse queues a response. The caller holds mu.
+func (s *server) appendResponse(id uint64, response []byte, direct bool) {
 	before := len(s.buf)
-	s.buf = append(appendHeader(s.buf, frameAnswer, id, len(answer)), answer...)
-	s.appended(before, alone)
+	s.buf = append(appendHeader(s.buf, frameResponse, id, len(response)), response...)
+	s.appended(before, direct)
 }
 
-// admit registers a call; code says why it may not run.
+// admit registers a call. A non-empty code is the reason for rejecting it.
 func (s *server) admit(id uint64, call *callContext) (code string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,48 +150,48 @@ func (s *server) admit(id uint64, call *callContext) (code string, err error) {
 	return "", nil
 }
 
-// run executes one handler and queues its answer.
+// run executes one handler and queues its response.
 func (s *server) run(id uint64, call *callContext, h Handler, payload []byte) {
 	n := &s.link.counters
 	n.callsServed.Add(1)
 	n.handlersActive.Add(1)
-	answer, err := h(call, s.from, payload)
+	response, err := h(call, s.from, payload)
 	n.handlersActive.Add(-1)
-	call.end(context.Canceled)
-	s.reply(id, answer, err)
+	call.cancel(context.Canceled)
+	s.reply(id, response, err)
 }
 
-// reply queues the answer of call id, waiting for room while the connection lives, and forgets the call.
-func (s *server) reply(id uint64, answer []byte, err error) {
-	if err == nil && frameHeaderBytes+len(answer) > s.link.cfg.MaxFrameBytes {
-		err = Error(CodeReplyTooLarge, fmt.Sprintf("the answer has %d bytes", len(answer)))
+// reply queues the response of call id, waiting for buffer space while the connection is open, and removes the call.
+func (s *server) reply(id uint64, response []byte, err error) {
+	if err == nil && frameHeaderBytes+len(response) > s.link.cfg.MaxFrameBytes {
+		err = Error(CodeReplyTooLarge, fmt.Sprintf("the response has %d bytes", len(response)))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.forget(id)
-	if !s.awaitRoom() {
+	defer s.removeCall(id)
+	if !s.awaitSpace() {
 		return
 	}
-	alone := len(s.running) <= 1
+	direct := len(s.running) <= 1
 	if err == nil {
-		s.answer(id, answer, alone)
+		s.appendResponse(id, response, direct)
 		return
 	}
 	before := len(s.buf)
 	s.buf = appendError(s.buf, frameFailure, id, codedError(err))
-	s.appended(before, alone)
+	s.appended(before, direct)
 }
 
-// forget drops a call that was answered. mu is held.
-func (s *server) forget(id uint64) {
+// removeCall removes a finished call. The caller holds mu.
+func (s *server) removeCall(id uint64) {
 	delete(s.running, id)
 	if s.closing && len(s.running) == 0 {
-		s.noteIdle()
+		s.signalIdle()
 	}
 }
 
-// noteIdle closes idle once. mu is held.
-func (s *server) noteIdle() {
+// signalIdle closes idle once. The caller holds mu.
+func (s *server) signalIdle() {
 	select {
 	case <-s.idle:
 	default:
@@ -198,44 +199,44 @@ func (s *server) noteIdle() {
 	}
 }
 
-// awaitRoom waits until the buffer takes another frame; false = the connection is closed. mu is held, and let go while
-// waiting.
-func (s *server) awaitRoom() bool {
+// awaitSpace waits until the buffer can take another frame, and returns false if the connection is closed. The caller
+// holds mu, which is released while waiting.
+func (s *server) awaitSpace() bool {
 	for !s.closed && s.full() {
-		room := s.waitRoom()
+		space := s.spaceChan()
 		s.mu.Unlock()
-		<-room
+		<-space
 		s.mu.Lock()
 	}
 	return !s.closed
 }
 
-// refuse answers a call that was not executed. A dialer that sends more than it may and reads no answers waits here, in
-// the reader.
-func (s *server) refuse(id uint64, code, message string) {
-	s.link.counters.callsRefused.Add(1)
+// reject responds that a call was not executed. It blocks the reader if the dialer exceeds its limit and reads no
+// responses.
+func (s *server) reject(id uint64, code, message string) {
+	s.link.counters.callsRejected.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.awaitRoom() {
+	if !s.awaitSpace() {
 		return
 	}
 	before := len(s.buf)
-	s.buf = appendError(s.buf, frameRefusal, id, &CallError{Code: code, Message: message})
+	s.buf = appendError(s.buf, frameRejection, id, &CallError{Code: code, Message: message})
 	s.appended(before, false)
 }
 
-// cancel ends the context of a call whose caller gave up. An unknown id was answered meanwhile.
+// cancel cancels the context of an abandoned call. An unknown id means that the call has already finished.
 func (s *server) cancel(id uint64) {
 	s.mu.Lock()
 	call := s.running[id]
 	s.mu.Unlock()
 	if call != nil {
-		call.end(context.Canceled)
+		call.cancel(context.Canceled)
 	}
 }
 
-// endAll ends the contexts of all running handlers and lets no further one start.
-func (s *server) endAll() {
+// cancelAll cancels all running handlers and prevents new ones from starting.
+func (s *server) cancelAll() {
 	s.mu.Lock()
 	s.closing = true
 	calls := make([]*callContext, 0, len(s.running))
@@ -243,15 +244,15 @@ func (s *server) endAll() {
 		calls = append(calls, call)
 	}
 	if len(calls) == 0 {
-		s.noteIdle()
+		s.signalIdle()
 	}
 	s.mu.Unlock()
 	for _, call := range calls {
-		call.end(context.Canceled)
+		call.cancel(context.Canceled)
 	}
 }
 
-// codedError makes of a handler's error what crosses the wire.
+// codedError converts a handler's error to its wire form.
 func codedError(err error) *CallError {
 	var coded *CallError
 	switch {

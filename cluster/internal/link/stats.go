@@ -2,27 +2,27 @@ package link
 
 import "sync/atomic"
 
-// Stats are counters since Open and gauges of now.
+// Stats holds counters since Open and current gauges.
 type Stats struct {
-	BytesRead, BytesWritten uint64 // on the wire, TLS and handshakes included, Raft streams included
-	CallsSent               uint64 // calls begun by this node
-	CallsUnreachable        uint64 // of them, failed as certainly not executed
-	CallsUnknown            uint64 // of them, failed with an unknown outcome
-	CallsServed             uint64 // handlers begun
-	CallsRefused            uint64 // requests answered as not executed
-	Dials, DialErrors       uint64 // attempts, and those that gave no usable connection
-	HandshakesRefused       uint64 // accepted connections that gave no usable one
-	Connections             int64  // open now, both directions
-	CallsInFlight           int64  // calls of this node that wait now
-	HandlersRunning         int64  // handlers that run now
+	BytesRead, BytesWritten uint64 // on the wire, including TLS, handshakes and Raft streams
+	CallsSent               uint64 // calls started by this node
+	CallsUnreachable        uint64 // sent calls that were definitely not executed
+	CallsUnknown            uint64 // sent calls with an unknown outcome
+	CallsServed             uint64 // handlers started
+	CallsRejected           uint64 // requests rejected without execution
+	Dials, DialErrors       uint64 // attempts, and failed attempts
+	HandshakesRejected      uint64 // inbound connections that failed the handshake
+	Connections             int64  // currently open, in both directions
+	CallsInFlight           int64  // outbound calls currently pending
+	HandlersRunning         int64  // handlers currently running
 }
 
-// counters are what Stats reads.
+// counters backs Stats.
 type counters struct {
 	bytesRead, bytesWritten                    atomic.Uint64
 	callsSent, callsUnreachable, callsUnknown  atomic.Uint64
-	callsServed, callsRefused                  atomic.Uint64
-	dials, dialErrors, handshakesRefused       atomic.Uint64
+	callsServed, callsRejected                 atomic.Uint64
+	dials, dialErrors, handshakesRejected      atomic.Uint64
 	connections, callsInFlight, handlersActive atomic.Int64
 }
 
@@ -30,18 +30,18 @@ type counters struct {
 func (l *Link) Stats() Stats {
 	n := &l.counters
 	return Stats{
-		BytesRead:         n.bytesRead.Load(),
-		BytesWritten:      n.bytesWritten.Load(),
-		CallsSent:         n.callsSent.Load(),
-		CallsUnreachable:  n.callsUnreachable.Load(),
-		CallsUnknown:      n.callsUnknown.Load(),
-		CallsServed:       n.callsServed.Load(),
-		CallsRefused:      n.callsRefused.Load(),
-		Dials:             n.dials.Load(),
-		DialErrors:        n.dialErrors.Load(),
-		HandshakesRefused: n.handshakesRefused.Load(),
-		Connections:       n.connections.Load(),
-		CallsInFlight:     n.callsInFlight.Load(),
-		HandlersRunning:   n.handlersActive.Load(),
+		BytesRead:          n.bytesRead.Load(),
+		BytesWritten:       n.bytesWritten.Load(),
+		CallsSent:          n.callsSent.Load(),
+		CallsUnreachable:   n.callsUnreachable.Load(),
+		CallsUnknown:       n.callsUnknown.Load(),
+		CallsServed:        n.callsServed.Load(),
+		CallsRejected:      n.callsRejected.Load(),
+		Dials:              n.dials.Load(),
+		DialErrors:         n.dialErrors.Load(),
+		HandshakesRejected: n.handshakesRejected.Load(),
+		Connections:        n.connections.Load(),
+		CallsInFlight:      n.callsInFlight.Load(),
+		HandlersRunning:    n.handlersActive.Load(),
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/hydrastore/hydrastore/internal/tlsreload"
 )
 
-// sanPrefix and the cluster's name make the SAN that every node's certificate must carry.
+// sanPrefix followed by the cluster name is the SAN that every node's certificate must have.
 const sanPrefix = "node."
 
-// credentials are the certificates of a Link, read again when a file changes on disk.
+// credentials holds the operator's certificates and reloads them when a file changes.
 type credentials struct {
 	files  TLSFiles
 	san    string
@@ -32,7 +32,7 @@ func loadCredentials(files TLSFiles, clusterName string, logger *slog.Logger) (*
 
 func (c *credentials) current() *tls.Config { return c.config.Current() }
 
-// load makes the TLS configuration of both sides from the files.
+// load builds the client and server TLS configuration from the files.
 func (c *credentials) load() (*tls.Config, error) {
 	pem, err := os.ReadFile(c.files.CA)
 	if err != nil {
@@ -62,19 +62,19 @@ func (c *credentials) load() (*tls.Config, error) {
 	}, nil
 }
 
-// verifySAN holds both sides to the name of the cluster; the chain was verified before it is called.
+// verifySAN checks the cluster name in the peer's certificate, on both sides. The chain is already verified.
 func (c *credentials) verifySAN(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
-		return errors.New("the peer shows no certificate")
+		return errors.New("the peer presented no certificate")
 	}
 	return s.PeerCertificates[0].VerifyHostname(c.san)
 }
 
-// alertOp is what crypto/tls names the operation of an error that the peer's alert made.
+// alertOp is the net.OpError.Op that crypto/tls uses for an alert from the peer.
 const alertOp = "remote error"
 
-// admit has nothing to add: verifySAN and the chain have judged.
-func (c *credentials) admit(tls.ConnectionState) error { return nil }
+// verifyPeer does nothing, because TLS has already verified the chain and the SAN.
+func (c *credentials) verifyPeer(tls.ConnectionState) error { return nil }
 
 func (c *credentials) explain(err error) error {
 	var (
@@ -84,10 +84,10 @@ func (c *credentials) explain(err error) error {
 	)
 	switch {
 	case errors.As(err, &cert) && isSelfSigned(cert.UnverifiedCertificates):
-		return errPeerHasNone
+		return errPeerHasNoCertificates
 	case errors.As(err, &cert), errors.As(err, &name), errors.As(err, &remote) && remote.Op == alertOp:
-		return &refusedError{refusal: refusedProof,
+		return &rejectedError{reason: rejectProof,
 			text: fmt.Sprintf("both nodes need a certificate that names %s, signed by the CA in %s: %v", c.san, c.files.CA, err)}
 	}
-	return explainPlain(err)
+	return explainNonTLS(err)
 }

@@ -62,24 +62,24 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// The SAN is checked by each side itself, not only by the other's choice of a server name.
-func TestTLSWrongSANIsToldOnBothSides(t *testing.T) {
+// Each side checks the SAN itself and does not rely on the other's server name.
+func TestTLS_WrongSANReportedOnBothSides(t *testing.T) {
 	t.Parallel()
 	ca := testutil.NewCA()
 	server := link.Config{Identity: as("b", "c1"), ClusterName: "blue", TLS: issue(t, ca, t.TempDir(), "node.blue", ca)}
 	client := link.Config{Identity: as("a", "c1"), ClusterName: "red", TLS: issue(t, ca, t.TempDir(), "node.red", ca)}
 	p := openPair(t, server, client)
 	err := p.call(t, link.PurposeRPC)
-	if !errors.Is(err, link.ErrRefused) || !strings.Contains(err.Error(), "node.red") {
-		t.Errorf("error = %v, want a refusal that names the wanted SAN", err)
+	if !errors.Is(err, link.ErrRejected) || !strings.Contains(err.Error(), "node.red") {
+		t.Errorf("error = %v, want a rejection that names the expected SAN", err)
 	}
 	testutil.Eventually(t, "both sides log", func() bool {
 		return strings.Contains(p.serverLog.String(), "node.blue") && strings.Contains(p.clientLog.String(), "node.red")
 	})
 }
 
-// One node has certificates and the other one has none: both say so, whoever dials.
-func TestCertificatesOnOneSide(t *testing.T) {
+// Only one node has certificates. Both report it, whichever dials.
+func TestTLS_CertificatesOnOneSide(t *testing.T) {
 	t.Parallel()
 	ca := testutil.NewCA()
 	certified := func(node string) link.Config {
@@ -100,18 +100,18 @@ func TestCertificatesOnOneSide(t *testing.T) {
 			p := openPair(t, sides.server, sides.client)
 			const want = "set peer.tls on all nodes of a cluster, or on none"
 			for _, purpose := range []link.Purpose{link.PurposeRPC, link.PurposeRaft, link.PurposeBootstrap} {
-				if err := p.call(t, purpose); !errors.Is(err, link.ErrRefused) || !strings.Contains(err.Error(), want) {
-					t.Errorf("%s: error = %v, want a refusal that says %q", purpose, err, want)
+				if err := p.call(t, purpose); !errors.Is(err, link.ErrRejected) || !strings.Contains(err.Error(), want) {
+					t.Errorf("%s: error = %v, want a rejection containing %q", purpose, err, want)
 				}
 			}
-			testutil.Eventually(t, "both sides say so", func() bool {
+			testutil.Eventually(t, "both sides log it", func() bool {
 				return strings.Contains(p.serverLog.String(), want) && strings.Contains(p.clientLog.String(), want)
 			})
 		})
 	}
 }
 
-func TestTLSWrongClientSANIsRefusedByTheServer(t *testing.T) {
+func TestTLS_RejectsWrongClientSAN(t *testing.T) {
 	t.Parallel()
 	ca := testutil.NewCA()
 	dir := t.TempDir()
@@ -123,10 +123,11 @@ func TestTLSWrongClientSANIsRefusedByTheServer(t *testing.T) {
 	if _, err := conn.Read(make([]byte, 1)); err == nil {
 		t.Error("a certificate that does not name node.blue was let in")
 	}
-	testutil.Eventually(t, "the server says why", func() bool { return strings.Contains(p.serverLog.String(), "node.blue") })
+	testutil.Eventually(t, "the server logs the reason",
+		func() bool { return strings.Contains(p.serverLog.String(), "node.blue") })
 }
 
-func TestTLSNeedsItsOwnSAN(t *testing.T) {
+func TestTLS_RequiresLocalSAN(t *testing.T) {
 	t.Parallel()
 	ca := testutil.NewCA()
 	_, err := link.Open(
@@ -142,7 +143,7 @@ func TestTLSNeedsItsOwnSAN(t *testing.T) {
 	}
 }
 
-func TestCertificatesAreReadAgain(t *testing.T) {
+func TestTLS_ReloadsCertificates(t *testing.T) {
 	t.Parallel()
 	oldCA, newCA := testutil.NewCA(), testutil.NewCA()
 	serverDir, clientDir := t.TempDir(), t.TempDir()
@@ -169,7 +170,7 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 		}
 	}
 	renew(serverDir)
-	if err := dial(); !errors.Is(err, link.ErrRefused) {
+	if err := dial(); !errors.Is(err, link.ErrRejected) {
 		t.Errorf("old certificate at a server of the new CA: %v, want ErrRefused", err)
 	}
 	renew(clientDir)
@@ -187,7 +188,7 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	}
 }
 
-// dialTLS connects with a certificate of files whatever it names.
+// dialTLS connects with the certificate in files, regardless of its SAN.
 func dialTLS(t *testing.T, addr string, files *link.TLSFiles, serverName string) *tls.Conn {
 	t.Helper()
 	cert, err := tls.LoadX509KeyPair(files.Cert, files.Key)

@@ -12,45 +12,45 @@ import (
 // Bounds of a connection's buffers and waits.
 const (
 	readBufferBytes = 64 << 10
-	// maxQueuedBytes is how much may wait for the writer before senders wait too. One frame may go over it.
+	// maxQueuedBytes is the write buffer size at which senders block. One frame may exceed it.
 	maxQueuedBytes = 4 << 20
-	// keptBufferBytes is the largest write buffer that is used again rather than left to the garbage collector.
-	keptBufferBytes = 256 << 10
-	// gatherBytes is how much makes a write worth a system call without looking for more.
-	gatherBytes = 16 << 10
-	// writeTimeout bounds one write: a peer that takes nothing for so long is gone.
+	// maxReusedBufferBytes is the largest write buffer that is reused.
+	maxReusedBufferBytes = 256 << 10
+	// coalesceBytes is the buffer size at which the writer stops waiting for more frames.
+	coalesceBytes = 16 << 10
+	// writeTimeout limits one write. A peer that reads nothing for that long is considered dead.
 	writeTimeout = 30 * time.Second
-	// clientSilence and serverSilence are the intervals without a byte after which a connection is closed. The dialer asks
-	// (a ping an interval), the acceptor only listens.
-	clientSilence = 4
-	serverSilence = 30
+	// clientSilentIntervals and serverSilentIntervals are the ping intervals without received data after which a
+	// connection is closed. Only the dialer sends pings, one per interval.
+	clientSilentIntervals = 4
+	serverSilentIntervals = 30
 )
 
-// errSilent: the peer stopped answering probes.
-var errSilent = errors.New("the peer stopped answering: connection closed")
+// errPeerTimeout means that the peer stopped responding to pings.
+var errPeerTimeout = errors.New("the peer stopped responding: connection closed")
 
-// wire is a connection that carries frames: senders append to a buffer under mu, one goroutine writes whatever has
-// gathered, so that under load many frames leave in one system call. A sender without company writes by itself, which
-// saves waking that goroutine. The reading side is the owner's.
+// wire is a connection that carries frames. Senders append to a buffer under mu and one goroutine writes it, so that
+// under load many frames share one system call. A lone sender writes directly, which avoids waking that goroutine. The
+// owner of the wire does the reading.
 type wire struct {
 	conn    net.Conn
-	tracked *trackedConn // below conn, for its byte count
+	tracked *trackedConn // underlies conn and counts its bytes
 	reader  *bufio.Reader
 	stopped chan struct{} // closed by the first fail
-	written chan struct{} // closed when the writer has ended
+	written chan struct{} // closed when the writer has exited
 
-	mu       sync.Mutex
-	work     sync.Cond     // on mu: buf has bytes, flushing or closed
-	buf      []byte        // frames not yet given to the writer
-	queued   uint64        // bytes ever appended
-	sent     uint64        // bytes ever taken by the kernel
-	room     chan struct{} // made by the first who waits for room, closed when there is some
-	writing  bool          // somebody writes to conn, and mu is free
-	spare    []byte        // what buf becomes when its bytes are being written
-	writeBy  time.Time     // the write deadline of conn; whoever writes uses it
-	flushing bool          // the writer ends when buf is empty
-	closed   bool
-	err      error // why it closed
+	mu            sync.Mutex
+	work          sync.Cond     // on mu: signals data in buf, flushing or closed
+	buf           []byte        // frames not yet given to the writer
+	queued        uint64        // total bytes appended
+	sent          uint64        // total bytes accepted by the kernel
+	spaceFreed    chan struct{} // created by the first waiter, closed when space is available
+	writing       bool          // a goroutine is writing to conn without holding mu
+	spare         []byte        // replaces buf during a write
+	writeDeadline time.Time     // of conn; owned by the goroutine that is writing
+	flushing      bool          // the writer exits when buf is empty
+	closed        bool
+	err           error // why it closed
 }
 
 func newWire(conn net.Conn, tracked *trackedConn) *wire {
@@ -65,7 +65,7 @@ func newWire(conn net.Conn, tracked *trackedConn) *wire {
 	return w
 }
 
-// fail closes the wire for the reason given; only the first reason counts.
+// fail closes the wire with err. Only the first call has an effect.
 func (w *wire) fail(err error) {
 	w.mu.Lock()
 	if w.closed {
@@ -73,11 +73,11 @@ func (w *wire) fail(err error) {
 		return
 	}
 	w.closed, w.err = true, err
-	w.freeRoom()
+	w.signalSpace()
 	w.work.Broadcast()
 	w.mu.Unlock()
 	close(w.stopped)
-	w.tracked.Close() // ends a read and a write under way; TLS has nothing to say any more
+	w.tracked.Close() // interrupts pending I/O; no TLS close_notify is needed
 }
 
 // flush lets the writer write what is queued and then close the wire.
@@ -88,39 +88,39 @@ func (w *wire) flush() {
 	w.mu.Unlock()
 }
 
-// waitRoom returns what to wait on for room. mu is held.
-func (w *wire) waitRoom() <-chan struct{} {
-	if w.room == nil {
-		w.room = make(chan struct{})
+// spaceChan returns a channel that is closed when space is available. The caller holds mu.
+func (w *wire) spaceChan() <-chan struct{} {
+	if w.spaceFreed == nil {
+		w.spaceFreed = make(chan struct{})
 	}
-	return w.room
+	return w.spaceFreed
 }
 
-// freeRoom wakes all who wait for room. mu is held.
-func (w *wire) freeRoom() {
-	if w.room != nil {
-		close(w.room)
-		w.room = nil
+// signalSpace wakes all senders that wait for space. The caller holds mu.
+func (w *wire) signalSpace() {
+	if w.spaceFreed != nil {
+		close(w.spaceFreed)
+		w.spaceFreed = nil
 	}
 }
 
-// full reports whether senders must wait. mu is held.
+// full reports whether senders must wait. The caller holds mu.
 func (w *wire) full() bool { return len(w.buf) >= maxQueuedBytes }
 
-// appended accounts for frames that were just appended to buf, and gets them written. before is len(buf) before. alone
-// says that nobody else is about to send, and that the sender may wait for the socket: then it writes by itself. mu is
-// held, but not while writing.
-func (w *wire) appended(before int, alone bool) {
+// appended accounts for frames just appended to buf and gets them written. before is the previous len(buf). If direct
+// is true, no other sender is expected and the caller may block on the socket, so it writes the frames itself. The
+// caller holds mu, which is released while writing.
+func (w *wire) appended(before int, direct bool) {
 	w.queued += uint64(len(w.buf) - before)
 	switch {
-	case before > 0: // the writer knows
-	case alone && !w.writing && !w.closed:
+	case before > 0: // the writer was already signaled
+	case direct && !w.writing && !w.closed:
 		if err := w.writeQueued(); err != nil {
 			w.mu.Unlock()
 			w.fail(err)
 			w.mu.Lock()
 		}
-		if len(w.buf) > 0 || w.closed || w.flushing { // what the writer has waited with
+		if len(w.buf) > 0 || w.closed || w.flushing { // work that the writer deferred meanwhile
 			w.work.Broadcast()
 		}
 	default:
@@ -128,34 +128,35 @@ func (w *wire) appended(before int, alone bool) {
 	}
 }
 
-// writeQueued writes the bytes of buf. mu is held, but not while writing.
+// writeQueued writes buf. The caller holds mu, which is released while writing.
 func (w *wire) writeQueued() error {
 	batch := w.buf
 	w.buf, w.spare, w.writing = w.spare, nil, true
-	w.freeRoom()
+	w.signalSpace()
 	w.mu.Unlock()
 	n, err := w.write(batch)
 	w.mu.Lock()
 	w.sent += uint64(n)
 	w.writing = false
-	if cap(batch) <= keptBufferBytes {
+	if cap(batch) <= maxReusedBufferBytes {
 		w.spare = batch[:0]
 	}
 	return err
 }
 
-// write moves the deadline now and then only: that costs as much as copying a frame.
+// write extends the deadline only occasionally, because that costs as much as copying a frame.
 func (w *wire) write(b []byte) (int, error) {
-	if now := time.Now(); w.writeBy.Sub(now) < writeTimeout/2 {
-		w.writeBy = now.Add(writeTimeout)
-		if err := w.conn.SetWriteDeadline(w.writeBy); err != nil {
+	if now := time.Now(); w.writeDeadline.Sub(now) < writeTimeout/2 {
+		w.writeDeadline = now.Add(writeTimeout)
+		if err := w.conn.SetWriteDeadline(w.writeDeadline); err != nil {
 			return 0, err
 		}
 	}
 	return w.conn.Write(b)
 }
 
-// control queues a frame without body unless senders have to wait: then the peer has bytes enough to see that we live.
+// control queues a frame without a body. It drops the frame if the buffer is full, since the queued data shows that
+// this side is alive.
 func (w *wire) control(kind byte, id uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -167,7 +168,7 @@ func (w *wire) control(kind byte, id uint64) {
 	w.appended(before, false)
 }
 
-// writeLoop writes what no sender has written, until the wire is closed or flushed. Nobody writes after it has ended.
+// writeLoop writes queued frames until the wire is closed or flushed. Nothing is written after it returns.
 func (w *wire) writeLoop() {
 	defer close(w.written)
 	w.mu.Lock()
@@ -182,14 +183,14 @@ func (w *wire) writeLoop() {
 	w.fail(ErrClosed)
 }
 
-// awaitFrames waits until there is something to write and nobody does. false = the writer is to end. mu is held, but
-// not while waiting.
+// awaitFrames waits until there is data and no write is in progress. It returns false if the writer should exit. The
+// caller holds mu, which is released while waiting.
 func (w *wire) awaitFrames() bool {
 	for w.writing || len(w.buf) == 0 && !w.closed && !w.flushing {
 		w.work.Wait()
 	}
-	if !w.closed && len(w.buf) < gatherBytes {
-		// Whoever is ready to send now joins this write: a yield costs far less than a system call.
+	if !w.closed && len(w.buf) < coalesceBytes {
+		// Let runnable senders join this write. A yield is far cheaper than a system call.
 		w.writing = true
 		w.mu.Unlock()
 		runtime.Gosched()
@@ -199,9 +200,9 @@ func (w *wire) awaitFrames() bool {
 	return !w.closed && len(w.buf) > 0
 }
 
-// watch closes the wire after silence intervals without a byte read, and pings the peer in each of them if probe is
-// set. It counts intervals, not time: a process that was stopped for a minute finds one silent interval when it goes
-// on. retire is asked once an interval whether the wire is to be closed because nobody needs it.
+// watch closes the wire after silence intervals without received data. If probe is set, it pings the peer in each of
+// them. It counts intervals rather than time, so a process that was suspended for a minute sees only one silent
+// interval. retire is called once per interval and reports whether to close the wire as idle.
 func (w *wire) watch(interval time.Duration, silence int, probe bool, retire func() bool) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
@@ -221,7 +222,7 @@ func (w *wire) watch(interval time.Duration, silence int, probe bool, retire fun
 			continue
 		}
 		if silent++; silent >= silence {
-			w.fail(errSilent)
+			w.fail(errPeerTimeout)
 			return
 		}
 		if probe {
@@ -230,5 +231,5 @@ func (w *wire) watch(interval time.Duration, silence int, probe bool, retire fun
 	}
 }
 
-// errIdle: nobody called for a long time.
+// errIdle means that the connection was closed after a long time without calls.
 var errIdle = errors.New("idle connection closed")

@@ -1,4 +1,4 @@
-// Package loglimit keeps strangers from filling the log of a node: whatever they send, it writes few lines.
+// Package loglimit rate-limits log lines, so that unauthenticated peers cannot flood a node's log.
 package loglimit
 
 import (
@@ -9,37 +9,37 @@ import (
 )
 
 const (
-	// Pause is the least time between two lines of one kind.
-	Pause = 10 * time.Second
-	// maxKinds bounds the kinds that are told apart within Pause. All others are one more kind together.
+	// Interval is the minimum time between two lines of one kind.
+	Interval = 10 * time.Second
+	// maxKinds limits the distinct kinds tracked within Interval. Further kinds share one bucket.
 	maxKinds = 64
 )
 
-// Limit lets one line of each kind through in Pause. The zero value is ready. Its methods are safe for concurrent use.
+// Limit allows one line of each kind per Interval. The zero value is ready to use. It is safe for concurrent use.
 type Limit struct {
 	mu    sync.Mutex
 	kinds map[string]kind
 }
 
 type kind struct {
-	written time.Time
-	left    int // lines since then that were left out
+	written    time.Time
+	suppressed int // lines dropped since written
 }
 
-// Log writes a line, unless one of its kind was written within Pause. The line says how many were left out before it.
-// The name of a kind must not hold what strangers choose, such as their address.
+// Log writes a line unless one of the same kind was written within Interval. The line includes the number of lines
+// suppressed before it. kind must not contain peer-controlled data, such as an address.
 func (l *Limit) Log(to *slog.Logger, level slog.Level, kind, message string, args ...any) {
-	leftOut, ok := l.allow(kind)
+	suppressed, ok := l.allow(kind)
 	if !ok {
 		return
 	}
-	if leftOut > 0 {
-		args = append(args, "lines_left_out", leftOut)
+	if suppressed > 0 {
+		args = append(args, "lines_left_out", suppressed)
 	}
 	to.Log(context.Background(), level, message, args...)
 }
 
-func (l *Limit) allow(name string) (leftOut int, ok bool) {
+func (l *Limit) allow(name string) (suppressed int, ok bool) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,25 +47,25 @@ func (l *Limit) allow(name string) (leftOut int, ok bool) {
 		l.kinds = map[string]kind{}
 	}
 	if _, known := l.kinds[name]; !known && len(l.kinds) >= maxKinds {
-		l.forget(now)
+		l.prune(now)
 		if len(l.kinds) >= maxKinds {
 			name = ""
 		}
 	}
 	k, known := l.kinds[name]
-	if known && now.Sub(k.written) < Pause {
-		k.left++
+	if known && now.Sub(k.written) < Interval {
+		k.suppressed++
 		l.kinds[name] = k
 		return 0, false
 	}
 	l.kinds[name] = kind{written: now}
-	return k.left, true
+	return k.suppressed, true
 }
 
-// forget drops the kinds that may be written again.
-func (l *Limit) forget(now time.Time) {
+// prune drops the kinds whose interval has passed.
+func (l *Limit) prune(now time.Time) {
 	for name, k := range l.kinds {
-		if now.Sub(k.written) >= Pause {
+		if now.Sub(k.written) >= Interval {
 			delete(l.kinds, name)
 		}
 	}

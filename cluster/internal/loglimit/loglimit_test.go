@@ -12,22 +12,22 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/loglimit"
 )
 
-// book is a log with a limit.
-type book struct {
+// limitedLog is a rate-limited log buffer.
+type limitedLog struct {
 	limit loglimit.Limit
 	text  bytes.Buffer
 }
 
-func (b *book) write(kind string) {
+func (b *limitedLog) write(kind string) {
 	b.limit.Log(slog.New(slog.NewTextHandler(&b.text, nil)), slog.LevelWarn, kind, "line of "+kind)
 }
 
-func (b *book) lines() int { return strings.Count(b.text.String(), "\n") }
+func (b *limitedLog) lines() int { return strings.Count(b.text.String(), "\n") }
 
-func TestOneLineOfEachKindInAPause(t *testing.T) {
+func TestLimit_OneLinePerKindPerInterval(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var b book
+		var b limitedLog
 		for range 3 {
 			b.write("a")
 		}
@@ -35,7 +35,7 @@ func TestOneLineOfEachKindInAPause(t *testing.T) {
 		if b.lines() != 2 || strings.Contains(b.text.String(), "left_out") {
 			t.Errorf("want one line of each kind, got\n%s", &b.text)
 		}
-		time.Sleep(loglimit.Pause)
+		time.Sleep(loglimit.Interval)
 		b.text.Reset()
 		b.write("a")
 		if !strings.Contains(b.text.String(), "lines_left_out=2") {
@@ -44,17 +44,17 @@ func TestOneLineOfEachKindInAPause(t *testing.T) {
 	})
 }
 
-func TestInventedKindsAreOneKind(t *testing.T) {
+func TestLimit_ExcessKindsShareOneBucket(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var b book
+		var b limitedLog
 		for i := range 10_000 {
 			b.write(fmt.Sprint(i))
 		}
 		if b.lines() > 100 {
 			t.Errorf("%d lines were written at once, want at most 100", b.lines())
 		}
-		time.Sleep(loglimit.Pause)
+		time.Sleep(loglimit.Interval)
 		b.text.Reset()
 		b.write("new")
 		if b.lines() != 1 {

@@ -46,12 +46,12 @@ import (
 // was sent after the round began; a caller that comes during a round waits for
 // the next. A vote that a caller brings along counts for that caller alone.
 
-// askPause is how long a voter that could not be asked, or is still in an earlier term, is left alone.
-const askPause = 20 * time.Millisecond
+// queryBackoff is the delay before querying a voter again that failed or is still in an earlier term.
+const queryBackoff = 20 * time.Millisecond
 
-// hurry is how long a round waits for the voters that confirmed the last one, before it asks the others, too. Mostly
-// nobody else has to be asked: in a cluster of three nodes, one answer is enough.
-const hurry = 5 * time.Millisecond
+// hedgeDelay is how long a round waits for the voters that confirmed the previous round before it also queries the
+// others. That is rarely needed: in a three-node cluster, one response is enough.
+const hedgeDelay = 5 * time.Millisecond
 
 // ErrNotLeader reports that this node is not the leader, or that a voter is in a later term.
 var ErrNotLeader = errors.New("this node is not the leader")
@@ -72,38 +72,38 @@ type Confirmer struct {
 	Voters    func() []string                // ids in Raft's latest configuration
 	QueryTerm func(ctx context.Context, id string) (term uint64, err error)
 
-	mu    sync.Mutex
-	now   *round          // under way; nil if none
-	next  *round          // waits for now to end; nil if nobody has asked
-	peers map[string]bool // voters whom a goroutine is asking
+	mu       sync.Mutex
+	current  *round          // in progress, or nil
+	next     *round          // starts after current; nil if there are no waiters
+	querying map[string]bool // voters with a running queryLoop
 
-	lately   map[string]bool // who confirmed the last round that was won
-	watching bool            // a timer looks after the rounds
-	seen     *round          // under way when it looked last
+	lastQuorum  map[string]bool // voters that confirmed the last successful round
+	watching    bool            // the hedge timer is running
+	lastWatched *round          // in progress when the timer last fired
 }
 
-// round is one question to a majority of the voters, for all who came before it was sent.
+// round is one query of a majority of the voters, shared by all callers that arrived before it began.
 type round struct {
-	begun   chan struct{}   // closed when the questions go out
-	changed chan struct{}   // closed and replaced with every answer; guarded by Confirmer.mu
-	epoch   uint64          // set before begun closes
-	index   uint64          // set before begun closes
-	yes     map[string]bool // who confirmed; guarded by Confirmer.mu
-	asked   map[string]bool // who was asked in this round; guarded by Confirmer.mu
-	won     bool            // the answers were a majority; guarded by Confirmer.mu
-	refused bool            // a later term was seen; guarded by Confirmer.mu
-	over    bool            // has majority, or was refused or given up; guarded by Confirmer.mu
-	members int             // callers who wait; guarded by Confirmer.mu
+	begun     chan struct{}   // closed when the queries are sent
+	changed   chan struct{}   // closed and replaced with every answer; guarded by Confirmer.mu
+	epoch     uint64          // set before begun closes
+	index     uint64          // set before begun closes
+	confirmed map[string]bool // who confirmed; guarded by Confirmer.mu
+	queried   map[string]bool // who was asked in this round; guarded by Confirmer.mu
+	won       bool            // the answers were a majority; guarded by Confirmer.mu
+	rejected  bool            // a later term was seen; guarded by Confirmer.mu
+	finished  bool            // has majority, or was refused or given up; guarded by Confirmer.mu
+	waiters   int             // callers who wait; guarded by Confirmer.mu
 }
 
 // Confirm returns a read index and its epoch. votes are terms that the caller has obtained itself. The error is
 // ErrNotLeader or the cause of ctx.
 func (c *Confirmer) Confirm(ctx context.Context, votes []Vote) (index, epoch uint64, err error) {
-	epoch, own, err := c.count(votes)
+	epoch, own, err := c.countVotes(votes)
 	if err != nil {
 		return 0, 0, err
 	}
-	if index = c.Commit(); majority(c.Voters(), own) {
+	if index = c.Commit(); isMajority(c.Voters(), own) {
 		return c.finish(index, epoch)
 	}
 	return c.join(ctx, epoch, own)
@@ -111,11 +111,11 @@ func (c *Confirmer) Confirm(ctx context.Context, votes []Vote) (index, epoch uin
 
 // ConfirmNow is Confirm without asking anybody. It returns false if votes are no majority.
 func (c *Confirmer) ConfirmNow(votes []Vote) (index, epoch uint64, ok bool) {
-	epoch, own, err := c.count(votes)
+	epoch, own, err := c.countVotes(votes)
 	if err != nil {
 		return 0, 0, false
 	}
-	if index = c.Commit(); !majority(c.Voters(), own) {
+	if index = c.Commit(); !isMajority(c.Voters(), own) {
 		return 0, 0, false
 	}
 	index, epoch, err = c.finish(index, epoch)
@@ -126,33 +126,33 @@ func (c *Confirmer) ConfirmNow(votes []Vote) (index, epoch uint64, ok bool) {
 func (c *Confirmer) Waiting() (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, r := range []*round{c.now, c.next} {
+	for _, r := range []*round{c.current, c.next} {
 		if r != nil {
-			n += r.members
+			n += r.waiters
 		}
 	}
 	return n
 }
 
-// count returns this leader's epoch, and who confirms it: this node and votes.
-func (c *Confirmer) count(votes []Vote) (epoch uint64, own map[string]bool, err error) {
+// countVotes returns this leader's epoch and the nodes that confirm it: this node and the matching votes.
+func (c *Confirmer) countVotes(votes []Vote) (epoch uint64, confirmed map[string]bool, err error) {
 	epoch, ok := c.Leading()
 	if !ok {
 		return 0, nil, ErrNotLeader
 	}
-	own = map[string]bool{c.Self: true}
+	confirmed = map[string]bool{c.Self: true}
 	for _, v := range votes {
 		if v.Term > epoch {
 			return 0, nil, ErrNotLeader
 		}
 		if v.Term == epoch {
-			own[v.NodeID] = true
+			confirmed[v.NodeID] = true
 		}
 	}
-	return epoch, own, nil
+	return epoch, confirmed, nil
 }
 
-// finish checks once more that this node leads in epoch: its own vote.
+// finish rechecks that this node is the leader in epoch, which is its own vote.
 func (c *Confirmer) finish(index, epoch uint64) (uint64, uint64, error) {
 	if now, ok := c.Leading(); !ok || now != epoch {
 		return 0, 0, ErrNotLeader
@@ -160,8 +160,8 @@ func (c *Confirmer) finish(index, epoch uint64) (uint64, uint64, error) {
 	return index, epoch, nil
 }
 
-// join waits in the next round until it, with the votes own, has a majority.
-func (c *Confirmer) join(ctx context.Context, epoch uint64, own map[string]bool) (uint64, uint64, error) {
+// join waits until the next round, together with confirmed, has a majority.
+func (c *Confirmer) join(ctx context.Context, epoch uint64, confirmed map[string]bool) (uint64, uint64, error) {
 	r := c.enter()
 	defer c.exit(r)
 	select {
@@ -173,7 +173,7 @@ func (c *Confirmer) join(ctx context.Context, epoch uint64, own map[string]bool)
 		return 0, 0, ErrNotLeader
 	}
 	for {
-		won, lost, changed := c.tally(r, own)
+		won, lost, changed := c.tally(r, confirmed)
 		switch {
 		case won:
 			return c.finish(r.index, epoch)
@@ -191,7 +191,7 @@ func (c *Confirmer) join(ctx context.Context, epoch uint64, own map[string]bool)
 	}
 }
 
-// enter returns the round that begins after now.
+// enter adds the caller to the next round and returns it.
 func (c *Confirmer) enter() *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -199,29 +199,29 @@ func (c *Confirmer) enter() *round {
 		c.next = newRound()
 	}
 	r := c.next
-	r.members++
-	if c.now == nil {
+	r.waiters++
+	if c.current == nil {
 		c.begin()
 	}
 	return r
 }
 
-// exit takes a caller out of its round. A round that nobody waits for is over.
+// exit removes a caller from its round. A round without waiters ends.
 func (c *Confirmer) exit(r *round) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r.members--; r.members == 0 {
+	if r.waiters--; r.waiters == 0 {
 		c.end(r)
 	}
 }
 
-// begin starts the waiting round. c.mu is held.
+// begin starts the next round. The caller holds c.mu.
 func (c *Confirmer) begin() {
 	r := c.next
-	c.now, c.next = r, nil
+	c.current, c.next = r, nil
 	epoch, ok := c.Leading()
 	if !ok {
-		epoch = 0 // nobody's: all who wait are told
+		epoch = 0 // matches no waiter, so all of them fail
 	}
 	r.epoch, r.index = epoch, c.Commit()
 	close(r.begun)
@@ -230,91 +230,89 @@ func (c *Confirmer) begin() {
 		return
 	}
 	voters := c.Voters()
-	others := len(voters) / 2 // with this node they are a majority
+	others := len(voters) / 2 // a majority together with this node
 	for _, trusted := range []bool{true, false} {
 		for _, id := range voters {
-			if others > 0 && id != c.Self && c.lately[id] == trusted {
-				c.question(id)
+			if others > 0 && id != c.Self && c.lastQuorum[id] == trusted {
+				c.query(id)
 				others--
 			}
 		}
 	}
 	if !c.watching {
-		c.watching, c.seen = true, r
-		time.AfterFunc(hurry, c.watch)
+		c.watching, c.lastWatched = true, r
+		time.AfterFunc(hedgeDelay, c.watch)
 	}
 }
 
-// watch asks all voters in a round that takes long. One timer serves many rounds.
+// watch queries all voters if a round is slow. One timer serves many rounds.
 func (c *Confirmer) watch() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.now != nil && c.now == c.seen {
-		c.questionAll()
+	if c.current != nil && c.current == c.lastWatched {
+		c.queryAll()
 	}
-	c.seen, c.watching = c.now, c.now != nil
+	c.lastWatched, c.watching = c.current, c.current != nil
 	if c.watching {
-		time.AfterFunc(hurry, c.watch)
+		time.AfterFunc(hedgeDelay, c.watch)
 	}
 }
 
-// questionAll makes sure that all voters are asked in the present round. c.mu is held.
-func (c *Confirmer) questionAll() {
+// queryAll ensures that all voters are queried in the current round. The caller holds c.mu.
+func (c *Confirmer) queryAll() {
 	for _, id := range c.Voters() {
 		if id != c.Self {
-			c.question(id)
+			c.query(id)
 		}
 	}
 }
 
-// end finishes a round and begins the one that waits. c.mu is held.
+// end finishes a round and begins the next, if any. The caller holds c.mu.
 func (c *Confirmer) end(r *round) {
-	r.over = true
-	if c.now != r {
+	r.finished = true
+	if c.current != r {
 		if c.next == r {
 			c.next = nil
 		}
 		return
 	}
-	c.now = nil
+	c.current = nil
 	if c.next != nil {
 		c.begin()
 	}
 }
 
-// tally reports whether own and the answers so far are a majority, whether the
-// round is lost, and a channel that closes with the next answer.
-func (c *Confirmer) tally(r *round, own map[string]bool) (won, lost bool, changed <-chan struct{}) {
+// tally reports whether confirmed and the responses so far form a majority, or the round is lost. changed is closed on
+// the next response.
+func (c *Confirmer) tally(r *round, confirmed map[string]bool) (won, lost bool, changed <-chan struct{}) {
 	voters := c.Voters()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r.refused {
+	if r.rejected {
 		return false, true, nil
 	}
-	if r.won || majority(voters, own, r.yes) {
+	if r.won || isMajority(voters, confirmed, r.confirmed) {
 		return true, false, nil
 	}
 	return false, false, r.changed
 }
 
-// question makes sure that id is asked in the present round: at once if nobody
-// asks it, else when the answer under way has come or timed out. So there is at
-// most one question to a voter at a time, also to one that never answers. c.mu
-// is held.
-func (c *Confirmer) question(id string) {
-	if !c.peers[id] {
-		if c.peers == nil {
-			c.peers = map[string]bool{}
+// query ensures that id is queried in the current round: immediately, or after the pending query completes or times
+// out. Each voter thus has at most one query in flight, even if it never responds. The caller holds c.mu.
+func (c *Confirmer) query(id string) {
+	if !c.querying[id] {
+		if c.querying == nil {
+			c.querying = map[string]bool{}
 		}
-		c.peers[id] = true
-		go c.askOn(id)
+		c.querying[id] = true
+		go c.queryLoop(id)
 	}
 }
 
-// askOn asks id, for as long as there is a round in which it was not asked yet.
-func (c *Confirmer) askOn(id string) {
+// queryLoop queries id as long as the current round has not queried it yet.
+func (c *Confirmer) queryLoop(id string) {
 	for {
-		r := c.due(id)
+		r := c.pendingRound(id)
 		if r == nil {
 			return
 		}
@@ -322,46 +320,46 @@ func (c *Confirmer) askOn(id string) {
 		term, err := c.QueryTerm(ctx, id)
 		cancel()
 		if err != nil || term < r.epoch {
-			time.Sleep(askPause)
+			time.Sleep(queryBackoff)
 		}
-		c.answer(r, id, term, err)
+		c.recordResponse(r, id, term, err)
 	}
 }
 
-// due returns the present round if id is still to be asked in it; else nil, and
-// the asking goroutine is gone.
-func (c *Confirmer) due(id string) *round {
+// pendingRound returns the current round if id still has to be queried in it. Otherwise it returns nil and the caller
+// must exit.
+func (c *Confirmer) pendingRound(id string) *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := c.now
-	if r == nil || r.over || r.asked[id] {
-		delete(c.peers, id)
+	r := c.current
+	if r == nil || r.finished || r.queried[id] {
+		delete(c.querying, id)
 		return nil
 	}
-	r.asked[id] = true
+	r.queried[id] = true
 	return r
 }
 
-// answer takes in what id said in round r.
-func (c *Confirmer) answer(r *round, id string, term uint64, err error) {
+// recordResponse records the response of id in round r.
+func (c *Confirmer) recordResponse(r *round, id string, term uint64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case err != nil || term < r.epoch: // it may be on its way to the leader's term
-		delete(r.asked, id) // ask again, while anyone waits
-		if r == c.now {
-			c.questionAll()
+	case err != nil || term < r.epoch: // it may be about to adopt the leader's term
+		delete(r.queried, id) // retry while the round has waiters
+		if r == c.current {
+			c.queryAll()
 		}
 	case term == r.epoch:
-		r.yes[id] = true
+		r.confirmed[id] = true
 	case term > r.epoch:
-		r.refused = true
+		r.rejected = true
 	}
-	// Once won a round stays won: nobody is asked again for those who look at it
-	// only when a change of the configuration has made the majority larger.
-	r.won = r.won || majority(c.Voters(), r.yes, map[string]bool{c.Self: true})
-	if !r.over && (r.refused || r.won) {
-		c.lately = r.yes
+	// A won round stays won, even if a configuration change enlarges the majority before a waiter checks: no more queries
+	// would be sent.
+	r.won = r.won || isMajority(c.Voters(), r.confirmed, map[string]bool{c.Self: true})
+	if !r.finished && (r.rejected || r.won) {
+		c.lastQuorum = r.confirmed
 		defer c.end(r)
 	}
 	close(r.changed)
@@ -370,15 +368,15 @@ func (c *Confirmer) answer(r *round, id string, term uint64, err error) {
 
 func newRound() *round {
 	return &round{
-		begun:   make(chan struct{}),
-		changed: make(chan struct{}),
-		yes:     map[string]bool{},
-		asked:   map[string]bool{},
+		begun:     make(chan struct{}),
+		changed:   make(chan struct{}),
+		confirmed: map[string]bool{},
+		queried:   map[string]bool{},
 	}
 }
 
-// majority reports whether more than half of the voters are in one of the sets.
-func majority(voters []string, sets ...map[string]bool) bool {
+// isMajority reports whether more than half of the voters are in the union of the sets.
+func isMajority(voters []string, sets ...map[string]bool) bool {
 	n := 0
 	for _, id := range voters {
 		for _, set := range sets {

@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// TestWonRoundStaysWon: the configuration gets another voter between the answer
-// that decides a round and the moment its callers look.
-func TestWonRoundStaysWon(t *testing.T) {
+// A voter is added between the response that decides a round and the moment its callers check.
+func TestConfirmer_WonRoundStaysWon(t *testing.T) {
 	t.Parallel()
 	voters := []string{"a", "b", "c"}
 	c := &Confirmer{
@@ -23,21 +22,20 @@ func TestWonRoundStaysWon(t *testing.T) {
 		QueryTerm: func(context.Context, string) (uint64, error) { return 7, nil },
 	}
 	r := newRound()
-	r.epoch, r.index, r.members = 7, 42, 1
-	c.now = r
-	c.answer(r, "b", 7, nil)
-	if !r.over {
+	r.epoch, r.index, r.waiters = 7, 42, 1
+	c.current = r
+	c.recordResponse(r, "b", 7, nil)
+	if !r.finished {
 		t.Fatal("two of three voters do not decide the round")
 	}
 	voters = []string{"a", "b", "c", "d"}
 	if won, lost, _ := c.tally(r, map[string]bool{"a": true}); !won || lost {
-		t.Errorf("tally = %v, %v; nobody will be asked again, so the round must be won", won, lost)
+		t.Errorf("tally = %v, %v; no more queries will be sent, so the round must be won", won, lost)
 	}
 }
 
-// TestARoundThatBeginsWithoutLeadershipIsLost for all who waited for it; what they read of it was written before they
-// were let in.
-func TestARoundThatBeginsWithoutLeadershipIsLost(t *testing.T) {
+// The round fails for all waiters. The fields they read are written before they are woken.
+func TestConfirmer_RoundWithoutLeadershipFails(t *testing.T) {
 	t.Parallel()
 	for range 200 {
 		var leads atomic.Bool
@@ -48,13 +46,13 @@ func TestARoundThatBeginsWithoutLeadershipIsLost(t *testing.T) {
 			Commit:  func() uint64 { return 42 },
 			Voters:  func() []string { return []string{"a", "b", "c"} },
 			QueryTerm: func(context.Context, string) (uint64, error) {
-				t.Error("who does not lead asks")
+				t.Error("a non-leader sent a query")
 				return 0, nil
 			},
 		}
 		first := newRound()
-		first.members = 1
-		c.now = first
+		first.waiters = 1
+		c.current = first
 		waiting := make(chan error, 8)
 		for range cap(waiting) {
 			go func() {
@@ -65,7 +63,7 @@ func TestARoundThatBeginsWithoutLeadershipIsLost(t *testing.T) {
 		for members := 0; members < cap(waiting); runtime.Gosched() {
 			c.mu.Lock()
 			if c.next != nil {
-				members = c.next.members
+				members = c.next.waiters
 			}
 			c.mu.Unlock()
 		}
@@ -79,9 +77,8 @@ func TestARoundThatBeginsWithoutLeadershipIsLost(t *testing.T) {
 	}
 }
 
-// TestAVoterOfAnEarlierTermIsAskedAgain: of two other voters one is lost, and one learns of the leader's term a moment
-// later.
-func TestAVoterOfAnEarlierTermIsAskedAgain(t *testing.T) {
+// One of the two other voters is down, and the other learns the leader's term slightly late.
+func TestConfirmer_RetriesVoterInEarlierTerm(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const learns = 300 * time.Millisecond
@@ -102,34 +99,34 @@ func TestAVoterOfAnEarlierTermIsAskedAgain(t *testing.T) {
 				return 7, nil
 			},
 		}
-		defer time.Sleep(2 * c.Timeout) // the last questions end
+		defer time.Sleep(2 * c.Timeout) // let the last queries finish
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		index, epoch, err := c.Confirm(ctx, nil)
 		if err != nil || index != 42 || epoch != 7 {
 			t.Errorf("confirm = %d, %d, %v; want 42, 7", index, epoch, err)
 		}
-		if took := time.Since(began); took > learns+2*askPause {
+		if took := time.Since(began); took > learns+2*queryBackoff {
 			t.Errorf("it took %v, and the voter needed %v", took, learns)
 		}
 	})
 }
 
-// TestOneVoterOfThreeIsEnough until it hangs: then the other one is asked, now and from then on.
-func TestOneVoterOfThreeIsEnough(t *testing.T) {
+// One of the two other voters is queried until it hangs. From then on the other one is.
+func TestConfirmer_QueriesMinimalQuorum(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const way = time.Millisecond
-		var hung atomic.Value // the id of the voter that does not answer
+		var hung atomic.Value // id of the unresponsive voter
 		hung.Store("")
-		asked := map[string]*atomic.Int64{"b": {}, "c": {}}
+		queried := map[string]*atomic.Int64{"b": {}, "c": {}}
 		c := &Confirmer{
 			Self: "a", Timeout: time.Second,
 			Leading: func() (uint64, bool) { return 7, true },
 			Commit:  func() uint64 { return 42 },
 			Voters:  func() []string { return []string{"a", "b", "c"} },
 			QueryTerm: func(ctx context.Context, id string) (uint64, error) {
-				asked[id].Add(1)
+				queried[id].Add(1)
 				if id == hung.Load() {
 					<-ctx.Done()
 					return 0, ctx.Err()
@@ -138,7 +135,7 @@ func TestOneVoterOfThreeIsEnough(t *testing.T) {
 				return 7, nil
 			},
 		}
-		defer time.Sleep(2 * c.Timeout) // the last questions end
+		defer time.Sleep(2 * c.Timeout) // let the last queries finish
 		confirm := func(most time.Duration) {
 			t.Helper()
 			began := time.Now()
@@ -149,14 +146,14 @@ func TestOneVoterOfThreeIsEnough(t *testing.T) {
 		for range 10 {
 			confirm(way)
 		}
-		if b, c := asked["b"].Load(), asked["c"].Load(); b+c != 10 {
-			t.Errorf("10 rounds asked %d and %d times, want 10 together", b, c)
+		if b, c := queried["b"].Load(), queried["c"].Load(); b+c != 10 {
+			t.Errorf("10 rounds sent %d and %d queries, want 10 in total", b, c)
 		}
 		hung.Store("b")
-		if asked["c"].Load() > 0 {
+		if queried["c"].Load() > 0 {
 			hung.Store("c")
 		}
-		confirm(2*hurry + way)
+		confirm(2*hedgeDelay + way)
 		for range 10 {
 			confirm(way)
 		}

@@ -9,17 +9,17 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// mappedBytes is how much may be appended before the process lets go of the pages of raft.db.
-const mappedBytes = 4 << 20
+// releaseEveryBytes is how much is appended between releases of the mapped pages of raft.db.
+const releaseEveryBytes = 4 << 20
 
-// boltStore is a raft-boltdb that occupies little memory. Bolt reads its file through a mapping. Each page that it has
-// read counts as memory of the process, until the file is as good as loaded: a hundred megabytes and more. So the
-// process lets go of the pages now and then. The system keeps them in its cache as long as it has room.
+// boltStore is a raft-boltdb store with a small resident set. Bolt reads its file through mmap, and every page read
+// counts toward the process's memory, eventually a hundred megabytes or more. boltStore therefore releases the pages
+// periodically. The kernel keeps them in its page cache while it can.
 type boltStore struct {
 	*raftboltdb.BoltStore
-	path     string       // absolute, without links; "" = not known
-	mapping  sync.RWMutex // writes may move the mapping, and hold it for reading
-	appended atomic.Int64 // bytes since the pages were let go of
+	path     string       // absolute, symlinks resolved; "" if unknown
+	mapping  sync.RWMutex // read-locked by writes, which may remap the file
+	appended atomic.Int64 // bytes since the last release
 }
 
 func newBoltStore(store *raftboltdb.BoltStore, path string) *boltStore {
@@ -41,8 +41,8 @@ func (s *boltStore) StoreLogs(logs []*raft.Log) error {
 	for _, log := range logs {
 		bytes += entryBytes(log)
 	}
-	if s.appended.Add(int64(bytes)) >= mappedBytes {
-		s.forgetPages()
+	if s.appended.Add(int64(bytes)) >= releaseEveryBytes {
+		s.releasePages()
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func (s *boltStore) DeleteRange(first, last uint64) error {
 	if err := s.write(func() error { return s.BoltStore.DeleteRange(first, last) }); err != nil {
 		return err
 	}
-	s.forgetPages()
+	s.releasePages()
 	return nil
 }
 
@@ -72,12 +72,13 @@ func (s *boltStore) write(do func() error) error {
 	return do()
 }
 
-// forgetPages lets go of the pages. No write may run meanwhile: where the mapping was, something else could be.
-func (s *boltStore) forgetPages() {
+// releasePages releases the mapped pages. It excludes writes, because after a remap the address range could hold
+// something else.
+func (s *boltStore) releasePages() {
 	s.mapping.Lock()
 	defer s.mapping.Unlock()
 	s.appended.Store(0)
 	if s.path != "" {
-		forgetMapped(s.path)
+		releaseMappedPages(s.path)
 	}
 }

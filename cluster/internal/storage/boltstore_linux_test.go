@@ -22,13 +22,13 @@ func large(first, last uint64) []*raft.Log {
 	return logs
 }
 
-func TestTheLogOccupiesLittleMemory(t *testing.T) {
+func TestBoltStore_LimitsResidentMemory(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)
 	s := open(t, cfg)
 	const (
 		each   = 16
-		most   = 12 << 10 // KiB: what may be appended before pages are let go of, and some
+		limit  = 12 << 10 // KiB: the release threshold plus a margin
 		enough = 1024
 	)
 	for first := uint64(1); first <= enough; first += each {
@@ -44,12 +44,12 @@ func TestTheLogOccupiesLittleMemory(t *testing.T) {
 	for first := uint64(enough + 1); first < enough+enough/2; first += each {
 		store(t, s, large(first, first+each-1))
 	}
-	if got := mappedKiB(t, cfg.Dir); all < most || got > most {
+	if got := mappedKiB(t, cfg.Dir); all < limit || got > limit {
 		t.Errorf("%d KiB of the file are in memory, and %d after all of it was read", got, all)
 	}
 }
 
-// mappedKiB is how much of a folder's raft.db counts as memory of this process.
+// mappedKiB returns the resident size of the mapping of dir's raft.db.
 func mappedKiB(t *testing.T, dir string) int {
 	t.Helper()
 	path, err := filepath.EvalSymlinks(filepath.Join(dir, "raft.db"))

@@ -6,22 +6,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The newest entries are kept in memory, for the replicators of a leader and the apply loop of a follower read each of
-// them once more right after it was written. Bounded in entries and in bytes: an entry may have 256 KiB, so that raft's
-// own LogCache of 512 would pin up to 128 MiB.
+// The newest entries are cached, because the leader's replicators and a follower's apply loop read each entry right
+// after it is written. The cache is limited in entries and in bytes: with entries of 256 KiB, raft's LogCache of 512
+// would pin up to 128 MiB.
 const (
 	cacheEntries = 1024
 	cacheBytes   = 16 << 20
 )
 
-// cache is a raft.LogStore that answers for the newest entries. It relies on what snapshotLog ensures: entries are
-// appended at the end only and deleted from either end. Entries are shared with raft and never changed.
+// cache is a raft.LogStore that serves the newest entries from memory. It relies on snapshotLog's guarantee that
+// entries are appended only at the end and deleted only from either end. Entries are shared with raft and immutable.
 type cache struct {
 	raft.LogStore
 
 	mu    sync.RWMutex
 	ring  [cacheEntries]*raft.Log // by index modulo size
-	first uint64                  // the oldest kept; first > last: empty
+	first uint64                  // oldest cached index; empty if first > last
 	last  uint64
 	bytes int
 }
@@ -40,7 +40,7 @@ func (c *cache) GetLog(index uint64, log *raft.Log) error {
 	return c.LogStore.GetLog(index, log)
 }
 
-// LastIndex implements raft.LogStore. snapshotLog asks before each append.
+// LastIndex implements raft.LogStore. snapshotLog calls it before each append.
 func (c *cache) LastIndex() (uint64, error) {
 	c.mu.RLock()
 	last, known := c.last, c.first <= c.last
@@ -83,30 +83,30 @@ func (c *cache) push(log *raft.Log) {
 	}
 	c.last = log.Index
 	if c.last-c.first == cacheEntries {
-		c.shift()
+		c.evictOldest()
 	}
 	c.ring[log.Index%cacheEntries] = log
 	c.bytes += entryBytes(log)
 	for c.bytes > cacheBytes && c.first < c.last {
-		c.shift()
+		c.evictOldest()
 	}
 }
 
-// shift forgets the oldest entry; the caller holds mu.
-func (c *cache) shift() {
+// evictOldest evicts the oldest entry. The caller holds mu.
+func (c *cache) evictOldest() {
 	slot := &c.ring[c.first%cacheEntries]
 	c.bytes -= entryBytes(*slot)
 	*slot = nil
 	c.first++
 }
 
-// drop forgets a deleted range, and all of the cache if the range cuts it in two; the caller holds mu.
+// drop evicts a deleted range, and all later entries if the range starts inside the cache. The caller holds mu.
 func (c *cache) drop(first, last uint64) {
 	switch {
 	case last < c.first || first > c.last:
 	case first <= c.first:
 		for c.first <= min(last, c.last) {
-			c.shift()
+			c.evictOldest()
 		}
 	default:
 		for ; c.last >= first; c.last-- {
@@ -117,12 +117,12 @@ func (c *cache) drop(first, last uint64) {
 	}
 }
 
-// clear forgets everything; the caller holds mu.
+// clear evicts all entries. The caller holds mu.
 func (c *cache) clear() {
 	for c.first <= c.last {
-		c.shift()
+		c.evictOldest()
 	}
 }
 
-// entryBytes is the size of an entry's payload, the measure of every byte count in this package.
+// entryBytes returns the size of an entry's payload. All byte counts in this package use it.
 func entryBytes(log *raft.Log) int { return len(log.Data) + len(log.Extensions) }

@@ -45,7 +45,7 @@ func wantRead(t *testing.T, c *cache, below *countingLog, index uint64, fromCach
 	}
 }
 
-func TestCacheIsBoundedInEntries(t *testing.T) {
+func TestCache_LimitsEntries(t *testing.T) {
 	t.Parallel()
 	c, below := cached(t)
 	push(t, c, 1, cacheEntries+10, 1)
@@ -57,7 +57,7 @@ func TestCacheIsBoundedInEntries(t *testing.T) {
 	}
 }
 
-func TestCacheIsBoundedInBytes(t *testing.T) {
+func TestCache_LimitsBytes(t *testing.T) {
 	t.Parallel()
 	c, below := cached(t)
 	const size = cacheBytes / 4
@@ -69,7 +69,7 @@ func TestCacheIsBoundedInBytes(t *testing.T) {
 	wantRead(t, c, below, 11, true)
 }
 
-func TestCacheForgetsWhatIsDeleted(t *testing.T) {
+func TestCache_EvictsDeletedEntries(t *testing.T) {
 	t.Parallel()
 	for name, d := range map[string]struct{ first, last uint64 }{
 		"head": {1, 20}, "tail": {80, 100}, "all": {1, 100}, "beyond": {101, 200}, "before": {0, 0},
@@ -96,7 +96,7 @@ func TestCacheForgetsWhatIsDeleted(t *testing.T) {
 			if c.bytes != left {
 				t.Errorf("%d bytes, want %d", c.bytes, left)
 			}
-			last := max(c.last, 100) // and it goes on where the log goes on
+			last := max(c.last, 100) // the cache continues where the log does
 			if name == "tail" {
 				last = 79
 			}
@@ -106,7 +106,7 @@ func TestCacheForgetsWhatIsDeleted(t *testing.T) {
 	}
 }
 
-func TestCacheStartsAnewAfterAGap(t *testing.T) {
+func TestCache_ResetsAfterGap(t *testing.T) {
 	t.Parallel()
 	c, below := cached(t)
 	push(t, c, 1, 10, 1)

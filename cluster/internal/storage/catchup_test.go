@@ -17,13 +17,13 @@ import (
 	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
-// A member that was away gets what the others' logs no longer hold as one snapshot, and the rest as entries.
-func TestAMemberThatWasAwayCatchesUpThroughOneSnapshot(t *testing.T) {
+// A member that was down receives the compacted entries as one snapshot, and the rest as entries.
+func TestCatchUp_UsesOneSnapshot(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		synctest.Test(t, func(t *testing.T) {
 			network := transporttest.NewNetwork(time.Second)
-			members := startTrio(t, network, func(t *testing.T) stores { return guarded(t, kind) })
+			members := startThreeNodes(t, network, func(t *testing.T) stores { return guarded(t, kind) })
 			defer stopAll(t, network, members)
 			leader := leaderOf(t, members...)
 			put(t, leader, 10)
@@ -54,7 +54,7 @@ func TestAMemberThatWasAwayCatchesUpThroughOneSnapshot(t *testing.T) {
 	})
 }
 
-// stores are what one node of these tests runs on.
+// stores holds the stores of one test node.
 type stores struct {
 	log       raft.LogStore
 	stable    raft.StableStore
@@ -76,7 +76,7 @@ type member struct {
 	stores stores
 }
 
-func startTrio(t *testing.T, network *transporttest.Network, open func(*testing.T) stores) []*member {
+func startThreeNodes(t *testing.T, network *transporttest.Network, open func(*testing.T) stores) []*member {
 	t.Helper()
 	var members []*member
 	var servers raft.Configuration
@@ -136,10 +136,10 @@ func put(t *testing.T, at *member, commands int) {
 	}
 }
 
-// waitFor polls for a fact, for half a minute at most.
-func waitFor(t *testing.T, what string, fact func() bool) {
+// waitFor polls a condition for up to 30 s.
+func waitFor(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !fact(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); !cond(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("never happened: %s", what)
 		}

@@ -11,41 +11,39 @@ import (
 
 // The kinds of log store.
 const (
-	LogStoreBoltDB = "boltdb" // raft-boltdb: a B+tree in raft.db, two fsyncs an append
-	LogStoreWAL    = "wal"    // raft-wal: segment files in the folder wal, one fsync an append
+	LogStoreBoltDB = "boltdb" // raft-boltdb: a B+tree in raft.db, two fsyncs per append
+	LogStoreWAL    = "wal"    // raft-wal: segment files in the directory wal, one fsync per append
 )
 
-// Config says where and how a node keeps its log, vote and snapshots. The zero value of a field with a default means
-// that default.
+// Config specifies where and how a node stores its log, vote and snapshots. A zero field selects its default.
 type Config struct {
-	// Dir is the data folder; made with mode 0700 if it does not exist. One process at a time may use it.
+	// Dir is the data directory, created with mode 0700 if missing. Only one process may use it at a time.
 	Dir string
-	// LogStore is the kind of log: LogStoreBoltDB (default) or LogStoreWAL. The vote is in raft.db in either case.
-	// A folder that holds a log of one kind cannot be opened as the other.
+	// LogStore is the kind of log: LogStoreBoltDB (default) or LogStoreWAL. The vote is always in raft.db. A directory
+	// with a log of one kind cannot be opened as the other.
 	LogStore string
 	// Keys encrypt the log and the snapshots; default: no encryption. Open re-encrypts data that uses a previous key.
 	Keys encryption.Keyring
 	// KeepKey prevents that re-encryption. The caller must not write.
 	KeepKey bool
-	// WriteTimeout is how long a write of the log or the vote may take before the node gives up on the disk; default 10 s.
-	// Raising it keeps a leader with a hung disk in office for longer; lowering it ends nodes on disks that are merely
-	// slow.
+	// WriteTimeout is how long a log or vote write may take before the disk counts as failed. Higher values keep a leader
+	// with a hung disk longer; lower values stop nodes whose disks are merely slow. Default 10 s.
 	WriteTimeout time.Duration
 	// SnapshotRetain is how many snapshots are kept; default 2: the newest and one to fall back on.
 	SnapshotRetain int
-	// SnapshotBytes and SnapshotCommands are the growth of the log after which Trigger.ShouldSnapshot says yes; default
-	// 64 MiB and 1,000,000. Lower: quicker starts and a shorter log, more writing of snapshots.
+	// SnapshotBytes and SnapshotCommands are the log growth at which Trigger.ShouldSnapshot returns true. Lower values
+	// give faster starts and a shorter log, but write more snapshots. Defaults 64 MiB and 1,000,000.
 	SnapshotBytes, SnapshotCommands uint64
-	// TrailingBytes is about how much log stays behind a snapshot, for members that are a little late; default 32 MiB.
-	// Lower: such members are sent the whole snapshot sooner.
+	// TrailingBytes is roughly how much log is retained before a snapshot, for lagging members. With lower values they
+	// need a full snapshot sooner. Default 32 MiB.
 	TrailingBytes uint64
-	// SegmentBytes is the size of a segment file of LogStoreWAL, reserved on disk at once; default 64 MiB.
+	// SegmentBytes is the size of a LogStoreWAL segment file, which is preallocated. Default 64 MiB.
 	SegmentBytes int
-	// Fatal is called once, when the log or the vote could not be written; required. It must end the process, and until it
-	// does the store refuses every write. It may be called on any goroutine, also on raft's main one, and so must not wait
-	// for raft. When it returns, raft cannot go on.
+	// Fatal is called once, when a log or vote write fails. It must end the process; until then the store rejects every
+	// write, so raft cannot continue. It may be called on any goroutine, including raft's main loop, and must not wait for
+	// raft. Required.
 	Fatal func(error)
-	// Logger receives what the libraries below have to say; default: nothing is logged.
+	// Logger receives the messages of the underlying libraries. Default: discard.
 	Logger *slog.Logger
 	// Faults is for tests; default: none.
 	Faults Faults
@@ -54,10 +52,10 @@ type Config struct {
 // withDefaults fills in the defaults and checks the rest.
 func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
-		return c, errors.New("no data folder given")
+		return c, errors.New("the data directory is not set")
 	}
 	if c.Fatal == nil {
-		return c, errors.New("storage.Config.Fatal is required: a node must end when its disk fails")
+		return c, errors.New("storage.Config.Fatal is required: a node must stop when its disk fails")
 	}
 	if c.LogStore == "" {
 		c.LogStore = LogStoreBoltDB

@@ -8,22 +8,22 @@ import (
 	"time"
 )
 
-// Errors of a disk that no longer does its work. Test with errors.Is.
+// Disk errors. Test with errors.Is.
 var (
-	// ErrFailed: a write of the log or of the vote failed or hung. The store takes no further write; the process must end.
-	ErrFailed = errors.New("storage has failed and takes no more writes")
-	// ErrWriteTimeout: the disk did not answer within Config.WriteTimeout. Always wrapped together with ErrFailed.
-	ErrWriteTimeout = errors.New("disk does not answer")
-	// ErrClosed: the store has been closed.
+	// ErrFailed means that a log or vote write failed or hung. The store rejects further writes, and the process must
+	// exit.
+	ErrFailed = errors.New("storage has failed and rejects all writes")
+	// ErrWriteTimeout means that a write exceeded Config.WriteTimeout. It always accompanies ErrFailed.
+	ErrWriteTimeout = errors.New("disk is not responding")
+	// ErrClosed means that the store has been closed.
 	ErrClosed = errors.New("storage is closed")
 )
 
-// disk carries every write and keeps the rule that hashicorp/raft#503 (also #614, #666) calls for: a write of the log
-// or of the vote that fails, or does not end in time, ends the node. Raft itself would go on: its heartbeats come from
-// other goroutines, so a leader whose disk hangs stays leader for ever; and after a failed fsync the kernel may have
-// dropped the dirty pages, so that a retry on the same file reports a success that never happened. Hence the first
-// failure is the last write: the verdict is latched, fatal is called once, and all writes, waiting ones too, are
-// refused from then on.
+// disk runs every write and enforces the rule that hashicorp/raft#503 (also #614, #666) calls for: a log or vote write
+// that fails or times out stops the node. Raft itself would continue. Its heartbeats run on other goroutines, so a
+// leader with a hung disk would stay leader forever. And after a failed fsync the kernel may have dropped the dirty
+// pages, so a retry can falsely succeed. The first failure is therefore latched: fatal is called once, and all pending
+// and later writes are rejected.
 type disk struct {
 	timeout time.Duration
 	fatal   func(error)
@@ -31,15 +31,15 @@ type disk struct {
 
 	mu       sync.Mutex
 	closed   bool
-	failure  error          // the verdict; nil while the disk works
-	inFlight sync.WaitGroup // writes under way; counted under mu, so that Close can wait for them
-	waiting  []*Wait        // for writes of the log and the vote, the oldest first
+	failure  error           // the first failure, or nil
+	inFlight sync.WaitGroup  // incremented under mu, so that Close can wait for all writes
+	waiting  []*PendingWrite // log and vote writes, oldest first
 
-	failed chan struct{} // closed with the verdict
+	failed chan struct{} // closed when failure is set
 }
 
-// Wait is a write of the log or of the vote that the disk has not finished.
-type Wait struct {
+// PendingWrite is an unfinished log or vote write.
+type PendingWrite struct {
 	Op    Op
 	Since time.Time
 }
@@ -48,14 +48,13 @@ func newDisk(timeout time.Duration, fatal func(error), faults Faults) *disk {
 	return &disk{timeout: timeout, fatal: fatal, faults: faults, failed: make(chan struct{})}
 }
 
-// write runs do, which must not be retried once it has failed, on a goroutine of its own, so that the caller gets its
-// answer even if the disk never gives one. It blocks at most for the timeout. On a failure fatal has been called before
-// it returns.
+// write runs do on a separate goroutine, so that the caller returns within the timeout even if the disk hangs. A failed
+// do must not be retried. On failure, fatal is called before write returns.
 func (d *disk) write(op Op, do func() error) error {
 	if err := d.begin(); err != nil {
 		return err
 	}
-	ended := d.wait(op)
+	ended := d.trackWrite(op)
 	done := make(chan error, 1)
 	go func() {
 		defer d.inFlight.Done()
@@ -70,33 +69,32 @@ func (d *disk) write(op Op, do func() error) error {
 		if err != nil {
 			return d.fail(op, err)
 		}
-		return d.verdict() // another write failed meanwhile: the file cannot be trusted, so neither can this success
+		return d.failureErr() // if another write failed meanwhile, this success cannot be trusted
 	case <-timer.C:
 		return d.fail(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, d.timeout))
 	case <-d.failed:
-		return d.verdict()
+		return d.failureErr()
 	}
 }
 
-// writeRetryable runs do on the caller's goroutine. An error is the caller's to handle and leaves the node alive: it is
-// for snapshots, each of which is written to a new file under a temporary name, so that a full disk costs this attempt
-// and nothing else. Only a hang is fatal, for nobody can retry what does not end (and Raft has one goroutine for
-// snapshots).
-func (d *disk) writeRetryable(op Op, patience time.Duration, do func() error) error {
+// writeRetryable runs do on the caller's goroutine. An error is returned and is not fatal. It is for snapshots, which
+// are written to new temporary files, so a full disk fails only this attempt. A hang is fatal, because it cannot be
+// retried and Raft has only one snapshot goroutine.
+func (d *disk) writeRetryable(op Op, timeout time.Duration, do func() error) error {
 	if err := d.begin(); err != nil {
 		return err
 	}
 	defer d.inFlight.Done()
-	watchdog := time.AfterFunc(patience, func() {
-		_ = d.fail(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, patience))
+	watchdog := time.AfterFunc(timeout, func() {
+		_ = d.fail(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, timeout))
 	})
 	defer watchdog.Stop()
 	return d.perform(op, do)
 }
 
-// wait notes a write that begins. The caller calls ended when the disk has answered.
-func (d *disk) wait(op Op) (ended func()) {
-	w := &Wait{Op: op, Since: time.Now()}
+// trackWrite records the start of a write. The caller calls ended when it has finished.
+func (d *disk) trackWrite(op Op) (ended func()) {
+	w := &PendingWrite{Op: op, Since: time.Now()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.waiting = append(d.waiting, w)
@@ -108,12 +106,12 @@ func (d *disk) wait(op Op) (ended func()) {
 	}
 }
 
-// oldest returns the write that has waited longest; false if there is none.
-func (d *disk) oldest() (Wait, bool) {
+// oldest returns the oldest pending write, or false if there is none.
+func (d *disk) oldest() (PendingWrite, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.waiting) == 0 {
-		return Wait{}, false
+		return PendingWrite{}, false
 	}
 	return *d.waiting[0], true
 }
@@ -122,8 +120,8 @@ func (d *disk) perform(op Op, do func() error) error {
 	if err := d.faults.BeforeWrite(op); err != nil {
 		return err
 	}
-	if err := d.verdict(); err != nil {
-		return err // given up on while it waited: it must not reach the disk any more
+	if err := d.failureErr(); err != nil {
+		return err // abandoned while waiting, so it must not reach the disk
 	}
 	if err := do(); err != nil {
 		return err
@@ -144,8 +142,8 @@ func (d *disk) begin() error {
 	return nil
 }
 
-// fail records the first failure, reports it, and answers every later one with that first one. While the store is being
-// closed a failure is the caller's alone.
+// fail latches and reports the first failure, and returns it for all later ones. After close, a failure is only
+// returned to the caller.
 func (d *disk) fail(op Op, cause error) error {
 	d.mu.Lock()
 	if d.failure != nil || d.closed {
@@ -156,30 +154,30 @@ func (d *disk) fail(op Op, cause error) error {
 		return fmt.Errorf("%s: %w: %w", op, ErrClosed, cause)
 	}
 	d.failure = fmt.Errorf("%s: %w: %w", op, ErrFailed, cause)
-	verdict := d.failure
+	failure := d.failure
 	close(d.failed)
 	d.mu.Unlock()
 
-	d.fatal(verdict)
-	return verdict
+	d.fatal(failure)
+	return failure
 }
 
-func (d *disk) verdict() error {
+func (d *disk) failureErr() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.failure
 }
 
-// close refuses further writes and says when the files may be closed: the channel closes when no write is under way. On
-// a failed disk that may be never.
+// close rejects further writes. The returned channel is closed when no write is in progress and the files can be
+// closed, which may never happen on a failed disk.
 func (d *disk) close() (idle <-chan struct{}) {
 	d.mu.Lock()
 	d.closed = true
 	d.mu.Unlock()
-	quiet := make(chan struct{})
+	drained := make(chan struct{})
 	go func() {
 		d.inFlight.Wait()
-		close(quiet)
+		close(drained)
 	}()
-	return quiet
+	return drained
 }

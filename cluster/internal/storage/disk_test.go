@@ -15,7 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
 
-// badDisk does to one kind of write what it is told; all others work.
+// badDisk injects faults into one kind of write.
 type badDisk struct {
 	mu            sync.Mutex
 	op            storage.Op
@@ -66,28 +66,28 @@ func (d *badDisk) count() (n int) {
 	return n
 }
 
-// verdicts remembers the calls of Config.Fatal.
-type verdicts struct {
+// fatalErrors records the calls of Config.Fatal.
+type fatalErrors struct {
 	mu   sync.Mutex
 	errs []error
 }
 
-func (v *verdicts) fatal(err error) {
+func (v *fatalErrors) fatal(err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.errs = append(v.errs, err)
 }
 
-func (v *verdicts) all() []error {
+func (v *fatalErrors) all() []error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.errs
 }
 
 // onBadDisk opens a store with ten entries.
-func onBadDisk(t *testing.T, kind string) (*storage.Storage, *badDisk, *verdicts, storage.Config) {
+func onBadDisk(t *testing.T, kind string) (*storage.Storage, *badDisk, *fatalErrors, storage.Config) {
 	t.Helper()
-	disk, fatal := &badDisk{}, &verdicts{}
+	disk, fatal := &badDisk{}, &fatalErrors{}
 	cfg := config(t, kind)
 	cfg.Faults, cfg.Fatal, cfg.WriteTimeout = disk, fatal.fatal, 0 // the default
 	s := open(t, cfg)
@@ -95,8 +95,8 @@ func onBadDisk(t *testing.T, kind string) (*storage.Storage, *badDisk, *verdicts
 	return s, disk, fatal, cfg
 }
 
-// vital are the writes after whose failure a node must end.
-var vital = map[storage.Op]func(*storage.Storage) error{
+// fatalWrites are the writes whose failure must stop a node.
+var fatalWrites = map[storage.Op]func(*storage.Storage) error{
 	storage.OpAppend: func(s *storage.Storage) error { return s.Log().StoreLogs(entries(11, 12, 1)) },
 	storage.OpDelete: func(s *storage.Storage) error {
 		last, err := s.Log().LastIndex()
@@ -105,11 +105,11 @@ var vital = map[storage.Op]func(*storage.Storage) error{
 	storage.OpState: func(s *storage.Storage) error { return s.Stable().SetUint64(currentTerm, 9) },
 }
 
-// refusesEverything checks that no write gets as far as the disk any more.
-func refusesEverything(t *testing.T, s *storage.Storage, disk *badDisk) {
+// wantAllWritesRejected checks that no further write reaches the disk.
+func wantAllWritesRejected(t *testing.T, s *storage.Storage, disk *badDisk) {
 	t.Helper()
 	before := disk.count()
-	for op, write := range vital {
+	for op, write := range fatalWrites {
 		if err := write(s); !errors.Is(err, storage.ErrFailed) {
 			t.Errorf("later %s: %v, want ErrFailed", op, err)
 		}
@@ -125,11 +125,11 @@ func refusesEverything(t *testing.T, s *storage.Storage, disk *badDisk) {
 	}
 }
 
-// hashicorp/raft#503: a write that fails, be it an fsync of which the kernel has forgotten the pages, ends the node.
-func TestFailedWriteIsTheLast(t *testing.T) {
+// hashicorp/raft#503: a failed write, such as an fsync whose pages the kernel dropped, stops the node.
+func TestDisk_FailedWriteIsFatal(t *testing.T) {
 	t.Parallel()
 	eio := fmt.Errorf("sync: %w", syscall.EIO)
-	for op, write := range vital {
+	for op, write := range fatalWrites {
 		for name, at := range map[string]struct{ before, after error }{"write": {before: eio}, "fsync": {after: eio}} {
 			t.Run(string(op)+", "+name, func(t *testing.T) {
 				t.Parallel()
@@ -142,8 +142,8 @@ func TestFailedWriteIsTheLast(t *testing.T) {
 					!strings.Contains(got[0].Error(), string(op)) {
 					t.Errorf("fatal: %v", got)
 				}
-				disk.set("", nil, nil, nil) // the disk works again; nobody may believe it
-				refusesEverything(t, s, disk)
+				disk.set("", nil, nil, nil) // the disk recovers, but must not be trusted
+				wantAllWritesRejected(t, s, disk)
 				if got := fatal.all(); len(got) != 1 {
 					t.Errorf("fatal was called %d times", len(got))
 				}
@@ -155,11 +155,11 @@ func TestFailedWriteIsTheLast(t *testing.T) {
 	}
 }
 
-// hashicorp/raft#503, #614: a disk that hangs. The clock is the bubble's.
-func TestHungWriteEndsTheNodeInTime(t *testing.T) {
+// hashicorp/raft#503, #614: the disk hangs. The test uses the synctest clock.
+func TestDisk_HungWriteTimesOut(t *testing.T) {
 	t.Parallel()
 	for _, kind := range kinds {
-		for op, write := range vital {
+		for op, write := range fatalWrites {
 			t.Run(kind+", "+string(op), func(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
@@ -176,14 +176,14 @@ func TestHungWriteEndsTheNodeInTime(t *testing.T) {
 					if got := fatal.all(); len(got) != 1 || !errors.Is(got[0], storage.ErrWriteTimeout) {
 						t.Errorf("fatal: %v", got)
 					}
-					refusesEverything(t, s, disk)
+					wantAllWritesRejected(t, s, disk)
 					if took := time.Since(begin); took != 10*time.Second {
-						t.Errorf("refusals took until %v", took)
+						t.Errorf("rejections took until %v", took)
 					}
 					if err := s.Close(); !errors.Is(err, storage.ErrFailed) {
 						t.Errorf("close: %v", err)
 					}
-					close(hang) // the disk comes back: what was given up must not be written now
+					close(hang) // the disk recovers; the abandoned write must not happen now
 					synctest.Wait()
 					checkUntouched(t, cfg)
 				})
@@ -192,7 +192,7 @@ func TestHungWriteEndsTheNodeInTime(t *testing.T) {
 	}
 }
 
-// checkUntouched opens the folder of a failed store, as the next process does.
+// checkUntouched reopens the directory of a failed store, as the next process would.
 func checkUntouched(t *testing.T, cfg storage.Config) {
 	t.Helper()
 	cfg.Faults = nil
@@ -206,8 +206,8 @@ func checkUntouched(t *testing.T, cfg storage.Config) {
 	}
 }
 
-// A write that waits behind the hung one must not have to wait for a timeout of its own.
-func TestWaitingWritesAreRefusedWithTheFirst(t *testing.T) {
+// A write queued behind the hung one must not wait for its own timeout.
+func TestDisk_QueuedWritesFailTogether(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, disk, fatal, _ := onBadDisk(t, storage.LogStoreBoltDB)
@@ -215,7 +215,7 @@ func TestWaitingWritesAreRefusedWithTheFirst(t *testing.T) {
 		disk.set(storage.OpAppend, nil, nil, hang)
 		begin := time.Now()
 		errs := make(chan error, 2)
-		go func() { errs <- vital[storage.OpAppend](s) }()
+		go func() { errs <- fatalWrites[storage.OpAppend](s) }()
 		time.Sleep(9 * time.Second)
 		go func() { errs <- s.Log().StoreLogs(entries(11, 11, 1)) }()
 		for range 2 {
@@ -224,7 +224,7 @@ func TestWaitingWritesAreRefusedWithTheFirst(t *testing.T) {
 			}
 		}
 		if took := time.Since(begin); took != 10*time.Second {
-			t.Errorf("both were answered after %v, want 10s", took)
+			t.Errorf("both returned after %v, want 10s", took)
 		}
 		if got := fatal.all(); len(got) != 1 {
 			t.Errorf("fatal was called %d times", len(got))
@@ -234,15 +234,14 @@ func TestWaitingWritesAreRefusedWithTheFirst(t *testing.T) {
 	})
 }
 
-// Slow is not hung.
-func TestSlowWriteIsNoFailure(t *testing.T) {
+func TestDisk_SlowWriteSucceeds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, disk, fatal, _ := onBadDisk(t, storage.LogStoreBoltDB)
 		slow := make(chan struct{})
 		disk.set(storage.OpAppend, nil, nil, slow)
 		time.AfterFunc(9*time.Second, func() { close(slow) })
-		if err := vital[storage.OpAppend](s); err != nil {
+		if err := fatalWrites[storage.OpAppend](s); err != nil {
 			t.Error(err)
 		}
 		if got := s.Stats().Append; got.Last < 9*time.Second || got.Max != got.Last || got.Count != 2 || got.Sum < got.Last {
@@ -258,11 +257,11 @@ func TestSlowWriteIsNoFailure(t *testing.T) {
 	})
 }
 
-func TestWriteAfterCloseIsNoFailure(t *testing.T) {
+func TestDisk_WriteAfterCloseIsNotFatal(t *testing.T) {
 	t.Parallel()
 	s, _, fatal, _ := onBadDisk(t, storage.LogStoreBoltDB)
 	closeStore(t, s)
-	for op, write := range vital {
+	for op, write := range fatalWrites {
 		if err := write(s); err == nil || errors.Is(err, storage.ErrFailed) {
 			t.Errorf("%s after close: %v", op, err)
 		}

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// diskLog is a raft.LogStore whose writes go through a disk. Reads pass.
+// diskLog is a raft.LogStore whose writes go through a disk. Reads are forwarded directly.
 type diskLog struct {
 	raft.LogStore
 	disk  *disk
@@ -32,7 +32,7 @@ func (l *diskLog) DeleteRange(first, last uint64) error {
 	return l.disk.write(OpDelete, func() error { return l.LogStore.DeleteRange(first, last) })
 }
 
-// diskStable is a raft.StableStore whose writes go through a disk. Reads pass.
+// diskStable is a raft.StableStore whose writes go through a disk. Reads are forwarded directly.
 type diskStable struct {
 	raft.StableStore
 	disk *disk

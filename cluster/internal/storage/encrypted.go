@@ -58,7 +58,7 @@ func openSnapshotFiles(cfg Config) (raft.SnapshotStore, error) {
 	return encryptedSnapshots{files, cfg.Keys}, nil
 }
 
-func snapshotPosition(at point) string {
+func snapshotPosition(at position) string {
 	return fmt.Sprintf("raft snapshot %d %d\n", at.index, at.term)
 }
 
@@ -69,7 +69,7 @@ func (s encryptedSnapshots) Create(version raft.SnapshotVersion, index, term uin
 	if err != nil {
 		return nil, err
 	}
-	stream, err := s.keys.Encrypt(file, snapshotPosition(point{index, term}))
+	stream, err := s.keys.Encrypt(file, snapshotPosition(position{index, term}))
 	if err != nil {
 		return nil, errors.Join(err, file.Cancel())
 	}
@@ -96,7 +96,7 @@ func (s encryptedSnapshots) open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 	if err != nil {
 		return nil, nil, err
 	}
-	plaintext, err := s.keys.Decrypt(file, snapshotPosition(point{meta.Index, meta.Term}))
+	plaintext, err := s.keys.Decrypt(file, snapshotPosition(position{meta.Index, meta.Term}))
 	if err != nil {
 		return nil, nil, errors.Join(err, file.Close())
 	}

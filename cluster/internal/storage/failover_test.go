@@ -9,14 +9,14 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 )
 
-// hashicorp/raft#503, #614: nobody takes the place of a leader whose disk hangs. The node has to end itself.
-func TestHungDiskOfTheLeaderCostsOnlyTheLeader(t *testing.T) {
+// hashicorp/raft#503, #614: no follower replaces a leader with a hung disk, so the leader must stop itself.
+func TestFailover_HungLeaderDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
 		var disks []*badDisk
 		fatal := make(chan error, 3)
-		members := startTrio(t, network, func(t *testing.T) stores {
+		members := startThreeNodes(t, network, func(t *testing.T) stores {
 			cfg := config(t, storage.LogStoreBoltDB)
 			disk := &badDisk{}
 			disks = append(disks, disk)
@@ -42,7 +42,7 @@ func TestHungDiskOfTheLeaderCostsOnlyTheLeader(t *testing.T) {
 			network.Isolate(old.addr) // the process ends
 			put(t, leaderOf(t, rest...), 1)
 		case <-time.After(5 * time.Minute):
-			t.Error("five minutes and nobody noticed")
+			t.Error("the hang was not detected within five minutes")
 		}
 		close(hang)
 		synctest.Wait()
@@ -53,7 +53,7 @@ func TestHungDiskOfTheLeaderCostsOnlyTheLeader(t *testing.T) {
 			if err := m.Shutdown().Error(); err != nil {
 				t.Error(err)
 			}
-			_ = m.stores.close() // the failed one says so
+			_ = m.stores.close() // the failed store returns an error
 		}
 	})
 }

@@ -12,17 +12,17 @@ const (
 	OpSnapshotSync  Op = "finish a snapshot"
 )
 
-// Faults lets a test stand between the store and the disk. Both methods run where the disk would be busy and may
-// therefore block (a hung disk) or sleep (a slow one); they are called from several goroutines at once.
+// Faults lets a test intercept disk writes. Both methods run as part of the write, so they can block (a hung disk) or
+// sleep (a slow one). They are called concurrently.
 type Faults interface {
 	// BeforeWrite is called before a write. An error fails the write and nothing of it reaches the disk.
 	BeforeWrite(op Op) error
-	// AfterWrite is called when the write has reached the disk. An error reports the write as failed all the same: a
-	// failed fsync, after which nobody knows what the disk holds.
+	// AfterWrite is called after the write has reached the disk. An error fails the write anyway, like a failed fsync that
+	// leaves the disk's content unknown.
 	AfterWrite(op Op) error
 }
 
-// noFaults is a disk that works.
+// noFaults injects no faults.
 type noFaults struct{}
 
 func (noFaults) BeforeWrite(Op) error { return nil }

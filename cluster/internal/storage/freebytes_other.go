@@ -2,5 +2,5 @@
 
 package storage
 
-// FreeBytes is unknown on this system.
+// FreeBytes reports that the free space is unknown on this system.
 func FreeBytes(string) (n uint64, known bool) { return 0, false }

@@ -4,7 +4,7 @@ package storage
 
 import "syscall"
 
-// FreeBytes is how much an ordinary user may still write to the file system of dir.
+// FreeBytes returns the bytes available to an unprivileged user on the file system of dir.
 func FreeBytes(dir string) (n uint64, known bool) {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(dir, &disk); err != nil {

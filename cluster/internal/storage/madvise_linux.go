@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// forgetMapped lets go of the pages of a file that is mapped for reading. They come back when they are read. The
-// library that maps the file does not say where, but the system does. Where it does not, nothing is done.
-func forgetMapped(path string) {
+// releaseMappedPages releases the resident pages of a file that is mapped read-only. They are faulted back in on
+// access. The library does not expose the address, so it is taken from /proc/self/maps. If that fails, nothing happens.
+func releaseMappedPages(path string) {
 	maps, err := os.ReadFile("/proc/self/maps")
 	if err != nil {
 		return
@@ -23,7 +23,7 @@ func forgetMapped(path string) {
 		if _, err := fmt.Sscanf(line, "%x-%x %s", &begin, &end, &access); err != nil || access != "r--s" {
 			continue
 		}
-		// It is advice: no harm if it is refused.
+		// This is only advice, so a failure is harmless.
 		_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, begin, end-begin, syscall.MADV_DONTNEED)
 	}
 }

@@ -2,5 +2,5 @@
 
 package storage
 
-// forgetMapped does nothing here: the pages stay until the system needs their memory.
+// releaseMappedPages does nothing on this system. The pages stay resident until the kernel reclaims them.
 func forgetMapped(string) {}

@@ -18,29 +18,31 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// What lies in a data folder.
+// Contents of a data directory.
 const (
 	boltFile     = "raft.db"
-	walFolder    = "wal"
-	snapshotsDir = "snapshots" // the name is raft.FileSnapshotStore's
+	walDir       = "wal"
+	snapshotsDir = "snapshots" // fixed by raft.FileSnapshotStore
 )
 
 const (
-	// lockPatience is how long Open waits for another process to let go of the folder: a restart may overlap a little.
-	lockPatience = 2 * time.Second
-	// mapped is the address space taken for raft.db from the start: reads wait whenever the file outgrows it.
-	mapped = 256 << 20
-	// deleteBatch is how many entries compaction deletes from bolt in one transaction, about 4 ms. Appends wait for it;
-	// half a million entries at once held them up for 0.85 s.
+	// lockTimeout is how long Open waits for another process to release the directory, since a restart may overlap
+	// briefly.
+	lockTimeout = 2 * time.Second
+	// initialMmapBytes is the address space reserved for raft.db at start. Reads block whenever the file outgrows the
+	// mapping.
+	initialMmapBytes = 256 << 20
+	// deleteBatch is how many entries compaction deletes from bolt per transaction, about 4 ms. Appends wait for it;
+	// deleting half a million entries at once blocked them for 0.85 s.
 	deleteBatch = 2048
 )
 
 // Errors of Open. Test with errors.Is.
 var (
-	// ErrInUse: another process has the data folder open.
-	ErrInUse = errors.New("another process uses this data folder")
-	// ErrOtherLog: the data folder holds a log of the other kind.
-	ErrOtherLog = errors.New("the data folder holds a log of another kind")
+	// ErrInUse means that another process has the data directory open.
+	ErrInUse = errors.New("another process uses this data directory")
+	// ErrLogKindMismatch means that the data directory holds a log of the other kind.
+	ErrLogKindMismatch = errors.New("the data directory holds a log of another kind")
 )
 
 // backends are the library stores below the decorators.
@@ -71,12 +73,12 @@ func openBackends(cfg Config) (_ *backends, err error) {
 		}
 	}()
 	if cfg.LogStore == LogStoreBoltDB {
-		return b, refuseWAL(cfg)
+		return b, checkNoWAL(cfg)
 	}
 	if last, err := bolt.LastIndex(); err != nil {
 		return nil, fmt.Errorf("read %s: %w", boltFile, err)
 	} else if last > 0 {
-		return nil, otherLog(cfg, LogStoreBoltDB)
+		return nil, logKindError(cfg, LogStoreBoltDB)
 	}
 	log, err := openWAL(cfg)
 	if err != nil {
@@ -87,22 +89,22 @@ func openBackends(cfg Config) (_ *backends, err error) {
 	return b, nil
 }
 
-// openBolt also locks the data folder. It writes, so that a node whose disk takes no writes does not get as far as an
-// election.
+// openBolt opens raft.db, which also locks the data directory. It performs a write, so that a node with an unwritable
+// disk fails before any election.
 func openBolt(cfg Config) (*boltStore, error) {
 	path := filepath.Join(cfg.Dir, boltFile)
 	store, err := raftboltdb.New(raftboltdb.Options{
 		Path:                    path,
 		MsgpackUseNewTimeFormat: true,
 		BoltOptions: &bbolt.Options{
-			Timeout:         lockPatience,
-			NoFreelistSync:  true, // the list of free pages is rebuilt at start instead of written with each append
+			Timeout:         lockTimeout,
+			NoFreelistSync:  true, // rebuilt at start instead of written on each append
 			FreelistType:    bbolt.FreelistMapType,
-			InitialMmapSize: mapped,
+			InitialMmapSize: initialMmapBytes,
 		},
 	})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, inUse(path)
+		return nil, inUseError(path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
@@ -110,14 +112,14 @@ func openBolt(cfg Config) (*boltStore, error) {
 	return newBoltStore(store, path), nil
 }
 
-func inUse(path string) error {
-	return fmt.Errorf("open %s: %w: stop it, or give this node a data folder of its own", path, ErrInUse)
+func inUseError(path string) error {
+	return fmt.Errorf("open %s: %w: stop it, or give this node its own data directory", path, ErrInUse)
 }
 
 func openWAL(cfg Config) (*wal.WAL, error) {
-	path := filepath.Join(cfg.Dir, walFolder)
+	path := filepath.Join(cfg.Dir, walDir)
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, fmt.Errorf("make folder of the log: %w", err)
+		return nil, fmt.Errorf("create the log directory: %w", err)
 	}
 	if err := repairWAL(path); err != nil {
 		return nil, fmt.Errorf("repair log in %s: %w", path, err)
@@ -129,54 +131,54 @@ func openWAL(cfg Config) (*wal.WAL, error) {
 	return log, nil
 }
 
-// refuseWAL reports a write-ahead log that holds entries.
-func refuseWAL(cfg Config) error {
-	files, err := os.ReadDir(filepath.Join(cfg.Dir, walFolder))
+// checkNoWAL returns an error if the directory has a write-ahead log with entries.
+func checkNoWAL(cfg Config) error {
+	files, err := os.ReadDir(filepath.Join(cfg.Dir, walDir))
 	if errors.Is(err, os.ErrNotExist) || err == nil && len(files) == 0 {
 		return nil
 	} else if err != nil {
-		return fmt.Errorf("look for a log of another kind: %w", err)
+		return fmt.Errorf("check for a log of another kind: %w", err)
 	}
 	log, err := openWAL(cfg)
 	if err != nil {
-		return fmt.Errorf("look into the log of another kind: %w", err)
+		return fmt.Errorf("inspect the log of another kind: %w", err)
 	}
 	last, err := log.LastIndex()
 	if err := errors.Join(err, log.Close()); err != nil {
-		return fmt.Errorf("look into the log of another kind: %w", err)
+		return fmt.Errorf("inspect the log of another kind: %w", err)
 	}
 	if last > 0 {
-		return otherLog(cfg, LogStoreWAL)
+		return logKindError(cfg, LogStoreWAL)
 	}
 	return nil
 }
 
-func otherLog(cfg Config, found string) error {
+func logKindError(cfg Config, found string) error {
 	return fmt.Errorf(
-		"open log in %s as %s: %w (%s): set the log store to %s, or let the node join again with an empty folder",
+		"open log in %s as %s: %w (%s): set the log store to %s, or let the node rejoin with an empty directory",
 		cfg.Dir,
 		cfg.LogStore,
-		ErrOtherLog,
+		ErrLogKindMismatch,
 		found,
 		found,
 	)
 }
 
-// prepareDir makes the data folder and the folder of snapshots, closed to others: raft.FileSnapshotStore would leave it
-// open.
+// prepareDir creates the data and snapshot directories with mode 0700. raft.FileSnapshotStore would make the latter
+// world-readable.
 func prepareDir(dir string) error {
 	if err := os.MkdirAll(filepath.Join(dir, snapshotsDir), 0o700); err != nil {
-		return fmt.Errorf("make data folder: %w", err)
+		return fmt.Errorf("create data directory: %w", err)
 	}
 	for _, path := range []string{dir, filepath.Dir(filepath.Clean(dir))} {
 		if err := syncDir(path); err != nil {
-			return fmt.Errorf("sync data folder: %w", err)
+			return fmt.Errorf("sync data directory: %w", err)
 		}
 	}
 	return nil
 }
 
-// libraryLogger passes the warnings of a HashiCorp library on.
+// libraryLogger forwards the warnings of a HashiCorp library to logger.
 func libraryLogger(logger *slog.Logger) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, DisableTime: true, Output: logLines{logger}})
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
 
-// model is what a log must be after a history of calls.
+// model is the expected log after a sequence of calls.
 type model struct {
 	logs     []*raft.Log // without gaps
 	newest   uint64      // index and term of the newest snapshot
@@ -43,7 +43,7 @@ func (m *model) at(index uint64) *raft.Log {
 	return m.logs[index-m.first()]
 }
 
-// want is what GetLog must answer; nil: not found.
+// want returns the expected result of GetLog; nil means not found.
 func (m *model) want(index uint64) *raft.Log {
 	if log := m.at(index); log != nil {
 		return log
@@ -92,7 +92,7 @@ type history struct {
 	model model
 }
 
-func TestRandomHistories(t *testing.T) {
+func TestStorage_RandomHistories(t *testing.T) {
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	for _, kind := range kinds {
@@ -146,7 +146,7 @@ func (h *history) step() string {
 	default:
 		closeStore(h.T, h.store)
 		h.store = open(h.T, h.cfg)
-		if m.newest > 0 { // what is in the log counts, not what was
+		if m.newest > 0 { // only entries still in the log count
 			m.snapshot(m.newest, m.term)
 		}
 		return "reopen"

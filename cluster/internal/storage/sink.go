@@ -12,13 +12,13 @@ import (
 // sink is one snapshot being written. Like every raft.SnapshotSink it is used by one goroutine.
 type sink struct {
 	raft.SnapshotSink
-	store *snapshots
-	at    point
-	mark  mark // the log's growth when the snapshot was begun
-	size  int64
+	store   *snapshots
+	at      position
+	covered growth // the log's growth when the snapshot began
+	size    int64
 
 	ended bool
-	err   error // of the end; raft closes a sink that the state machine has closed already, and must hear the same again
+	err   error // result of the first Close or Cancel; raft closes the sink again and must get the same result
 }
 
 // Write implements raft.SnapshotSink. After an error the snapshot must be cancelled; the next attempt writes a new
@@ -36,7 +36,7 @@ func (s *sink) Write(data []byte) (n int, err error) {
 func (s *sink) Close() error {
 	if !s.ended {
 		s.ended = true
-		defer s.store.ended(s.ID())
+		defer s.store.doneWriting(s.ID())
 		s.err = s.finish()
 	}
 	return s.err
@@ -48,7 +48,7 @@ func (s *sink) Cancel() error {
 		return nil
 	}
 	s.ended = true
-	defer s.store.ended(s.ID())
+	defer s.store.doneWriting(s.ID())
 	s.err = errors.New("snapshot was cancelled")
 	return s.discard()
 }
@@ -56,14 +56,14 @@ func (s *sink) Cancel() error {
 func (s *sink) finish() error {
 	s.store.finishing.Lock()
 	defer s.store.finishing.Unlock()
-	if newest := s.store.log.point(); s.at.index < newest.index {
+	if newest := s.store.log.snapshotPos(); s.at.index < newest.index {
 		return errors.Join(
 			fmt.Errorf("finish snapshot of index %d: %w: %d", s.at.index, ErrOlderSnapshot, newest.index),
 			s.discard(),
 		)
 	}
-	patience := snapshotPatience * s.store.disk.timeout
-	err := s.store.disk.writeRetryable(OpSnapshotSync, patience, func() error {
+	timeout := snapshotSyncTimeouts * s.store.disk.timeout
+	err := s.store.disk.writeRetryable(OpSnapshotSync, timeout, func() error {
 		if err := s.SnapshotSink.Close(); err != nil {
 			return err
 		}
@@ -75,15 +75,15 @@ func (s *sink) finish() error {
 	if err := s.store.log.adopt(s.at); err != nil {
 		return fmt.Errorf("cut log at snapshot of index %d: %w", s.at.index, err)
 	}
-	s.store.trigger.snapshotTaken(s.mark, uint64(s.size))
+	s.store.trigger.snapshotTaken(s.covered, uint64(s.size))
 	s.store.stats.snapshot(s.at.index, s.at.term, s.size, snapshotTime(s.ID()))
 	return nil
 }
 
-// discard removes the unfinished file. raft.FileSnapshotStore leaves it when the last bytes cannot be flushed: on a
-// full disk, where its space is needed most.
+// discard removes the unfinished file. raft.FileSnapshotStore leaves it behind if the final flush fails, as on a full
+// disk, where the space is needed most.
 func (s *sink) discard() error {
-	_ = s.SnapshotSink.Cancel() // fails as the write did, or the sink is closed already; either way the folder has to go
+	_ = s.SnapshotSink.Cancel() // may fail like the write, or be closed already; remove the directory regardless
 	if err := os.RemoveAll(filepath.Join(s.store.dir, s.ID()+tmpSuffix)); err != nil {
 		return fmt.Errorf("remove unfinished snapshot: %w", err)
 	}

@@ -8,30 +8,30 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// point is the place in the log that a snapshot stands for.
-type point struct{ index, term uint64 }
+// position is the log position that a snapshot covers.
+type position struct{ index, term uint64 }
 
-// snapshotLog is a raft.LogStore that agrees with the newest snapshot. Raft judges what it is sent by its log, and
-// takes little account of the snapshot there. Followers were seen that never recovered (hashicorp/raft#697). Three
-// rules prevent that, and keep what the snapshot has replaced from being read again:
+// snapshotLog is a raft.LogStore that is consistent with the latest snapshot. Raft checks incoming entries against its
+// log and largely ignores the snapshot, which has left followers permanently stuck (hashicorp/raft#697). Three rules
+// prevent that, and keep entries that the snapshot replaced from being read again:
 //
-//  1. An entry at the snapshot's index that the log cannot give is answered as a no-op of the snapshot's term.
-//  2. In that case the log was not the history that led to the snapshot. Everything up to the snapshot's index is
-//     deleted when the snapshot is complete; otherwise the node, once leader, could send such entries to others as if
-//     committed. What stands above stays, for raft counts on it; raft finds the conflict there and truncates it
-//     itself.
-//  3. Compaction up to the snapshot's index leaves the entry at that index. So rule 1 never answers for an entry that
-//     existed, and a replicator that reads while the log is compacted sends the true entry or none.
+//  1. If the log lacks the entry at the snapshot's index, a no-op of the snapshot's term is returned for it.
+//  2. In that case the log diverges from the snapshot's history. All entries up to the snapshot's index are deleted
+//     once the snapshot is complete; otherwise the node, as leader, could replicate them as if committed. Later entries
+//     stay, because raft relies on them. Raft finds the conflict there and truncates them itself.
+//  3. Compaction up to the snapshot's index keeps the entry at that index. Rule 1 therefore never replaces a real
+//     entry, and a replicator that reads during compaction gets the real entry or none.
 //
-// With them raft needs no monotonic store: IsMonotonic is false, and an append that leaves a gap deletes what is
-// older, so that the log below never has one. Safe for concurrent use; appends come from one goroutine.
+// With these rules raft needs no monotonic store. IsMonotonic returns false, and an append that would leave a gap
+// deletes all older entries, so the underlying log never has one. It is safe for concurrent use; appends come from one
+// goroutine.
 type snapshotLog struct {
 	raft.LogStore
-	batch uint64 // entries that compaction deletes at a time, so that appends need not wait for long; 0: no limit
+	batch uint64 // entries deleted per compaction step, to limit append latency; 0 = no limit
 
 	mu     sync.RWMutex
-	newest point
-	masked bool // rule 1 is in force at newest
+	newest position
+	masked bool // rule 1 applies at newest
 
 	deleting sync.Mutex // held for one step of a deletion, never while waiting for an append
 }
@@ -51,15 +51,15 @@ func (l *snapshotLog) GetLog(index uint64, log *raft.Log) error {
 	return err
 }
 
-// IsMonotonic implements raft.MonotonicLogStore. False whatever the store below: raft treats a monotonic store in a way
-// that contradicts the rules above.
+// IsMonotonic implements raft.MonotonicLogStore. It always returns false, because raft's handling of monotonic stores
+// contradicts the rules above.
 func (l *snapshotLog) IsMonotonic() bool { return false }
 
 // StoreLog implements raft.LogStore.
 func (l *snapshotLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs implements raft.LogStore. The entries become the end of the log: what stands at or after the first of them
-// goes, and if they do not follow the last one, all that is older goes.
+// StoreLogs implements raft.LogStore. The entries become the end of the log. Existing entries from their first index on
+// are deleted. If they would leave a gap, all older entries are deleted.
 func (l *snapshotLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -82,10 +82,10 @@ func (l *snapshotLog) StoreLogs(logs []*raft.Log) error {
 	return l.LogStore.StoreLogs(logs)
 }
 
-// DeleteRange implements raft.LogStore. The range is inclusive and must reach an end of the log; beyond the ends it is
-// cut.
+// DeleteRange implements raft.LogStore. The range is inclusive, must include one end of the log, and is clamped to the
+// log's bounds.
 func (l *snapshotLog) DeleteRange(first, last uint64) error {
-	if p := l.point(); last == p.index {
+	if p := l.snapshotPos(); last == p.index {
 		var kept raft.Log
 		if err := l.LogStore.GetLog(p.index, &kept); err == nil && kept.Term == p.term {
 			last-- // rule 3
@@ -129,9 +129,9 @@ func (l *snapshotLog) deleteStep(first, last uint64) (done bool, err error) {
 	return true, l.LogStore.DeleteRange(first, last)
 }
 
-// adopt makes the log agree with a snapshot that is complete on disk. Called for each one that is finished, and at
-// start for the newest there is, which repeats what a crash may have interrupted.
-func (l *snapshotLog) adopt(p point) error {
+// adopt makes the log consistent with a snapshot that is complete on disk. It is called for each finished snapshot, and
+// at start for the latest one, to redo work that a crash interrupted.
+func (l *snapshotLog) adopt(p position) error {
 	var log raft.Log
 	err := l.LogStore.GetLog(p.index, &log)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
@@ -143,8 +143,8 @@ func (l *snapshotLog) adopt(p point) error {
 		l.mu.Unlock()
 		return nil
 	}
-	// Index 1 is never masked: raft reads it without having read the entry before it. It needs no mask, for it is the
-	// first configuration, the same on all members.
+	// Index 1 is never masked, because raft reads it without reading its predecessor. It needs no mask: it is the initial
+	// configuration, which is the same on all members.
 	l.newest, l.masked = p, !known && p.index > 1
 	l.mu.Unlock()
 	if known {
@@ -153,14 +153,14 @@ func (l *snapshotLog) adopt(p point) error {
 	return l.delete(0, p.index) // rule 2
 }
 
-// point is the place of the newest snapshot.
-func (l *snapshotLog) point() point {
+// snapshotPos returns the position of the latest snapshot.
+func (l *snapshotLog) snapshotPos() position {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.newest
 }
 
-// bounds are the first and last index of a log, zeroes when it is empty.
+// bounds returns the first and last index of a log, or zeros if it is empty.
 func bounds(log raft.LogStore) (first, last uint64, err error) {
 	if first, err = log.FirstIndex(); err != nil {
 		return 0, 0, fmt.Errorf("read first index: %w", err)

@@ -9,14 +9,14 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
 
-// wantEntry checks what the log says of an index; term 0: there is no entry.
+// wantEntry checks the entry at index. Term 0 means that there is none.
 func wantEntry(t *testing.T, s *storage.Storage, index, term uint64, kind raft.LogType) {
 	t.Helper()
 	var log raft.Log
 	err := s.Log().GetLog(index, &log)
 	switch {
 	case term == 0:
-		if err != raft.ErrLogNotFound { // raft compares so
+		if err != raft.ErrLogNotFound { // raft compares with ==
 			t.Errorf("entry %d: %+v, %v, want ErrLogNotFound", index, log, err)
 		}
 	case err != nil || log.Index != index || log.Term != term || log.Type != kind:
@@ -31,7 +31,7 @@ func wantBounds(t *testing.T, s *storage.Storage, first, last uint64) {
 	}
 }
 
-// Both times: as the node goes on, and after a restart.
+// nowAndReopened runs check before and after a restart.
 func nowAndReopened(t *testing.T, cfg storage.Config, s *storage.Storage, check func(*storage.Storage)) {
 	t.Helper()
 	check(s)
@@ -41,8 +41,8 @@ func nowAndReopened(t *testing.T, cfg storage.Config, s *storage.Storage, check 
 	closeStore(t, s)
 }
 
-// Rules 1 and 2: the log is not the history that led to the snapshot.
-func TestSnapshotReplacesADivergentLog(t *testing.T) {
+// Rules 1 and 2: the log diverges from the snapshot's history.
+func TestSnapshotLog_ReplacesDivergentLog(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		cfg := config(t, kind)
@@ -60,8 +60,8 @@ func TestSnapshotReplacesADivergentLog(t *testing.T) {
 	})
 }
 
-// What a crash between the end of the snapshot and the end of the deletion leaves is finished at the next start.
-func TestDivergentLogIsReplacedAfterACrash(t *testing.T) {
+// A deletion that a crash interrupted after the snapshot completed is finished at the next start.
+func TestSnapshotLog_FinishesDeletionAfterCrash(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		s, disk, _, cfg := onBadDisk(t, kind)
@@ -86,7 +86,7 @@ func TestDivergentLogIsReplacedAfterACrash(t *testing.T) {
 	})
 }
 
-func TestSnapshotBeyondTheLog(t *testing.T) {
+func TestSnapshotLog_SnapshotBeyondLog(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		cfg := config(t, kind)
@@ -94,7 +94,7 @@ func TestSnapshotBeyondTheLog(t *testing.T) {
 		store(t, s, entries(1, 10, 1))
 		snapshot(t, s, 100, 2)
 		wantBounds(t, s, 0, 0)
-		if err := s.Log().DeleteRange(0, 8); err != nil { // raft compacts the log that it believes in
+		if err := s.Log().DeleteRange(0, 8); err != nil { // raft compacts the range it believes exists
 			t.Errorf("delete from the empty log: %v", err)
 		}
 		store(t, s, entries(101, 105, 2))
@@ -106,8 +106,8 @@ func TestSnapshotBeyondTheLog(t *testing.T) {
 	})
 }
 
-// Rule 3: compaction leaves the entry that the snapshot ends with, so that nothing is ever made up in its place.
-func TestCompactionLeavesTheSnapshotsEntry(t *testing.T) {
+// Rule 3: compaction keeps the snapshot's last entry, so it is never replaced by a no-op.
+func TestSnapshotLog_CompactionKeepsSnapshotEntry(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		cfg := config(t, kind)
@@ -135,7 +135,7 @@ func TestCompactionLeavesTheSnapshotsEntry(t *testing.T) {
 	})
 }
 
-func TestFirstEntryIsNeverMadeUp(t *testing.T) {
+func TestSnapshotLog_NeverMasksFirstEntry(t *testing.T) {
 	t.Parallel()
 	s := open(t, config(t, storage.LogStoreBoltDB))
 	defer closeStore(t, s)
@@ -143,14 +143,14 @@ func TestFirstEntryIsNeverMadeUp(t *testing.T) {
 	wantEntry(t, s, 1, 0, 0)
 }
 
-// Raft is told that the log takes gaps (see snapshotLog.IsMonotonic); below there are none.
-func TestGapDropsWhatIsOlder(t *testing.T) {
+// Raft may leave gaps (see snapshotLog.IsMonotonic), but the underlying log has none.
+func TestSnapshotLog_GapDropsOlderEntries(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		s := open(t, config(t, kind))
 		defer closeStore(t, s)
 		if m, ok := s.Log().(raft.MonotonicLogStore); ok && m.IsMonotonic() {
-			t.Error("the log says that it is monotonic")
+			t.Error("IsMonotonic = true")
 		}
 		store(t, s, entries(1, 10, 1))
 		snapshot(t, s, 10, 1) // even the entry that compaction would leave
@@ -164,7 +164,7 @@ func TestGapDropsWhatIsOlder(t *testing.T) {
 	})
 }
 
-func TestDeleteInTheMiddleIsRefused(t *testing.T) {
+func TestSnapshotLog_RejectsDeleteInMiddle(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		s := open(t, config(t, kind))
@@ -174,12 +174,12 @@ func TestDeleteInTheMiddleIsRefused(t *testing.T) {
 			t.Error("a gap was made")
 		}
 		wantBounds(t, s, 1, 10)
-		store(t, s, entries(11, 12, 1)) // and it was no failure of the disk
+		store(t, s, entries(11, 12, 1)) // and the error was not fatal
 	})
 }
 
 // Compaction is done in steps, so that appends get in between.
-func TestLongCompaction(t *testing.T) {
+func TestSnapshotLog_CompactsInSteps(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		cfg := config(t, kind)

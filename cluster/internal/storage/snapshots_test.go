@@ -16,14 +16,14 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
 
-// unfinished are the snapshots that were begun and neither completed nor removed.
+// unfinished returns the snapshots that were started but neither completed nor removed.
 func unfinished(t *testing.T, dir string) (names []string) {
 	t.Helper()
-	folders, err := os.ReadDir(filepath.Join(dir, "snapshots"))
+	dirs, err := os.ReadDir(filepath.Join(dir, "snapshots"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range folders {
+	for _, f := range dirs {
 		if strings.HasSuffix(f.Name(), ".tmp") {
 			names = append(names, f.Name())
 		}
@@ -43,8 +43,9 @@ func listed(t *testing.T, s *storage.Storage) (indexes []uint64) {
 	return indexes
 }
 
-// A full disk costs a snapshot, not the node: the next attempt is a new file. What was written is removed at once.
-func TestFullDiskCostsTheSnapshotAlone(t *testing.T) {
+// A full disk fails the snapshot but not the node. The partial file is removed immediately, and the next attempt uses a
+// new one.
+func TestSnapshots_FullDiskIsNotFatal(t *testing.T) {
 	t.Parallel()
 	for name, op := range map[string]storage.Op{"while writing": storage.OpSnapshotWrite,
 		"at the end": storage.OpSnapshotSync} {
@@ -58,7 +59,7 @@ func TestFullDiskCostsTheSnapshotAlone(t *testing.T) {
 			if err == nil {
 				err = sink.Close()
 				if again := sink.Close(); !errors.Is(again, syscall.ENOSPC) {
-					t.Errorf("the second close says %v", again)
+					t.Errorf("second Close = %v", again)
 				}
 			}
 			if !errors.Is(err, syscall.ENOSPC) {
@@ -84,7 +85,7 @@ func TestFullDiskCostsTheSnapshotAlone(t *testing.T) {
 	}
 }
 
-func TestFailedBeginLeavesNothing(t *testing.T) {
+func TestSnapshots_FailedCreateLeavesNoFiles(t *testing.T) {
 	t.Parallel()
 	s, disk, fatal, cfg := onBadDisk(t, storage.LogStoreBoltDB)
 	defer closeStore(t, s)
@@ -106,10 +107,10 @@ func TestFailedBeginLeavesNothing(t *testing.T) {
 	}
 }
 
-// A hang is fatal for snapshots too: nobody can retry what does not end.
-func TestHungSnapshotEndsTheNode(t *testing.T) {
+// A hang is fatal for snapshots too, because it cannot be retried.
+func TestSnapshots_HangIsFatal(t *testing.T) {
 	t.Parallel()
-	for op, patience := range map[storage.Op]time.Duration{
+	for op, timeout := range map[storage.Op]time.Duration{
 		storage.OpSnapshotWrite: 10 * time.Second,
 		storage.OpSnapshotSync:  time.Minute,
 	} {
@@ -125,7 +126,7 @@ func TestHungSnapshotEndsTheNode(t *testing.T) {
 					_, err := sink.Write([]byte("state"))
 					done <- errors.Join(err, sink.Close())
 				}()
-				time.Sleep(patience - time.Millisecond)
+				time.Sleep(timeout - time.Millisecond)
 				if got := fatal.all(); len(got) != 0 {
 					t.Errorf("fatal too early: %v", got)
 				}
@@ -137,15 +138,15 @@ func TestHungSnapshotEndsTheNode(t *testing.T) {
 				if err := <-done; !errors.Is(err, storage.ErrFailed) {
 					t.Errorf("the snapshot that was given up: %v", err)
 				}
-				refusesEverything(t, s, disk)
+				wantAllWritesRejected(t, s, disk)
 				_ = s.Close()
 			})
 		})
 	}
 }
 
-// hashicorp/raft#248: a snapshot of the node's own ends after a newer one has been received.
-func TestOlderSnapshotNeverBecomesTheNewest(t *testing.T) {
+// hashicorp/raft#248: a local snapshot finishes after a newer one has been received.
+func TestSnapshots_RejectsOlderSnapshot(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)
 	s := open(t, cfg)
@@ -158,7 +159,7 @@ func TestOlderSnapshotNeverBecomesTheNewest(t *testing.T) {
 	if _, err := s.Snapshots().Create(1, 99, 2, raft.Configuration{}, 1, nil); !errors.Is(err, storage.ErrOlderSnapshot) {
 		t.Errorf("create: %v, want ErrOlderSnapshot", err)
 	}
-	snapshot(t, s, 100, 2) // the same again is what a leader sends that has missed the answer
+	snapshot(t, s, 100, 2) // a leader that missed the response resends the same snapshot
 	if got := s.Stats().LastSnapshot.Index; got != 100 {
 		t.Errorf("newest snapshot %d, want 100", got)
 	}
@@ -168,7 +169,7 @@ func TestOlderSnapshotNeverBecomesTheNewest(t *testing.T) {
 	closeStore(t, s)
 }
 
-func TestCrashInTheMiddleOfASnapshot(t *testing.T) {
+func TestSnapshots_CrashDuringWrite(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)
 	s := open(t, cfg)
@@ -191,7 +192,7 @@ func TestCrashInTheMiddleOfASnapshot(t *testing.T) {
 	}
 }
 
-func TestSnapshotsAreRetained(t *testing.T) {
+func TestSnapshots_Retention(t *testing.T) {
 	t.Parallel()
 	s := open(t, config(t, storage.LogStoreBoltDB))
 	defer closeStore(t, s)

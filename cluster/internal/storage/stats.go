@@ -7,15 +7,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Stats is what the store has done since it was opened.
+// Stats holds the store's statistics since Open.
 type Stats struct {
-	// Append is how long appends to the log took, from the call to the durable write.
+	// Append is the latency of log appends, from the call until the write is durable.
 	Append Latency
 	// AppendedEntries and AppendedBytes count entries and their payload; one append has one or many entries.
 	AppendedEntries, AppendedBytes uint64
-	// LastSnapshot is the newest snapshot, written here or received; the zero value: none.
+	// LastSnapshot is the latest snapshot, written locally or received. It is zero if there is none.
 	LastSnapshot SnapshotStats
-	// Failure is why the store takes no more writes; nil while it works.
+	// Failure is the error that stopped all writes, or nil.
 	Failure error
 }
 
@@ -31,7 +31,7 @@ type Latency struct {
 type SnapshotStats struct {
 	Index, Term uint64
 	Bytes       int64
-	At          time.Time // when it was begun, UTC
+	At          time.Time // start time, UTC
 }
 
 // recorder gathers Stats. Safe for concurrent use.

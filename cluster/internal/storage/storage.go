@@ -1,6 +1,5 @@
-// Package storage keeps what a Raft node must not lose: log, term and vote, snapshots. It is hashicorp's stores under
-// decorators that give what those lack; DESIGN.md says which known bug each one is for. It knows nothing of the
-// cluster.
+// Package storage persists a Raft node's log, term, vote and snapshots. It wraps HashiCorp's stores in decorators that
+// work around known bugs, which DESIGN.md lists. It knows nothing of the cluster.
 package storage
 
 import (
@@ -11,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Storage is one node's data folder, open. Safe for concurrent use. It must outlive the raft.Raft that uses it.
+// Storage is a node's open data directory. It is safe for concurrent use and must outlive the raft.Raft that uses it.
 type Storage struct {
 	disk      *disk
 	backends  *backends
@@ -22,8 +21,8 @@ type Storage struct {
 	stats     *recorder
 }
 
-// Open opens a data folder, and makes it if there is none. It may take seconds: it recovers the log and waits a little
-// for another process to let go. See ErrInUse, ErrOtherLog and ErrBrokenVote for what an operator has to decide.
+// Open opens a data directory, creating it if necessary. It may take seconds, to recover the log and to wait for
+// another process to release the directory. ErrInUse, ErrLogKindMismatch and ErrCorruptVote require operator action.
 func Open(cfg Config) (*Storage, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -51,8 +50,7 @@ func Open(cfg Config) (*Storage, error) {
 	return s, nil
 }
 
-// assemble puts the decorators around the stores. From raft downwards: snapshotLog, cache, diskLog, encryptedLog,
-// library.
+// assemble wraps the stores in the decorators. From raft downward: snapshotLog, cache, diskLog, encryptedLog, library.
 func assemble(cfg Config, below *backends) (*Storage, error) {
 	s := &Storage{backends: below, disk: newDisk(cfg.WriteTimeout, cfg.Fatal, cfg.Faults), trigger: newTrigger(cfg)}
 	s.stats = &recorder{trigger: s.trigger}
@@ -73,44 +71,43 @@ func assemble(cfg Config, below *backends) (*Storage, error) {
 	return s, syncDir(cfg.Dir)
 }
 
-// Log is raft's log.
+// Log returns raft's log store.
 func (s *Storage) Log() raft.LogStore { return s.log }
 
-// Stable is raft's store of term and vote.
+// Stable returns raft's store for the term and vote.
 func (s *Storage) Stable() raft.StableStore { return s.stable }
 
-// Snapshots is raft's store of snapshots.
+// Snapshots returns raft's snapshot store.
 func (s *Storage) Snapshots() raft.SnapshotStore { return s.snapshots }
 
-// Trigger says when to snapshot.
+// Trigger returns the snapshot trigger.
 func (s *Storage) Trigger() *Trigger { return s.trigger }
 
-// Stats is what the store has done so far; each call begins a new maximum.
+// Stats returns the store's statistics. Each call resets the maximum latency.
 func (s *Storage) Stats() Stats {
 	stats := s.stats.read()
-	stats.Failure = s.disk.verdict()
+	stats.Failure = s.disk.failureErr()
 	return stats
 }
 
-// Waiting returns the write of the log or of the vote that has waited longest for the disk; false if none waits. It
-// never blocks.
-func (s *Storage) Waiting() (Wait, bool) { return s.disk.oldest() }
+// OldestPendingWrite returns the oldest unfinished log or vote write, or false if there is none. It never blocks.
+func (s *Storage) OldestPendingWrite() (PendingWrite, bool) { return s.disk.oldest() }
 
-// Close waits for the writes under way, at most for the write timeout, and closes the files. Call it after raft has
-// shut down. After a failure it returns ErrFailed, and the files are closed when the disk lets go of them, if ever.
+// Close waits up to the write timeout for pending writes and closes the files. Call it after raft has shut down. After
+// a failure it returns ErrFailed, and the files are closed when the pending writes return, if ever.
 func (s *Storage) Close() error {
 	idle := s.disk.close()
 	timer := time.NewTimer(s.disk.timeout)
 	defer timer.Stop()
 	select {
 	case <-idle:
-		return errors.Join(s.disk.verdict(), s.backends.Close())
+		return errors.Join(s.disk.failureErr(), s.backends.Close())
 	case <-s.disk.failed:
 	case <-timer.C:
 	}
 	go func() {
 		<-idle
-		_ = s.backends.Close() // nobody is left to be told
+		_ = s.backends.Close() // Close has already returned
 	}()
-	return fmt.Errorf("close storage: %w", errors.Join(ErrFailed, s.disk.verdict()))
+	return fmt.Errorf("close storage: %w", errors.Join(ErrFailed, s.disk.failureErr()))
 }

@@ -15,7 +15,7 @@ import (
 // kinds are the log stores that every test of the log runs on.
 var kinds = []string{storage.LogStoreBoltDB, storage.LogStoreWAL}
 
-// eachKind runs a test once a kind of log store.
+// eachKind runs a test once per kind of log store.
 func eachKind(t *testing.T, test func(t *testing.T, kind string)) {
 	t.Helper()
 	for _, kind := range kinds {
@@ -26,7 +26,7 @@ func eachKind(t *testing.T, test func(t *testing.T, kind string)) {
 	}
 }
 
-// config is a data folder whose disk must not fail, however slow the machine's is.
+// config returns a configuration whose writes do not time out, however slow the machine is.
 func config(t *testing.T, kind string) storage.Config {
 	return storage.Config{
 		WriteTimeout: 10 * time.Minute,
@@ -104,7 +104,7 @@ func bounds(t *testing.T, log raft.LogStore) (first, last uint64) {
 	return first, last
 }
 
-func TestReopenKeepsEverything(t *testing.T) {
+func TestOpen_KeepsDataAcrossRestart(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		cfg := config(t, kind)
@@ -134,7 +134,7 @@ func TestReopenKeepsEverything(t *testing.T) {
 	})
 }
 
-func TestOneProcessAFolder(t *testing.T) {
+func TestOpen_LocksDirectory(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)
 	s := open(t, cfg)
@@ -144,7 +144,7 @@ func TestOneProcessAFolder(t *testing.T) {
 	}
 }
 
-func TestLogOfTheOtherKindIsRefused(t *testing.T) {
+func TestOpen_RejectsLogKindMismatch(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		cfg := config(t, kind)
@@ -154,22 +154,22 @@ func TestLogOfTheOtherKindIsRefused(t *testing.T) {
 			other.LogStore = kinds[1]
 		}
 		closeStore(t, open(t, cfg))
-		closeStore(t, open(t, other)) // nothing is written yet: the choice is still free
+		closeStore(t, open(t, other)) // the log is empty, so either kind works
 		s := open(t, cfg)
 		store(t, s, entries(1, 3, 1))
 		closeStore(t, s)
-		if _, err := storage.Open(other); !errors.Is(err, storage.ErrOtherLog) {
+		if _, err := storage.Open(other); !errors.Is(err, storage.ErrLogKindMismatch) {
 			t.Errorf("open as %s: %v, want ErrOtherLog", other.LogStore, err)
 		}
-		s = open(t, cfg) // and the refusal has harmed nothing
+		s = open(t, cfg) // the rejected Open changed nothing
 		defer closeStore(t, s)
 		if _, last := bounds(t, s.Log()); last != 3 {
-			t.Errorf("last index %d after the refusal, want 3", last)
+			t.Errorf("last index %d after the rejection, want 3", last)
 		}
 	})
 }
 
-func TestDataFolderIsPrivate(t *testing.T) {
+func TestOpen_DirectoryIsPrivate(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreWAL)
 	cfg.Dir = filepath.Join(cfg.Dir, "data")
@@ -185,11 +185,11 @@ func TestDataFolderIsPrivate(t *testing.T) {
 	}
 }
 
-func TestConfigIsChecked(t *testing.T) {
+func TestOpen_ValidatesConfig(t *testing.T) {
 	t.Parallel()
 	fatal := func(error) {}
 	for name, cfg := range map[string]storage.Config{
-		"no folder":         {Fatal: fatal},
+		"no directory":      {Fatal: fatal},
 		"no fatal":          {Dir: t.TempDir()},
 		"unknown log store": {Dir: t.TempDir(), Fatal: fatal, LogStore: "tape"},
 		"negative timeout":  {Dir: t.TempDir(), Fatal: fatal, WriteTimeout: -1},

@@ -7,61 +7,60 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Bounds of the trailing log, in entries: at least one full message of raft (MaxAppendEntries 64), at most what a
-// compaction of a second or two can delete.
+// Limits of the trailing log, in entries: at least one full raft request (MaxAppendEntries 64), at most what compaction
+// deletes in a second or two.
 const (
 	minTrailing = 64
 	maxTrailing = 1 << 20
 )
 
-// Trigger decides when to snapshot and how much log to keep, by bytes and commands: raft counts entries, and an entry
-// of a batch may hold one command or a thousand (raft.Config.SnapshotThreshold is to be set out of reach). Safe for
+// Trigger decides when to snapshot and how much log to keep, based on bytes and commands. Raft counts entries, but a
+// batched entry may hold one command or a thousand, so raft.Config.SnapshotThreshold should be disabled. It is safe for
 // concurrent use.
 type Trigger struct {
 	maxBytes, maxCommands, trailingBytes uint64
 
-	mu      sync.Mutex
-	since   mark   // growth of the log since the newest snapshot
-	newest  uint64 // bytes of the newest snapshot
-	average float64
+	mu            sync.Mutex
+	since         growth // growth of the log since the newest snapshot
+	snapshotBytes uint64 // size of the latest snapshot
+	average       float64
 }
 
-// mark is a count of what has been added to the log.
-type mark struct{ entries, bytes, commands uint64 }
+// growth counts what has been appended to the log.
+type growth struct{ entries, bytes, commands uint64 }
 
 func newTrigger(cfg Config) *Trigger {
 	return &Trigger{maxBytes: cfg.SnapshotBytes, maxCommands: cfg.SnapshotCommands, trailingBytes: cfg.TrailingBytes}
 }
 
-// AddCommands counts commands that were applied; whoever knows what an entry holds calls it.
+// AddCommands counts applied commands. The state machine calls it, since only it knows how many an entry holds.
 func (t *Trigger) AddCommands(n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.since.commands += uint64(n)
 }
 
-// ShouldSnapshot reports whether the log since the newest snapshot has reached Config.SnapshotBytes, or the size of
-// that snapshot where that is more: the state is not written more often than the log that it replaces, so snapshots
-// cost at most as much writing as the log does, however large the state. Config.SnapshotCommands grows in the same
-// proportion. It is cheap, to be polled; nothing happens until the caller asks raft for the snapshot.
+// ShouldSnapshot reports whether the log since the latest snapshot has reached Config.SnapshotBytes or that snapshot's
+// size, whichever is larger. Snapshots thus never cost more writing than the log, however large the state.
+// Config.SnapshotCommands scales in the same proportion. It is cheap enough to poll, and does not start a snapshot.
 func (t *Trigger) ShouldSnapshot() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	share := max(1, float64(t.newest)/float64(t.maxBytes))
+	share := max(1, float64(t.snapshotBytes)/float64(t.maxBytes))
 	return t.since.entries > 0 &&
 		(float64(t.since.bytes) >= share*float64(t.maxBytes) || float64(t.since.commands) >= share*float64(t.maxCommands))
 }
 
-// TrailingLogs is how many entries to keep behind a snapshot (raft.ReloadableConfig.TrailingLogs), so that they hold
-// about Config.TrailingBytes at the average size of recent entries. To be set before each snapshot.
+// TrailingLogs returns how many entries to retain before a snapshot (raft.ReloadableConfig.TrailingLogs), so that they
+// hold about Config.TrailingBytes at the recent average entry size. Apply it before each snapshot.
 func (t *Trigger) TrailingLogs() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return uint64(min(maxTrailing, max(minTrailing, float64(t.trailingBytes)/max(t.average, 1))))
 }
 
-// recent is over how many entries the average size is taken.
-const recent = 1024
+// averageWindow is the number of entries in the moving average of their size.
+const averageWindow = 1024
 
 func (t *Trigger) appended(entries, bytes int) {
 	if entries == 0 {
@@ -73,21 +72,21 @@ func (t *Trigger) appended(entries, bytes int) {
 	if t.average == 0 {
 		t.average = size
 	} else {
-		weight := min(1, float64(entries)/recent)
+		weight := min(1, float64(entries)/averageWindow)
 		t.average += weight * (size - t.average)
 	}
 	t.since.entries += uint64(entries)
 	t.since.bytes += uint64(bytes)
 }
 
-// recover counts the log behind the newest snapshot after a restart; it reads no more of it than needed for a decision.
+// recover counts the log after the latest snapshot at start. It stops reading once a snapshot is due.
 func (t *Trigger) recover(log *snapshotLog) error {
 	first, last, err := bounds(log)
 	if err != nil {
 		return err
 	}
 	var entry raft.Log
-	for index := max(first, log.point().index+1); index <= last && !t.ShouldSnapshot(); index++ {
+	for index := max(first, log.snapshotPos().index+1); index <= last && !t.ShouldSnapshot(); index++ {
 		if err := log.GetLog(index, &entry); err != nil {
 			return fmt.Errorf("read log entry %d: %w", index, err)
 		}
@@ -96,18 +95,18 @@ func (t *Trigger) recover(log *snapshotLog) error {
 	return nil
 }
 
-// mark is the growth so far; a snapshot begun now covers it.
-func (t *Trigger) mark() mark {
+// currentGrowth returns the growth so far, which a snapshot started now would cover.
+func (t *Trigger) currentGrowth() growth {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.since
 }
 
-// snapshotTaken leaves what was added while the snapshot, of so many bytes, was written.
-func (t *Trigger) snapshotTaken(covered mark, size uint64) {
+// snapshotTaken subtracts the growth that a snapshot covers and records its size.
+func (t *Trigger) snapshotTaken(covered growth, size uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.newest = size
+	t.snapshotBytes = size
 	t.since.entries -= min(t.since.entries, covered.entries)
 	t.since.bytes -= min(t.since.bytes, covered.bytes)
 	t.since.commands -= min(t.since.commands, covered.commands)

@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
 
-// sized stores entries of so many bytes each.
+// sized stores entries of the given size.
 func sized(t *testing.T, s *storage.Storage, first, last uint64, size int) {
 	t.Helper()
 	logs := entries(first, last, 1)
@@ -17,7 +17,7 @@ func sized(t *testing.T, s *storage.Storage, first, last uint64, size int) {
 	store(t, s, logs)
 }
 
-func TestSnapshotIsDueByBytes(t *testing.T) {
+func TestTrigger_DueByBytes(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		cfg := config(t, kind)
@@ -53,8 +53,8 @@ func TestSnapshotIsDueByBytes(t *testing.T) {
 	})
 }
 
-// A large state is not written again for every little growth of the log, also after a restart.
-func TestSnapshotIsDueInProportionToTheState(t *testing.T) {
+// A large state is not rewritten for every small growth of the log, even after a restart.
+func TestTrigger_ScalesWithSnapshotSize(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)
 	cfg.SnapshotBytes = 1000
@@ -84,7 +84,7 @@ func TestSnapshotIsDueInProportionToTheState(t *testing.T) {
 	}
 }
 
-func TestFailedSnapshotStaysDue(t *testing.T) {
+func TestTrigger_FailedSnapshotStaysDue(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)
 	cfg.SnapshotBytes = 1000
@@ -99,7 +99,7 @@ func TestFailedSnapshotStaysDue(t *testing.T) {
 	}
 }
 
-func TestSnapshotIsDueByCommands(t *testing.T) {
+func TestTrigger_DueByCommands(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)
 	cfg.SnapshotCommands = 1000
@@ -125,7 +125,7 @@ func TestSnapshotIsDueByCommands(t *testing.T) {
 	}
 }
 
-func TestTrailingLogsAreBoundedInBytes(t *testing.T) {
+func TestTrailingLogs_LimitedInBytes(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)
 	cfg.TrailingBytes = 1 << 20
@@ -135,7 +135,7 @@ func TestTrailingLogsAreBoundedInBytes(t *testing.T) {
 	if got := s.Trigger().TrailingLogs(); got < 10_000 || got > 10_600 {
 		t.Errorf("%d entries of 100 bytes for 1 MiB", got)
 	}
-	sized(t, s, 2001, 4000, 1000) // larger entries: fewer of them, soon
+	sized(t, s, 2001, 4000, 1000) // larger entries quickly lower the count
 	if got := s.Trigger().TrailingLogs(); got < 1000 || got > 1100 {
 		t.Errorf("%d entries of 1,000 bytes for 1 MiB", got)
 	}
@@ -145,7 +145,7 @@ func TestTrailingLogsAreBoundedInBytes(t *testing.T) {
 	}
 }
 
-func TestTrailingLogsOfAnEmptyLog(t *testing.T) {
+func TestTrailingLogs_EmptyLog(t *testing.T) {
 	t.Parallel()
 	s := open(t, config(t, storage.LogStoreBoltDB))
 	defer closeStore(t, s)

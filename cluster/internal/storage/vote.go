@@ -18,33 +18,34 @@ const (
 	keyLastVoteCand = "LastVoteCand"
 )
 
-// keyElection is where all three live here, as one value.
+// keyElection stores all three as one value.
 const keyElection = "hydrastore/election"
 
-// ErrBrokenVote: the stored term and vote cannot be read back. The node must not take part in elections with this data.
-var ErrBrokenVote = errors.New(
-	"the record of term and vote is damaged; this node may have voted and no longer knows: " +
-		"move the data folder away and let the node join again as a new member",
+// ErrCorruptVote means that the stored term and vote are unreadable. The node must not take part in elections with this
+// data.
+var ErrCorruptVote = errors.New(
+	"the term and vote record is corrupt, so this node may have lost a vote it cast: move the data directory away and " +
+		"let the node rejoin as a new member",
 )
 
-// election is what a node must never forget: the newest term it knows and the vote that it cast last.
+// election is a node's persistent election state: its current term and its last vote.
 type election struct {
 	term      uint64
 	voteTerm  uint64
 	candidate []byte // nil: no vote yet
 }
 
-// votes is a raft.StableStore that keeps term and vote in one atomic record (hashicorp/raft#661). Raft writes a vote in
-// two steps, term first, candidate second. A crash in between leaves the new term with the old candidate, and after the
-// restart raft takes that for a vote already given to the old candidate in the new term and grants it again, even if
-// the candidate's log is behind. Here the term of a vote waits in memory for its candidate; both, with the current
-// term, are one write. Other keys pass through. Safe for concurrent use.
+// votes is a raft.StableStore that stores the term and vote in one atomic record (hashicorp/raft#661). Raft writes a
+// vote in two steps, first the term and then the candidate. A crash in between pairs the new term with the old
+// candidate. After a restart, raft treats that as a vote already cast and grants it again, even if the candidate's log
+// is behind. Here the vote's term is held in memory until the candidate arrives, and both are written together with the
+// current term. Other keys pass through. It is safe for concurrent use.
 type votes struct {
 	raft.StableStore // other keys; every write goes through a disk
 
 	mu       sync.Mutex
-	saved    election // what the disk holds
-	voteTerm uint64   // told by raft, waiting for its candidate; 0: none
+	saved    election // the record on disk
+	voteTerm uint64   // set by raft, waiting for its candidate; 0 = none
 }
 
 // openVotes reads the record from store.
@@ -71,7 +72,7 @@ func (v *votes) SetUint64(key []byte, value uint64) error {
 			return nil
 		}
 		if value < v.saved.term {
-			return fmt.Errorf("save term %d: the term is %d already and never goes back", value, v.saved.term)
+			return fmt.Errorf("save term %d: the term is already %d and must not decrease", value, v.saved.term)
 		}
 		next := v.saved
 		next.term = value
@@ -83,7 +84,7 @@ func (v *votes) SetUint64(key []byte, value uint64) error {
 	return v.StableStore.SetUint64(key, value)
 }
 
-// Set implements raft.StableStore. A vote once saved is never exchanged for another one of the same term.
+// Set implements raft.StableStore. A saved vote is never replaced by another of the same term.
 func (v *votes) Set(key, value []byte) error {
 	if string(key) != keyLastVoteCand {
 		return v.StableStore.Set(key, value)
@@ -92,12 +93,12 @@ func (v *votes) Set(key, value []byte) error {
 	defer v.mu.Unlock()
 	next := election{term: v.saved.term, voteTerm: v.voteTerm, candidate: bytes.Clone(value)}
 	if next.voteTerm == 0 {
-		return errors.New("save vote: the candidate came without a term")
+		return errors.New("save vote: the candidate has no term")
 	}
 	v.voteTerm = 0
 	if next.voteTerm < v.saved.voteTerm ||
 		next.voteTerm == v.saved.voteTerm && !bytes.Equal(next.candidate, v.saved.candidate) {
-		return fmt.Errorf("save vote: a vote in term %d has been given already", v.saved.voteTerm)
+		return fmt.Errorf("save vote: already voted in term %d", v.saved.voteTerm)
 	}
 	next.term = max(next.term, next.voteTerm)
 	return v.save(next)
@@ -143,7 +144,7 @@ func (v *votes) Get(key []byte) ([]byte, error) {
 	return value, err
 }
 
-// The record: version, term, vote's term, candidate, CRC-32C of what stands before.
+// The record is: version, term, vote term, candidate, CRC-32C of the preceding bytes.
 const (
 	electionVersion = 1
 	electionHead    = 1 + 8 + 8
@@ -160,11 +161,11 @@ func (e election) encode() []byte {
 
 func decodeElection(b []byte) (election, error) {
 	if len(b) < electionHead+4 {
-		return election{}, ErrBrokenVote
+		return election{}, ErrCorruptVote
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if body[0] != electionVersion || crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)) != sum {
-		return election{}, ErrBrokenVote
+		return election{}, ErrCorruptVote
 	}
 	e := election{term: binary.BigEndian.Uint64(body[1:]), voteTerm: binary.BigEndian.Uint64(body[9:])}
 	if e.voteTerm > 0 {
@@ -173,6 +174,6 @@ func decodeElection(b []byte) (election, error) {
 	return e, nil
 }
 
-// isNotFound: raft-boltdb has an error of its own for an absent key, raft compares its text, the interface promises
-// neither.
+// isNotFound reports whether err means a missing key. Like raft, it compares the error text, because the interface
+// defines no such error.
 func isNotFound(err error) bool { return err != nil && err.Error() == "not found" }

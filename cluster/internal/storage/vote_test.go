@@ -23,7 +23,7 @@ var (
 	lastVoteCand = []byte("LastVoteCand")
 )
 
-// voter is how these tests see a stable store, with and without the guard.
+// voter is a stable store under test, with or without the guard.
 type voter struct {
 	name   string
 	atomic bool // the guarded one
@@ -46,7 +46,7 @@ var voters = []voter{
 	}},
 }
 
-// election is what raft reads when it is asked for a vote.
+// election is the state that raft reads on a vote request.
 type election struct {
 	term, voteTerm uint64
 	candidate      string
@@ -95,7 +95,7 @@ var twoVotes = []struct {
 }
 
 // hashicorp/raft#661: a crash between the two writes of a vote must not leave the new term with the old candidate.
-func TestCrashNeverMixesTwoVotes(t *testing.T) {
+func TestVotes_AtomicAcrossCrash(t *testing.T) {
 	t.Parallel()
 	for _, v := range voters {
 		t.Run(v.name, func(t *testing.T) {
@@ -131,7 +131,7 @@ func TestCrashNeverMixesTwoVotes(t *testing.T) {
 	}
 }
 
-// crash is a copy of a data folder as a sudden end of the process leaves it.
+// crash copies a data directory as a process crash would leave it.
 func crash(t *testing.T, dir string) string {
 	t.Helper()
 	copied := t.TempDir()
@@ -145,9 +145,8 @@ func crash(t *testing.T, dir string) string {
 	return copied
 }
 
-// What follows from it: raft takes the old candidate's request for one it has granted before and does not look at its
-// log.
-func TestCandidateWithAnOldLogGetsNoVoteAfterACrash(t *testing.T) {
+// Without the guard, raft treats the old candidate's request as already granted and does not check its log.
+func TestVotes_StaleCandidateRejectedAfterCrash(t *testing.T) {
 	t.Parallel()
 	for _, v := range voters {
 		t.Run(v.name, func(t *testing.T) {
@@ -162,15 +161,15 @@ func TestCandidateWithAnOldLogGetsNoVoteAfterACrash(t *testing.T) {
 			}
 			closeIt()
 			s, closeIt = v.open(t, dir)
-			if granted := askForVote(t, s); granted == v.atomic {
+			if granted := requestVote(t, s); granted == v.atomic {
 				t.Errorf("vote for the candidate whose log is behind: %v", granted)
 			}
 		})
 	}
 }
 
-// askForVote asks a node with log entries up to term 4 for a vote for a, whose log is empty, in term 5.
-func askForVote(t *testing.T, stable raft.StableStore) bool {
+// requestVote requests a vote in term 5 for a, whose log is empty, from a node with entries up to term 4.
+func requestVote(t *testing.T, stable raft.StableStore) bool {
 	t.Helper()
 	log := raft.NewInmemStore()
 	servers := raft.Configuration{
@@ -180,13 +179,13 @@ func askForVote(t *testing.T, stable raft.StableStore) bool {
 	if err := log.StoreLogs(append([]*raft.Log{first}, entries(2, 9, 4)...)); err != nil {
 		t.Fatal(err)
 	}
-	_, asker := raft.NewInmemTransportWithTimeout("a", 10*time.Second)
-	_, asked := raft.NewInmemTransport("c")
-	asker.Connect("c", asked)
+	_, candidate := raft.NewInmemTransportWithTimeout("a", 10*time.Second)
+	_, request := raft.NewInmemTransport("c")
+	candidate.Connect("c", request)
 	cfg := raft.DefaultConfig()
 	cfg.LocalID, cfg.Logger = "c", hclog.NewNullLogger()
 	cfg.HeartbeatTimeout, cfg.ElectionTimeout = time.Hour, time.Hour
-	node, err := raft.NewRaft(cfg, &counter{}, log, stable, raft.NewDiscardSnapshotStore(), asked)
+	node, err := raft.NewRaft(cfg, &counter{}, log, stable, raft.NewDiscardSnapshotStore(), request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -200,13 +199,13 @@ func askForVote(t *testing.T, stable raft.StableStore) bool {
 		Term:      5, Candidate: []byte("a"),
 	}
 	var resp raft.RequestVoteResponse
-	if err := asker.RequestVote("c", "c", req, &resp); err != nil {
+	if err := candidate.RequestVote("c", "c", req, &resp); err != nil {
 		t.Fatal(err)
 	}
 	return resp.Granted
 }
 
-func TestVotesOnlyGoForward(t *testing.T) {
+func TestVotes_Monotonic(t *testing.T) {
 	t.Parallel()
 	s := open(t, config(t, storage.LogStoreBoltDB))
 	defer closeStore(t, s)
@@ -242,7 +241,7 @@ func TestVotesOnlyGoForward(t *testing.T) {
 	}
 }
 
-func TestDamagedVoteRecordStopsTheNode(t *testing.T) {
+func TestVotes_CorruptRecordFailsOpen(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, storage.LogStoreBoltDB)
 	s := open(t, cfg)
@@ -260,20 +259,20 @@ func TestDamagedVoteRecordStopsTheNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	damaged := map[string][]byte{"cut": record[:len(record)-1], "short": record[:3]}
+	corrupt := map[string][]byte{"cut": record[:len(record)-1], "short": record[:3]}
 	for i := range record {
 		flipped := bytes.Clone(record)
 		flipped[i] ^= 1
-		damaged[fmt.Sprintf("bit of byte %d", i)] = flipped
+		corrupt[fmt.Sprintf("bit of byte %d", i)] = flipped
 	}
-	for name, value := range damaged {
+	for name, value := range corrupt {
 		if err := raw.Set([]byte("hydrastore/election"), value); err != nil {
 			t.Fatal(err)
 		}
 		if err := raw.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if s, err := storage.Open(cfg); !errors.Is(err, storage.ErrBrokenVote) {
+		if s, err := storage.Open(cfg); !errors.Is(err, storage.ErrCorruptVote) {
 			t.Errorf("%s: opened with %v", name, err)
 			if err == nil {
 				closeStore(t, s)

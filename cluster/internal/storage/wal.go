@@ -5,9 +5,8 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 )
 
-// walLog is a raft-wal log that no longer answers for what has been deleted from its head: raft-wal v0.4.1 goes on
-// reading such entries from the segment that it appends to (state.go, getLog). What lies below a snapshot that replaced
-// the log must not be read again; see snapshotLog.
+// walLog is a raft-wal log that hides entries deleted from its head. raft-wal v0.4.1 still returns them from the tail
+// segment (state.go, getLog), but entries replaced by a snapshot must not be read again; see snapshotLog.
 type walLog struct{ *wal.WAL }
 
 // GetLog implements raft.LogStore.

@@ -14,13 +14,13 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// frameHeader is the length of what precedes an index block in a segment file of raft-wal (segment/format.go).
+// frameHeader is the size of the header before an index block in a raft-wal segment file (segment/format.go).
 const frameHeader = 8
 
-// repairWAL makes a log usable after a crash that left its last segment full. raft-wal v0.4.1 takes no further append
-// then ("segment is sealed"). A segment with all of its entries is closed, and the next one begun, exactly as raft-wal
-// does it. If the last append is incomplete, only its stray index block is erased. Both are one write, so that a crash
-// during the repair is repaired the next time. Nothing that was acknowledged is touched.
+// repairWAL repairs a log whose last segment was left sealed by a crash, after which raft-wal v0.4.1 rejects appends
+// ("segment is sealed"). If the segment is complete, it is rotated exactly as raft-wal would. If the last append is
+// incomplete, only its stray index block is erased. Either repair is a single write, so a crash during it is repaired
+// at the next start. Acknowledged entries are never touched.
 func repairWAL(dir string) (err error) {
 	if _, err := os.Stat(filepath.Join(dir, metadb.FileName)); errors.Is(err, os.ErrNotExist) {
 		return nil // a new log
@@ -35,29 +35,29 @@ func repairWAL(dir string) (err error) {
 	if !tail.SealTime.IsZero() {
 		return nil
 	}
-	sealed, whole, err := judgeTail(dir, tail)
+	sealed, complete, err := inspectTail(dir, tail)
 	if err != nil || !sealed.isSet {
 		return err
 	}
-	if !whole {
+	if !complete {
 		return eraseIndex(dir, tail, sealed.indexStart)
 	}
 	return meta.CommitState(rotate(state, sealed))
 }
 
-// sealing is how far a segment got before it was left.
-type sealing struct {
+// sealState describes whether and where a segment was sealed.
+type sealState struct {
 	isSet      bool
 	indexStart uint64
 	last       uint64
 }
 
-// judgeTail says whether the last segment is sealed, and whether its index block leads to all of its entries.
-func judgeTail(dir string, tail types.SegmentInfo) (s sealing, whole bool, err error) {
+// inspectTail reports whether the last segment is sealed, and whether its index block resolves all of its entries.
+func inspectTail(dir string, tail types.SegmentInfo) (s sealState, complete bool, err error) {
 	files := segment.NewFiler(dir, fs.New())
 	writer, err := files.RecoverTail(tail)
 	if errors.Is(err, os.ErrNotExist) {
-		return s, false, nil // raft-wal makes it
+		return s, false, nil // raft-wal creates it
 	}
 	if err != nil {
 		return s, false, err
@@ -82,7 +82,7 @@ func judgeTail(dir string, tail types.SegmentInfo) (s sealing, whole bool, err e
 	return s, true, nil
 }
 
-// sameEntry compares an entry found by the scan of the file with the one that the index block leads to.
+// sameEntry compares an entry found by scanning the file with the one that the index block points to.
 func sameEntry(scanned, indexed types.SegmentReader, index uint64) bool {
 	want, err := scanned.GetLog(index)
 	if err != nil {
@@ -97,8 +97,8 @@ func sameEntry(scanned, indexed types.SegmentReader, index uint64) bool {
 	return bytes.Equal(want.Bs, got.Bs)
 }
 
-// rotate is the state of the log with its last segment closed and the next one opened; see WAL.rotateSegmentLocked.
-func rotate(state types.PersistentState, sealed sealing) types.PersistentState {
+// rotate returns the log's state with its last segment sealed and the next one opened; see WAL.rotateSegmentLocked.
+func rotate(state types.PersistentState, sealed sealState) types.PersistentState {
 	now := time.Now()
 	tail := &state.Segments[len(state.Segments)-1]
 	tail.SealTime, tail.MaxIndex, tail.IndexStart = now, sealed.last, sealed.indexStart
@@ -114,8 +114,7 @@ func rotate(state types.PersistentState, sealed sealing) types.PersistentState {
 	return state
 }
 
-// eraseIndex takes away the header of an index block that belongs to no complete append, so that recovery ends before
-// it.
+// eraseIndex zeroes the header of an index block from an incomplete append, so that recovery stops before it.
 func eraseIndex(dir string, tail types.SegmentInfo, indexStart uint64) error {
 	path := filepath.Join(dir, segment.FileName(tail))
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -126,7 +125,7 @@ func eraseIndex(dir string, tail types.SegmentInfo, indexStart uint64) error {
 	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return fmt.Errorf("repair %s: %w", path, err)
 	}
-	again, _, err := judgeTail(dir, tail)
+	again, _, err := inspectTail(dir, tail)
 	if err == nil && again.isSet {
 		err = fmt.Errorf("repair %s: the segment is still sealed", path)
 	}

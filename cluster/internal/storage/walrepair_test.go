@@ -16,7 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 )
 
-// noRotation is where raft-wal keeps which segments there are, in a process that ends before it can start another one.
+// noRotation is a raft-wal metadata store that simulates a crash just before a segment rotation.
 type noRotation struct {
 	metadb.BoltMetaDB
 	segments int
@@ -29,8 +29,7 @@ func (m *noRotation) CommitState(state types.PersistentState) error {
 	return m.BoltMetaDB.CommitState(state)
 }
 
-// fillSegment leaves a folder as a process does that ends right after the append that has filled the first segment; it
-// returns the last index.
+// fillSegment simulates a crash right after the append that filled the first segment, and returns the last index.
 func fillSegment(t *testing.T, cfg storage.Config) (last uint64) {
 	t.Helper()
 	dir := filepath.Join(cfg.Dir, "wal")
@@ -67,7 +66,7 @@ func filler(first uint64) []*raft.Log {
 	return logs
 }
 
-// tear damages the last entry, as a power cut during its append does.
+// tear corrupts the last entry, like a power loss during its append.
 func tear(t *testing.T, dir string, last uint64) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "wal", "*.wal"))
@@ -85,7 +84,7 @@ func tear(t *testing.T, dir string, last uint64) {
 	}
 }
 
-func TestLogIsUsableAfterACrashThatLeftAFullSegment(t *testing.T) {
+func TestRepairWAL_SealedTailSegment(t *testing.T) {
 	t.Parallel()
 	for name, torn := range map[string]bool{"complete append": false, "torn append": true} {
 		t.Run(name, func(t *testing.T) {
@@ -98,7 +97,7 @@ func TestLogIsUsableAfterACrashThatLeftAFullSegment(t *testing.T) {
 			}
 			s := open(t, cfg)
 			wantBounds(t, s, 1, last)
-			for range 100 { // over the end of the next segment too
+			for range 100 { // past the end of the next segment too
 				store(t, s, filler(last+1))
 				last += 2
 			}

@@ -9,87 +9,87 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// silenceCheck is how often a message that waits for its follower looks whether anybody still needs it.
-const silenceCheck = 50 * time.Millisecond
+// waitPollInterval is how often a message that waits for its follower checks whether it is still needed.
+const waitPollInterval = 50 * time.Millisecond
 
 var (
-	errClosed     = errors.New("the transport is closed")
-	errNotNeeded  = errors.New("this node leads no more, or the follower was removed")
-	errAnswerOnly = errors.New("the follower answers again: send it the newest snapshot")
+	errClosed        = errors.New("the transport is closed")
+	errNotNeeded     = errors.New("this node is no longer the leader, or the follower was removed")
+	errStaleSnapshot = errors.New("the follower is reachable again: send it the latest snapshot")
 )
 
-// Replicates reports whether this node leads in term and has id as a follower. It is called by several goroutines at
-// once and must not block.
+// Replicates reports whether this node is the leader in term and id is its follower. It is called concurrently and must
+// not block.
 type Replicates func(id raft.ServerID, term uint64) bool
 
-// silences holds the followers that did not answer the last entries or snapshot.
+// unreachableSet holds the followers that did not respond to the last append or snapshot.
 //
-// After each failure raft waits longer before it tries again, up to 10.24 s (replicateTo, failureWait and
-// maxFailureScale). A follower that comes back would get no entries for so long. So the next message to a silent
-// follower waits here for any answer of that follower, which heartbeats bring. Raft sees one failure for each absence,
-// and its pause stays at 10 ms.
-type silences struct {
-	needed Replicates // nil = nobody waits
+// Raft backs off exponentially after each failure, up to 10.24 s (replicateTo, failureWait and maxFailureScale), so a
+// recovered follower could get no entries for that long. Instead, the next message to an unreachable follower waits
+// here for any response from it, typically to a heartbeat. Raft sees one failure per outage, and its backoff stays at
+// 10 ms.
+type unreachableSet struct {
+	needed Replicates // nil disables waiting
 	closed chan struct{}
 	once   sync.Once
 
 	mu    sync.Mutex
-	peers map[raft.ServerID]silentPeer
+	peers map[raft.ServerID]unreachablePeer
 }
 
-type silentPeer struct {
-	term     uint64        // of the leadership that found it silent: a new one tries at once
-	answered chan struct{} // closed with the next answer
+type unreachablePeer struct {
+	term      uint64        // in which it failed; a new term retries immediately
+	responded chan struct{} // closed on the next response
 }
 
-func newSilences() *silences {
-	return &silences{closed: make(chan struct{}), peers: map[raft.ServerID]silentPeer{}}
+func newUnreachableSet() *unreachableSet {
+	return &unreachableSet{closed: make(chan struct{}), peers: map[raft.ServerID]unreachablePeer{}}
 }
 
-// begin notes that id did not take a message of term.
-func (s *silences) begin(id raft.ServerID, term uint64) {
+// markUnreachable records that a message to id failed in term.
+func (s *unreachableSet) markUnreachable(id raft.ServerID, term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p, silent := s.peers[id]
-	if !silent {
-		p.answered = make(chan struct{})
+	p, down := s.peers[id]
+	if !down {
+		p.responded = make(chan struct{})
 	}
 	p.term = max(p.term, term)
 	s.peers[id] = p
 }
 
-// end notes an answer of id and lets the messages to it go on.
-func (s *silences) end(id raft.ServerID) {
+// markReachable records a response from id and releases the messages waiting for it.
+func (s *unreachableSet) markReachable(id raft.ServerID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p, silent := s.peers[id]; silent {
-		close(p.answered)
+	if p, down := s.peers[id]; down {
+		close(p.responded)
 		delete(s.peers, id)
 	}
 }
 
-// has reports whether id is silent in term.
-func (s *silences) has(id raft.ServerID, term uint64) bool {
+// has reports whether id is unreachable in term.
+func (s *unreachableSet) has(id raft.ServerID, term uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p, silent := s.peers[id]
-	return silent && p.term == term
+	p, down := s.peers[id]
+	return down && p.term == term
 }
 
-// wait returns when a message of term may go to id, and whether it had to wait. It fails when the transport closes, and
-// soon after the message has lost its purpose: then raft wants to end the goroutine that sends it.
-func (s *silences) wait(id raft.ServerID, term uint64) (waited bool, err error) {
+// wait blocks until a message of term may be sent to id, and reports whether it had to wait. It fails when the
+// transport closes, and soon after the message is no longer needed, so that raft can stop the sending goroutine.
+func (s *unreachableSet) wait(id raft.ServerID, term uint64) (waited bool, err error) {
 	s.mu.Lock()
-	p, silent := s.peers[id]
+	p, down := s.peers[id]
 	s.mu.Unlock()
-	if !silent || p.term != term || s.needed == nil || !s.needed(id, term) {
+	if !down || p.term != term || s.needed == nil || !s.needed(id, term) {
 		return false, nil
 	}
-	tick := time.NewTicker(silenceCheck)
+	tick := time.NewTicker(waitPollInterval)
 	defer tick.Stop()
 	for {
 		select {
-		case <-p.answered:
+		case <-p.responded:
 			return true, nil
 		case <-s.closed:
 			return true, errClosed
@@ -101,39 +101,41 @@ func (s *silences) wait(id raft.ServerID, term uint64) (waited bool, err error) 
 	}
 }
 
-// WaitForFollowers makes messages to a follower that does not answer wait for its next answer, as long as replicates
-// says that they are needed. Without it they fail at once. Call it before raft gets the transport.
-func (t *Transport) WaitForFollowers(replicates Replicates) { t.silences.needed = replicates }
+// WaitForFollowers makes messages to an unreachable follower wait for its next response, as long as replicates returns
+// true. Otherwise they fail immediately. Call it before passing the transport to raft.
+func (t *Transport) WaitForFollowers(replicates Replicates) { t.unreachable.needed = replicates }
 
-// Silent reports whether a follower failed to answer this leader's last entries or snapshot, and nothing since.
-func (t *Transport) Silent(id raft.ServerID, term uint64) bool { return t.silences.has(id, term) }
-
-// Acknowledged returns the last entry that a follower is known to hold as the leader of term has it, and when it said
-// so; 0 = none yet. Raft asks a follower that answers again and again, also without new entries.
-func (t *Transport) Acknowledged(id raft.ServerID, term uint64) (index uint64, at time.Time) {
-	return t.commits.newest(id, term)
+// Unreachable reports whether the last append or snapshot to a follower failed in term, with no response since.
+func (t *Transport) Unreachable(id raft.ServerID, term uint64) bool {
+	return t.unreachable.has(id, term)
 }
 
-// Close implements raft.WithClose. It ends all waiting.
+// Acknowledged returns the last index that a follower has acknowledged to the leader of term (0 if none), and when.
+// Raft keeps sending appends to a responsive follower even without new entries.
+func (t *Transport) Acknowledged(id raft.ServerID, term uint64) (index uint64, at time.Time) {
+	return t.commits.lastAcked(id, term)
+}
+
+// Close implements raft.WithClose. It releases all waiting messages.
 func (t *Transport) Close() error {
-	t.silences.once.Do(func() { close(t.silences.closed) })
+	t.unreachable.once.Do(func() { close(t.unreachable.closed) })
 	return t.Inner.Close()
 }
 
-// InstallSnapshot implements raft.Transport. After waiting for the follower it fails once, because raft has a newer
-// snapshot by then, and opens it when it tries again.
+// InstallSnapshot implements raft.Transport. After waiting for the follower it fails once, so that raft retries with
+// its latest snapshot.
 func (t *Transport) InstallSnapshot(
 	id raft.ServerID, addr raft.ServerAddress,
 	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	if waited, err := t.silences.wait(id, args.Term); err != nil {
+	if waited, err := t.unreachable.wait(id, args.Term); err != nil {
 		return err
 	} else if waited {
-		return errAnswerOnly
+		return errStaleSnapshot
 	}
 	err := t.send(KindSnapshot, id, addr, func() error { return t.Inner.InstallSnapshot(id, addr, args, resp, data) })
 	if err != nil {
-		t.silences.begin(id, args.Term)
+		t.unreachable.markUnreachable(id, args.Term)
 	}
 	return err
 }

@@ -13,18 +13,18 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// awayFor is long enough for raft's pauses to reach their greatest length, 10.24 s: they double from 10 ms.
-const awayFor = 40 * time.Second
+// outage is long enough for raft's backoff, which doubles from 10 ms, to reach its maximum of 10.24 s.
+const outage = 40 * time.Second
 
-// A follower that comes back gets the log at once. So the cluster works on when another member is lost at that moment.
-func TestAFollowerThatWasAwayGetsTheLogAtOnce(t *testing.T) {
+// A recovered follower gets the log immediately, so the cluster survives the loss of another member at that moment.
+func TestWaitForFollowers_ResumesImmediately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
 		var members []*member
 		for _, addr := range []raft.ServerAddress{"a", "b", "c"} {
 			members = append(members, start(t, network.Join(addr), func(c *raft.Config) {
-				c.LeaderLeaseTimeout = c.HeartbeatTimeout // as the cluster has it
+				c.LeaderLeaseTimeout = c.HeartbeatTimeout // as in package cluster
 			}))
 		}
 		bootstrap(t, members...)
@@ -34,7 +34,7 @@ func TestAFollowerThatWasAwayGetsTheLogAtOnce(t *testing.T) {
 		away, other := rest[0], rest[1]
 
 		network.Isolate(away.addr)
-		for range int(awayFor / time.Second) {
+		for range int(outage / time.Second) {
 			if err := lead.Apply([]byte("meanwhile"), time.Second).Error(); err != nil {
 				t.Fatal(err)
 			}
@@ -53,8 +53,8 @@ func TestAFollowerThatWasAwayGetsTheLogAtOnce(t *testing.T) {
 	})
 }
 
-// Raft must be able to end the goroutine that sends to a follower at any time, also while the follower is away.
-func TestNobodyWaitsForAFollowerInVain(t *testing.T) {
+// Raft must be able to stop a replication goroutine at any time, even while its follower is unreachable.
+func TestWaitForFollowers_StopsWhenNotNeeded(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(t *testing.T, n *transporttest.Network, lead, away, other *member) error{
 		"the leader stops": func(_ *testing.T, _ *transporttest.Network, lead, _, _ *member) error {
@@ -76,17 +76,17 @@ func TestNobodyWaitsForAFollowerInVain(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				network := transporttest.NewNetwork(time.Second)
-				members := trio(t, guarded(network))
+				members := threeNodes(t, guarded(network))
 				defer stop(t, members...)
 				lead := leader(t, members...)
 				rest := without(members, lead)
-				waits := func() bool { // who waits asks again and again whether that is needed
-					before := lead.asked.Load()
+				waits := func() bool { // a waiting message polls replicates
+					before := lead.replicatesCalls.Load()
 					time.Sleep(time.Second)
-					return lead.asked.Load() != before
+					return lead.replicatesCalls.Load() != before
 				}
 				network.Isolate(rest[0].addr)
-				time.Sleep(awayFor)
+				time.Sleep(outage)
 				if !waits() {
 					t.Fatal("nothing waits for the follower that is away: this test proves nothing")
 				}
@@ -106,8 +106,8 @@ func TestNobodyWaitsForAFollowerInVain(t *testing.T) {
 	}
 }
 
-// A snapshot that waited for its follower is old by then: raft is to open the newest one.
-func TestNoOldSnapshotIsSentToAFollowerThatIsBack(t *testing.T) {
+// A snapshot that waited for its follower is stale, so raft must open the latest one.
+func TestInstallSnapshot_FailsOnceAfterWaiting(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)

@@ -40,7 +40,7 @@ func (m *machine) last() string {
 	return m.applied[len(m.applied)-1]
 }
 
-// all is what was applied, in order.
+// all returns the applied entries in order.
 func (m *machine) all() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -53,15 +53,15 @@ func (m *machine) Restore(io.ReadCloser) error         { return nil }
 // member is one raft node of a test.
 type member struct {
 	*raft.Raft
-	addr  raft.ServerAddress
-	state *machine
-	log   *raft.InmemStore
-	asked atomic.Int64 // how often a message that waits for its follower asked whether it is needed
+	addr            raft.ServerAddress
+	state           *machine
+	log             *raft.InmemStore
+	replicatesCalls atomic.Int64 // calls by messages that wait for their follower
 }
 
-// replicates is transport.Replicates.
+// replicates implements transport.Replicates.
 func (m *member) replicates(id raft.ServerID, term uint64) bool {
-	m.asked.Add(1)
+	m.replicatesCalls.Add(1)
 	in := func(s raft.Server) bool { return s.ID == id }
 	return m.State() == raft.Leader && m.CurrentTerm() == term &&
 		slices.ContainsFunc(m.GetConfiguration().Configuration().Servers, in)
@@ -73,7 +73,7 @@ func start(t *testing.T, tr raft.Transport, change func(*raft.Config)) *member {
 	return startOn(t, tr, func(log raft.LogStore) raft.LogStore { return log }, change)
 }
 
-// startOn starts a node on a log that is made of one in memory.
+// startOn starts a node on a wrapped in-memory log.
 func startOn(
 	t *testing.T, tr raft.Transport, on func(raft.LogStore) raft.LogStore, change func(*raft.Config),
 ) *member {
@@ -91,7 +91,7 @@ func startOn(
 	}
 	log := on(m.log)
 	if guarded, ok := tr.(*transport.Transport); ok {
-		log = guarded.StoringEarly(log)
+		log = guarded.WithParallelAppend(log)
 	}
 	node, err := raft.NewRaft(cfg, m.state, log, m.log, raft.NewDiscardSnapshotStore(), tr)
 	if err != nil {
@@ -114,8 +114,8 @@ func bootstrap(t *testing.T, members ...*member) {
 	}
 }
 
-// trio is a cluster of three on a network in memory.
-func trio(t *testing.T, join func(raft.ServerAddress) raft.Transport) []*member {
+// threeNodes returns a three-node cluster on an in-memory network.
+func threeNodes(t *testing.T, join func(raft.ServerAddress) raft.Transport) []*member {
 	t.Helper()
 	var members []*member
 	for _, addr := range []raft.ServerAddress{"a", "b", "c"} {
@@ -153,7 +153,7 @@ func leader(t *testing.T, members ...*member) *member {
 	return found
 }
 
-// without is the members but one.
+// without returns members except one.
 func without(members []*member, one *member) []*member {
 	var rest []*member
 	for _, m := range members {
@@ -180,7 +180,7 @@ func (loopback) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, 
 	return net.DialTimeout("tcp", string(addr), timeout)
 }
 
-// streamTimeout ends what hangs. No test waits for it.
+// streamTimeout only detects hangs. No test waits for it.
 const streamTimeout = 20 * time.Second
 
 // overTCP is a guarded transport on the loopback interface.
@@ -194,7 +194,7 @@ func overTCP(t *testing.T) *transport.Transport {
 	return tr
 }
 
-// bareTCP is the same without the guards, set up as raft does it by default.
+// bareTCP is like overTCP, but unguarded and with raft's defaults.
 func bareTCP(t *testing.T) *raft.NetworkTransport {
 	t.Helper()
 	tr := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{

@@ -7,38 +7,38 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// commitTeller brings a leader's commit index to followers that have the entries already.
+// commitNotifier sends the leader's commit index to followers that already have the entries.
 //
-// Raft tells it with the next entries, or when CommitTimeout has passed without any: on a cluster that is not saturated
-// every linearizable read at a follower would wait for that. So after a commit the leader may repeat the last message
-// that a follower has acknowledged, without its entries and with the present commit index. Raft could send the same
-// message itself; a follower with a later term refuses it, and one that took it before learns nothing but the commit
-// index, which is cut at what it acknowledged.
-type commitTeller struct {
+// Raft sends it with the next entries, or after CommitTimeout, so on a lightly loaded cluster every linearizable
+// follower read would wait that long. After a commit, the notifier therefore repeats the last request that the follower
+// acknowledged, without its entries and with the current commit index. Raft could send the same request itself. A
+// follower in a later term rejects it. Any other learns only the commit index, which is capped at the index it
+// acknowledged.
+type commitNotifier struct {
 	send func(raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error
 
 	mu     sync.Mutex
 	term   uint64 // in which commit was known
 	commit uint64
-	peers  map[raft.ServerID]*told
+	peers  map[raft.ServerID]*followerProgress
 }
 
-// told is what one follower has acknowledged and been told.
-type told struct {
+// followerProgress records what a follower has acknowledged and been sent.
+type followerProgress struct {
 	addr   raft.ServerAddress
-	last   raft.AppendEntriesRequest // acknowledged, without its entries: its previous entry is the last one it brought
+	last   raft.AppendEntriesRequest // last acknowledged request, without entries; PrevLogEntry is its last index
 	at     time.Time                 // when last was acknowledged
 	commit uint64                    // highest commit index sent in the term of last
 	busy   bool
 }
 
 // acknowledged records a message that a follower accepted.
-func (c *commitTeller) acknowledged(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest) {
+func (c *commitNotifier) acknowledged(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peers[id]
 	if p == nil {
-		p = &told{}
+		p = &followerProgress{}
 		c.peers[id] = p
 	}
 	if args.Term < p.last.Term {
@@ -47,7 +47,7 @@ func (c *commitTeller) acknowledged(id raft.ServerID, addr raft.ServerAddress, a
 	if args.Term > p.last.Term {
 		p.commit = 0
 	} else if args.PrevLogEntry+uint64(len(args.Entries)) < p.last.PrevLogEntry {
-		return // overtaken by a later one
+		return // superseded by a later request
 	}
 	p.addr, p.last, p.at = addr, *args, time.Now()
 	p.last.Entries = nil
@@ -55,12 +55,12 @@ func (c *commitTeller) acknowledged(id raft.ServerID, addr raft.ServerAddress, a
 		p.last.PrevLogEntry, p.last.PrevLogTerm = args.Entries[n-1].Index, args.Entries[n-1].Term
 	}
 	p.commit = max(p.commit, args.LeaderCommitIndex)
-	c.startLocked(id, p) // the follower may have acknowledged what others had committed without it
+	c.startLocked(id, p) // these entries may have been committed without this follower
 }
 
-// refused forgets what a follower has acknowledged. The follower may have lost it: its disk was emptied, or restored
+// reset clears a follower's acknowledged position after a rejected append. Its disk may have been wiped or restored
 // from an old copy.
-func (c *commitTeller) refused(id raft.ServerID) {
+func (c *commitNotifier) reset(id raft.ServerID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p := c.peers[id]; p != nil {
@@ -68,8 +68,8 @@ func (c *commitTeller) refused(id raft.ServerID) {
 	}
 }
 
-// newest returns the last entry that a follower has acknowledged to the leader of term, and when it did; 0 = none yet.
-func (c *commitTeller) newest(id raft.ServerID, term uint64) (index uint64, at time.Time) {
+// lastAcked returns the last index that a follower acknowledged to the leader of term (0 if none), and when.
+func (c *commitNotifier) lastAcked(id raft.ServerID, term uint64) (index uint64, at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p := c.peers[id]; p != nil && p.last.Term == term {
@@ -78,15 +78,15 @@ func (c *commitTeller) newest(id raft.ServerID, term uint64) (index uint64, at t
 	return 0, time.Time{}
 }
 
-// holder is a follower, with the request by which it is sent what comes after its last entry.
-type holder struct {
+// appendTarget is a follower and the request that continues its log.
+type appendTarget struct {
 	id      raft.ServerID
 	addr    raft.ServerAddress
 	request raft.AppendEntriesRequest
 }
 
-// holding returns the followers whose last entry is known to be that of the leader of term at index.
-func (c *commitTeller) holding(index, term uint64) (all []holder) {
+// followersAt returns the followers whose log is known to match that of the leader of term and to end at index.
+func (c *commitNotifier) followersAt(index, term uint64) (all []appendTarget) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, p := range c.peers {
@@ -97,13 +97,13 @@ func (c *commitTeller) holding(index, term uint64) (all []holder) {
 		if c.term == term {
 			request.LeaderCommitIndex = max(request.LeaderCommitIndex, c.commit)
 		}
-		all = append(all, holder{id, p.addr, request})
+		all = append(all, appendTarget{id, p.addr, request})
 	}
 	return all
 }
 
-// tell sends commit, known in term, to every follower that has not been told it, without waiting.
-func (c *commitTeller) tell(term, commit uint64) {
+// notify sends commit, known in term, to every follower that has not received it. It does not block.
+func (c *commitNotifier) notify(term, commit uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if term < c.term {
@@ -115,8 +115,8 @@ func (c *commitTeller) tell(term, commit uint64) {
 	}
 }
 
-// nextLocked is the commit index that p may be told: not beyond what it is known to have. 0 = none.
-func (c *commitTeller) nextLocked(p *told) uint64 {
+// nextLocked returns the commit index to send to p, capped at its acknowledged index, or 0 if there is nothing to send.
+func (c *commitNotifier) nextLocked(p *followerProgress) uint64 {
 	next := min(c.commit, p.last.PrevLogEntry)
 	if p.last.Term != c.term || next <= p.commit {
 		return 0
@@ -124,15 +124,15 @@ func (c *commitTeller) nextLocked(p *told) uint64 {
 	return next
 }
 
-func (c *commitTeller) startLocked(id raft.ServerID, p *told) {
+func (c *commitNotifier) startLocked(id raft.ServerID, p *followerProgress) {
 	if !p.busy && c.nextLocked(p) > 0 {
 		p.busy = true
 		go c.run(id, p)
 	}
 }
 
-// run sends until the follower knows all that it may.
-func (c *commitTeller) run(id raft.ServerID, p *told) {
+// run sends notifications until the follower is up to date.
+func (c *commitNotifier) run(id raft.ServerID, p *followerProgress) {
 	for {
 		c.mu.Lock()
 		commit := c.nextLocked(p)
@@ -142,7 +142,7 @@ func (c *commitTeller) run(id raft.ServerID, p *told) {
 			return
 		}
 		request, addr := p.last, p.addr
-		p.commit = commit // sent once: Raft's own messages repeat it soon enough if this one is lost
+		p.commit = commit // no retry: Raft's own messages will repeat it
 		c.mu.Unlock()
 		request.LeaderCommitIndex = commit
 		var response raft.AppendEntriesResponse

@@ -12,12 +12,11 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// Without further entries a follower learns of a commit after CommitTimeout; a leader that tells it does not wait for
-// that.
-func TestTellCommitDoesNotWaitForCommitTimeout(t *testing.T) {
+// Without further entries a follower learns of a commit only after CommitTimeout, unless the leader notifies it.
+func TestNotifyCommit_BeforeCommitTimeout(t *testing.T) {
 	t.Parallel()
 	const commitTimeout = 400 * time.Millisecond
-	for name, tell := range map[string]bool{"told": true, "untold": false} {
+	for name, notify := range map[string]bool{"notified": true, "not notified": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
@@ -35,8 +34,8 @@ func TestTellCommitDoesNotWaitForCommitTimeout(t *testing.T) {
 					t.Fatal(err)
 				}
 				applied := time.Now()
-				if tell {
-					transports[lead.addr].TellCommit(lead.CurrentTerm(), lead.CommitIndex())
+				if notify {
+					transports[lead.addr].NotifyCommit(lead.CurrentTerm(), lead.CommitIndex())
 				}
 				testutil.Eventually(t, "all have applied", func() bool {
 					for _, m := range members {
@@ -47,26 +46,26 @@ func TestTellCommitDoesNotWaitForCommitTimeout(t *testing.T) {
 					return true
 				})
 				took := time.Since(applied)
-				if tell && took > commitTimeout/8 {
-					t.Errorf("a follower that was told took %v", took)
+				if notify && took > commitTimeout/8 {
+					t.Errorf("a notified follower took %v", took)
 				}
-				if !tell && took < commitTimeout/8 {
-					t.Errorf("a follower that was not told took %v: this test proves nothing", took)
+				if !notify && took < commitTimeout/8 {
+					t.Errorf("a follower that was not notified took %v: this test proves nothing", took)
 				}
 			})
 		})
 	}
 }
 
-// A follower whose acknowledgement comes after the commit is told then.
-func TestTellCommitReachesALateFollower(t *testing.T) {
+// A follower that acknowledges after the commit is notified at that point.
+func TestNotifyCommit_LateFollower(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
 		sender := network.Join("leader")
 		follower := followerWithTail(t, network.Join("follower"))
 		defer stop(t, follower)
-		sender.TellCommit(2, 3)
+		sender.NotifyCommit(2, 3)
 		request := &raft.AppendEntriesRequest{
 			RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("leader"), Addr: []byte("leader")},
 			Term:      2, PrevLogEntry: 3, PrevLogTerm: 1, LeaderCommitIndex: 1,
@@ -82,8 +81,8 @@ func TestTellCommitReachesALateFollower(t *testing.T) {
 	})
 }
 
-// A commit index is told only as far as the follower is known to have the leader's entries.
-func TestTellCommitStaysWithinWhatIsAcknowledged(t *testing.T) {
+// The commit index is capped at the entries that the follower has acknowledged.
+func TestNotifyCommit_CappedAtAcknowledged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
@@ -91,7 +90,7 @@ func TestTellCommitStaysWithinWhatIsAcknowledged(t *testing.T) {
 		follower := followerWithTail(t, network.Join("follower"))
 		defer stop(t, follower)
 
-		// The follower acknowledges entry 3, which it shares with the leader; its entry 4 is another one than the leader's.
+		// The follower acknowledges entry 3, which it shares with the leader. Its entry 4 differs from the leader's.
 		request := &raft.AppendEntriesRequest{
 			RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("leader"), Addr: []byte("leader")},
 			Term:      2, PrevLogEntry: 3, PrevLogTerm: 1, LeaderCommitIndex: 2,
@@ -100,12 +99,12 @@ func TestTellCommitStaysWithinWhatIsAcknowledged(t *testing.T) {
 		if err := sender.AppendEntries("follower", "follower", request, &response); err != nil || !response.Success {
 			t.Fatalf("append: %+v, %v", response, err)
 		}
-		sender.TellCommit(2, 4)
+		sender.NotifyCommit(2, 4)
 		synctest.Wait()
 		if got := follower.state.last(); got != "common" {
 			t.Errorf("the follower applied the %s entry last, want the common one", got)
 		}
-		sender.TellCommit(1, 4) // of another term: not sent at all
+		sender.NotifyCommit(1, 4) // of another term: not sent at all
 		synctest.Wait()
 		if got := follower.CommitIndex(); got != 3 {
 			t.Errorf("commit index %d, want 3", got)

@@ -11,9 +11,9 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/transport/transporttest"
 )
 
-// A follower of raft v1.7.3 commits its own divergent tail when a message without entries carries a commit index that
-// lies in that tail. The sender's guard cuts the commit index.
-func TestCommitIndexStaysWithinTheMessage(t *testing.T) {
+// A follower of raft v1.7.3 commits its divergent tail if a request without entries carries a commit index within that
+// tail. The sender's guard caps the commit index.
+func TestAppendEntries_CapsCommitIndex(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		join func(*transporttest.Network) raft.Transport
@@ -30,7 +30,7 @@ func TestCommitIndexStaysWithinTheMessage(t *testing.T) {
 				follower := followerWithTail(t, network.Join("follower"))
 				defer stop(t, follower)
 
-				// Entry 4 of term 2 is committed by others at this moment; this message was made before and does not bring it.
+				// Others have just committed entry 4 of term 2. This request was built earlier and does not carry it.
 				req := &raft.AppendEntriesRequest{
 					RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("leader"), Addr: []byte("leader")},
 					Term:      2, PrevLogEntry: 3, PrevLogTerm: 1, LeaderCommitIndex: 4,

@@ -15,23 +15,23 @@ const (
 	KindTimeoutNow    Kind = "timeout now"
 )
 
-// Message says what is sent, by whom and to whom.
+// Message describes a message's kind, sender and recipient.
 type Message struct {
 	Kind     Kind
 	From, To raft.ServerAddress
 	ToID     raft.ServerID
 }
 
-// Faults lets a test lose and delay messages. The methods are called on the goroutine that sends, several at once; to
-// delay they sleep or block, to lose they return an error, which raft sees in place of an answer.
+// Faults lets a test drop and delay messages. Its methods are called concurrently, on the sending goroutines. They
+// block to delay a message. They return an error to drop it, and raft receives that error instead of a response.
 type Faults interface {
-	// Request is called before a request goes out. After an error the peer never sees it.
+	// Request is called before a request is sent. After an error the peer never sees it.
 	Request(Message) error
-	// Response is called when the peer has answered. After an error the sender does not know that it has.
+	// Response is called after the peer has responded. An error hides the response from the sender.
 	Response(Message) error
 }
 
-// noFaults is a network that works.
+// noFaults injects no faults.
 type noFaults struct{}
 
 func (noFaults) Request(Message) error  { return nil }

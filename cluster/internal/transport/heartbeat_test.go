@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hashicorp/raft#695: a heartbeat handler changes raft's state beside its main loop.
-func TestHeartbeatsTakeTheMainChannel(t *testing.T) {
+// hashicorp/raft#695: a heartbeat handler changes raft's state concurrently with its main loop.
+func TestHeartbeat_UsesMainChannel(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		receiver raft.Transport
@@ -20,15 +20,15 @@ func TestHeartbeatsTakeTheMainChannel(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			took := make(chan string, 1)
-			answer := func(by string, rpc raft.RPC) {
+			response := func(by string, rpc raft.RPC) {
 				took <- by
 				rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
 			}
-			c.receiver.SetHeartbeatHandler(func(rpc raft.RPC) { answer("handler", rpc) })
+			c.receiver.SetHeartbeatHandler(func(rpc raft.RPC) { response("handler", rpc) })
 			go func() {
 				select {
 				case rpc := <-c.receiver.Consumer():
-					answer("main channel", rpc)
+					response("main channel", rpc)
 				case <-t.Context().Done():
 				}
 			}()
@@ -42,7 +42,7 @@ func TestHeartbeatsTakeTheMainChannel(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !resp.Success || resp.Term != 7 {
-				t.Errorf("answer %+v", resp)
+				t.Errorf("response %+v", resp)
 			}
 			select {
 			case got := <-took:
@@ -50,7 +50,7 @@ func TestHeartbeatsTakeTheMainChannel(t *testing.T) {
 					t.Errorf("heartbeat went to the %s, want %s", got, c.want)
 				}
 			case <-time.After(time.Minute):
-				t.Error("heartbeat was answered by nobody")
+				t.Error("the heartbeat got no response")
 			}
 		})
 	}

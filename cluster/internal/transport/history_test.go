@@ -23,9 +23,9 @@ var (
 	firstSeed = flag.Uint64("seed", rand.Uint64N(1<<32), "of the first random history")
 )
 
-// TestRandomHistories: whatever happens to networks, disks, leaders and members, all state machines apply the same
-// entries, each of them once, and none before a majority has written it. With -histories 1000 it takes minutes.
-func TestRandomHistories(t *testing.T) {
+// Under any faults of networks, disks, leaders and members, all state machines apply the same entries, each once, and
+// none before a majority has written it. With -histories 1000 this takes minutes.
+func TestTransport_RandomHistories(t *testing.T) {
 	t.Parallel()
 	for i := range uint64(*histories) {
 		t.Run(fmt.Sprintf("seed=%d", *firstSeed+i), func(t *testing.T) {
@@ -35,16 +35,16 @@ func TestRandomHistories(t *testing.T) {
 	}
 }
 
-// history is a cluster to which things happen.
+// history is a cluster subjected to random events.
 type history struct {
 	*testing.T
 	*rand.Rand
-	network    *transporttest.Network
-	servers    []*server
-	handedOver uint64 // the newest term whose leader was to hand over
+	network      *transporttest.Network
+	servers      []*server
+	transferTerm uint64 // latest term in which a transfer was attempted
 
 	mu      sync.Mutex
-	entries map[uint64]string  // by index, as the first one applied them
+	entries map[uint64]string  // by index, as first applied
 	members raft.Configuration // committed
 	changed uint64             // index of members
 }
@@ -64,7 +64,7 @@ func newHistory(t *testing.T, seed uint64) *history {
 		s.start()
 		t.Cleanup(s.crash)
 	}
-	if err := h.servers[0].now().BootstrapCluster(all).Error(); err != nil {
+	if err := h.servers[0].current().BootstrapCluster(all).Error(); err != nil {
 		t.Fatal(err)
 	}
 	return h
@@ -72,7 +72,7 @@ func newHistory(t *testing.T, seed uint64) *history {
 
 func (h *history) run() {
 	const events = 60
-	h.agree()
+	h.awaitConvergence()
 	var (
 		writes sync.WaitGroup
 		over   atomic.Bool
@@ -81,13 +81,13 @@ func (h *history) run() {
 	defer writes.Wait()
 	defer over.Store(true)
 	for range events {
-		h.happen()
+		h.injectEvent()
 		time.Sleep(h.upTo(time.Second))
 	}
 	h.heal()
 	over.Store(true)
 	writes.Wait()
-	h.agree()
+	h.awaitConvergence()
 }
 
 // write sends each entry once, and does not wait for its outcome.
@@ -100,10 +100,12 @@ func (h *history) write(over *atomic.Bool) {
 	}
 }
 
-func (h *history) upTo(most time.Duration) time.Duration { return time.Duration(h.Int64N(int64(most))) }
+func (h *history) upTo(limit time.Duration) time.Duration {
+	return time.Duration(h.Int64N(int64(limit)))
+}
 
-// happen lets one thing happen.
-func (h *history) happen() {
+// injectEvent causes one random event.
+func (h *history) injectEvent() {
 	s, other := h.servers[h.IntN(len(h.servers))], h.servers[h.IntN(len(h.servers))]
 	events := []func(){
 		h.heal,
@@ -116,8 +118,8 @@ func (h *history) happen() {
 		func() { s.disk.Store(int64(h.upTo(time.Second))) },
 		func() { s.fails.Store(true) },
 		func() { s.crash(); time.Sleep(h.upTo(time.Second)); s.start() },
-		func() { h.handOver(other) },
-		func() { h.standAside(other) },
+		func() { h.transferLeadership(other) },
+		func() { h.forceElection(other) },
 		func() { h.heal(); h.replace(s) },
 	}
 	events[h.IntN(len(events))]()
@@ -130,16 +132,16 @@ func (h *history) heal() {
 	}
 }
 
-// handOver is called once for each leader: raft never ends a second transfer to a follower that does not answer.
-func (h *history) handOver(to *server) {
-	if lead := h.leader(); lead != nil && lead.CurrentTerm() > h.handedOver {
-		h.handedOver = lead.CurrentTerm()
+// transferLeadership acts once per leader, because raft never finishes a second transfer to an unresponsive follower.
+func (h *history) transferLeadership(to *server) {
+	if lead := h.leader(); lead != nil && lead.CurrentTerm() > h.transferTerm {
+		h.transferTerm = lead.CurrentTerm()
 		lead.LeadershipTransferToServer(to.id(), to.addr)
 	}
 }
 
-// standAside lets another server stand for election at once, as a leader does whose disk hangs.
-func (h *history) standAside(to *server) {
+// forceElection makes another server start an election immediately, as a leader with a hung disk does.
+func (h *history) forceElection(to *server) {
 	if lead := h.leader(); lead != nil {
 		request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 		_ = lead.transport.TimeoutNow(to.id(), to.addr, request, new(raft.TimeoutNowResponse))
@@ -148,14 +150,15 @@ func (h *history) standAside(to *server) {
 
 // replace removes a server, and adds it again without its log.
 func (h *history) replace(s *server) {
-	h.change(func() bool { return !h.isMember(s) }, func(lead *life) { lead.RemoveServer(s.id(), 0, time.Second) })
+	h.change(func() bool { return !h.isMember(s) }, func(lead *incarnation) { lead.RemoveServer(s.id(), 0, time.Second) })
 	s.crash()
-	s.empty()
+	s.wipe()
 	s.start()
-	h.change(func() bool { return h.isMember(s) }, func(lead *life) { lead.AddVoter(s.id(), s.addr, 0, time.Second) })
+	h.change(func() bool { return h.isMember(s) },
+		func(lead *incarnation) { lead.AddVoter(s.id(), s.addr, 0, time.Second) })
 }
 
-func (h *history) change(done func() bool, do func(lead *life)) {
+func (h *history) change(done func() bool, do func(lead *incarnation)) {
 	testutil.Eventually(h.T, "the members have changed", func() bool {
 		if lead := h.leader(); !done() && lead != nil {
 			do(lead)
@@ -171,18 +174,18 @@ func (h *history) isMember(s *server) bool {
 	return slices.ContainsFunc(h.members.Servers, func(m raft.Server) bool { return m.ID == s.id() })
 }
 
-// leader is a node that thinks it leads; nil = none.
-func (h *history) leader() *life {
+// leader returns a node that believes it is the leader, or nil.
+func (h *history) leader() *incarnation {
 	for _, s := range h.servers {
-		if node := s.now(); node.leads() {
+		if node := s.current(); node.leads() {
 			return node
 		}
 	}
 	return nil
 }
 
-// agree waits until all have applied the same, and checks it.
-func (h *history) agree() {
+// awaitConvergence waits until all nodes have applied the same entries, and checks them.
+func (h *history) awaitConvergence() {
 	const last = "last"
 	testutil.Eventually(h.T, "one history", func() bool {
 		if lead := h.leader(); lead != nil {
@@ -190,12 +193,12 @@ func (h *history) agree() {
 		}
 		time.Sleep(time.Second / 5)
 		return !slices.ContainsFunc(h.servers, func(s *server) bool {
-			state := s.now().state
-			return state.last() != last || state.all() != h.servers[0].now().state.all()
+			state := s.current().state
+			return state.last() != last || state.all() != h.servers[0].current().state.all()
 		})
 	})
 	seen := map[string]bool{}
-	for _, entry := range strings.Split(h.servers[0].now().state.all(), "|") {
+	for _, entry := range strings.Split(h.servers[0].current().state.all(), "|") {
 		if seen[entry] && entry != last {
 			h.Errorf("entry %q is there twice", entry)
 		}
@@ -203,8 +206,8 @@ func (h *history) agree() {
 	}
 }
 
-// check is called with each entry that a node applies. A majority is as many servers with and without the one that is
-// being replaced.
+// check is called for each entry that a node applies. The majority size is the same with and without the server being
+// replaced.
 func (h *history) check(log *raft.Log) {
 	written := 0
 	for _, s := range h.servers {

@@ -14,11 +14,11 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-func TestPartitionAndHeal(t *testing.T) {
+func TestNetwork_PartitionAndHeal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
-		members := trio(t, guarded(network))
+		members := threeNodes(t, guarded(network))
 		defer stop(t, members...)
 		old := leader(t, members...)
 		rest := without(members, old)
@@ -37,11 +37,11 @@ func TestPartitionAndHeal(t *testing.T) {
 	})
 }
 
-func TestNodeComesBackUnderItsAddress(t *testing.T) {
+func TestNetwork_RejoinAtSameAddress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
-		members := trio(t, guarded(network))
+		members := threeNodes(t, guarded(network))
 		first := leader(t, members...)
 		gone := without(members, first)[0]
 		stop(t, gone)
@@ -54,14 +54,14 @@ func TestNodeComesBackUnderItsAddress(t *testing.T) {
 	})
 }
 
-// vote sends a message and answers it on the other side; it reports whether the other side saw it.
+// vote sends a vote request and serves it on the other side. It reports whether the other side saw it.
 func vote(t *testing.T, from, to *transport.Transport) (seen bool, err error) {
 	t.Helper()
 	var got atomic.Bool
 	done := make(chan struct{})
-	answered := make(chan struct{})
+	responded := make(chan struct{})
 	go func() {
-		defer close(answered)
+		defer close(responded)
 		select {
 		case rpc := <-to.Consumer():
 			got.Store(true)
@@ -71,11 +71,11 @@ func vote(t *testing.T, from, to *transport.Transport) (seen bool, err error) {
 	}()
 	err = from.RequestVote("id", to.LocalAddr(), &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{})
 	close(done)
-	<-answered
+	<-responded
 	return got.Load(), err
 }
 
-func TestCutsAreOneWay(t *testing.T) {
+func TestNetwork_CutIsOneWay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
@@ -86,7 +86,7 @@ func TestCutsAreOneWay(t *testing.T) {
 		}{
 			"healthy":        {func() {}, true, false},
 			"request lost":   {func() { network.Cut("a", "b") }, false, true},
-			"answer lost":    {func() { network.Cut("b", "a") }, true, true},
+			"response lost":  {func() { network.Cut("b", "a") }, true, true},
 			"isolated":       {func() { network.Isolate("b") }, false, true},
 			"of another way": {func() { network.Cut("a", "c") }, true, false},
 			"kind lost": {func() {
@@ -107,7 +107,7 @@ func TestCutsAreOneWay(t *testing.T) {
 	})
 }
 
-func TestDelay(t *testing.T) {
+func TestNetwork_Delay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(10 * time.Second)
@@ -124,7 +124,7 @@ func TestDelay(t *testing.T) {
 	})
 }
 
-func TestCloseReachesTheInnerTransport(t *testing.T) {
+func TestClose_ClosesInnerTransport(t *testing.T) {
 	t.Parallel()
 	inner := bareTCP(t)
 	if err := transport.New(inner, nil).Close(); err != nil {

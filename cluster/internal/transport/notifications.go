@@ -2,17 +2,17 @@ package transport
 
 import "sync"
 
-// notificationBuffer is room for the changes that raft reports while the drain goroutine is not scheduled.
+// notificationBuffer buffers the changes that raft reports while the drain goroutine is not scheduled.
 const notificationBuffer = 16
 
-// Notifications takes raft's reports of leadership gained and lost. Raft sends them from its main loop and waits until
-// they are taken (raft.go, runLeader; hashicorp/consul#6852, hashicorp/vault#8547): whoever handles such a report and
-// waits for raft in doing so stops the node. Here a goroutine takes every report at once, keeps the newest, and waits
-// for nobody. raft.Raft.LeaderCh is no way out: it drops reports, so that a leadership lost and regained goes unseen.
+// Notifications receives raft's leadership notifications. Raft sends them from its main loop and blocks until they are
+// received (raft.go, runLeader; hashicorp/consul#6852, hashicorp/vault#8547), so a handler that waits for raft
+// deadlocks the node. Here a goroutine receives every notification immediately, keeps the latest, and never blocks.
+// raft.Raft.LeaderCh is no alternative: it drops notifications, so a leadership lost and regained goes unnoticed.
 type Notifications struct {
-	reports chan bool
-	changed chan struct{}
-	done    chan struct{}
+	notifyCh chan bool
+	changed  chan struct{}
+	done     chan struct{}
 
 	mu      sync.Mutex
 	leading bool
@@ -20,39 +20,39 @@ type Notifications struct {
 	closed  sync.Once
 }
 
-// NewNotifications starts the goroutine; Close ends it.
+// NewNotifications starts the drain goroutine. Close stops it.
 func NewNotifications() *Notifications {
 	n := &Notifications{
-		reports: make(chan bool, notificationBuffer),
-		changed: make(chan struct{}, 1),
-		done:    make(chan struct{}),
+		notifyCh: make(chan bool, notificationBuffer),
+		changed:  make(chan struct{}, 1),
+		done:     make(chan struct{}),
 	}
 	go n.drain()
 	return n
 }
 
-// Channel is for raft.Config.NotifyCh.
-func (n *Notifications) Channel() chan<- bool { return n.reports }
+// Channel returns the channel for raft.Config.NotifyCh.
+func (n *Notifications) Channel() chan<- bool { return n.notifyCh }
 
-// Changed delivers a value when there has been a change since the last value was taken; several changes may be one
-// value. Ask Leading then. It is never closed.
+// Changed returns a channel that receives a value after one or more changes. Call Leading for the state. The channel is
+// never closed.
 func (n *Notifications) Changed() <-chan struct{} { return n.changed }
 
-// Leading is the newest report, and how many there were: a leadership lost and regained between two calls shows in the
-// count.
+// Leading returns the latest notification and the number of notifications. The count reveals a leadership lost and
+// regained between two calls.
 func (n *Notifications) Leading() (leading bool, count uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.leading, n.count
 }
 
-// Close ends the goroutine. Call it after raft has shut down: before, raft would wait for its reports to be taken.
+// Close stops the goroutine. Call it only after raft has shut down, or raft will block on its next notification.
 func (n *Notifications) Close() { n.closed.Do(func() { close(n.done) }) }
 
 func (n *Notifications) drain() {
 	for {
 		select {
-		case leading := <-n.reports:
+		case leading := <-n.notifyCh:
 			n.record(leading)
 		case <-n.done:
 			return
@@ -66,6 +66,6 @@ func (n *Notifications) record(leading bool) {
 	n.mu.Unlock()
 	select {
 	case n.changed <- struct{}{}:
-	default: // a value waits already; whoever takes it sees this report too
+	default: // already signaled; the receiver will see this change too
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// hashicorp/consul#6852, hashicorp/vault#8547: raft reports its leadership from its main loop. The guard takes each
-// report, whether or not anybody looks at it.
-func TestNobodyWaitsForTheConsumerOfReports(t *testing.T) {
+// hashicorp/consul#6852, hashicorp/vault#8547: raft sends leadership notifications from its main loop. The guard
+// receives each one, even without a consumer.
+func TestNotifications_NeverBlockRaft(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		notifications := transport.NewNotifications()
@@ -33,8 +33,8 @@ func TestNobodyWaitsForTheConsumerOfReports(t *testing.T) {
 	})
 }
 
-// Many changes of leadership, none of which is taken by anybody.
-func TestNoReportIsLostWhileTheConsumerStalls(t *testing.T) {
+// Leadership changes many times while the consumer is stalled.
+func TestNotifications_CountAllChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const changes = 40
@@ -42,7 +42,7 @@ func TestNoReportIsLostWhileTheConsumerStalls(t *testing.T) {
 		notifications := transport.NewNotifications()
 		defer notifications.Close()
 		observed := start(t, network.Join("a"), func(cfg *raft.Config) { cfg.NotifyCh = notifications.Channel() })
-		other := start(t, network.Join("b"), func(cfg *raft.Config) { // never stands for election before a
+		other := start(t, network.Join("b"), func(cfg *raft.Config) { // never starts an election before a
 			cfg.HeartbeatTimeout, cfg.ElectionTimeout = time.Hour, time.Hour
 		})
 		defer stop(t, observed, other)

@@ -7,55 +7,56 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// proofAge is how old a follower's answer may be when raft gets it: raft takes it for a sign of life.
-const proofAge = 100 * time.Millisecond
+// maxAckAge is the maximum age of a cached follower response, because raft treats the response as a sign of liveness.
+const maxAckAge = 100 * time.Millisecond
 
-// StoringEarly wraps the log of a raft that uses this transport, so that followers write new entries while the leader
-// writes them. Raft sends entries only after its own write, and so waits for two disks in turn. Here, they go at once
-// to each follower that is known to have all that is older. When raft sends them, it gets the answer that is there.
+// WithParallelAppend wraps the log of a raft instance that uses this transport, so that followers write new entries
+// while the leader writes them. Raft sends entries only after its own write and therefore waits for two disks in
+// sequence. The wrapper sends them immediately to each follower known to have all earlier entries. When raft sends them
+// later, it gets the cached response.
 //
-// An entry is committed when a majority has written it, and raft counts the leader only after its own write. So this is
-// safe: see section 10.2.1 of the Raft thesis, and docs/adr/0097.
-func (t *Transport) StoringEarly(log raft.LogStore) raft.LogStore {
-	return &earlyLog{LogStore: log, transport: t}
+// This is safe because an entry is committed once a majority has written it, and raft counts the leader only after its
+// own write. See section 10.2.1 of the Raft thesis, and docs/adr/0097.
+func (t *Transport) WithParallelAppend(log raft.LogStore) raft.LogStore {
+	return &parallelLog{LogStore: log, transport: t}
 }
 
-type earlyLog struct {
+type parallelLog struct {
 	raft.LogStore
 	transport *Transport
 }
 
 // StoreLogs implements raft.LogStore.
-func (l *earlyLog) StoreLogs(logs []*raft.Log) error {
+func (l *parallelLog) StoreLogs(logs []*raft.Log) error {
 	l.transport.sendEarly(logs)
 	return l.LogStore.StoreLogs(logs)
 }
 
-// early holds the newest entries that each follower was sent before raft asked for that.
-type early struct {
+// earlyAppends holds the latest append that each follower was sent ahead of raft.
+type earlyAppends struct {
 	mu    sync.Mutex
-	peers map[raft.ServerID]*earlyEntries
+	peers map[raft.ServerID]*earlyAppend
 }
 
-type earlyEntries struct {
+type earlyAppend struct {
 	term, last uint64        // of the newest entry
-	done       chan struct{} // closed when the follower has answered, or did not
-	err        error         // read it when done is closed
+	done       chan struct{} // closed when the RPC has finished
+	err        error         // valid once done is closed
 }
 
-func (e *early) note(id raft.ServerID, sent *earlyEntries) {
+func (e *earlyAppends) set(id raft.ServerID, sent *earlyAppend) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.peers[id] = sent
 }
 
-func (e *early) of(id raft.ServerID) *earlyEntries {
+func (e *earlyAppends) get(id raft.ServerID) *earlyAppend {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.peers[id]
 }
 
-func (e *early) forget(id raft.ServerID, sent *earlyEntries) {
+func (e *earlyAppends) remove(id raft.ServerID, sent *earlyAppend) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.peers[id] == sent {
@@ -63,26 +64,27 @@ func (e *early) forget(id raft.ServerID, sent *earlyEntries) {
 	}
 }
 
-// sendEarly returns at once. Raft calls it on its main loop, as a leader and as a follower.
+// sendEarly sends new entries to the followers without blocking. Raft calls it on its main loop, as leader and as
+// follower.
 //
-// A change of members does not go early. For a moment after its own write, raft counts the old members' votes for it,
-// and followers' answers could be there by then.
+// Configuration changes are not sent early: for a moment after its own write, raft counts acknowledgments against the
+// old configuration, and the followers' responses could arrive by then.
 func (t *Transport) sendEarly(logs []*raft.Log) {
-	if len(logs) == 0 || t.silences.needed == nil || logs[0].Type == raft.LogConfiguration {
+	if len(logs) == 0 || t.unreachable.needed == nil || logs[0].Type == raft.LogConfiguration {
 		return
 	}
 	first, newest := logs[0], logs[len(logs)-1]
-	for _, f := range t.commits.holding(first.Index-1, newest.Term) {
-		if !t.silences.needed(f.id, newest.Term) || t.Silent(f.id, newest.Term) {
+	for _, f := range t.commits.followersAt(first.Index-1, newest.Term) {
+		if !t.unreachable.needed(f.id, newest.Term) || t.Unreachable(f.id, newest.Term) {
 			continue
 		}
 		f.request.Entries = make([]*raft.Log, len(logs))
 		for i, log := range logs {
-			entry := *log // a copy, as a transport in memory gives the follower this very one
+			entry := *log // copy: an in-memory transport would share the pointer
 			f.request.Entries[i] = &entry
 		}
-		sent := &earlyEntries{term: newest.Term, last: newest.Index, done: make(chan struct{})}
-		t.early.note(f.id, sent)
+		sent := &earlyAppend{term: newest.Term, last: newest.Index, done: make(chan struct{})}
+		t.early.set(f.id, sent)
 		go func() {
 			defer close(sent.done)
 			var response raft.AppendEntriesResponse
@@ -94,28 +96,30 @@ func (t *Transport) sendEarly(logs []*raft.Log) {
 	}
 }
 
-// answeredEarly waits for the answer to entries that a follower was sent early. It returns what is still to be sent:
-// the same request if they were not these, or if the follower did not take them; one without entries if the answer is
-// old; and nil with a response otherwise.
-func (t *Transport) answeredEarly(
+// resolveEarly waits for the response to entries that were sent early, and returns the request that remains to be sent:
+//
+//   - args, if these entries were not sent early or the follower did not accept them
+//   - a request without entries, if the response is too old
+//   - nil otherwise, with resp filled in
+func (t *Transport) resolveEarly(
 	id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) (*raft.AppendEntriesRequest, error) {
 	if len(args.Entries) == 0 {
 		return args, nil
 	}
 	newest := args.Entries[len(args.Entries)-1]
-	index, at := t.commits.newest(id, args.Term)
-	if index < newest.Index { // else newer entries may be on their way already
+	index, at := t.commits.lastAcked(id, args.Term)
+	if index < newest.Index { // otherwise newer entries may already be in flight
 		if err := t.awaitEarly(id, args.Term, newest.Index); err != nil {
 			return nil, err
 		}
-		index, at = t.commits.newest(id, args.Term)
+		index, at = t.commits.lastAcked(id, args.Term)
 	}
 	switch {
 	case index < newest.Index:
 		return args, nil
-	case time.Since(at) > proofAge:
-		rest := *args // a copy, as raft goes on using the request
+	case time.Since(at) > maxAckAge:
+		rest := *args // copy: raft still uses the request
 		rest.PrevLogEntry, rest.PrevLogTerm, rest.Entries = newest.Index, newest.Term, nil
 		return &rest, nil
 	}
@@ -123,15 +127,15 @@ func (t *Transport) answeredEarly(
 	return nil, nil
 }
 
-// awaitEarly waits until a follower has answered the entries that it was sent early, if that of index is among them.
+// awaitEarly waits for the response to a follower's early append, if it includes index.
 func (t *Transport) awaitEarly(id raft.ServerID, term, index uint64) error {
-	sent := t.early.of(id)
+	sent := t.early.get(id)
 	if sent == nil || sent.term != term || sent.last < index {
 		return nil
 	}
 	<-sent.done
 	if sent.err != nil {
-		t.early.forget(id, sent) // raft tries again
+		t.early.remove(id, sent) // raft retries
 	}
 	return sent.err
 }

@@ -13,19 +13,19 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// slowLog is a log whose writes take time.
+// slowLog is a log with delayed writes.
 type slowLog struct {
 	raft.LogStore
-	way *atomic.Int64 // time.Duration
+	delay *atomic.Int64 // time.Duration
 }
 
 func (l slowLog) StoreLogs(logs []*raft.Log) error {
-	time.Sleep(time.Duration(l.way.Load()))
+	time.Sleep(time.Duration(l.delay.Load()))
 	return l.LogStore.StoreLogs(logs)
 }
 
-// slowTrio is a cluster of three whose disks take a time that tests set.
-func slowTrio(t *testing.T, network *transporttest.Network) (members []*member, disk map[*member]*atomic.Int64) {
+// threeSlowNodes returns a three-node cluster with adjustable disk latencies.
+func threeSlowNodes(t *testing.T, network *transporttest.Network) (members []*member, disk map[*member]*atomic.Int64) {
 	t.Helper()
 	disk = map[*member]*atomic.Int64{}
 	for _, addr := range []raft.ServerAddress{"a", "b", "c"} {
@@ -37,27 +37,27 @@ func slowTrio(t *testing.T, network *transporttest.Network) (members []*member, 
 	return members, disk
 }
 
-// TestFollowersWriteWhileTheLeaderWrites, and the entry is not done before the leader has it, too.
-func TestFollowersWriteWhileTheLeaderWrites(t *testing.T) {
+// Followers write while the leader does, but the entry completes only after the leader's write.
+func TestParallelAppend_OverlapsWrites(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ leader, followers, want time.Duration }{
-		"disks of one speed":    {40, 40, 40},
-		"a slow leader":         {90, 10, 90},
-		"slow followers":        {10, 90, 90},
-		"a very slow leader":    {900, 10, 900}, // the answers are too old to show that the followers live
-		"very slow followers":   {10, 300, 300},
-		"all disks answer soon": {0, 0, 0},
+		"disks of one speed":  {40, 40, 40},
+		"a slow leader":       {90, 10, 90},
+		"slow followers":      {10, 90, 90},
+		"a very slow leader":  {900, 10, 900}, // the responses are too old to show liveness
+		"very slow followers": {10, 300, 300},
+		"all disks are fast":  {0, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				members, disk := slowTrio(t, transporttest.NewNetwork(5*time.Second))
+				members, disk := threeSlowNodes(t, transporttest.NewNetwork(5*time.Second))
 				defer stop(t, members...)
 				lead := leader(t, members...)
 				if err := lead.Apply([]byte("first"), time.Second).Error(); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(time.Second) // all have what is there
+				time.Sleep(time.Second) // let all nodes catch up
 				for m, way := range disk {
 					way.Store(int64(c.followers * time.Millisecond))
 					if m == lead {
@@ -79,15 +79,15 @@ func TestFollowersWriteWhileTheLeaderWrites(t *testing.T) {
 	}
 }
 
-// TestChangesOfMembersDoNotGoEarly: raft could count the old members' votes for them.
-func TestChangesOfMembersDoNotGoEarly(t *testing.T) {
+// Raft could count the acknowledgments against the old configuration.
+func TestParallelAppend_SkipsConfigurationChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const write = 40 * time.Millisecond
-		members, disk := slowTrio(t, transporttest.NewNetwork(time.Second))
+		members, disk := threeSlowNodes(t, transporttest.NewNetwork(time.Second))
 		defer stop(t, members...)
 		lead := leader(t, members...)
-		time.Sleep(time.Second) // all have what is there
+		time.Sleep(time.Second) // let all nodes catch up
 		follower, last := without(members, lead)[0], lead.LastIndex()
 		disk[lead].Store(int64(write))
 		change := lead.AddNonvoter("d", "d", 0, time.Second)
@@ -101,15 +101,15 @@ func TestChangesOfMembersDoNotGoEarly(t *testing.T) {
 	})
 }
 
-// TestAnEntryWaitsForNoLaterOne: a follower has written the first entry, and takes long for the second.
-func TestAnEntryWaitsForNoLaterOne(t *testing.T) {
+// A follower has written the first entry and is slow to write the second.
+func TestParallelAppend_DoesNotWaitForLaterEntry(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const write = 40 * time.Millisecond
-		members, disk := slowTrio(t, transporttest.NewNetwork(time.Second))
+		members, disk := threeSlowNodes(t, transporttest.NewNetwork(time.Second))
 		defer stop(t, members...)
 		lead := leader(t, members...)
-		time.Sleep(time.Second) // all have what is there
+		time.Sleep(time.Second) // let all nodes catch up
 		disk[lead].Store(int64(write))
 		began := time.Now()
 		first := lead.Apply([]byte("first"), time.Second)
@@ -127,12 +127,11 @@ func TestAnEntryWaitsForNoLaterOne(t *testing.T) {
 	})
 }
 
-// TestAFollowerGetsWhatItMissedEarly: entries that were lost on their early way are sent again.
-func TestAFollowerGetsWhatItMissedEarly(t *testing.T) {
+func TestParallelAppend_ResendsLostEntries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
-		members, disk := slowTrio(t, network)
+		members, disk := threeSlowNodes(t, network)
 		defer stop(t, members...)
 		lead := leader(t, members...)
 		for _, way := range disk {
@@ -152,8 +151,8 @@ func TestAFollowerGetsWhatItMissedEarly(t *testing.T) {
 	})
 }
 
-// TestAFollowerThatLostItsLogGetsItAgain: its disk was emptied, or restored from a copy.
-func TestAFollowerThatLostItsLogGetsItAgain(t *testing.T) {
+// The follower's disk was wiped or restored from a copy.
+func TestParallelAppend_FollowerLostItsLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
@@ -171,7 +170,8 @@ func TestAFollowerThatLostItsLogGetsItAgain(t *testing.T) {
 		lost := without(members, lead)[0]
 		stop(t, lost)
 		var messages atomic.Int64
-		network.Drop(func(transport.Message) bool { return messages.Add(1) > 1000 }) // else time would stand still
+		// otherwise the fake clock would never advance
+		network.Drop(func(transport.Message) bool { return messages.Add(1) > 1000 })
 		again := join(lost.addr)
 		defer stop(t, append(without(members, lost), again)...)
 		if err := lead.Apply([]byte("after"), time.Second).Error(); err != nil {
@@ -181,18 +181,18 @@ func TestAFollowerThatLostItsLogGetsItAgain(t *testing.T) {
 	})
 }
 
-// TestARemovedFollowerIsSentNothingEarly: it would follow for ever, as raft's own goroutine for it is gone.
-func TestARemovedFollowerIsSentNothingEarly(t *testing.T) {
+// A removed follower would otherwise receive entries forever, after raft has stopped replicating to it.
+func TestParallelAppend_SkipsRemovedFollower(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		members, _ := slowTrio(t, transporttest.NewNetwork(time.Second))
+		members, _ := threeSlowNodes(t, transporttest.NewNetwork(time.Second))
 		defer stop(t, members...)
 		lead := leader(t, members...)
 		removed := without(members, lead)[0]
 		if err := lead.RemoveServer(raft.ServerID(removed.addr), 0, time.Second).Error(); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second) // raft itself sends what there is, and ends
+		time.Sleep(time.Second) // raft sends the remaining entries and stops
 		last := removed.LastIndex()
 		for range 5 {
 			if err := lead.Apply([]byte("later"), time.Second).Error(); err != nil {
@@ -206,13 +206,12 @@ func TestARemovedFollowerIsSentNothingEarly(t *testing.T) {
 	})
 }
 
-// TestALeaderThatDiesWhileItWrites: what it had sent early is kept or lost everywhere alike, also by itself when it
-// comes back without.
-func TestALeaderThatDiesWhileItWrites(t *testing.T) {
+// Entries sent early are either kept or lost on all nodes, including the old leader, which restarts without them.
+func TestParallelAppend_LeaderCrashesDuringWrite(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
-		members, disk := slowTrio(t, network)
+		members, disk := threeSlowNodes(t, network)
 		defer stop(t, members...)
 		lead := leader(t, members...)
 		if err := lead.Apply([]byte("first"), time.Second).Error(); err != nil {

@@ -7,9 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hashicorp/raft#612: followers were left behind by pipelines. Raft must not get one, whatever the inner transport
-// offers.
-func TestPipelineIsNeverOpened(t *testing.T) {
+// hashicorp/raft#612: pipelines have left followers behind. Raft must not get one, even if the inner transport supports
+// it.
+func TestPipeline_Disabled(t *testing.T) {
 	t.Parallel()
 	peer := bareTCP(t)
 	bare, err := bareTCP(t).AppendEntriesPipeline("id", peer.LocalAddr())

@@ -12,9 +12,9 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// A node that is cut off must not raise its term: when it came back it would unseat the leader. Raft's pre-vote sees to
-// that, unless a transport that wraps another does not offer it.
-func TestPreVoteStaysOn(t *testing.T) {
+// An isolated node must not raise its term, or it would depose the leader on its return. Pre-vote prevents that,
+// provided that the wrapping transport supports it.
+func TestPreVote_StaysEnabled(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		wrap  func(*transport.Transport) raft.Transport
@@ -27,7 +27,7 @@ func TestPreVoteStaysOn(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				network := transporttest.NewNetwork(time.Second)
-				members := trio(t, func(addr raft.ServerAddress) raft.Transport { return c.wrap(network.Join(addr)) })
+				members := threeNodes(t, func(addr raft.ServerAddress) raft.Transport { return c.wrap(network.Join(addr)) })
 				defer stop(t, members...)
 				first := leader(t, members...)
 				lost := without(members, first)[0]

@@ -13,21 +13,21 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 )
 
-// server is a node of a history. It can crash, which its log, its term and its vote survive.
+// server is a node of a history. Its log, term and vote survive crashes.
 type server struct {
 	*history
 	addr  raft.ServerAddress
 	votes *raft.InmemStore
 	disk  atomic.Int64 // how long a write takes; time.Duration
-	fails atomic.Bool  // the next write as a leader
+	fails atomic.Bool  // fail the next write as leader
 
 	mu   sync.Mutex
 	log  *raft.InmemStore
-	node *life
+	node *incarnation
 }
 
-// life is what a server is between a start and a crash.
-type life struct {
+// incarnation is a server's state between a start and a crash.
+type incarnation struct {
 	*raft.Raft // set before started is closed
 	started    chan struct{}
 	crashed    chan struct{}
@@ -35,7 +35,7 @@ type life struct {
 	transport  *transport.Transport
 }
 
-func (l *life) leads() bool {
+func (l *incarnation) leads() bool {
 	select {
 	case <-l.started:
 		return l.State() == raft.Leader
@@ -44,7 +44,7 @@ func (l *life) leads() bool {
 	}
 }
 
-func (l *life) hasCrashed() bool {
+func (l *incarnation) hasCrashed() bool {
 	select {
 	case <-l.crashed:
 		return true
@@ -55,7 +55,7 @@ func (l *life) hasCrashed() bool {
 
 func (s *server) id() raft.ServerID { return raft.ServerID(s.addr) }
 
-func (s *server) now() *life {
+func (s *server) current() *incarnation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.node
@@ -63,15 +63,15 @@ func (s *server) now() *life {
 
 func (s *server) start() {
 	tr := s.network.Join(s.addr)
-	l := &life{started: make(chan struct{}), crashed: make(chan struct{}), state: &machine{}, transport: tr}
+	l := &incarnation{started: make(chan struct{}), crashed: make(chan struct{}), state: &machine{}, transport: tr}
 	tr.WaitForFollowers(func(id raft.ServerID, term uint64) bool {
 		return l.leads() && l.CurrentTerm() == term && slices.ContainsFunc(l.GetConfiguration().Configuration().Servers,
 			func(m raft.Server) bool { return m.ID == id })
 	})
 	cfg := raft.DefaultConfig()
 	cfg.LocalID, cfg.Logger, cfg.MaxAppendEntries = s.id(), hclog.NewNullLogger(), 4
-	node, err := raft.NewRaft(cfg, checked{l.state, s.history, l}, tr.StoringEarly(diskLog{s.log, s, l}),
-		ballot{s.votes, l}, raft.NewDiscardSnapshotStore(), tr)
+	node, err := raft.NewRaft(cfg, checkingFSM{l.state, s.history, l}, tr.WithParallelAppend(diskLog{s.log, s, l}),
+		voteStore{s.votes, l}, raft.NewDiscardSnapshotStore(), tr)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -83,15 +83,15 @@ func (s *server) start() {
 }
 
 func (s *server) crash() {
-	l := s.now()
+	l := s.current()
 	close(l.crashed)
 	if err := l.Shutdown().Error(); err != nil {
 		s.Error(err)
 	}
 }
 
-// empty takes away the log of a server that has crashed.
-func (s *server) empty() {
+// wipe deletes the log of a crashed server.
+func (s *server) wipe() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.log = raft.NewInmemStore()
@@ -108,11 +108,11 @@ func (s *server) has(index, term uint64) bool {
 
 var errCrashed = errors.New("the server has crashed")
 
-// diskLog loses what it has not written when its server crashes.
+// diskLog loses unfinished writes when its server crashes.
 type diskLog struct {
 	*raft.InmemStore
 	server *server
-	life   *life
+	life   *incarnation
 }
 
 // StoreLogs implements raft.LogStore.
@@ -128,42 +128,42 @@ func (d diskLog) StoreLogs(logs []*raft.Log) error {
 	return d.InmemStore.StoreLogs(logs)
 }
 
-// ballot keeps term and vote.
-type ballot struct {
+// voteStore stores the term and vote.
+type voteStore struct {
 	*raft.InmemStore
-	life *life
+	life *incarnation
 }
 
 // SetUint64 implements raft.StableStore.
-func (b ballot) SetUint64(key []byte, value uint64) error {
+func (b voteStore) SetUint64(key []byte, value uint64) error {
 	switch {
 	case !b.life.hasCrashed():
 		return b.InmemStore.SetUint64(key, value)
 	case string(key) == "CurrentTerm":
-		return nil // raft has a panic after an error
+		return nil // raft panics on an error
 	default:
 		return errCrashed
 	}
 }
 
-// checked is a state machine that checks what it is given, and tells followers of commits.
-type checked struct {
+// checkingFSM checks the entries it applies and notifies followers of commits.
+type checkingFSM struct {
 	*machine
 	history *history
-	life    *life
+	life    *incarnation
 }
 
 // Apply implements raft.FSM.
-func (c checked) Apply(log *raft.Log) any {
+func (c checkingFSM) Apply(log *raft.Log) any {
 	c.history.check(log)
 	if c.life.leads() {
-		c.life.transport.TellCommit(c.life.CurrentTerm(), log.Index)
+		c.life.transport.NotifyCommit(c.life.CurrentTerm(), log.Index)
 	}
 	return c.machine.Apply(log)
 }
 
 // StoreConfiguration implements raft.ConfigurationStore.
-func (c checked) StoreConfiguration(index uint64, members raft.Configuration) {
+func (c checkingFSM) StoreConfiguration(index uint64, members raft.Configuration) {
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
 	if index > c.history.changed {

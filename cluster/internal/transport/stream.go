@@ -8,18 +8,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// StreamConfig says how to speak Raft over connections. The zero value of a field with a default means that default.
+// StreamConfig configures a Raft transport over connections. A zero field selects its default.
 type StreamConfig struct {
-	// Streams makes and accepts connections; required. The transport closes it.
+	// Streams dials and accepts connections. The transport closes it. Required.
 	Streams raft.StreamLayer
-	// Addresses finds a peer's address by its id, so that a peer may move; default: the address in Raft's configuration.
+	// Addresses resolves a peer's address by id, so that addresses can change. Default: the address in the Raft
+	// configuration.
 	Addresses raft.ServerAddressProvider
-	// MaxPool is how many idle connections are kept to each peer; default 3: heartbeats, entries, and one for the rest.
+	// MaxPool is the number of idle connections kept per peer. Default 3: for heartbeats, entries, and everything else.
 	MaxPool int
-	// Timeout is how long one message may take; default 10 s. A snapshot gets this for each 256 KiB of it. Lower: a peer
-	// that has gone silent is noticed sooner, a peer with a slow disk is sent the same entries twice.
+	// Timeout limits one RPC, and each 256 KiB of a snapshot. Lower values detect a dead peer sooner, but resend entries
+	// to a peer with a slow disk. Default 10 s.
 	Timeout time.Duration
-	// Replicates makes messages wait for a follower that is away, as WaitForFollowers does; default: they fail at once.
+	// Replicates makes messages wait for an unreachable follower; see WaitForFollowers. Default: they fail immediately.
 	Replicates Replicates
 	// Logger is for the library; default: nothing is logged.
 	Logger hclog.Logger
@@ -27,7 +28,7 @@ type StreamConfig struct {
 	Faults Faults
 }
 
-// OverStreams is a guarded raft.NetworkTransport. It starts a goroutine that accepts connections until Close.
+// OverStreams returns a guarded raft.NetworkTransport. It starts a goroutine that accepts connections until Close.
 func OverStreams(cfg StreamConfig) (*Transport, error) {
 	if cfg.Streams == nil {
 		return nil, errors.New("transport.StreamConfig.Streams is required")
@@ -45,7 +46,7 @@ func OverStreams(cfg StreamConfig) (*Transport, error) {
 		Stream:                  cfg.Streams,
 		ServerAddressProvider:   cfg.Addresses,
 		MaxPool:                 cfg.MaxPool,
-		MaxRPCsInFlight:         1, // says the same as AppendEntriesPipeline
+		MaxRPCsInFlight:         1, // disables pipelining, like AppendEntriesPipeline
 		Timeout:                 cfg.Timeout,
 		MsgpackUseNewTimeFormat: true,
 		Logger:                  cfg.Logger,

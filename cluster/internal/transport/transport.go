@@ -1,32 +1,32 @@
-// Package transport carries Raft's messages and keeps known bugs of hashicorp/raft v1.7.3 from being reached through
-// them. DESIGN.md lists the bugs and the guards.
+// Package transport carries Raft messages and guards against known bugs of hashicorp/raft v1.7.3. DESIGN.md lists the
+// bugs and the guards.
 package transport
 
 import "github.com/hashicorp/raft"
 
-// Inner is a transport that can be guarded: *raft.NetworkTransport or *raft.InmemTransport. Pre-vote is required, for a
-// transport without it makes raft switch pre-vote off with nothing but a line in the log.
+// Inner is a transport that can be guarded: *raft.NetworkTransport or *raft.InmemTransport. Pre-vote is required,
+// because raft otherwise disables it with only a log line.
 type Inner interface {
 	raft.Transport
 	raft.WithPreVote
 	raft.WithClose
 }
 
-// Transport is a raft.Transport that takes away what raft must not use, and otherwise passes everything on:
+// Transport is a raft.Transport that disables unsafe features and forwards everything else:
 //
 //   - No heartbeat handler (hashicorp/raft#695): see SetHeartbeatHandler.
 //   - No pipeline (hashicorp/raft#612, #611): see AppendEntriesPipeline.
-//   - No commit index beyond what a message proves: see AppendEntries.
-//   - No growing pauses for a follower that is away: see silences.
+//   - No commit index beyond the entries a request verifies: see AppendEntries.
+//   - No growing backoff for an unreachable follower: see WaitForFollowers.
 //   - Pre-vote and Close are forwarded.
 //
-// Safe for concurrent use if the inner transport is.
+// It is safe for concurrent use if the inner transport is.
 type Transport struct {
 	Inner
-	faults   Faults
-	commits  commitTeller
-	early    early
-	silences *silences
+	faults      Faults
+	commits     commitNotifier
+	early       earlyAppends
+	unreachable *unreachableSet
 }
 
 var (
@@ -35,37 +35,36 @@ var (
 	_ raft.WithClose   = (*Transport)(nil)
 )
 
-// New guards inner, which it owns from now on. faults may be nil.
+// New wraps inner and takes ownership of it. faults may be nil.
 func New(inner Inner, faults Faults) *Transport {
 	if faults == nil {
 		faults = noFaults{}
 	}
-	t := &Transport{Inner: inner, faults: faults, silences: newSilences()}
-	t.commits = commitTeller{send: t.append, peers: map[raft.ServerID]*told{}}
-	t.early.peers = map[raft.ServerID]*earlyEntries{}
+	t := &Transport{Inner: inner, faults: faults, unreachable: newUnreachableSet()}
+	t.commits = commitNotifier{send: t.append, peers: map[raft.ServerID]*followerProgress{}}
+	t.early.peers = map[raft.ServerID]*earlyAppend{}
 	return t
 }
 
-// SetHeartbeatHandler implements raft.Transport and forgets the handler. With one, raft.NetworkTransport calls it on
-// the goroutine of the connection, where it changes term and state beside raft's main loop: two leaders in one term and
-// diverging logs were seen (hashicorp/raft#695). Without one, heartbeats take the same channel as all other messages.
-// The price: a follower that waits for its disk answers heartbeats late. With pre-vote that alone does not unseat a
-// leader.
+// SetHeartbeatHandler implements raft.Transport and ignores the handler. raft.NetworkTransport would call it on the
+// connection's goroutine, where it changes term and state concurrently with raft's main loop; this has caused two
+// leaders in one term and diverging logs (hashicorp/raft#695). Without it, heartbeats use the same channel as all other
+// messages. The cost is that a follower waiting for its disk responds to heartbeats late. With pre-vote, that alone
+// does not depose a leader.
 func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// AppendEntriesPipeline implements raft.Transport and always refuses. With pipelines, followers were seen that got no
-// entries any more while their heartbeats went on (hashicorp/raft#612, grafana/pyroscope#5518). Batching gives the
-// throughput that the pipeline was for. raft.NetworkTransport answers the same for MaxRPCsInFlight = 1. The refusal
-// here holds for every inner transport and whatever its settings.
+// AppendEntriesPipeline implements raft.Transport and always reports that pipelining is unsupported. With pipelines,
+// followers have stopped receiving entries while heartbeats continued (hashicorp/raft#612, grafana/pyroscope#5518).
+// Batching provides the throughput instead. raft.NetworkTransport does the same for MaxRPCsInFlight = 1, but this
+// method covers every inner transport and setting.
 func (t *Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
 // AppendEntries implements raft.Transport. A follower of raft v1.7.3 commits up to min(leader's commit index, own last
-// index), where the Raft paper says min(leader's commit index, index of the last new entry). So a message without
-// entries, made just before and sent just after a commit, makes a follower with a divergent tail apply that tail. The
-// commit index sent is therefore cut at the last entry that the message itself checks or brings; the next message
-// carries the rest.
+// index), whereas the Raft paper specifies min(leader's commit index, index of the last new entry). A request without
+// entries, built just before and sent just after a commit, would make a follower apply its divergent tail. The commit
+// index is therefore capped at the last entry that the request verifies or carries. The next request carries the rest.
 func (t *Transport) AppendEntries(
 	id raft.ServerID,
 	addr raft.ServerAddress,
@@ -76,10 +75,10 @@ func (t *Transport) AppendEntries(
 		return t.append(id, addr, args, resp)
 	}
 	term := args.Term
-	if _, err := t.silences.wait(id, term); err != nil {
+	if _, err := t.unreachable.wait(id, term); err != nil {
 		return err
 	}
-	args, err := t.answeredEarly(id, args, resp)
+	args, err := t.resolveEarly(id, args, resp)
 	if err == nil && args == nil {
 		return nil
 	}
@@ -88,18 +87,18 @@ func (t *Transport) AppendEntries(
 	}
 	switch {
 	case err != nil:
-		t.silences.begin(id, term)
+		t.unreachable.markUnreachable(id, term)
 	case resp.Success && resp.Term == args.Term:
 		t.commits.acknowledged(id, addr, args)
 	}
 	return err
 }
 
-// TellCommit tells the followers that have acknowledged entries of this leader in term that everything up to commit is
-// committed, without waiting for them and without waiting for the next entries: see commitTeller.
-func (t *Transport) TellCommit(term, commit uint64) { t.commits.tell(term, commit) }
+// NotifyCommit sends the commit index to the followers that have acknowledged this leader's entries in term, without
+// waiting for the next append. It does not block. See commitNotifier.
+func (t *Transport) NotifyCommit(term, commit uint64) { t.commits.notify(term, commit) }
 
-// append sends one message, with no more in it than it proves.
+// append sends one request, with its commit index capped at the entries it verifies.
 func (t *Transport) append(
 	id raft.ServerID,
 	addr raft.ServerAddress,
@@ -110,14 +109,14 @@ func (t *Transport) append(
 	if isHeartbeat(args) {
 		kind = KindHeartbeat
 	}
-	if proven := args.PrevLogEntry + uint64(len(args.Entries)); args.LeaderCommitIndex > proven {
-		bounded := *args // the request is raft's
-		bounded.LeaderCommitIndex = proven
+	if verified := args.PrevLogEntry + uint64(len(args.Entries)); args.LeaderCommitIndex > verified {
+		bounded := *args // copy: raft owns the request
+		bounded.LeaderCommitIndex = verified
 		args = &bounded
 	}
 	err := t.send(kind, id, addr, func() error { return t.Inner.AppendEntries(id, addr, args, resp) })
 	if err == nil && !resp.Success {
-		t.commits.refused(id)
+		t.commits.reset(id)
 	}
 	return err
 }
@@ -152,7 +151,7 @@ func (t *Transport) TimeoutNow(
 	return t.send(KindTimeoutNow, id, addr, func() error { return t.Inner.TimeoutNow(id, addr, args, resp) })
 }
 
-// send makes one call between the faults of its way there and its way back.
+// send makes one call, applying the request and response faults.
 func (t *Transport) send(kind Kind, id raft.ServerID, addr raft.ServerAddress, call func() error) error {
 	message := Message{Kind: kind, From: t.LocalAddr(), To: addr, ToID: id}
 	if err := t.faults.Request(message); err != nil {
@@ -164,11 +163,11 @@ func (t *Transport) send(kind Kind, id raft.ServerID, addr raft.ServerAddress, c
 	if err := t.faults.Response(message); err != nil {
 		return err
 	}
-	t.silences.end(id)
+	t.unreachable.markReachable(id)
 	return nil
 }
 
-// isHeartbeat tells a heartbeat from an append as raft.NetworkTransport does.
+// isHeartbeat recognizes a heartbeat in the same way as raft.NetworkTransport.
 func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return args.PrevLogEntry == 0 && args.PrevLogTerm == 0 && len(args.Entries) == 0 && args.LeaderCommitIndex == 0
 }

@@ -1,4 +1,4 @@
-// Package bench is the command `hydrastore bench`: it puts internal/load to work on a running cluster, and cleans up.
+// Package bench implements `hydrastore bench`: it runs internal/load against a cluster and cleans up afterwards.
 package bench
 
 import (
@@ -12,50 +12,50 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Limits of Options.
+// Upper bounds for Options.
 const (
 	MaxClients  = 4096
 	MaxSessions = 1_000_000
 )
 
-// Policies that a run makes for its sessions and removes at its end.
+// Policies that a run creates for its sessions and deletes afterwards.
 const (
-	policyWindow   = "bench"           // touch window at its default
-	policyEveryUse = "bench-every-use" // touch window 0: every use is a write
+	policyWindow   = "bench"           // default touch window
+	policyEveryUse = "bench-every-use" // touch window 0: every touch is a write
 )
 
-// Admin prepares and cleans up.
+// Admin sets up and cleans up a run.
 type Admin interface {
 	PutPolicy(ctx context.Context, name string, change session.PolicyChange) error
 	DeletePolicy(ctx context.Context, name string) error
 	RevokePolicySessions(ctx context.Context, policy string) (int, error)
 }
 
-// Options of a run.
+// Options configure a run.
 type Options struct {
 	Workload    string
-	Clients     int                 // requests at once
-	Duration    time.Duration       // of what is counted
-	Sessions    int                 // that the checks choose from
+	Clients     int                 // concurrent requests
+	Duration    time.Duration       // of the measurement
+	Sessions    int                 // number of sessions to check
 	Consistency session.Consistency // of checks
-	// Progress is called about every second and at the end of the preparation, on one goroutine. nil = nobody looks.
+	// Progress is called about once a second, from one goroutine. It may be nil.
 	Progress func(Progress)
 }
 
-// Progress is how far a run is.
+// Progress describes the state of a run.
 type Progress struct {
-	Preparing bool // sessions are being made; nothing is counted yet
-	Done      int  // operations since the start of this part
-	Of        int  // when preparing: how many there will be
+	Preparing bool // sessions are being created; not measured
+	Done      int  // operations since the start of this phase
+	Of        int  // total number of sessions while preparing
 	Elapsed   time.Duration
-	Rate      float64 // a second, since the last call
+	Rate      float64 // per second, since the last call
 	Errors    uint64
 }
 
-// Validate tells what cannot work, in the words of the command's flags.
+// Validate reports invalid options, using the command's flag names.
 func (o Options) Validate() error {
-	if _, known := works()[o.Workload]; !known {
-		return fmt.Errorf("there is no workload %q: use create, check, check-extend or mixed", o.Workload)
+	if _, known := workloads()[o.Workload]; !known {
+		return fmt.Errorf("unknown workload %q: use create, check, check-extend or mixed", o.Workload)
 	}
 	switch {
 	case o.Clients < 1 || o.Clients > MaxClients:
@@ -70,14 +70,14 @@ func (o Options) Validate() error {
 	return nil
 }
 
-// work is what a workload of the command means to the callers.
-type work struct {
-	load.Work
+// workload is the request mix and the policy of a named workload.
+type workload struct {
+	load.Workload
 	policy string
 }
 
-func works() map[string]work {
-	return map[string]work{
+func workloads() map[string]workload {
+	return map[string]workload{
 		"create":       {load.Create, policyWindow},
 		"check":        {load.Check, policyWindow},
 		"check-extend": {load.Check, policyEveryUse},
@@ -85,27 +85,29 @@ func works() map[string]work {
 	}
 }
 
-// Run prepares, drives the nodes for the duration and cleans up. It answers with what was counted so far when ctx ends
-// early; cleaning up happens all the same.
+// Run prepares the sessions, generates load for o.Duration and cleans up. If ctx ends early, it returns the results so
+// far and still cleans up.
 func Run(ctx context.Context, nodes []load.Store, admin Admin, o Options) (report Report, err error) {
 	if err := o.Validate(); err != nil {
 		return Report{}, err
 	}
-	work := works()[o.Workload]
-	l := &load.Load{Work: work.Work, Stores: nodes, Policy: work.policy, Consistency: o.Consistency, Sessions: o.Sessions}
+	work := workloads()[o.Workload]
+	l := &load.Load{
+		Workload: work.Workload, Stores: nodes, Policy: work.policy, Consistency: o.Consistency, Sessions: o.Sessions,
+	}
 	defer func() {
 		err = errors.Join(err, cleanUp(context.WithoutCancel(ctx), admin, work.policy))
 	}()
 	if err := admin.PutPolicy(ctx, work.policy, policyChange(work.policy)); err != nil {
-		return Report{}, fmt.Errorf("make the policy %s: %w", work.policy, err)
+		return Report{}, fmt.Errorf("create policy %s: %w", work.policy, err)
 	}
-	stop := o.watch(Progress{Preparing: true, Of: o.Sessions}, &l.Answered)
+	stop := o.reportProgress(Progress{Preparing: true, Of: o.Sessions}, &l.Responses)
 	err = l.Prepare(ctx, o.Clients)
 	stop()
 	if err != nil {
 		return Report{}, err
 	}
-	defer o.watch(Progress{}, &l.Answered)()
+	defer o.reportProgress(Progress{}, &l.Responses)()
 	return summarize(o, len(nodes), l.Run(ctx, o.Clients, o.Duration)), nil
 }
 
@@ -117,29 +119,29 @@ func policyChange(name string) session.PolicyChange {
 	return session.PolicyChange{TouchWindow: &every}
 }
 
-// cleanUp ends the run's sessions and removes its policy, also after a failed preparation.
+// cleanUp revokes the run's sessions and deletes its policy, even after a failed preparation.
 func cleanUp(ctx context.Context, admin Admin, policy string) error {
-	const patience = 2 * time.Minute
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	const timeout = 2 * time.Minute
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if _, err := admin.RevokePolicySessions(ctx, policy); err != nil {
-		return fmt.Errorf("end the sessions of the bench: %w", err)
+		return fmt.Errorf("revoke the benchmark's sessions: %w", err)
 	}
 	if err := admin.DeletePolicy(ctx, policy); err != nil && session.CodeOf(err) != session.CodeNotFound {
-		return fmt.Errorf("remove the policy %s: %w", policy, err)
+		return fmt.Errorf("delete policy %s: %w", policy, err)
 	}
 	return nil
 }
 
-// watch reports progress every second until the returned function is called; it ends before that returns.
-func (o Options) watch(first Progress, answered *load.Counter) (stop func()) {
+// reportProgress calls o.Progress every second until stop is called. stop waits for the last call to return.
+func (o Options) reportProgress(first Progress, completed *load.Counter) (stop func()) {
 	if o.Progress == nil {
 		return func() {}
 	}
 	quit := make(chan struct{})
 	var wait sync.WaitGroup
 	begin := time.Now()
-	before, failedBefore := answered.Read()
+	before, failedBefore := completed.Read()
 	wait.Go(func() {
 		every := time.NewTicker(time.Second)
 		defer every.Stop()
@@ -149,7 +151,7 @@ func (o Options) watch(first Progress, answered *load.Counter) (stop func()) {
 			case <-quit:
 				return
 			case now := <-every.C:
-				count, failed := answered.Read()
+				count, failed := completed.Read()
 				p := first
 				p.Done, p.Errors, p.Elapsed = int(count-before), failed-failedBefore, now.Sub(begin)
 				p.Rate = float64(count-last) / now.Sub(at).Seconds()

@@ -14,15 +14,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// cluster is a small store that remembers what the bench did.
+// cluster is a fake store that records the benchmark's calls.
 type cluster struct {
-	mu       sync.Mutex
-	keys     map[session.Key]string // policy
-	policies map[string]session.PolicyChange
-	created  int
-	checks   map[session.Consistency]int
-	failEach int // every n-th check fails; 0 = none
-	failMake bool
+	mu         sync.Mutex
+	keys       map[session.Key]string // policy
+	policies   map[string]session.PolicyChange
+	created    int
+	checks     map[session.Consistency]int
+	failEach   int // every n-th check fails; 0 = none
+	failCreate bool
 }
 
 func newCluster() *cluster {
@@ -36,7 +36,7 @@ func newCluster() *cluster {
 func (c *cluster) Create(_ context.Context, user, policy string) (session.Key, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, ok := c.policies[policy]; !ok || user == "" || c.failMake {
+	if _, ok := c.policies[policy]; !ok || user == "" || c.failCreate {
 		return session.Key{}, session.Invalid("policy", "no such policy")
 	}
 	key, err := session.NewKey(rand.Reader)
@@ -96,7 +96,7 @@ func options(workload string) bench.Options {
 	return bench.Options{Workload: workload, Clients: 4, Sessions: 20, Duration: 100 * time.Millisecond}
 }
 
-func TestWorkloads(t *testing.T) {
+func TestRun_Workloads(t *testing.T) {
 	t.Parallel()
 	for workload, operations := range map[string]string{"create": "create", "check": "check",
 		"check-extend": "check-extend", "mixed": "check create logout"} {
@@ -127,7 +127,7 @@ func TestWorkloads(t *testing.T) {
 	}
 }
 
-func TestCheckExtendWritesEveryUse(t *testing.T) {
+func TestRun_CheckExtendWritesEveryTouch(t *testing.T) {
 	t.Parallel()
 	c := newCluster()
 	seen := make(chan session.PolicyChange, 1)
@@ -150,7 +150,7 @@ func (w watchedAdmin) PutPolicy(ctx context.Context, name string, change session
 	return w.cluster.PutPolicy(ctx, name, change)
 }
 
-func TestErrorsAreCountedByCode(t *testing.T) {
+func TestRun_CountsErrorsByCode(t *testing.T) {
 	t.Parallel()
 	c := newCluster()
 	c.failEach = 3
@@ -165,14 +165,14 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 		t.Errorf("got errors %v, want no_quorum only", got)
 	}
 	if c.checks[session.Linearizable] != 0 || report.Consistency != "local" {
-		t.Errorf("%d checks were linearizable, the report says %s", c.checks[session.Linearizable], report.Consistency)
+		t.Errorf("%d checks were linearizable, report has %s", c.checks[session.Linearizable], report.Consistency)
 	}
 }
 
-func TestFailedPreparationIsSaidAndCleanedUp(t *testing.T) {
+func TestRun_FailedPreparation(t *testing.T) {
 	t.Parallel()
 	c := newCluster()
-	c.failMake = true
+	c.failCreate = true
 	_, err := bench.Run(t.Context(), []load.Store{c}, c, options("check"))
 	if session.CodeOf(err) != session.CodeInvalid {
 		t.Errorf("got %v, want the cause", err)
@@ -182,7 +182,7 @@ func TestFailedPreparationIsSaidAndCleanedUp(t *testing.T) {
 	}
 }
 
-func TestInterruptedRunCleansUp(t *testing.T) {
+func TestRun_CleansUpAfterInterrupt(t *testing.T) {
 	t.Parallel()
 	c := newCluster()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -198,7 +198,7 @@ func TestInterruptedRunCleansUp(t *testing.T) {
 	}
 }
 
-func TestOptionsAreChecked(t *testing.T) {
+func TestOptions_Validate(t *testing.T) {
 	t.Parallel()
 	change := func(f func(*bench.Options)) bench.Options {
 		o := options("check")
@@ -214,7 +214,7 @@ func TestOptionsAreChecked(t *testing.T) {
 	}
 	for want, o := range cases {
 		if want == "no workload" {
-			want = "there is no workload"
+			want = "unknown workload"
 		}
 		if err := o.Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v, want %q in it", o, err, want)

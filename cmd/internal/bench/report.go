@@ -9,17 +9,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Report is what a run found. Its JSON form is stable.
+// Report is the result of a run. Its JSON form is stable.
 type Report struct {
 	Workload    string      `json:"workload"`
 	Consistency string      `json:"consistency"`
 	Nodes       int         `json:"nodes"`
 	Clients     int         `json:"clients"`
 	Seconds     float64     `json:"seconds"`
-	Operations  []Operation `json:"operations"` // by name
+	Operations  []Operation `json:"operations"` // sorted by name
 }
 
-// Operation is one kind of request. Rate and latencies are those of successes.
+// Operation holds the results for one kind of request. Rate and Latency cover only successful requests.
 type Operation struct {
 	Name    string                  `json:"name"`
 	Count   uint64                  `json:"count"`
@@ -28,7 +28,7 @@ type Operation struct {
 	Errors  map[session.Code]uint64 `json:"errors"` // by code; empty = none
 }
 
-// Latency in milliseconds.
+// Latency holds latency statistics in milliseconds.
 type Latency struct {
 	Mean float64 `json:"mean"`
 	P50  float64 `json:"p50"`
@@ -38,7 +38,7 @@ type Latency struct {
 	Max  float64 `json:"max"`
 }
 
-// Failed is the number of requests that got an error.
+// Failed returns the number of failed requests.
 func (r Report) Failed() uint64 {
 	var n uint64
 	for _, o := range r.Operations {

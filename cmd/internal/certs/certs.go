@@ -1,5 +1,5 @@
-// Package certs makes the certificates of a cluster: an authority (CA) of its own, and one certificate for each node.
-// Nodes show theirs to one another and to clients.
+// Package certs creates a cluster's certificates: a private CA, and one certificate per node for both peers and
+// clients.
 package certs
 
 import (
@@ -14,43 +14,43 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// authorityLifetime is long, because each client has to be given the CA's certificate.
-	authorityLifetime = 3650 * day
-	// nodeLifetime is a year and a month, so that a yearly renewal is in time. Browsers take no longer ones.
+	// caLifetime is long, because every client needs a copy of the CA certificate.
+	caLifetime = 3650 * day
+	// nodeLifetime is 13 months, which allows yearly renewal. Browsers reject longer lifetimes.
 	nodeLifetime = 395 * day
-	// backdated makes a certificate good on machines whose clocks are behind.
-	backdated = time.Hour
+	// clockSkew backdates certificates for machines whose clocks are behind.
+	clockSkew = time.Hour
 	// A certificate is renewed in the last third of its lifetime.
-	renewAt = 3
+	renewalDivisor = 3
 
-	authorityName = "ca"
-	nodePrefix    = "node." // with the cluster's name, what nodes ask of each other's certificates
+	caName     = "ca"
+	nodePrefix = "node." // plus the cluster name: the name that peers require
 )
 
-// Folder is where the files are: NAME.pem is a certificate, NAME.key its private key.
-type Folder struct {
+// Store is a directory of certificates (NAME.pem) and their private keys (NAME.key).
+type Store struct {
 	Dir string
 	Now func() time.Time // nil = time.Now
 }
 
-// Node says for whom a certificate is.
+// Node is the subject of a node certificate.
 type Node struct {
-	Name    string   // the node's host name; also of its files
-	Cluster string   // cluster.name of the configuration
-	Hosts   []string // further names and IP addresses under which the node is reached
+	Name    string   // host name; also the base name of the files
+	Cluster string   // cluster.name in the configuration
+	Hosts   []string // additional host names and IP addresses
 }
 
-// Outcome is what became of a certificate.
+// Outcome reports what was done with a certificate.
 type Outcome int
 
-// A certificate that is good for long enough is left alone.
+// A certificate that is not due for renewal is Kept.
 const (
-	Made Outcome = iota
+	Created Outcome = iota
 	Renewed
 	Kept
 )
 
-// Result tells of a certificate.
+// Result describes a certificate.
 type Result struct {
 	Outcome           Outcome
 	CertFile, KeyFile string
@@ -58,22 +58,21 @@ type Result struct {
 	NotAfter          time.Time
 }
 
-// Authority makes the CA, or renews its certificate when that is due. Its key stays the same, so the nodes'
-// certificates stay good.
-func (f Folder) Authority() (Result, error) {
-	found, err := f.read(authorityName)
+// EnsureCA creates the CA, or renews its certificate when due. Renewal keeps the key, so node certificates stay valid.
+func (f Store) EnsureCA() (Result, error) {
+	found, err := f.read(caName)
 	if err != nil {
 		return Result{}, err
 	}
 	if found.cert != nil && !found.cert.IsCA {
-		return Result{}, fmt.Errorf("%s is not the certificate of a CA: use another folder", found.certFile)
+		return Result{}, fmt.Errorf("%s is not a CA certificate: use another directory", found.certFile)
 	}
-	if found.cert != nil && !f.due(found.cert) {
+	if found.cert != nil && !f.renewalDue(found.cert) {
 		return found.result(Kept), nil
 	}
 	return f.issue(found, nil, &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "Hydrastore CA"},
-		NotAfter:              f.now().Add(authorityLifetime),
+		NotAfter:              f.now().Add(caLifetime),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
 		MaxPathLenZero:        true,
@@ -81,18 +80,17 @@ func (f Folder) Authority() (Result, error) {
 	})
 }
 
-// Issue makes a node's certificate, or renews it when that is due or when it lacks a name. The CA must be in the
-// folder.
-func (f Folder) Issue(n Node) (Result, error) {
+// Issue creates a node certificate, or renews it if it is due or lacks a name. The CA must be in the directory.
+func (f Store) Issue(n Node) (Result, error) {
 	if err := n.validate(); err != nil {
 		return Result{}, err
 	}
-	authority, err := f.read(authorityName)
+	ca, err := f.read(caName)
 	if err != nil {
 		return Result{}, err
 	}
-	if authority.cert == nil {
-		return Result{}, fmt.Errorf("there is no CA in the folder %s: make one first, with hydrastore cert ca", f.Dir)
+	if ca.cert == nil {
+		return Result{}, fmt.Errorf("no CA in directory %s: create one with hydrastore cert ca", f.Dir)
 	}
 	found, err := f.read(n.Name)
 	if err != nil {
@@ -100,27 +98,27 @@ func (f Folder) Issue(n Node) (Result, error) {
 	}
 	names := append([]string{nodePrefix + n.Cluster, n.Name}, n.Hosts...)
 	if found.cert != nil {
-		if err := found.cert.CheckSignatureFrom(authority.cert); err != nil {
-			return Result{}, fmt.Errorf("%s is not from the CA in this folder: move it away first", found.certFile)
+		if err := found.cert.CheckSignatureFrom(ca.cert); err != nil {
+			return Result{}, fmt.Errorf("%s was not signed by the CA in this directory: move it away first", found.certFile)
 		}
-		if !f.due(found.cert) && covers(found.cert, names) {
+		if !f.renewalDue(found.cert) && covers(found.cert, names) {
 			return found.result(Kept), nil
 		}
-		names = append(names, namesOf(found.cert)...) // a renewal loses none
+		names = append(names, namesOf(found.cert)...) // a renewal keeps all names
 	}
-	ends := f.now().Add(nodeLifetime)
-	if ends.After(authority.cert.NotAfter) {
-		return Result{}, fmt.Errorf("the CA is good until %s only: renew it first, with hydrastore cert ca",
-			authority.cert.NotAfter.Format(time.DateOnly))
+	notAfter := f.now().Add(nodeLifetime)
+	if notAfter.After(ca.cert.NotAfter) {
+		return Result{}, fmt.Errorf("the CA expires on %s: renew it first with hydrastore cert ca",
+			ca.cert.NotAfter.Format(time.DateOnly))
 	}
-	return f.issue(found, authority, forNode(n.Name, ends, names))
+	return f.issue(found, ca, nodeTemplate(n.Name, notAfter, names))
 }
 
-// forNode describes a certificate that serves the API and the peers alike.
-func forNode(name string, ends time.Time, names []string) *x509.Certificate {
+// nodeTemplate describes a certificate that serves the API and the peers alike.
+func nodeTemplate(name string, notAfter time.Time, names []string) *x509.Certificate {
 	c := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: name},
-		NotAfter:    ends,
+		NotAfter:    notAfter,
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
@@ -130,33 +128,33 @@ func forNode(name string, ends time.Time, names []string) *x509.Certificate {
 }
 
 func (n Node) validate() error {
-	if !isHostName(n.Name) || canonical(n.Name) == authorityName {
-		return fmt.Errorf("%q cannot name a node: use its host name, such as node1.example", n.Name)
+	if !isHostName(n.Name) || canonical(n.Name) == caName {
+		return fmt.Errorf("invalid node name %q: use its host name, such as node1.example", n.Name)
 	}
 	if !isHostName(n.Cluster) {
-		return fmt.Errorf("%q cannot be in a certificate: cluster.name may have letters, digits, '-' and '.'", n.Cluster)
+		return fmt.Errorf("invalid cluster name %q: a certificate allows only letters, digits, '-' and '.'", n.Cluster)
 	}
 	for _, host := range n.Hosts {
 		if net.ParseIP(host) == nil && !isHostName(host) {
-			return fmt.Errorf("%q is neither a host name nor an IP address; write it without port", host)
+			return fmt.Errorf("%q is neither a host name nor an IP address; omit any port", host)
 		}
 	}
 	return nil
 }
 
-// due reports whether a certificate has reached the last third of its lifetime.
-func (f Folder) due(c *x509.Certificate) bool {
-	return c.NotAfter.Sub(f.now()) < c.NotAfter.Sub(c.NotBefore)/renewAt
+// renewalDue reports whether a certificate is in the last third of its lifetime.
+func (f Store) renewalDue(c *x509.Certificate) bool {
+	return c.NotAfter.Sub(f.now()) < c.NotAfter.Sub(c.NotBefore)/renewalDivisor
 }
 
-func (f Folder) now() time.Time {
+func (f Store) now() time.Time {
 	if f.Now == nil {
 		return time.Now()
 	}
 	return f.Now()
 }
 
-func (f Folder) path(name, extension string) string { return filepath.Join(f.Dir, name+extension) }
+func (f Store) path(name, extension string) string { return filepath.Join(f.Dir, name+extension) }
 
 // covers reports whether a certificate has all these names.
 func covers(c *x509.Certificate, names []string) bool {
@@ -172,7 +170,7 @@ func namesOf(c *x509.Certificate) []string {
 	return names
 }
 
-// setNames puts each name into the certificate once.
+// setNames adds names to the certificate, without duplicates.
 func setNames(c *x509.Certificate, names []string) {
 	for _, name := range names {
 		name = canonical(name)

@@ -17,31 +17,31 @@ import (
 
 const day = 24 * time.Hour
 
-// folder has a CA, and a clock that the test moves.
-type folder struct {
-	certs.Folder
+// fixture is a certificate directory with a CA and a fake clock.
+type fixture struct {
+	certs.Store
 	t   *testing.T
 	now time.Time
 }
 
-func newFolder(t *testing.T) *folder {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	f := &folder{t: t, now: time.Now()}
-	f.Folder = certs.Folder{Dir: t.TempDir(), Now: func() time.Time { return f.now }}
-	f.authority(certs.Made)
+	f := &fixture{t: t, now: time.Now()}
+	f.Store = certs.Store{Dir: t.TempDir(), Now: func() time.Time { return f.now }}
+	f.ca(certs.Created)
 	return f
 }
 
-func (f *folder) authority(want certs.Outcome) certs.Result {
+func (f *fixture) ca(want certs.Outcome) certs.Result {
 	f.t.Helper()
-	r, err := f.Authority()
+	r, err := f.EnsureCA()
 	if err != nil || r.Outcome != want {
 		f.t.Fatalf("the CA: %+v, %v; want outcome %d", r, err, want)
 	}
 	return r
 }
 
-func (f *folder) node(want certs.Outcome, hosts ...string) certs.Result {
+func (f *fixture) node(want certs.Outcome, hosts ...string) certs.Result {
 	f.t.Helper()
 	r, err := f.Issue(certs.Node{Name: "node1.example", Cluster: "blue", Hosts: hosts})
 	if err != nil || r.Outcome != want {
@@ -50,7 +50,7 @@ func (f *folder) node(want certs.Outcome, hosts ...string) certs.Result {
 	return r
 }
 
-func (f *folder) read(name string) string {
+func (f *fixture) read(name string) string {
 	f.t.Helper()
 	text, err := os.ReadFile(filepath.Join(f.Dir, name))
 	if err != nil {
@@ -60,7 +60,7 @@ func (f *folder) read(name string) string {
 }
 
 // verify checks the node's files as a client does.
-func (f *folder) verify(host string) error {
+func (f *fixture) verify(host string) error {
 	f.t.Helper()
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(f.read("ca.pem"))) {
@@ -81,10 +81,10 @@ func (f *folder) verify(host string) error {
 	return nil
 }
 
-func TestCertificatesAreGoodForEachName(t *testing.T) {
+func TestIssue_ValidForEachName(t *testing.T) {
 	t.Parallel()
-	f := newFolder(t)
-	f.node(certs.Made, "10.0.0.1", "Sessions.example")
+	f := newFixture(t)
+	f.node(certs.Created, "10.0.0.1", "Sessions.example")
 	for _, host := range []string{
 		"node.blue", "node1.example", "10.0.0.1", "sessions.example", "localhost", "127.0.0.1", "::1",
 	} {
@@ -93,14 +93,14 @@ func TestCertificatesAreGoodForEachName(t *testing.T) {
 		}
 	}
 	if f.verify("node.red") == nil || f.verify("10.0.0.2") == nil {
-		t.Error("it is good for names that nobody asked for")
+		t.Error("the certificate is valid for names that were not requested")
 	}
 }
 
-func TestOnlyTheOwnerReadsKeys(t *testing.T) {
+func TestIssue_KeysArePrivate(t *testing.T) {
 	t.Parallel()
-	f := newFolder(t)
-	f.node(certs.Made)
+	f := newFixture(t)
+	f.node(certs.Created)
 	for _, name := range []string{"ca.key", "node1.example.key"} {
 		if info, err := os.Stat(filepath.Join(f.Dir, name)); err != nil || info.Mode().Perm() != 0o600 {
 			t.Errorf("%s: %v, %v; want mode 0600", name, info, err)
@@ -108,13 +108,13 @@ func TestOnlyTheOwnerReadsKeys(t *testing.T) {
 	}
 }
 
-// TestCertificatesAreRenewedInTime: the same command does nothing for two thirds of the time. Then it renews, and keeps
-// the key and the names. Clients that have the old CA still agree.
-func TestCertificatesAreRenewedInTime(t *testing.T) {
+// Repeating the command does nothing for two thirds of the lifetime, then renews with the same key and names. Clients
+// with the old CA certificate still accept the result.
+func TestIssue_Renewal(t *testing.T) {
 	t.Parallel()
-	f := newFolder(t)
-	first := f.node(certs.Made, "10.0.0.1")
-	authority, key := f.read("ca.pem"), f.read("node1.example.key")
+	f := newFixture(t)
+	first := f.node(certs.Created, "10.0.0.1")
+	ca, key := f.read("ca.pem"), f.read("node1.example.key")
 	f.now = f.now.Add(200 * day)
 	f.node(certs.Kept)
 	f.now = f.now.Add(100 * day)
@@ -124,16 +124,16 @@ func TestCertificatesAreRenewedInTime(t *testing.T) {
 		t.Errorf("got %+v after %+v, want a later end, the same names and the same key", second, first)
 	}
 	f.node(certs.Kept)
-	f.node(certs.Renewed, "10.0.0.9") // a new name does not wait
-	f.authority(certs.Kept)
+	f.node(certs.Renewed, "10.0.0.9") // a new name renews immediately
+	f.ca(certs.Kept)
 
 	f.now = f.now.Add(3000 * day)
-	f.authority(certs.Renewed)
-	if f.read("ca.pem") == authority {
+	f.ca(certs.Renewed)
+	if f.read("ca.pem") == ca {
 		t.Error("the CA's certificate is the old one")
 	}
 	f.node(certs.Renewed)
-	if err := os.WriteFile(filepath.Join(f.Dir, "ca.pem"), []byte(authority), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(f.Dir, "ca.pem"), []byte(ca), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.verify("10.0.0.9"); err != nil {
@@ -141,11 +141,11 @@ func TestCertificatesAreRenewedInTime(t *testing.T) {
 	}
 }
 
-// TestForeignFilesAreLeftAlone: whatever the folder holds, no file is lost.
-func TestForeignFilesAreLeftAlone(t *testing.T) {
+// No existing file is overwritten, whatever it contains.
+func TestIssue_KeepsUnrelatedFiles(t *testing.T) {
 	t.Parallel()
-	other := newFolder(t)
-	other.node(certs.Made)
+	other := newFixture(t)
+	other.node(certs.Created)
 	theirs, theirKey := other.read("node1.example.pem"), other.read("node1.example.key")
 	for name, files := range map[string]map[string]string{
 		"a certificate of another CA":   {"node1.example.pem": theirs, "node1.example.key": theirKey},
@@ -154,7 +154,7 @@ func TestForeignFilesAreLeftAlone(t *testing.T) {
 		"a key of another kind": {"node1.example.key": string(pem.EncodeToMemory(
 			&pem.Block{Type: "PRIVATE KEY", Bytes: []byte("strange")}))},
 	} {
-		f := newFolder(t)
+		f := newFixture(t)
 		for file, text := range files {
 			if err := os.WriteFile(filepath.Join(f.Dir, file), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
@@ -172,16 +172,16 @@ func TestForeignFilesAreLeftAlone(t *testing.T) {
 	}
 }
 
-// TestAStoppedCommandIsRepeated: a key without a certificate is what an interrupted command leaves.
-func TestAStoppedCommandIsRepeated(t *testing.T) {
+// An interrupted command leaves a key without a certificate.
+func TestIssue_ResumesAfterInterrupt(t *testing.T) {
 	t.Parallel()
-	f := newFolder(t)
-	f.node(certs.Made)
+	f := newFixture(t)
+	f.node(certs.Created)
 	key := f.read("node1.example.key")
 	if err := os.Remove(filepath.Join(f.Dir, "node1.example.pem")); err != nil {
 		t.Fatal(err)
 	}
-	f.node(certs.Made)
+	f.node(certs.Created)
 	if f.read("node1.example.key") != key {
 		t.Error("the key was replaced")
 	}
@@ -190,9 +190,9 @@ func TestAStoppedCommandIsRepeated(t *testing.T) {
 	}
 }
 
-func TestNamesAreChecked(t *testing.T) {
+func TestIssue_ValidatesNames(t *testing.T) {
 	t.Parallel()
-	f := newFolder(t)
+	f := newFixture(t)
 	for _, n := range []certs.Node{
 		{Name: "", Cluster: "blue"},
 		{Name: "../node1", Cluster: "blue"},
@@ -208,13 +208,13 @@ func TestNamesAreChecked(t *testing.T) {
 	}
 	files, err := fs.Glob(os.DirFS(f.Dir), "*")
 	if err != nil || len(files) != 2 {
-		t.Errorf("the folder has %v, %v; want the CA alone", files, err)
+		t.Errorf("directory has %v, %v; want only the CA", files, err)
 	}
 }
 
-func TestANodeNeedsACA(t *testing.T) {
+func TestIssue_RequiresCA(t *testing.T) {
 	t.Parallel()
-	_, err := certs.Folder{Dir: t.TempDir()}.Issue(certs.Node{Name: "node1", Cluster: "blue"})
+	_, err := certs.Store{Dir: t.TempDir()}.Issue(certs.Node{Name: "node1", Cluster: "blue"})
 	if err == nil || !strings.Contains(err.Error(), "hydrastore cert ca") {
 		t.Errorf("got %v, want an error that names the command", err)
 	}

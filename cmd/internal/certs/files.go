@@ -14,30 +14,30 @@ import (
 )
 
 const (
-	certMode fs.FileMode = 0o644 // clients need the CA's
+	certMode fs.FileMode = 0o644 // clients must read the CA certificate
 	keyMode  fs.FileMode = 0o600
 
 	certBlock = "CERTIFICATE"
 	keyBlock  = "PRIVATE KEY"
 )
 
-// pair is what the two files of a name hold. Either may be missing.
-type pair struct {
+// keyPair is a certificate and its key. Either may be missing.
+type keyPair struct {
 	certFile, keyFile string
 	cert              *x509.Certificate
 	key               *ecdsa.PrivateKey
 }
 
-func (p *pair) result(o Outcome) Result {
+func (p *keyPair) result(o Outcome) Result {
 	return Result{
 		Outcome: o, CertFile: p.certFile, KeyFile: p.keyFile, Names: namesOf(p.cert), NotAfter: p.cert.NotAfter,
 	}
 }
 
-// read reads the files of a name. A certificate without its key is an error. A key alone is what a command has left
-// that was stopped in between.
-func (f Folder) read(name string) (*pair, error) {
-	p := &pair{certFile: f.path(name, ".pem"), keyFile: f.path(name, ".key")}
+// read loads the certificate and key with the given base name. A certificate without a key is an error. A key without a
+// certificate is left by an interrupted command.
+func (f Store) read(name string) (*keyPair, error) {
+	p := &keyPair{certFile: f.path(name, ".pem"), keyFile: f.path(name, ".key")}
 	key, err := readBlock(p.keyFile, keyBlock)
 	if err != nil {
 		return nil, err
@@ -48,11 +48,11 @@ func (f Folder) read(name string) (*pair, error) {
 	}
 	if key != nil {
 		parsed, err := x509.ParsePKCS8PrivateKey(key)
-		ours, ok := parsed.(*ecdsa.PrivateKey)
+		ecKey, ok := parsed.(*ecdsa.PrivateKey)
 		if err != nil || !ok {
-			return nil, fmt.Errorf("%s does not hold a key that this command has made: move it away first", p.keyFile)
+			return nil, fmt.Errorf("%s does not contain a key created by this command: move it away first", p.keyFile)
 		}
-		p.key = ours
+		p.key = ecKey
 	}
 	if cert == nil {
 		return p, nil
@@ -61,7 +61,7 @@ func (f Folder) read(name string) (*pair, error) {
 		return nil, fmt.Errorf("read %s: %w", p.certFile, err)
 	}
 	if p.key == nil {
-		return nil, fmt.Errorf("%s is there, and its key %s is missing: put the key back, or move the certificate away",
+		return nil, fmt.Errorf("%s exists but its key %s is missing: restore the key, or move the certificate away",
 			p.certFile, p.keyFile)
 	}
 	if !p.key.PublicKey.Equal(p.cert.PublicKey) {
@@ -70,7 +70,7 @@ func (f Folder) read(name string) (*pair, error) {
 	return p, nil
 }
 
-// readBlock returns what the first PEM block of a file holds; nil if there is no such file.
+// readBlock returns the content of a file's first PEM block, or nil if the file does not exist.
 func readBlock(file, kind string) ([]byte, error) {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -81,23 +81,23 @@ func readBlock(file, kind string) ([]byte, error) {
 	}
 	block, _ := pem.Decode(text)
 	if block == nil || block.Type != kind {
-		return nil, fmt.Errorf("%s holds no PEM block %q: move it away first", file, kind)
+		return nil, fmt.Errorf("%s contains no PEM block %q: move it away first", file, kind)
 	}
 	return block.Bytes, nil
 }
 
-// issue signs a certificate for the pair's key, and makes that key if there is none. signer nil = it signs itself.
-func (f Folder) issue(p, signer *pair, template *x509.Certificate) (Result, error) {
-	outcome := Made
+// issue signs a certificate for p's key, generating the key if needed. With a nil signer it is self-signed.
+func (f Store) issue(p, signer *keyPair, template *x509.Certificate) (Result, error) {
+	outcome := Created
 	if p.cert != nil {
 		outcome = Renewed
 	}
 	if p.key == nil {
-		if err := p.makeKey(); err != nil {
+		if err := p.generateKey(); err != nil {
 			return Result{}, err
 		}
 	}
-	template.NotBefore = f.now().Add(-backdated)
+	template.NotBefore = f.now().Add(-clockSkew)
 	parent := template
 	if signer == nil {
 		signer = p
@@ -111,40 +111,40 @@ func (f Folder) issue(p, signer *pair, template *x509.Certificate) (Result, erro
 	if p.cert, err = x509.ParseCertificate(der); err != nil {
 		return Result{}, fmt.Errorf("read the new certificate: %w", err)
 	}
-	if err := replace(p.certFile, pem.EncodeToMemory(&pem.Block{Type: certBlock, Bytes: der})); err != nil {
+	if err := writeAtomically(p.certFile, pem.EncodeToMemory(&pem.Block{Type: certBlock, Bytes: der})); err != nil {
 		return Result{}, fmt.Errorf("write %s: %w", p.certFile, err)
 	}
 	return p.result(outcome), nil
 }
 
-// makeKey draws a key and writes it to a new file. P-256 is what every browser and library takes.
-func (p *pair) makeKey() error {
+// generateKey generates a key and writes it to a new file. All browsers and libraries support P-256.
+func (p *keyPair) generateKey() error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return fmt.Errorf("draw a key: %w", err)
+		return fmt.Errorf("generate key: %w", err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return fmt.Errorf("encode the key: %w", err)
 	}
-	file, err := os.OpenFile(p.keyFile, os.O_CREATE|os.O_EXCL|os.O_WRONLY, keyMode) // never over another key
+	file, err := os.OpenFile(p.keyFile, os.O_CREATE|os.O_EXCL|os.O_WRONLY, keyMode) // never overwrite a key
 	if err != nil {
 		return err
 	}
-	if err := finish(file, pem.EncodeToMemory(&pem.Block{Type: keyBlock, Bytes: der})); err != nil {
+	if err := writeAndClose(file, pem.EncodeToMemory(&pem.Block{Type: keyBlock, Bytes: der})); err != nil {
 		return errors.Join(fmt.Errorf("write %s: %w", p.keyFile, err), os.Remove(p.keyFile))
 	}
 	p.key = key
 	return nil
 }
 
-// replace writes a certificate so that nobody ever reads half of it.
-func replace(name string, text []byte) error {
+// writeAtomically replaces a certificate file, so that readers never see partial content.
+func writeAtomically(name string, text []byte) error {
 	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
 	if err != nil {
 		return err
 	}
-	err = errors.Join(file.Chmod(certMode), finish(file, text))
+	err = errors.Join(file.Chmod(certMode), writeAndClose(file, text))
 	if err == nil {
 		err = os.Rename(file.Name(), name)
 	}
@@ -154,8 +154,8 @@ func replace(name string, text []byte) error {
 	return nil
 }
 
-// finish writes the text to disk and closes the file.
-func finish(file *os.File, text []byte) error {
+// writeAndClose writes text, syncs and closes the file.
+func writeAndClose(file *os.File, text []byte) error {
 	_, err := file.Write(text)
 	return errors.Join(err, file.Sync(), file.Close())
 }

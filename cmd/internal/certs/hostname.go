@@ -6,19 +6,19 @@ import (
 	"strings"
 )
 
-// label is one part of a host name (RFC 1123), with the underscore that private networks use. Names of labels are safe
-// in file names.
+// label matches one label of a host name (RFC 1123), plus the underscore that private networks use. Labels are safe in
+// file names.
 const label = `[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?`
 
 var hostNames = regexp.MustCompile(`^` + label + `(\.` + label + `)*$`)
 
-const longestHostName = 253
+const maxHostNameLen = 253
 
 func isHostName(name string) bool {
-	return len(name) <= longestHostName && net.ParseIP(name) == nil && hostNames.MatchString(name)
+	return len(name) <= maxHostNameLen && net.ParseIP(name) == nil && hostNames.MatchString(name)
 }
 
-// canonical writes a name as certificates have it.
+// canonical returns a name in the form that certificates use.
 func canonical(name string) string {
 	if ip := net.ParseIP(name); ip != nil {
 		return ip.String()

@@ -16,8 +16,8 @@ import (
 
 func (p *Program) clusterActivityCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "activity", Short: "Count log-ins, wrong passwords and log-outs of the last day", Args: cobra.NoArgs,
-		Long: "Shows an hour in each line. With -o json it is ten minutes.",
+		Use: "activity", Short: "Show login, failed login and logout counts for the last 24 hours", Args: cobra.NoArgs,
+		Long: "Prints one row per hour. With -o json, each item covers ten minutes.",
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		activity, err := r.Activity(ctx)
@@ -28,13 +28,13 @@ func (p *Program) clusterActivityCommand() *cobra.Command {
 	})
 }
 
-// activityTable adds up the steps of each hour.
+// activityTable sums the steps by hour.
 func activityTable(steps []session.ActivityStep) *table {
-	t := &table{head: []string{"from", "log-ins", "wrong passwords", "sessions at the end", "ended"}}
+	t := &table{header: []string{"from", "logins", "failed logins", "open sessions", "ended"}}
 	for len(steps) > 0 {
 		hour := session.ActivityStep{Begin: steps[0].Begin, Ends: map[string]int{}}
 		for len(steps) > 0 && steps[0].Begin.Truncate(time.Hour).Equal(hour.Begin.Truncate(time.Hour)) {
-			hour.Logins, hour.Refused = hour.Logins+steps[0].Logins, hour.Refused+steps[0].Refused
+			hour.Logins, hour.Rejected = hour.Logins+steps[0].Logins, hour.Rejected+steps[0].Rejected
 			hour.Sessions = steps[0].Sessions
 			for cause, n := range steps[0].Ends {
 				hour.Ends[cause] += n
@@ -45,7 +45,7 @@ func activityTable(steps []session.ActivityStep) *table {
 		for _, cause := range slices.Sorted(maps.Keys(hour.Ends)) {
 			ends = append(ends, cause+" "+strconv.Itoa(hour.Ends[cause]))
 		}
-		t.add(instant(hour.Begin), strconv.Itoa(hour.Logins), strconv.Itoa(hour.Refused), strconv.Itoa(hour.Sessions),
+		t.add(formatTime(hour.Begin), strconv.Itoa(hour.Logins), strconv.Itoa(hour.Rejected), strconv.Itoa(hour.Sessions),
 			strings.Join(ends, ", "))
 	}
 	return t

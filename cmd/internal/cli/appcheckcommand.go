@@ -41,10 +41,10 @@ func (p *Program) appCheckCommand() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&file, "from-file", "", "file with one URL for each database: redis://NAME:PASSWORD@HOST:PORT/0")
-	c.Flags().IntVar(&maxKeys, "sample", 20_000, "keys to read in each database")
+	c.Flags().IntVar(&maxKeys, "sample", 20_000, "number of keys to sample in each database")
 	c.Flags().StringVar(&o.Framework, "framework", "", "try this profile instead of detecting one")
-	c.Flags().StringVar(&o.UserField, "user-field", "", "try this path of the user id")
-	c.Flags().StringArrayVar(&o.Patterns, "session-pattern", nil, "try this name of session keys, such as myapp:{id}")
+	c.Flags().StringVar(&o.UserField, "user-field", "", "try this path to the user ID")
+	c.Flags().StringArrayVar(&o.Patterns, "session-pattern", nil, "try this session key pattern, such as myapp:{id}")
 	return c
 }
 
@@ -82,7 +82,7 @@ func unsupportedText(calls map[string]int64) string {
 	case calls == nil:
 		return "unknown: the server does not reply to INFO with command statistics"
 	case len(all) == 0:
-		return "none of the commands since the server's start"
+		return "none since the server started"
 	}
 	return strings.Join(all, ", ") + ", by any client of the server"
 }
@@ -93,10 +93,10 @@ func reportWarnings(r *importer.Report) (all []string) {
 			r.TooLarge, r.OtherTypes))
 	}
 	for _, name := range r.OtherProfiles {
-		all = append(all, "Other sessions are of "+name+". Give each framework its own application.")
+		all = append(all, "Some sessions belong to "+name+". Give each framework its own application.")
 	}
 	for _, db := range r.OtherDatabases {
-		all = append(all, "Database "+db+" has keys, too, and was not read.")
+		all = append(all, "Database "+db+" also has keys and was not read.")
 	}
 	if r.Profile != nil {
 		all = append(all, r.Profile.Caveats...)

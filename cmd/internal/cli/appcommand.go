@@ -15,8 +15,8 @@ import (
 )
 
 func (p *Program) appCommand() *cobra.Command {
-	c := group(&cobra.Command{
-		Use: "app", Short: "Let applications keep their sessions here with the library that they use for Redis",
+	c := requireSubcommand(&cobra.Command{
+		Use: "app", Short: "Manage applications that store sessions through a Redis client library",
 	})
 	c.AddCommand(
 		p.appAddCommand(), p.appSetCommand(), p.appListCommand(), p.appShowCommand(), p.appKeyCommand(), p.appDeleteCommand(),
@@ -25,7 +25,7 @@ func (p *Program) appCommand() *cobra.Command {
 	return c
 }
 
-// appFlags are what can be chosen of an application.
+// appFlags are the settings of an application.
 type appFlags struct {
 	sessionPatterns                    []string
 	policy, userField, realm, eviction string
@@ -37,27 +37,26 @@ type appFlags struct {
 func (f *appFlags) define(c *cobra.Command) {
 	c.Flags().StringVar(&f.framework, "framework", "",
 		"built-in profile, such as laravel (default: detected at the first login)")
-	c.Flags().Func("profile-file", "YAML `file` with an own profile", func(name string) error {
+	c.Flags().Func("profile-file", "YAML `file` with a custom profile", func(name string) error {
 		source, err := os.ReadFile(name)
 		f.profile = string(source)
 		return err
 	})
-	c.Flags().StringArrayVar(&f.sessionPatterns, "session-pattern", nil, "name of its session keys, such as myapp:{id}; "+
-		"* matches any text. Repeatable; '' clears the list. Not needed for the default names of well-known libraries")
+	c.Flags().StringArrayVar(&f.sessionPatterns, "session-pattern", nil, "session key pattern, such as myapp:{id}; * "+
+		"matches any text. Repeatable; '' clears the list. Not needed for the default keys of well-known libraries")
 	c.Flags().Var(&f.maxMemory, "max-memory", "memory quota, such as 256MiB (default: 0, an equal share of the budget)")
 	c.Flags().StringVar(&f.eviction, "eviction", "", "what is evicted at the quota: anonymous (anonymous sessions), "+
 		"volatile-ttl (also plain keys with a TTL) or noeviction (default: anonymous)")
 	c.Flags().BoolVar(&f.scripts, "scripts", true, "allow Lua scripts; --scripts=false rejects them")
-	c.Flags().StringVar(&f.policy, "policy", "", "policy of its sessions (default: application)")
-	c.Flags().StringVar(&f.userField, "user-field", "", "where a session's value names its user, such as passport.user; "+
-		"none = nowhere (default: as in the profile)")
-	c.Flags().StringVar(&f.realm, "realm", "", "name of the table of users, where applications share one; "+
-		"cluster = the "+
-		"users of this cluster (default: the application's own)")
+	c.Flags().StringVar(&f.policy, "policy", "", "policy for the application's sessions (default: application)")
+	c.Flags().StringVar(&f.userField, "user-field", "",
+		"path to the user ID in a session's value, such as passport.user; none disables it (default: from the profile)")
+	c.Flags().StringVar(&f.realm, "realm", "", "user realm, for applications that share users; cluster means the "+
+		"cluster's users (default: one realm per application)")
 }
 
-// over changes what the flags name.
-func (f *appFlags) over(c *cobra.Command, a session.Application) session.Application {
+// applyTo returns a with the settings that were given on the command line.
+func (f *appFlags) applyTo(c *cobra.Command, a session.Application) session.Application {
 	if c.Flags().Changed("framework") || c.Flags().Changed("profile-file") {
 		a.Framework, a.Profile = f.framework, f.profile
 	}
@@ -80,7 +79,7 @@ func (f *appFlags) over(c *cobra.Command, a session.Application) session.Applica
 		a.UserField = f.userField
 	}
 	if c.Flags().Changed("realm") {
-		a.People = f.realm
+		a.Realm = f.realm
 	}
 	return a
 }
@@ -88,44 +87,44 @@ func (f *appFlags) over(c *cobra.Command, a session.Application) session.Applica
 func (p *Program) appAddCommand() *cobra.Command {
 	var flags appFlags
 	c := &cobra.Command{
-		Use: "add NAME", Short: "Make an application and print the address that its session library needs",
-		Long: "Makes an application and prints the address that its session library needs in place of that of a Redis.\n" +
-			"The address holds the application's key, which is not shown again.",
+		Use: "add NAME", Short: "Create an application and print its Redis URL",
+		Long: "Creates an application and prints the URL that replaces the Redis URL in its session library.\nThe URL " +
+			"contains the application's key, which is shown only once.",
 		Args: cobra.ExactArgs(1),
 	}
 	flags.define(c)
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
-		made, err := r.CreateApplication(ctx, flags.over(c, session.Application{Name: args[0]}))
+		created, err := r.CreateApplication(ctx, flags.applyTo(c, session.Application{Name: args[0]}))
 		if err != nil {
-			return r.notAdded(ctx, args[0], err)
+			return r.explainAddError(ctx, args[0], err)
 		}
-		return r.showAddress(made)
+		return r.printAppURL(created)
 	})
 }
 
-// notAdded says how to get an address for an application that exists.
-func (r *remote) notAdded(ctx context.Context, name string, err error) error {
+// explainAddError adds a hint on how to get a URL if the application already exists.
+func (r *remote) explainAddError(ctx context.Context, name string, err error) error {
 	if session.CodeOf(err) != session.CodeExists {
 		return err
 	}
 	if _, _, missing := r.GetApplication(ctx, name); missing != nil {
-		return err // a user has the name
+		return err // the name belongs to a user
 	}
 	return &session.Error{Code: session.CodeExists, Message: fmt.Sprintf(
-		"there is an application %s already: hydrastore app key %s prints its address, with another key", name, name)}
+		"application %s already exists: hydrastore app key %s prints its URL with a new key", name, name)}
 }
 
-// showAddress prints the address alone on standard output, so that a script can take it.
-func (r *remote) showAddress(a session.NewApplication) error {
-	shown := a.Address
-	advice := fmt.Sprintf("Give %s this address in place of that of its Redis, often as REDIS_URL. It holds a key, "+
-		"which is not shown again.", a.Name)
-	if shown == "" {
-		shown = a.Key.Reveal()
-		advice = fmt.Sprintf("This is the key of %s, which is not shown again. The node that was asked does not speak the "+
-			"Redis protocol: set protocols.redis.listen to :8703. Then the address is redis://%s:KEY@HOST:8703", a.Name, a.Name)
+// printAppURL prints only the URL on standard output, so that scripts can capture it.
+func (r *remote) printAppURL(a session.NewApplication) error {
+	text := a.Address
+	advice := fmt.Sprintf("Configure %s with this URL instead of its Redis URL (often REDIS_URL). It contains a key "+
+		"that is shown only once.", a.Name)
+	if text == "" {
+		text = a.Key.Reveal()
+		advice = fmt.Sprintf("This is the key of %s. It is shown only once. The node does not serve the Redis protocol: "+
+			"set protocols.redis.listen to :8703. The URL is then redis://%s:KEY@HOST:8703", a.Name, a.Name)
 	}
-	if err := r.say(apiv1.FromIssuedApplication(a), "%s", shown); err != nil || r.output.format == "json" {
+	if err := r.printMessage(apiv1.FromIssuedApplication(a), "%s", text); err != nil || r.output.format == "json" {
 		return err
 	}
 	_, err := fmt.Fprintln(r.program.Stderr, advice)
@@ -135,8 +134,8 @@ func (r *remote) showAddress(a session.NewApplication) error {
 func (p *Program) appSetCommand() *cobra.Command {
 	var flags appFlags
 	c := &cobra.Command{
-		Use: "set NAME", Short: "Change an application", Args: cobra.ExactArgs(1),
-		Long: "Changes the given settings. A change of the profile, patterns or users reclassifies the stored keys.",
+		Use: "set NAME", Short: "Update an application", Args: cobra.ExactArgs(1),
+		Long: "Updates the given settings. Changing the profile, patterns or realm reclassifies the stored keys.",
 	}
 	flags.define(c)
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
@@ -144,10 +143,10 @@ func (p *Program) appSetCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if a, _, err = r.UpdateApplication(ctx, flags.over(c, a)); err != nil {
+		if a, _, err = r.UpdateApplication(ctx, flags.applyTo(c, a)); err != nil {
 			return err
 		}
-		return r.say(apiv1.FromApplication(a), "application %s is changed", a.Name)
+		return r.printMessage(apiv1.FromApplication(a), "application %s updated", a.Name)
 	})
 }
 
@@ -177,34 +176,34 @@ func (p *Program) appShowCommand() *cobra.Command {
 
 func (p *Program) appKeyCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "key NAME", Short: "Give an application another key, and print its address with that", Args: cobra.ExactArgs(1),
-		Long: "Gives an application another key, and prints its address with that. " +
-			"Earlier keys work on. They are sessions:\n" +
-			"\"hydrastore session list --permanent --of-user NAME\" shows them, \"hydrastore session revoke ID\" ends one.",
+		Use: "key NAME", Short: "Issue a new key for an application and print its URL", Args: cobra.ExactArgs(1),
+		Long: "Issues a new key for an application and prints the URL that contains it. Existing keys stay valid. Keys are " +
+			"sessions:\nlist them with \"hydrastore session list --permanent --of-user NAME\" and revoke one with " +
+			"\"hydrastore session revoke ID\".",
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		issued, err := r.IssueApplicationKey(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return r.showAddress(issued)
+		return r.printAppURL(issued)
 	})
 }
 
 func (p *Program) appDeleteCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete NAME", Short: "Remove an application, with its keys and all of its sessions", Args: cobra.ExactArgs(1),
+		Use: "delete NAME", Short: "Delete an application with its keys and sessions", Args: cobra.ExactArgs(1),
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		revoked, err := r.DeleteApplication(ctx, args[0])
-		var refused *session.Error
-		if errors.As(err, &refused) && refused.Code == session.CodeOutcomeUnknown {
-			return fmt.Errorf("%w (repeat the command to go on)", err)
+		var coded *session.Error
+		if errors.As(err, &coded) && coded.Code == session.CodeOutcomeUnknown {
+			return fmt.Errorf("%w (repeat the command to continue)", err)
 		}
 		if err != nil {
 			return err
 		}
-		return r.say(apiv1.FromRevoked(revoked), "application %s removed; %s ended", args[0],
+		return r.printMessage(apiv1.FromRevoked(revoked), "application %s deleted; %s revoked", args[0],
 			plural(revoked.Count, "session"))
 	})
 }

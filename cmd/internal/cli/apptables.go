@@ -12,14 +12,14 @@ import (
 )
 
 func appTable(items []session.Application) *table {
-	t := &table{head: []string{"name", "policy", "sessions", "plain keys", "memory", "incidents", "created"}}
+	t := &table{header: []string{"name", "policy", "sessions", "plain keys", "memory", "incidents", "created"}}
 	for _, a := range items {
 		var incidents int64
 		for _, in := range a.Usage.Incidents {
 			incidents += in.Count
 		}
 		t.add(a.Name, a.Policy, strconv.Itoa(a.Sessions), strconv.Itoa(a.Usage.PlainKeys),
-			memoryText(a.Usage.MemoryBytes, a.Usage.QuotaBytes), strconv.FormatInt(incidents, 10), instant(a.CreatedAt))
+			memoryText(a.Usage.MemoryBytes, a.Usage.QuotaBytes), strconv.FormatInt(incidents, 10), formatTime(a.CreatedAt))
 	}
 	return t
 }
@@ -31,12 +31,12 @@ func appDetails(a session.Application) *table {
 	}
 	t := &table{}
 	t.add("name", a.Name)
-	t.add("created", instant(a.CreatedAt))
+	t.add("created", formatTime(a.CreatedAt))
 	t.add("policy", a.Policy)
 	t.add("framework", frameworkText(a))
 	t.add("session patterns", strings.Join(a.SessionPatterns, " "))
 	t.add("user field", a.UserField)
-	t.add("realm", a.People)
+	t.add("realm", a.Realm)
 	t.add("scripts", strconv.FormatBool(!a.ScriptsDisabled))
 	t.add("max memory", maxMemory)
 	t.add("eviction", string(a.Eviction))
@@ -49,7 +49,7 @@ func appDetails(a session.Application) *table {
 	}
 	for _, in := range a.Usage.Incidents {
 		t.add("incident", fmt.Sprintf("%s %s (%s, last %s)",
-			in.Kind, in.Detail, plural(int(in.Count), "time"), instant(in.LastAt)))
+			in.Kind, in.Detail, plural(int(in.Count), "time"), formatTime(in.LastAt)))
 	}
 	for _, warning := range a.Warnings {
 		t.add("warning", warning)
@@ -59,7 +59,7 @@ func appDetails(a session.Application) *table {
 
 func frameworkText(a session.Application) string {
 	if a.Profile != "" {
-		return "own profile (-o json shows it)"
+		return "custom profile (-o json shows it)"
 	}
 	return cmp.Or(a.Framework, "not detected yet")
 }

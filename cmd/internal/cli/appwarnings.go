@@ -13,7 +13,7 @@ import (
 // called before the revocation, which changes the counts.
 func (r *remote) revocationWarnings(ctx context.Context, f session.Filter) (warnings []string) {
 	user, _ := session.FoldOwner(f.User)
-	realm, _, ofApplication := strings.Cut(user, session.PeopleMark)
+	realm, _, ofApplication := strings.Cut(user, session.RealmSeparator)
 	if !ofApplication && f.Application == "" {
 		return nil
 	}
@@ -23,7 +23,7 @@ func (r *remote) revocationWarnings(ctx context.Context, f session.Filter) (warn
 	}
 	found := false
 	for _, a := range all {
-		if ofApplication && cmp.Or(a.People, a.Name) == realm || strings.EqualFold(a.Name, f.Application) {
+		if ofApplication && cmp.Or(a.Realm, a.Name) == realm || strings.EqualFold(a.Name, f.Application) {
 			found = true
 			for _, warning := range a.Warnings {
 				warnings = append(warnings, a.Name+": "+warning)
@@ -31,7 +31,7 @@ func (r *remote) revocationWarnings(ctx context.Context, f session.Filter) (warn
 		}
 	}
 	if !found {
-		return []string{"no application has such users; see hydrastore app list"}
+		return []string{"no application matches; see hydrastore app list"}
 	}
 	return warnings
 }

@@ -7,19 +7,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// rewriteShortLogin turns the spellings -un, -up and -us of FlowTraq's tools into long flags, before anything is
-// parsed.
+// rewriteShortLogin translates FlowTraq's -un, -up and -us options to long flags before parsing.
 //
-// -us presents a key and takes the next word, unless a user or password is given: then it asks for a key to be issued
-// under the policy that FlowTraq's keys have here, printed alone on standard error. Words after "--" are left as they
-// are.
+// -us takes a session key as its value. If a user or password is also given, it takes no value and requests a new key
+// under the FlowTraq policy, printed on standard error. Arguments after "--" are not changed.
 func rewriteShortLogin(args []string) []string {
 	end := slices.Index(args, "--")
 	if end < 0 {
 		end = len(args)
 	}
 	flags := args[:end]
-	asksForKey := slices.ContainsFunc(flags, namesLogin)
+	asksForKey := slices.ContainsFunc(flags, isCredentialFlag)
 	out := make([]string, 0, len(args))
 	for i := 0; i < len(flags); i++ {
 		long := ""
@@ -37,7 +35,7 @@ func rewriteShortLogin(args []string) []string {
 		case long == "--session-key" && asksForKey:
 			out = append(out, "--issue-key="+session.PresetFlowTraq)
 		case i+1 == len(flags):
-			out = append(out, long) // without a value: the parser says so
+			out = append(out, long) // the parser reports the missing value
 		default:
 			i++
 			out = append(out, long+"="+flags[i]) // joined, so that a value may begin with a dash
@@ -46,8 +44,8 @@ func rewriteShortLogin(args []string) []string {
 	return append(out, args[end:]...)
 }
 
-// namesLogin tells whether a word says who logs in, or with which password.
-func namesLogin(word string) bool {
+// isCredentialFlag reports whether an argument is a user or password flag.
+func isCredentialFlag(word string) bool {
 	name, _, _ := strings.Cut(word, "=")
 	return slices.Contains([]string{"-un", "-up", "--user", "--password", "--password-file"}, name)
 }

@@ -14,7 +14,7 @@ func TestRewriteShortLogin(t *testing.T) {
 		{"whoami -us KEY", "whoami --session-key=KEY"},
 		{"-us KEY whoami", "--session-key=KEY whoami"},
 		{"whoami -us", "whoami --session-key"},
-		{"whoami -us -o json", "whoami --session-key=-o json"}, // as FlowTraq: the next word is the key
+		{"whoami -us -o json", "whoami --session-key=-o json"}, // as in FlowTraq, the next argument is the key
 		{"login -un ada -up secret", "login --user=ada --password=secret"},
 		{"login -un ada -up secret -us", "login --user=ada --password=secret --issue-key=flowtraq"},
 		{"login -us -un ada -up secret", "login --issue-key=flowtraq --user=ada --password=secret"},

@@ -9,38 +9,39 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )
 
-const trail = `{"time":"2026-03-01T09:30:00.120Z","event":"login","index":7,"position":0,"user":"ada","session_id":"` + id1 + `","client_ip":"192.0.2.7","method":"password"}
+const auditLog = `{"time":"2026-03-01T09:30:00.120Z","event":"login","index":7,"position":0,"user":"ada","session_id":"` + id1 + `","client_ip":"192.0.2.7","method":"password"}
 {"time":"2026-03-01T10:00:56.371Z","event":"session_ended","index":9,"position":0,"user":"ada","session_id":"` + id1 + `","client_ip":"192.0.2.7","cause":"idle"}
 {"time":"2026-03-02T08:00:00.000Z","event":"login_failed","index":12,"position":0,"user":"bob","client_ip":"192.0.2.8","reason":"wrong_password"}
 `
 
-// auditedTerminal is a terminal at a node that keeps a trail.
+// auditedTerminal returns a terminal configured for a node with an audit log.
 func auditedTerminal(t *testing.T) (x *terminal, file string) {
 	t.Helper()
 	x = newTerminal(t)
 	file = filepath.Join(t.TempDir(), "audit.log")
-	if err := os.WriteFile(file, []byte(trail), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(auditLog), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	x.environ = []string{"HYDRASTORE_AUDIT_FILE=" + file}
 	return x, file
 }
 
-// TestAuditSaysWhySomebodyWasLoggedOut, from the files and the configuration of a node, and by filters.
-func TestAuditSaysWhySomebodyWasLoggedOut(t *testing.T) {
+// The audit command finds records through file arguments or a node's configuration, and applies filters.
+func TestAudit_Search(t *testing.T) {
 	t.Parallel()
 	x, file := auditedTerminal(t)
 	for line, want := range map[string][]string{
 		"audit --of-user Ada": {
-			"TIME                  USER  SESSION                     CLIENT     WHAT HAPPENED",
+			"TIME                  USER  SESSION                     CLIENT     DESCRIPTION",
 			"2026-03-01 10:00:56Z  ada   " + id1 + "  192.0.2.7  logged out, because the session was not used for its idle " +
 				"timeout",
 		},
 		"audit --client-ip 192.0.2.8 " + file:                      {"bob", "could not log in: the password was wrong"},
 		"audit --session " + id1 + " --since 2026-03-01T10:00:00Z": {"logged out, because"},
 		"audit --of-user ada -o json --until 2026-03-01T10:00:00Z": {`"items": [`, `"event": "login"`, `"session_id": "` + id1 + `"`},
-		"audit --of-user eve": {"Nothing was found. The trail begins at " +
-			"2026-03-01T09:30:00.120Z."},
+		"audit --of-user eve": {
+			"No records found. The audit log starts at 2026-03-01T09:30:00.120Z.",
+		},
 		"audit --limit 1": {"bob", "only the newest 1; --limit 0 shows all"},
 	} {
 		out := x.must(line)
@@ -53,14 +54,14 @@ func TestAuditSaysWhySomebodyWasLoggedOut(t *testing.T) {
 			t.Errorf("%s: got lines of others, too:\n%s", line, out)
 		}
 	}
-	x.stdin = trail
+	x.stdin = auditLog
 	if out := x.must("audit --of-user bob -"); !strings.Contains(out, "could not log in") {
 		t.Errorf("from standard input: got\n%s", out)
 	}
 }
 
-// TestAuditMistakes: each message says what to do.
-func TestAuditMistakes(t *testing.T) {
+// Each error message says what to do.
+func TestAudit_Errors(t *testing.T) {
 	t.Parallel()
 	x, _ := auditedTerminal(t)
 	for _, c := range []struct {
@@ -71,8 +72,8 @@ func TestAuditMistakes(t *testing.T) {
 		{"", "audit", cli.ExitUsage, "has no audit.file"},
 		{"HYDRASTORE_AUDIT_FILE=-", "audit", cli.ExitUsage, "hydrastore audit -"},
 		{"HYDRASTORE_AUDIT_FILE=/nowhere/audit.log", "audit", cli.ExitFailure, "run this command where the node runs"},
-		{"", "audit --since yesterday x", cli.ExitUsage, "use a time ago such as 24h"},
-		{"", "audit --client-ip here x", cli.ExitUsage, "is no IP address"},
+		{"", "audit --since yesterday x", cli.ExitUsage, "use a duration such as 24h"},
+		{"", "audit --client-ip here x", cli.ExitUsage, "is not an IP address"},
 		{"", "audit --session x x", cli.ExitUsage, "--session: "},
 	} {
 		x.environ = nil

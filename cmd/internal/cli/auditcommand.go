@@ -16,10 +16,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// auditFlags say which lines of the trail are wanted.
+// auditFlags select audit log records.
 type auditFlags struct {
 	user, session, clientIP string
-	since, until            momentFlag
+	since, until            timeFlag
 	limit                   int
 }
 
@@ -28,11 +28,11 @@ func (p *Program) auditCommand() *cobra.Command {
 	var output outputFlag
 	var file string
 	c := &cobra.Command{
-		Use: "audit [FILE…]", Short: "Say who logged in, who was logged out, and why",
-		Long: `Reads the audit trail of a node on this machine, with the files that it was renamed to. The node need not run.
+		Use: "audit [FILE…]", Short: "Search the audit log",
+		Long: `Reads the audit log of a node on this machine, including rotated files. The node does not need to be running.
 
-The node's configuration says where the trail is: --config FILE, or the node's HYDRASTORE_… variables. You can also name
-the trail's files. - is standard input. If the nodes have audit.nodes: leader, name the files of all nodes.
+The path comes from the node's configuration: --config FILE or the HYDRASTORE_… variables. You can also pass the files
+as arguments; - is standard input. With audit.nodes: leader, pass the files of all nodes.
 
   hydrastore audit --config node1.yaml --of-user ada --since 24h`,
 		Args: cobra.ArbitraryArgs,
@@ -46,31 +46,31 @@ the trail's files. - is standard input. If the nodes have audit.nodes: leader, n
 					return err
 				}
 			}
-			answer, err := p.readAudit(c.Context(), files, query)
+			result, err := p.readAudit(c.Context(), files, query)
 			if err != nil {
 				return err
 			}
 			items := []json.RawMessage{}
-			for _, l := range answer.Lines {
+			for _, l := range result.Lines {
 				items = append(items, l.Text)
 			}
 			return output.print(p.Stdout, map[string]any{"items": items, "next_cursor": nil},
-				func() *table { return auditTable(answer) })
+				func() *table { return auditTable(result) })
 		},
 	}
-	config.AddFileFlag(c.Flags(), &file, "YAML file of the node whose trail is read")
-	c.Flags().StringVar(&f.user, "of-user", "", "what happened to this user")
-	c.Flags().StringVar(&f.session, "session", "", "what happened to the session with this id")
-	c.Flags().StringVar(&f.clientIP, "client-ip", "", "what came from this address")
-	c.Flags().Var(&f.since, "since", "from this moment on: 24h (ago), 2026-03-01 (UTC), or 2026-03-01T09:30:00Z")
-	c.Flags().Var(&f.until, "until", "before this moment, written in the same ways")
-	c.Flags().IntVar(&f.limit, "limit", 1000, "the newest so many, 0 for all")
+	config.AddFileFlag(c.Flags(), &file, "the node's YAML configuration file")
+	c.Flags().StringVar(&f.user, "of-user", "", "filter by user")
+	c.Flags().StringVar(&f.session, "session", "", "filter by session ID")
+	c.Flags().StringVar(&f.clientIP, "client-ip", "", "filter by client IP address")
+	c.Flags().Var(&f.since, "since", "start time: 24h (ago), 2026-03-01 (UTC) or 2026-03-01T09:30:00Z")
+	c.Flags().Var(&f.until, "until", "end time (exclusive), in the same formats as --since")
+	c.Flags().IntVar(&f.limit, "limit", 1000, "maximum number of records, keeping the newest; 0 for all")
 	output.define(c)
 	return c
 }
 
 func (f auditFlags) query() (audit.Query, error) {
-	q := audit.Query{From: f.since.at, Until: f.until.at, Most: f.limit}
+	q := audit.Query{From: f.since.at, Until: f.until.at, Limit: f.limit}
 	var err error
 	if f.user != "" {
 		if q.User, err = session.FoldOwner(f.user); err != nil {
@@ -86,7 +86,7 @@ func (f auditFlags) query() (audit.Query, error) {
 	}
 	if f.clientIP != "" {
 		if q.Address, err = netip.ParseAddr(f.clientIP); err != nil {
-			return q, usagef("--client-ip: %q is no IP address", f.clientIP)
+			return q, usagef("--client-ip: %q is not an IP address", f.clientIP)
 		}
 		q.Address = q.Address.Unmap()
 	}
@@ -96,7 +96,7 @@ func (f auditFlags) query() (audit.Query, error) {
 	return q, nil
 }
 
-// auditFiles finds the trail of the node that a configuration, or the environment, describes.
+// auditFiles returns the audit log files of the node that the configuration file or the environment describes.
 func (p *Program) auditFiles(file string) ([]string, error) {
 	if file == "" {
 		file = p.getenv("HYDRASTORE_CONFIG")
@@ -107,17 +107,17 @@ func (p *Program) auditFiles(file string) ([]string, error) {
 	}
 	switch {
 	case c.Audit.File == "":
-		return nil, usagef("the node keeps no audit trail: its configuration has no audit.file. " +
-			"If you mean another node, name its configuration with --config, or the files of its trail")
+		return nil, usagef("the audit log is disabled: the configuration has no audit.file. For another node, pass its " +
+			"configuration with --config, or its audit log files")
 	case !c.Audit.ToFile():
-		return nil, usagef("the node writes its audit trail to standard output. " +
-			"Send what was collected from there to: hydrastore audit -")
+		return nil, usagef(
+			"the node writes its audit log to standard output. Pipe the collected output to: hydrastore audit -")
 	}
 	files, err := audit.Files(c.Audit.File)
 	return files, explainAudit(err)
 }
 
-func (p *Program) readAudit(ctx context.Context, files []string, q audit.Query) (audit.Answer, error) {
+func (p *Program) readAudit(ctx context.Context, files []string, q audit.Query) (audit.Result, error) {
 	r := audit.NewReader(q)
 	for _, name := range files {
 		var err error
@@ -127,34 +127,35 @@ func (p *Program) readAudit(ctx context.Context, files []string, q audit.Query) 
 			err = r.File(ctx, name)
 		}
 		if err != nil {
-			return audit.Answer{}, explainAudit(err)
+			return audit.Result{}, explainAudit(err)
 		}
 	}
-	return r.Answer(), nil
+	return r.Result(), nil
 }
 
-// explainAudit says what to do about a trail that cannot be read.
+// explainAudit adds a hint to an error from reading the audit log.
 func explainAudit(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w: only the node's user and root may read an audit trail. Run this command as one of them", err)
+		return fmt.Errorf("%w: only the node's user and root can read the audit log. Run this command as one of them", err)
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w: run this command where the node runs, in the same folder, or name the files of the trail", err)
+		return fmt.Errorf("%w: run this command where the node runs, in its working directory, or pass the audit log files",
+			err)
 	}
 	return err
 }
 
-// momentFlag is a moment, or how long ago it was.
-type momentFlag struct {
+// timeFlag is an absolute time, or a duration before now.
+type timeFlag struct {
 	at   time.Time
 	text string
 }
 
 // String implements pflag.Value.
-func (f *momentFlag) String() string { return f.text }
+func (f *timeFlag) String() string { return f.text }
 
 // Set implements pflag.Value.
-func (f *momentFlag) Set(text string) error {
+func (f *timeFlag) Set(text string) error {
 	f.text = text
 	if ago, err := time.ParseDuration(text); err == nil && ago > 0 {
 		f.at = time.Now().Add(-ago)
@@ -167,31 +168,31 @@ func (f *momentFlag) Set(text string) error {
 		}
 	}
 	return fmt.Errorf(
-		"use a time ago such as 24h, a day such as 2026-03-01, or a moment such as 2026-03-01T09:30:00Z; this is %q",
+		"use a duration such as 24h, a date such as 2026-03-01, or a time such as 2026-03-01T09:30:00Z; got %q",
 		text,
 	)
 }
 
 // Type implements pflag.Value.
-func (f *momentFlag) Type() string { return "time" }
+func (f *timeFlag) Type() string { return "time" }
 
-func auditTable(a audit.Answer) *table {
-	t := &table{head: []string{"time", "user", "session", "client", "what happened"}}
+func auditTable(a audit.Result) *table {
+	t := &table{header: []string{"time", "user", "session", "client", "description"}}
 	for _, l := range a.Lines {
 		at, err := time.Parse(time.RFC3339, l.Time)
-		shown := l.Time
+		timestamp := l.Time
 		if err == nil {
-			shown = instant(at)
+			timestamp = formatTime(at)
 		}
-		t.add(shown, l.User, l.SessionID, l.ClientIP, l.Words())
+		t.add(timestamp, l.User, l.SessionID, l.ClientIP, l.Description())
 	}
 	switch {
-	case a.Cut:
-		t.foot = fmt.Sprintf("only the newest %d; --limit 0 shows all", len(a.Lines))
+	case a.Truncated:
+		t.footer = fmt.Sprintf("only the newest %d; --limit 0 shows all", len(a.Lines))
 	case len(a.Lines) == 0 && a.Oldest != "":
-		t.foot = "Nothing was found. The trail begins at " + a.Oldest + "."
+		t.footer = "No records found. The audit log starts at " + a.Oldest + "."
 	case len(a.Lines) == 0:
-		t.foot = "Nothing was found."
+		t.footer = "No records found."
 	}
 	return t
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/dynamodb"
 )
 
-// tablePatience is how long a table may take to be made. DynamoDB needs some seconds.
-const tablePatience = 5 * time.Minute
+// createTableTimeout bounds table creation, which takes DynamoDB a few seconds.
+const createTableTimeout = 5 * time.Minute
 
 func (p *Program) backendCommand() *cobra.Command {
-	c := group(&cobra.Command{Use: "backend", Short: "Prepare a store outside the cluster for sessions"})
+	c := requireSubcommand(&cobra.Command{Use: "backend", Short: "Set up an external storage backend"})
 	c.AddCommand(p.createTableCommand())
 	return c
 }
@@ -38,8 +38,8 @@ The command checks a table that is there already, and leaves it as it is. Permis
 			}
 			ctx, cancel := context.WithTimeoutCause(
 				c.Context(),
-				tablePatience,
-				fmt.Errorf("given up after %v; the command may be repeated", tablePatience),
+				createTableTimeout,
+				fmt.Errorf("timed out after %v; it is safe to repeat the command", createTableTimeout),
 			)
 			defer cancel()
 			return dynamodb.CreateTable(

@@ -16,32 +16,32 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// socketOf is where the node of a clusterHome answers its operator.
+// socketOf returns the --socket flag for a node started by startCluster.
 func socketOf(config string) string {
 	return " --socket " + filepath.Join(filepath.Dir(config), "operator.sock")
 }
 
-// TestBackupAndRestore: into another cluster, and into the same one, which was used since.
-func TestBackupAndRestore(t *testing.T) {
+// A backup is restored into another cluster, and into the original after further use.
+func TestBackup_RoundTrip(t *testing.T) {
 	t.Parallel()
 	x, file := newTerminal(t), filepath.Join(t.TempDir(), "all.backup")
-	one, oneNode := clusterHome(t, nil)
-	all := furnish(t, oneNode)
+	one, oneNode := startCluster(t, nil)
+	all := populate(t, oneNode)
 	x.must("backup " + file + socketOf(one))
 	if info, err := os.Stat(file); err != nil || info.Mode() != 0o600 {
 		t.Errorf("the file: %v, %v", info, err)
 	}
 	const restored = "2 accounts, 35 sessions"
 
-	two, twoNode := clusterHome(t, func(c *node.Config) { c.AdminPassword = adminOfCluster })
-	admin, err := twoNode.Login(t.Context(), session.Call{}, session.Login{User: "admin", Password: adminOfCluster})
+	two, twoNode := startCluster(t, func(c *node.Config) { c.AdminPassword = clusterAdminPassword })
+	admin, err := twoNode.Login(t.Context(), session.Call{}, session.Login{User: "admin", Password: clusterAdminPassword})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if out := x.must("restore --sessions keep " + file + socketOf(two)); !strings.Contains(out, restored) {
 		t.Errorf("got %s", out)
 	}
-	verifyHome(t, "in another cluster", twoNode, all)
+	verifySessions(t, "in another cluster", twoNode, all)
 	if _, err := twoNode.Check(t.Context(), session.Call{Key: admin.Key}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
@@ -74,19 +74,18 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 }
 
-// TestRefusedRestores change nothing.
-func TestRefusedRestores(t *testing.T) {
+func TestRestore_RejectedChangesNothing(t *testing.T) {
 	t.Parallel()
 	x, dir := newTerminal(t), t.TempDir()
 	file := filepath.Join(dir, "all.backup")
-	one, oneNode := clusterHome(t, nil)
-	all := furnish(t, oneNode)
+	one, oneNode := startCluster(t, nil)
+	all := populate(t, oneNode)
 	x.must("backup " + file + socketOf(one))
 	whole, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	refused := func(want, line string) {
+	rejected := func(want, line string) {
 		t.Helper()
 		if _, stderr, code := x.run(line); code == 0 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: got %d %s, want %q", line, code, stderr, want)
@@ -103,59 +102,59 @@ func TestRefusedRestores(t *testing.T) {
 	changed[len(changed)/2] ^= 4
 	for _, name := range []string{write("changed", changed), write("cut", whole[:len(whole)-40]), write("other",
 		[]byte("no backup"))} {
-		refused(name+" cannot be restored, and nothing was changed: ", "restore --sessions keep "+name+socketOf(one))
+		rejected(name+" cannot be restored, and nothing was changed: ", "restore --sessions keep "+name+socketOf(one))
 	}
-	refused("--sessions=keep or --sessions=drop", "restore "+file+socketOf(one))
-	verifyHome(t, "after refusals", oneNode, all)
+	rejected("--sessions=keep or --sessions=drop", "restore "+file+socketOf(one))
+	verifySessions(t, "after rejected requests", oneNode, all)
 
-	other, otherNode := clusterHome(t, func(c *node.Config) { c.Sealing.Password = "another-safe-password" })
-	refused("opens with no password of node", "restore --sessions keep "+file+socketOf(other))
+	other, otherNode := startCluster(t, func(c *node.Config) { c.Sealing.Password = "another-safe-password" })
+	rejected("cannot be opened with any passphrase of node", "restore --sessions keep "+file+socketOf(other))
 	if err := otherNode.Ready(false); err != nil {
 		t.Errorf("after a restore with another encryption.passphrase: %v", err)
 	}
 }
 
-// TestRestoresNeedAllSafePasswords, before they change anything, of what they bring.
-func TestRestoresNeedAllSafePasswords(t *testing.T) {
+// Before it changes anything, a restore requires the passphrases of all sealed values that it would load.
+func TestRestore_RequiresAllPassphrases(t *testing.T) {
 	t.Parallel()
 	x, dir := newTerminal(t), t.TempDir()
 	const newer = "a-newer-safe-password"
 	early, both := filepath.Join(dir, "early.backup"), filepath.Join(dir, "both.backup")
-	one, oneNode := clusterHome(t, nil)
-	furnish(t, oneNode)
+	one, oneNode := startCluster(t, nil)
+	populate(t, oneNode)
 	x.must("backup " + early + socketOf(one))
-	two, twoNode := clusterHome(t, func(c *node.Config) {
+	two, twoNode := startCluster(t, func(c *node.Config) {
 		c.Sealing.Password, c.Sealing.Previous = newer, []string{safePassword}
 	})
 	x.must("restore --sessions keep " + early + socketOf(two))
 	sealed := session.Attributes{"token": json.RawMessage(`"new"`)}
-	l := session.Login{User: "guest", Vouched: true, Sealed: sealed}
+	l := session.Login{User: "guest", Trusted: true, Sealed: sealed}
 	if _, err := twoNode.Login(t.Context(), operator, l); err != nil {
 		t.Fatal(err)
 	}
 	x.must("backup " + both + socketOf(two))
 
-	three, threeNode := clusterHome(t, func(c *node.Config) { c.Sealing.Password = newer })
-	l = session.Login{User: "here-before", Vouched: true, Sealed: sealed}
+	three, threeNode := startCluster(t, func(c *node.Config) { c.Sealing.Password = newer })
+	l = session.Login{User: "here-before", Trusted: true, Sealed: sealed}
 	issued, err := threeNode.Login(t.Context(), operator, l)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, stderr, code := x.run("restore --timeout 20s --sessions keep " + both + socketOf(three))
-	if code == 0 || !strings.Contains(stderr, "opens with no password of node") {
+	if code == 0 || !strings.Contains(stderr, "cannot be opened with any passphrase of node") {
 		t.Errorf("sessions with two passwords, of which one is known: got %d %s", code, stderr)
 	}
 	if _, err := threeNode.Check(t.Context(), session.Call{Key: issued.Key}); err != nil {
-		t.Errorf("a session after a refused restore: %v", err)
+		t.Errorf("session after a rejected restore: %v", err)
 	}
-	x.must("restore --sessions drop " + both + socketOf(three)) // no user has anything sealed
+	x.must("restore --sessions drop " + both + socketOf(three)) // no user has sealed data
 }
 
-// TestSeriesOfBackups keeps the newest of its own files, and no file of others is touched.
-func TestSeriesOfBackups(t *testing.T) {
+// Periodic backups keep their newest files and leave unrelated files alone.
+func TestBackup_Periodic(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	one, _ := clusterHome(t, nil)
+	one, _ := startCluster(t, nil)
 	for _, name := range []string{"hydrastore-20200101T000000Z.backup", "hydrastore-20200102T000000Z.backup",
 		"hydrastore-2020.backup", "notes.txt"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {

@@ -14,21 +14,21 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/backup"
 )
 
-// standardOutput is the name of a file that is none.
+// standardOutput is the file name that selects standard output.
 const standardOutput = "-"
 
 func (p *Program) backupCommand() *cobra.Command {
 	var s backupSeries
 	c := &cobra.Command{
-		Use: "backup FILE | --every 1h --keep 48 --dir DIR", Short: "Save all that the cluster holds",
+		Use: "backup FILE | --every 1h --keep 48 --dir DIR", Short: "Back up the cluster",
 		Args: cobra.MaximumNArgs(1),
-		Long: `Saves users, policies and sessions as they are at one moment: everything that was acknowledged before. The cluster
-goes on serving. Any node will do. Admins and operators (--socket) may do this.
+		Long: `Saves a point-in-time copy of users, policies and sessions, including every acknowledged write. The cluster keeps
+serving, and any node can make the backup. Requires the admin role or --socket.
 
-FILE has mode 0600 and appears when it is whole. It replaces a file of that name. - is standard output.
+FILE gets mode 0600 and is replaced atomically when the backup is complete. - is standard output.
 
-With --every the command goes on until it is stopped. It names each file by its time, and deletes the oldest of its
-files beyond --keep. A backup that fails is reported and tried again.
+With --every, the command runs until it is stopped. It names each file by its time and deletes its oldest files beyond
+--keep. A failed backup is reported and retried.
 
 The node encrypts the file with its current encryption key. Keep a copy of that key apart from the backups. Without a
 key, the file is unencrypted and can contain valid session IDs. To restore it:
@@ -36,9 +36,9 @@ hydrastore restore FILE`,
 	}
 	f := &connection{program: p}
 	f.define(c)
-	c.Flags().DurationVar(&s.every, "every", 0, "make a backup this often, until the command is stopped")
-	c.Flags().IntVar(&s.keep, "keep", 48, "with --every: keep so many files")
-	c.Flags().StringVar(&s.dir, "dir", "", "with --every: the folder for the files")
+	c.Flags().DurationVar(&s.every, "every", 0, "back up at this interval until stopped")
+	c.Flags().IntVar(&s.keep, "keep", 48, "with --every: number of files to keep")
+	c.Flags().StringVar(&s.dir, "dir", "", "with --every: directory for the files")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		save := func(ctx context.Context, name string) error {
 			return f.withLogin(ctx, func(ctx context.Context, r *remote) error { return r.backUp(ctx, name) })
@@ -47,10 +47,10 @@ hydrastore restore FILE`,
 		case !c.Flags().Changed("every") && len(args) == 1 && s.dir == "" && !c.Flags().Changed("keep"):
 			return save(c.Context(), args[0])
 		case s.every > 0 && len(args) == 0 && s.dir != "" && s.keep > 0:
-			s.save, s.say = save, func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }
+			s.save, s.logf = save, func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }
 			return s.run(c.Context())
 		}
-		return usagef("backup: give a FILE, or --every, --keep and --dir, all of them positive")
+		return usagef("backup: specify either FILE, or --dir with positive values for --every and --keep")
 	}
 	return c
 }
@@ -62,31 +62,31 @@ func (r *remote) backUp(ctx context.Context, name string) error {
 		return err
 	}
 	defer file.Close()
-	from := &toldReader{Reader: file, what: "saved", to: r.program.Stderr, told: time.Now()}
-	begun := time.Now()
+	from := &progressReader{Reader: file, label: "saved", out: r.program.Stderr, lastReport: time.Now()}
+	start := time.Now()
 	var info backup.Info
 	if name == standardOutput {
-		if err := keepPrivate(r.program.Stdout); err != nil {
+		if err := restrictToOwner(r.program.Stdout); err != nil {
 			return err
 		}
 		info, err = backup.Copy(r.program.Stdout, from)
 	} else {
-		info, err = saveWhole(name, from)
+		info, err = saveBackup(name, from)
 	}
 	if err != nil {
-		return fmt.Errorf("%s is not written: %w", name, err)
+		return fmt.Errorf("%s was not written: %w", name, err)
 	}
 	fmt.Fprintf(r.program.Stderr, "%s: %s, %s as of %s, %s in %v\n",
 		name, plural(info.Users, "account"), plural(info.Sessions, "session"),
-		info.Time.Format(time.RFC3339), megabytes(from.bytes), time.Since(begun).Round(time.Millisecond))
+		info.Time.Format(time.RFC3339), megabytes(from.bytes), time.Since(start).Round(time.Millisecond))
 	if info.Key == "" {
 		fmt.Fprintln(r.program.Stderr, "warning: the backup is not encrypted, because the node has no encryption.keys_file")
 	}
 	return nil
 }
 
-// saveWhole writes a backup that appears under its name when it is whole, verified and on the disk.
-func saveWhole(name string, from io.Reader) (info backup.Info, err error) {
+// saveBackup writes a backup atomically: the file appears only after it is complete, verified and synced.
+func saveBackup(name string, from io.Reader) (info backup.Info, err error) {
 	part, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".part-*") // mode 0600
 	if err != nil {
 		return info, err
@@ -106,20 +106,20 @@ func saveWhole(name string, from io.Reader) (info backup.Info, err error) {
 	return info, os.Rename(part.Name(), name)
 }
 
-// toldReader says from time to time how far it is.
-type toldReader struct {
+// progressReader periodically prints the number of bytes read.
+type progressReader struct {
 	io.Reader
-	what  string
-	to    io.Writer
-	told  time.Time
-	bytes int64
+	label      string
+	out        io.Writer
+	lastReport time.Time
+	bytes      int64
 }
 
-func (t *toldReader) Read(p []byte) (int, error) {
+func (t *progressReader) Read(p []byte) (int, error) {
 	n, err := t.Reader.Read(p)
-	if t.bytes += int64(n); time.Since(t.told) >= progressPause {
-		t.told = time.Now()
-		fmt.Fprintf(t.to, "%s %s\n", t.what, megabytes(t.bytes))
+	if t.bytes += int64(n); time.Since(t.lastReport) >= progressInterval {
+		t.lastReport = time.Now()
+		fmt.Fprintf(t.out, "%s %s\n", t.label, megabytes(t.bytes))
 	}
 	return n, err
 }

@@ -12,17 +12,17 @@ const (
 	seriesPrefix = "hydrastore-"
 	seriesSuffix = ".backup"
 	seriesTime   = "20060102T150405Z" // sorts by time
-	// seriesRetry is how soon a backup that failed is tried again, unless the next one comes sooner.
+	// seriesRetry is the delay before a failed backup is retried, unless the next one is due sooner.
 	seriesRetry = time.Minute
 )
 
-// backupSeries makes backups until it is stopped.
+// backupSeries makes periodic backups until it is stopped.
 type backupSeries struct {
 	every time.Duration
 	keep  int
 	dir   string
 	save  func(ctx context.Context, name string) error
-	say   func(format string, args ...any)
+	logf  func(format string, args ...any)
 }
 
 func (s *backupSeries) run(ctx context.Context) error {
@@ -30,7 +30,7 @@ func (s *backupSeries) run(ctx context.Context) error {
 		pause := s.every
 		if err := s.once(ctx); err != nil && ctx.Err() == nil {
 			pause = min(pause, seriesRetry)
-			s.say("the backup failed, and is tried again in %v: %v", pause, err)
+			s.logf("backup failed, retrying in %v: %v", pause, err)
 		}
 		select {
 		case <-time.After(pause):
@@ -40,23 +40,23 @@ func (s *backupSeries) run(ctx context.Context) error {
 	}
 }
 
-// once makes one backup, and then deletes the oldest ones: a failure costs no file.
+// once makes one backup and only then deletes the oldest ones, so a failure loses no file.
 func (s *backupSeries) once(ctx context.Context) error {
 	name := seriesPrefix + time.Now().UTC().Format(seriesTime) + seriesSuffix
 	if err := s.save(ctx, filepath.Join(s.dir, name)); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(s.dir) // in the order of their names
+	entries, err := os.ReadDir(s.dir) // sorted by name
 	if err != nil {
-		return fmt.Errorf("look for old backups: %w", err)
+		return fmt.Errorf("list old backups: %w", err)
 	}
-	var own []string
+	var backups []string
 	for _, e := range entries {
-		if e.Type().IsRegular() && isOfSeries(e.Name()) {
-			own = append(own, e.Name())
+		if e.Type().IsRegular() && isSeriesFile(e.Name()) {
+			backups = append(backups, e.Name())
 		}
 	}
-	for _, old := range own[:max(0, len(own)-s.keep)] {
+	for _, old := range backups[:max(0, len(backups)-s.keep)] {
 		if err := os.Remove(filepath.Join(s.dir, old)); err != nil {
 			return fmt.Errorf("delete an old backup: %w", err)
 		}
@@ -64,8 +64,8 @@ func (s *backupSeries) once(ctx context.Context) error {
 	return nil
 }
 
-// isOfSeries reports whether a file's name is one that once gives.
-func isOfSeries(name string) bool {
+// isSeriesFile reports whether name has the format of a periodic backup.
+func isSeriesFile(name string) bool {
 	_, err := time.Parse(seriesPrefix+seriesTime+seriesSuffix, name)
 	return err == nil
 }

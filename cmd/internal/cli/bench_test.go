@@ -12,7 +12,7 @@ import (
 
 const shortBench = " --duration 100ms --clients 2 --sessions 5 -un ada -up " + password
 
-func TestBenchReports(t *testing.T) {
+func TestBench_Report(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
 	out := x.must("bench mixed -o json" + shortBench)
@@ -25,20 +25,20 @@ func TestBenchReports(t *testing.T) {
 	}
 	if got := x.fake.changes(); !strings.Contains(got, "put bench ") ||
 		!strings.HasSuffix(got, "revoke where user= policy=bench; delete policy bench; logout") {
-		t.Errorf("asked: %.60s … %s", got, got[max(0, len(got)-100):])
+		t.Errorf("calls: %.60s … %s", got, got[max(0, len(got)-100):])
 	}
 	out = x.must("bench check" + shortBench)
 	if !strings.Contains(out, "OPERATION") ||
-		!strings.Contains(out, "check, linearizable reads, 2 clients at once over 1 node") {
+		!strings.Contains(out, "check, linearizable reads, 2 clients on 1 node") {
 		t.Errorf("got %s", out)
 	}
 }
 
-// TestBenchWithFailuresFails: a script must not take a broken run for a good one.
-func TestBenchWithFailuresFails(t *testing.T) {
+// A script must not mistake a run with errors for a successful one.
+func TestBench_FailsOnErrors(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	x.fake.refuseLocal = true
+	x.fake.rejectLocal = true
 	stdout, stderr, code := x.run("bench check --consistency local -q" + shortBench)
 	if code != cli.ExitFailure || !strings.Contains(stdout, string(session.CodeTooStale)+":") ||
 		!strings.Contains(stderr, "failed") {

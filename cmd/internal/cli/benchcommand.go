@@ -23,16 +23,16 @@ func (p *Program) benchCommand() *cobra.Command {
 	var consistency string
 	var quiet bool
 	c := &cobra.Command{
-		Use: "bench create|check|check-extend|mixed", Short: "Drive a cluster and measure it",
-		Long: `Drives all nodes named by --address alike, with --clients requests at once, and reports rates and latencies.
+		Use: "bench create|check|check-extend|mixed", Short: "Benchmark a cluster",
+		Long: `Sends --clients concurrent requests, spread evenly over the nodes in --address, and reports throughput and latency.
 
-  create         log-ins by a service, without a password to hash
-  check          is this key good? uses within the touch window write nothing
-  check-extend   the same under a policy that writes every use
-  mixed          93 % checks, 4 % log-ins, 3 % log-outs
+  create         trusted logins by a service, without password hashing
+  check          session checks; those within the touch window write nothing
+  check-extend   session checks under a policy that writes every touch
+  mixed          93 % checks, 4 % logins, 3 % logouts
 
-It needs a user with role admin. Its sessions are under policies of its own, bench and bench-every-use. Both are removed
-at the end.`,
+Requires the admin role. The command creates the policies bench and bench-every-use for its sessions and deletes them
+afterwards.`,
 		Args: cobra.MatchAll(
 			cobra.ExactArgs(1),
 			cobra.OnlyValidArgs,
@@ -44,7 +44,7 @@ at the end.`,
 			case "local":
 				o.Consistency = session.Local
 			default:
-				return usagef("--consistency: use linearizable or local, this is %q", consistency)
+				return usagef("--consistency: use linearizable or local, got %q", consistency)
 			}
 			if err := o.Validate(); err != nil {
 				return usagef("%v", err)
@@ -56,11 +56,11 @@ at the end.`,
 		},
 	}
 	f.define(c)
-	c.Flags().IntVar(&o.Clients, "clients", 64, "requests at once, over all nodes")
-	c.Flags().DurationVar(&o.Duration, "duration", 10*time.Second, "how long to measure")
-	c.Flags().IntVar(&o.Sessions, "sessions", 1000, "sessions that checks choose from")
-	c.Flags().StringVar(&consistency, "consistency", "linearizable", "of checks: linearizable or local")
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "no progress on standard error")
+	c.Flags().IntVar(&o.Clients, "clients", 64, "number of concurrent requests across all nodes")
+	c.Flags().DurationVar(&o.Duration, "duration", 10*time.Second, "duration of the measurement")
+	c.Flags().IntVar(&o.Sessions, "sessions", 1000, "number of sessions to check")
+	c.Flags().StringVar(&consistency, "consistency", "linearizable", "read consistency of checks: linearizable or local")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "do not print progress on standard error")
 	return c
 }
 
@@ -83,18 +83,18 @@ func (f *connection) bench(ctx context.Context, o bench.Options) error {
 			return ctx.Err()
 		case report.Failed() > 0:
 			fmt.Fprintf(f.program.Stderr, "hydrastore: %s failed\n", plural(int(report.Failed()), "request"))
-			return errSaidAlready
+			return errAlreadyReported
 		}
 		return nil
 	})
 }
 
-// benchNodes makes a client for each address, so that all are asked alike and a failure is counted, not hidden.
+// benchNodes creates one client per address, so that load is spread evenly and failover cannot hide errors.
 func (f *connection) benchNodes(r *remote, clients int) ([]load.Store, error) {
 	if f.socket != "" {
-		return nil, usagef("the bench measures the public API: give --address, not --socket")
+		return nil, usagef("bench measures the public API: use --address, not --socket")
 	}
-	trust, err := trust(r.caFile)
+	trust, err := loadTLSConfig(r.caFile)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (f *connection) benchNodes(r *remote, clients int) ([]load.Store, error) {
 	return nodes, nil
 }
 
-// benchAdmin is the admin that prepares and cleans up.
+// benchAdmin sets up and cleans up a benchmark run.
 type benchAdmin struct{ *remote }
 
 func (a benchAdmin) PutPolicy(ctx context.Context, name string, change session.PolicyChange) error {
@@ -143,7 +143,7 @@ func showProgress(w io.Writer, p bench.Progress) {
 }
 
 func reportTable(r bench.Report) *table {
-	t := &table{head: []string{"operation", "count", "rate/s", "mean ms", "p50", "p90", "p99", "p99.9", "max", "errors"}}
+	t := &table{header: []string{"operation", "count", "rate/s", "mean ms", "p50", "p90", "p99", "p99.9", "max", "errors"}}
 	milliseconds := func(v float64) string { return strconv.FormatFloat(v, 'f', 2, 64) }
 	for _, o := range r.Operations {
 		l := o.Latency
@@ -160,8 +160,8 @@ func reportTable(r bench.Report) *table {
 			errorsText(o.Errors),
 		)
 	}
-	t.foot = fmt.Sprintf(
-		"%s, %s reads, %s at once over %s, %.1f s",
+	t.footer = fmt.Sprintf(
+		"%s, %s reads, %s on %s, %.1f s",
 		r.Workload,
 		r.Consistency,
 		plural(r.Clients, "client"),

@@ -17,7 +17,7 @@ import (
 )
 
 func (p *Program) clusterCommand() *cobra.Command {
-	c := group(&cobra.Command{Use: "cluster", Short: "Look at and change the cluster's servers"})
+	c := requireSubcommand(&cobra.Command{Use: "cluster", Short: "Inspect and manage cluster members"})
 	c.AddCommand(
 		p.clusterMembersCommand(),
 		p.clusterActivityCommand(),
@@ -33,9 +33,10 @@ func (p *Program) clusterCommand() *cobra.Command {
 
 func (p *Program) clusterMembersCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "members", Aliases: []string{"status"}, Short: "Show the servers, who leads, how far each is behind, and why " +
-			"a cluster serves nobody", Args: cobra.NoArgs,
-		Long: `Shows the cluster as the asked node sees it. With --socket this works without a majority, and during a move.`,
+		Use: "members", Aliases: []string{
+			"status",
+		}, Short: "Show members, the leader, replication lag and cluster health", Args: cobra.NoArgs,
+		Long: `Shows the cluster as the contacted node sees it. With --socket, this also works without quorum and during a migration.`,
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		status, err := r.ClusterStatus(ctx)
@@ -51,16 +52,16 @@ func (p *Program) clusterMembersCommand() *cobra.Command {
 
 func (p *Program) clusterKeyCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "key", Short: "Make a key that the nodes of a new cluster share", Args: cobra.NoArgs,
-		Long: `Prints a new random key. Asks no node. Every node of a cluster needs the same key: write it to a file, copy
-the file to each node, and name it there in gossip.keys_file. A file that this command writes to gets mode 0600.
+		Use: "key", Short: "Generate the shared key for a new cluster", Args: cobra.NoArgs,
+		Long: `Prints a new random key. Works offline. All nodes of a cluster need the same key: write it to a file, copy the file to
+each node, and set gossip.keys_file. If the output is redirected to a file, its mode is set to 0600.
 
 	hydrastore cluster key > cluster.key
 
-A node that was started alone has drawn its key already: it is in the file gossip.keys in its data folder. Nodes
-that are to join it need a copy of that file.`,
+A node that was started standalone has already generated a key, in the file gossip.keys in its data directory. Copy
+that file to the nodes that will join it.`,
 		RunE: func(*cobra.Command, []string) error {
-			if err := keepPrivate(p.Stdout); err != nil {
+			if err := restrictToOwner(p.Stdout); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(p.Stdout, node.NewGossipKey())
@@ -69,8 +70,8 @@ that are to join it need a copy of that file.`,
 	}
 }
 
-// keepPrivate takes a file away from other users before a secret is written to it. A terminal or a pipe stays as it is.
-func keepPrivate(out io.Writer) error {
+// restrictToOwner sets the mode of out to 0600 before a secret is written. Terminals and pipes are left unchanged.
+func restrictToOwner(out io.Writer) error {
 	file, ok := out.(*os.File)
 	if !ok {
 		return nil
@@ -80,29 +81,29 @@ func keepPrivate(out io.Writer) error {
 		return err
 	}
 	if err := file.Chmod(0o600); err != nil {
-		return fmt.Errorf("keep the key from other users of this machine: %w", err)
+		return fmt.Errorf("restrict file permissions: %w", err)
 	}
 	return nil
 }
 
 func (p *Program) clusterAddCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "add HOST:PORT", Short: "Invite the node that waits at this peer address", Args: cobra.ExactArgs(1),
-		Long: `Invites a node that was started with an empty data folder and cluster.bootstrap_expect: 0. It gets a vote when it has
-caught up. If its cluster.join names a member, the node joins without this command.`,
+		Use: "add HOST:PORT", Short: "Add the node at this peer address to the cluster", Args: cobra.ExactArgs(1),
+		Long: `Adds a node that was started with an empty data directory and cluster.bootstrap_expect: 0. It becomes a voter when it
+has caught up. If its cluster.join lists a member, the node joins without this command.`,
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		if _, err := r.AddMember(ctx, args[0]); err != nil {
 			return err
 		}
-		return r.say(done{true}, "%s is invited; `hydrastore cluster members` shows when it has its vote", args[0])
+		return r.printMessage(doneView{true}, "%s invited; `hydrastore cluster members` shows when it becomes a voter", args[0])
 	})
 }
 
 func (p *Program) clusterRemoveCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "remove ID|NAME", Short: "Remove a server for good", Args: cobra.ExactArgs(1),
-		Long: `Removes a server for good. Stop it first. The cluster does not take it back with its old data folder.`,
+		Use: "remove ID|NAME", Short: "Remove a member permanently", Args: cobra.ExactArgs(1),
+		Long: `Removes a member permanently. Stop it first. It cannot rejoin with its old data directory.`,
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		id, err := memberID(ctx, r, args[0])
@@ -112,14 +113,14 @@ func (p *Program) clusterRemoveCommand() *cobra.Command {
 		if _, err := r.RemoveMember(ctx, id); err != nil {
 			return err
 		}
-		return r.say(done{true}, "%s is removed", args[0])
+		return r.printMessage(doneView{true}, "%s removed", args[0])
 	})
 }
 
 func (p *Program) clusterTransferCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "transfer [ID|NAME]", Short: "Hand leadership to another server", Args: cobra.MaximumNArgs(1),
-		Long: `Makes the named server the leader, or the one that is most up to date. Requests wait for a moment; none fails.`,
+		Use: "transfer [ID|NAME]", Short: "Transfer leadership to another member", Args: cobra.MaximumNArgs(1),
+		Long: `Transfers leadership to the given member, or to the most up-to-date one. Requests wait briefly; none fails.`,
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		id, to := "", "another server"
@@ -133,7 +134,7 @@ func (p *Program) clusterTransferCommand() *cobra.Command {
 		if _, err := r.TransferLeadership(ctx, id); err != nil {
 			return err
 		}
-		return r.say(done{true}, "leadership is handed to %s", to)
+		return r.printMessage(doneView{true}, "leadership transferred to %s", to)
 	})
 }
 
@@ -161,50 +162,50 @@ sessions are kept in a store, nothing is left when this command reports 0 values
 			fmt.Fprintln(p.Stderr, resealText(all))
 		}
 		if all.Left == nil && all.Resealed > 0 {
-			return r.say(
+			return r.printMessage(
 				all,
-				"%s. Nobody counts what is left here: once all servers have the new password, run this again until it seals 0 anew",
+				"%s. The remaining count is unknown: once all servers have the new passphrase, repeat until it reports 0 values",
 				resealText(all),
 			)
 		}
-		return r.say(all, "%s", resealText(all))
+		return r.printMessage(all, "%s", resealText(all))
 	})
 }
 
 func (p *Program) clusterOpenCommand() *cobra.Command {
 	var force bool
 	c := &cobra.Command{
-		Use: "open", Short: "Let a closed cluster serve again, and give a move up", Args: cobra.NoArgs,
-		Long: `hydrastore migrate closes the cluster that it moves sessions out of. If the move does not go on, this opens the cluster
-again. The move cannot end after that. Needs --socket, at one of the nodes.
+		Use: "open", Short: "Abort a migration and resume serving", Args: cobra.NoArgs,
+		Long: `hydrastore migrate closes the source cluster. If the migration does not continue, this command reopens the cluster.
+The migration cannot complete after that. Requires --socket, on one of the nodes.
 
-Some clusters need --force. If the sessions were moved already, the new cluster serves them. Make sure that it never
-serves again: this cluster does not know what was changed there. If a move or a restore into this cluster broke off,
---force deletes what has arrived, and the cluster serves empty.`,
+Two cases need --force. If the sessions have already been migrated, the new cluster serves them: make sure that it never
+serves again, because this cluster lacks its changes. If a migration or restore into this cluster was interrupted,
+--force deletes the partial data and the cluster starts empty.`,
 	}
-	c.Flags().BoolVar(&force, "force", false, "also open a cluster whose sessions were moved, or one that is half filled")
+	c.Flags().BoolVar(&force, "force", false, "also open a cluster that was already migrated or is partially restored")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
-		moving, err := r.Move(ctx, session.MoveStep{Kind: session.MoveReopen, Force: force})
+		state, err := r.Migrate(ctx, session.MigrationStep{Kind: session.MigrationReopen, Force: force})
 		if err != nil {
 			return err
 		}
-		return r.say(
-			done{true},
-			"the cluster serves again: %s, %s",
-			plural(moving.Users, "user"),
-			plural(moving.Sessions, "session"),
+		return r.printMessage(
+			doneView{true},
+			"cluster reopened: %s, %s",
+			plural(state.Users, "user"),
+			plural(state.Sessions, "session"),
 		)
 	})
 }
 
 func resealText(v apiv1.Resealed) string {
 	if v.Left == nil {
-		return fmt.Sprintf("%d values are sealed anew", v.Resealed)
+		return fmt.Sprintf("%d values resealed", v.Resealed)
 	}
-	return fmt.Sprintf("%d values are sealed anew, %d are left", v.Resealed, *v.Left)
+	return fmt.Sprintf("%d values resealed, %d remaining", v.Resealed, *v.Left)
 }
 
-// memberID finds a server by id, or by its name when only one has it.
+// memberID resolves a member's ID or unique name to its ID.
 func memberID(ctx context.Context, r *remote, text string) (string, error) {
 	status, err := r.ClusterStatus(ctx)
 	if err != nil {
@@ -225,9 +226,9 @@ func memberID(ctx context.Context, r *remote, text string) (string, error) {
 	case 0:
 		return "", session.Errorf(
 			session.CodeNotFound,
-			"no server has the id or the name %q; `hydrastore cluster members` shows them",
+			"no member has the ID or name %q; see `hydrastore cluster members`",
 			text,
 		)
 	}
-	return "", usagef("%d servers have the name %q: use the id", len(named), text)
+	return "", usagef("%d members are named %q: use the ID", len(named), text)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// TestClusterKey writes a key as a shell does: into a file that it has made for everybody to read.
+// TestClusterKey redirects the key into a world-readable file, as a shell would.
 func TestClusterKey(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "cluster.key")
@@ -34,6 +34,6 @@ func TestClusterKey(t *testing.T) {
 		t.Errorf("%d keys, %v; want one of 32 bytes", len(keys), err)
 	}
 	if info, err := file.Stat(); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("mode %v, %v; want 0600: whoever reads the key is an admin", info.Mode(), err)
+		t.Errorf("mode %v, %v; want 0600: the key grants admin access", info.Mode(), err)
 	}
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestServersOfAStoreMissNoLeader: operators are not sent to look for a majority where there is none.
-func TestServersOfAStoreMissNoLeader(t *testing.T) {
+// With a shared store, the summary does not mention a leader or a majority.
+func TestFaultTolerance_SharedStore(t *testing.T) {
 	t.Parallel()
 	s := session.ClusterStatus{Members: []session.Member{{Role: session.Peer}}, CommitIndex: 7, Sessions: 2}
-	for healthy, want := range map[bool]string{true: "one server is enough", false: "does not serve this one"} {
+	for healthy, want := range map[bool]string{true: "one server is enough", false: "cannot use the shared store"} {
 		s.Healthy = healthy
 		got := clusterSummary(s)
 		if !strings.Contains(got, want) || strings.Contains(got, "leader") || strings.Contains(got, "majority") {

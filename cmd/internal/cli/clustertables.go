@@ -10,7 +10,7 @@ import (
 )
 
 func clusterTable(s session.ClusterStatus) *table {
-	t := &table{head: []string{"name", "id", "role", "health", "state", "lag", "last contact", "peer", "api", "version"}}
+	t := &table{header: []string{"name", "id", "role", "health", "state", "lag", "last contact", "peer", "api", "version"}}
 	for _, m := range s.Members {
 		health, lag, contact := "healthy", "", ""
 		if !m.Healthy {
@@ -24,30 +24,30 @@ func clusterTable(s session.ClusterStatus) *table {
 		}
 		t.add(m.Name, m.ID, m.Role, health, m.State, lag, contact, m.PeerAddress, m.APIAddress, m.Version)
 	}
-	t.foot = clusterSummary(s)
+	t.footer = clusterSummary(s)
 	if s.MemoryBudgetBytes > 0 {
-		t.foot += "\nmemory budget: " + memoryText(s.MemoryBytes, s.MemoryBudgetBytes) + " used"
+		t.footer += "\nmemory budget: " + memoryText(s.MemoryBytes, s.MemoryBudgetBytes) + " used"
 	}
-	if moving := movingSummary(s); moving != "" {
-		t.foot += "\n" + moving
+	if state := migrationSummary(s); state != "" {
+		t.footer += "\n" + state
 	}
 	return t
 }
 
-// movingSummary says why a cluster serves nobody, since when, and how it comes to serve again; "" = it serves. An
-// operator may find nothing else of a command that was killed.
-func movingSummary(s session.ClusterStatus) string {
-	since := " since " + instant(s.PhaseSince)
+// migrationSummary explains why and since when the cluster is closed and how to reopen it, or returns "" if it is
+// serving. This may be the only trace of a killed command.
+func migrationSummary(s session.ClusterStatus) string {
+	since := " since " + formatTime(s.PhaseSince)
 	switch s.Phase {
-	case session.MoveClosed:
-		return "CLOSED" + since + ": the cluster serves nobody, because its sessions are being moved to another one.\n" +
-			"If the move does not go on, repeat hydrastore migrate, or give it up: hydrastore cluster open --socket PATH"
-	case session.MoveMoved:
-		return "CLOSED" + since + ": the sessions were moved to another cluster, which serves them.\n" +
+	case session.PhaseClosed:
+		return "CLOSED" + since + ": the cluster is not serving, because it is being migrated to another cluster.\n" +
+			"If the migration has stalled, repeat hydrastore migrate, or abort it: hydrastore cluster open --socket PATH"
+	case session.PhaseMigrated:
+		return "CLOSED" + since + ": the sessions were migrated to another cluster, which now serves them.\n" +
 			"If it does not, repeat hydrastore migrate"
-	case session.MoveFilling:
-		return "CLOSED" + since + ": the cluster serves nobody, because a move or a restore into it is under way.\n" +
-			"If that does not go on, repeat the command, or leave this cluster empty: hydrastore cluster open --force " +
+	case session.PhaseRestoring:
+		return "CLOSED" + since + ": the cluster is not serving, because a migration or restore into it is in progress.\n" +
+			"If it has stalled, repeat the command, or reset this cluster to empty: hydrastore cluster open --force " +
 			"--socket PATH"
 	}
 	return ""
@@ -61,27 +61,27 @@ func clusterSummary(s session.ClusterStatus) string {
 		}
 	}
 	if sharesStore(s) {
-		return "index " + strconv.FormatUint(s.CommitIndex, 10) + ", " + sessionCount(s) + "\n" + reserve(s)
+		return "index " + strconv.FormatUint(s.CommitIndex, 10) + ", " + sessionCount(s) + "\n" + faultToleranceText(s)
 	}
 	return strings.Join([]string{
 		leader, "term " + strconv.FormatUint(s.Term, 10), "index " + strconv.FormatUint(s.CommitIndex, 10), sessionCount(s),
-	}, ", ") + "\n" + reserve(s)
+	}, ", ") + "\n" + faultToleranceText(s)
 }
 
 func sharesStore(s session.ClusterStatus) bool {
 	return slices.ContainsFunc(s.Members, func(m session.Member) bool { return m.Role == session.Peer })
 }
 
-// reserve says how many more servers can fail.
-func reserve(s session.ClusterStatus) string {
+// faultToleranceText describes how many more servers can fail.
+func faultToleranceText(s session.ClusterStatus) string {
 	switch {
 	case sharesStore(s) && !s.Healthy:
-		return "The store that the servers share does not serve this one: its log says why."
+		return "This server cannot use the shared store: see its log."
 	case sharesStore(s):
-		return "The servers share a store. While it serves, one server is enough."
+		return "The servers share a store. While it is available, one server is enough."
 	case s.LeaderID == "":
-		return "No server leads. If that lasts, start the servers that are unreachable: a majority must be alive.\n" +
-			"If they run, they cannot reach or refuse each other: their logs say why."
+		return "There is no leader. If this persists, start the unreachable servers: a majority must be alive.\nIf they " +
+			"are running, they cannot connect or they reject each other: see their logs."
 	case s.Failures == 0:
 		return "The cluster stops working if 1 more server fails."
 	}
@@ -91,7 +91,7 @@ func reserve(s session.ClusterStatus) string {
 	return "The cluster keeps working if " + plural(s.Failures, "more server") + " fail."
 }
 
-// sessionCount says whose sessions are counted when they are not all of the cluster's.
+// sessionCount formats the session count, naming the node if sessions are node-local.
 func sessionCount(s session.ClusterStatus) string {
 	text := plural(s.Sessions, "session")
 	if s.SessionsOf == "" {
@@ -99,8 +99,8 @@ func sessionCount(s session.ClusterStatus) string {
 	}
 	for _, m := range s.Members {
 		if m.ID == s.SessionsOf {
-			return text + " of " + m.Name + " alone"
+			return text + " of " + m.Name + " only"
 		}
 	}
-	return text + " of the asked node alone"
+	return text + " of this node only"
 }

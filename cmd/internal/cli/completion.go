@@ -7,7 +7,7 @@ import (
 func (p *Program) completionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:       "completion bash|zsh|fish|powershell",
-		Short:     "Print a shell's completion script",
+		Short:     "Generate a shell completion script",
 		Long:      "Prints a script that completes commands and flags. For bash: source <(hydrastore completion bash)",
 		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		ValidArgs: []string{"bash", "zsh", "fish", "powershell"},

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestConfigCheckWarnsOfOpenSecrets: whatever kind of file holds the secret, and only where all can read it.
-func TestConfigCheckWarnsOfOpenSecrets(t *testing.T) {
+// The warning covers every kind of file with a secret, but only if it is world-readable.
+func TestConfigCheck_WarnsOfReadableSecrets(t *testing.T) {
 	t.Parallel()
 	const key = "dGhlIGtleSBvZiBhbGwgdGVzdHMgb2YgZTJlISEhISE="
 	dir := t.TempDir()
@@ -17,7 +17,7 @@ func TestConfigCheckWarnsOfOpenSecrets(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), mode); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.Chmod(path, mode); err != nil { // whatever the umask is
+		if err := os.Chmod(path, mode); err != nil { // regardless of the umask
 			t.Fatal(err)
 		}
 		return path
@@ -26,7 +26,7 @@ func TestConfigCheckWarnsOfOpenSecrets(t *testing.T) {
 	for name, c := range map[string]struct {
 		text    string
 		mode    os.FileMode
-		warning string // holds the file's name; "" = none
+		warning string // contains the file name; "" = none
 	}{
 		"a secret in an open configuration": {"gossip: {keys: [" + key + "]}", 0o644, "one.yaml:1: gossip.keys: "},
 		"a secret in a closed one":          {"gossip: {keys: [" + key + "]}", 0o640, ""},
@@ -51,7 +51,7 @@ func TestConfigCheckWarnsOfOpenSecrets(t *testing.T) {
 	}
 }
 
-func TestConfigCheckRemindsOfLoadBalancers(t *testing.T) {
+func TestConfigCheck_TrustedProxiesHint(t *testing.T) {
 	t.Parallel()
 	for flags, want := range map[string]bool{
 		"--api-listen :8700": true, "--api-listen 192.0.2.1:8700": true, "": false, "--api-listen localhost:8700": false,

@@ -11,7 +11,7 @@ import (
 )
 
 func (p *Program) configCommand() *cobra.Command {
-	c := group(&cobra.Command{Use: "config", Short: "Look at a node's settings"})
+	c := requireSubcommand(&cobra.Command{Use: "config", Short: "Inspect a node's configuration"})
 	c.AddCommand(p.configCheckCommand())
 	return c
 }
@@ -20,9 +20,9 @@ func (p *Program) configCheckCommand() *cobra.Command {
 	var flags *config.Flags
 	c := &cobra.Command{
 		Use:   "check [FILE]",
-		Short: "Say what is wrong with a configuration, and where",
-		Long: `Reads the file, HYDRASTORE_… variables and flags as hydrastore server does. Lists everything that is wrong, with file
-and line. Nothing is started or changed. If something is wrong, the exit code is 2. Warnings do not change it.`,
+		Short: "Validate a configuration",
+		Long: `Loads the file, HYDRASTORE_… variables and flags as hydrastore server does, and lists all errors with file and line.
+Nothing is started or changed. The exit code is 2 if there are errors. Warnings do not affect it.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			in := flags.Input(p.Environ, p.getenv)
@@ -58,13 +58,14 @@ and line. Nothing is started or changed. If something is wrong, the exit code is
 	return c
 }
 
-// proxyHint reminds of load balancers where others than this machine can connect. Nothing tells whether there is one.
+// proxyHint returns a reminder about api.trusted_proxies if the API accepts remote connections. A load balancer cannot
+// be detected.
 func proxyHint(a config.API) string {
-	host, _, _ := net.SplitHostPort(a.Listen) // Load has judged it
+	host, _, _ := net.SplitHostPort(a.Listen) // validated by Load
 	address, err := netip.ParseAddr(host)
 	if len(a.TrustedProxies) > 0 || host == "localhost" || err == nil && address.Unmap().IsLoopback() {
 		return ""
 	}
-	return "api.trusted_proxies is empty. If a load balancer is in front of this node, name its address there: " +
-		"else all clients count as one, and wrong passwords of one lock out all"
+	return "api.trusted_proxies is empty. If this node is behind a load balancer, add its address: otherwise all " +
+		"clients share one address, and one client's failed logins lock out all others"
 }

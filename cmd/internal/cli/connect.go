@@ -17,10 +17,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// defaultAddress is where a node of `dev`, or one with default settings on this machine, answers.
+// defaultAddress is the API address of a `dev` node, or of a local node with default settings.
 const defaultAddress = "127.0.0.1:8700"
 
-// connection is the flags that every command for a cluster takes.
+// connection holds the flags common to all client commands.
 type connection struct {
 	program      *Program
 	addresses    []string
@@ -31,28 +31,28 @@ type connection struct {
 	passwordFile string
 	key          string
 	issueKey     issueKeyFlag
-	rounds       int // how often each node is asked; 0 = the client's default
+	rounds       int // attempts per node; 0 = the client's default
 	timeout      time.Duration
 	output       outputFlag
 }
 
-// remote is a cluster that a command talks to, as somebody.
+// remote is a command's connection to a cluster, with its credentials.
 type remote struct {
 	*client.Client
 	program   *Program
 	output    *outputFlag
 	addresses []string
-	caFile    string      // trusted for https; "" = the system's certificates
-	key       session.Key // zero over the socket and before log-in
+	caFile    string      // CA for https; "" = system roots
+	key       session.Key // zero over the socket and before login
 }
 
-// print writes a result as -o says.
-func (r *remote) print(value any, people func() *table) error {
-	return r.output.print(r.program.Stdout, value, people)
+// print writes a result in the format selected by -o.
+func (r *remote) print(value any, toTable func() *table) error {
+	return r.output.print(r.program.Stdout, value, toTable)
 }
 
-// say writes a sentence for people; programs that asked for JSON get the value instead.
-func (r *remote) say(value any, format string, args ...any) error {
+// printMessage writes a formatted message, or value if the output format is JSON.
+func (r *remote) printMessage(value any, format string, args ...any) error {
 	if r.output.format == "json" {
 		return writeJSON(r.program.Stdout, value)
 	}
@@ -60,12 +60,12 @@ func (r *remote) say(value any, format string, args ...any) error {
 	return err
 }
 
-// done is what -o json says of a change that has no result.
-type done struct {
+// doneView is the JSON output of a change that has no result.
+type doneView struct {
 	Done bool `json:"done"`
 }
 
-// remoteCommand gives c the connection's flags and runs it as whoever they name.
+// remoteCommand adds the connection flags to c and makes it call run with an authenticated client.
 func (p *Program) remoteCommand(
 	c *cobra.Command,
 	run func(ctx context.Context, r *remote, args []string) error,
@@ -75,7 +75,7 @@ func (p *Program) remoteCommand(
 	c.RunE = func(c *cobra.Command, args []string) error {
 		err := f.withLogin(c.Context(), func(ctx context.Context, r *remote) error { return run(ctx, r, args) })
 		if err != nil && f.socket != "" {
-			return &atSocket{err}
+			return &socketError{err}
 		}
 		return err
 	}
@@ -88,14 +88,14 @@ func (f *connection) define(c *cobra.Command) {
 		&f.addresses,
 		"address",
 		nil,
-		"nodes to ask, https://host:port, or host:port on this machine; the next when one is down (HYDRASTORE_ADDRESS; "+
-			"default "+defaultAddress+")",
+		"node addresses, tried in turn: https://host:port, or host:port on this machine (HYDRASTORE_ADDRESS; default "+
+			defaultAddress+")",
 	)
 	flags.StringVar(
 		&f.socket,
 		"socket",
 		"",
-		"ask the node with this Unix socket, as an operator, without logging in (HYDRASTORE_SOCKET)",
+		"connect to a node's Unix socket as the operator, without login (HYDRASTORE_SOCKET)",
 	)
 	flags.StringVar(&f.caFile, "ca-file", "", "PEM certificates to trust for https (HYDRASTORE_CA_FILE)")
 	flags.StringVar(&f.user, "user", "", "log in as this user for this command; also -un (HYDRASTORE_USER)")
@@ -103,33 +103,32 @@ func (f *connection) define(c *cobra.Command) {
 		&f.password,
 		"password",
 		"",
-		"with --user: that user's password, seen by all who list processes; also -up; better: --password-file, "+
-			"HYDRASTORE_PASSWORD, or wait to be asked",
+		"password for --user, visible in process lists; also -up; prefer --password-file, HYDRASTORE_PASSWORD or the prompt",
 	)
 	flags.StringVar(
 		&f.passwordFile,
 		"password-file",
 		"",
-		"file with that password in its first line, - for standard input",
+		"read the password from the first line of this file, - for standard input",
 	)
 	flags.StringVar(
 		&f.key,
 		"session-key",
 		"",
-		"use this key; also -us KEY (HYDRASTORE_SESSION_KEY; default: what login has saved)",
+		"session key to use; also -us KEY (HYDRASTORE_SESSION_KEY; default: the key saved by login)",
 	)
 	flags.Var(
 		&f.issueKey,
 		"issue-key",
-		"with --user: keep the session and print its key alone on standard error; with =POLICY of that policy. -us beside "+
-			"-un or -up is --issue-key=flowtraq",
+		"with --user: keep the session and print its key on standard error; =POLICY selects the policy. -us with -un or "+
+			"-up means --issue-key=flowtraq",
 	)
 	flags.Lookup("issue-key").NoOptDefVal = "true"
-	flags.DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "give up after this time")
+	flags.DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "request timeout")
 	f.output.define(c)
 }
 
-// withLogin connects, becomes somebody, runs, and ends a session that was made for this command alone.
+// withLogin connects, authenticates and calls run. It logs out a session that was created only for this command.
 func (f *connection) withLogin(ctx context.Context, run func(context.Context, *remote) error) error {
 	r, err := f.connect()
 	if err != nil {
@@ -144,20 +143,20 @@ func (f *connection) withLogin(ctx context.Context, run func(context.Context, *r
 		return run(ctx, r)
 	}
 	err = run(ctx, r)
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.timeout)
+	logoutCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.timeout)
 	defer cancel()
-	if _, failed := r.Logout(ending); failed != nil && err == nil {
-		err = fmt.Errorf("end the session of this command: %w", failed)
+	if _, failed := r.Logout(logoutCtx); failed != nil && err == nil {
+		err = fmt.Errorf("log out the temporary session: %w", failed)
 	}
 	return err
 }
 
-// connect makes the client, without a key.
+// connect creates an unauthenticated client.
 func (f *connection) connect() (*remote, error) {
 	p := f.program
 	config := client.Config{Timeout: f.timeout, Rounds: f.rounds, UserAgent: "hydrastore-cli"}
 	if f.timeout <= 0 {
-		return nil, usagef("--timeout must be positive, it is %v", f.timeout)
+		return nil, usagef("--timeout must be positive, got %v", f.timeout)
 	}
 	r := &remote{program: p, output: &f.output, addresses: f.addresses}
 	r.caFile = cmp.Or(f.caFile, p.getenv("HYDRASTORE_CA_FILE"))
@@ -166,17 +165,17 @@ func (f *connection) connect() (*remote, error) {
 	}
 	switch {
 	case f.socket != "" && len(f.addresses) > 0:
-		return nil, usagef("give --address or --socket, not both")
+		return nil, usagef("use --address or --socket, not both")
 	case f.socket != "":
 		config.Socket = f.socket
 	default:
-		if err := f.fillAddresses(r); err != nil {
+		if err := f.resolveAddresses(r); err != nil {
 			return nil, err
 		}
 		config.Addresses = r.addresses
 	}
 	var err error
-	if config.TLS, err = trust(r.caFile); err != nil {
+	if config.TLS, err = loadTLSConfig(r.caFile); err != nil {
 		return nil, err
 	}
 	if r.Client, err = client.New(config); err != nil {
@@ -185,9 +184,9 @@ func (f *connection) connect() (*remote, error) {
 	return r, nil
 }
 
-// fillAddresses asks flag, environment, the saved log-in and the default, in this order. Saved addresses bring the file
-// of certificates along that they were saved with.
-func (f *connection) fillAddresses(r *remote) error {
+// resolveAddresses takes the addresses from the flag, the environment, the saved login or the default, in that order.
+// Saved addresses come with their saved CA file.
+func (f *connection) resolveAddresses(r *remote) error {
 	if len(r.addresses) > 0 {
 		return nil
 	}
@@ -205,8 +204,8 @@ func (f *connection) fillAddresses(r *remote) error {
 	return nil
 }
 
-// trust reads the certificates that are trusted for https; without a file those of the system are.
-func trust(file string) (*tls.Config, error) {
+// loadTLSConfig returns a TLS configuration that trusts the certificates in file, or nil for the system roots.
+func loadTLSConfig(file string) (*tls.Config, error) {
 	if file == "" {
 		return nil, nil
 	}
@@ -216,13 +215,13 @@ func trust(file string) (*tls.Config, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, usagef("--ca-file: %s holds no PEM certificate", file)
+		return nil, usagef("--ca-file: %s contains no PEM certificate", file)
 	}
 	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil
 }
 
-// authenticate gives r a key: the flag's, one made for this command, the environment's, or the saved one. temporary
-// tells that the session must end with the command.
+// authenticate gives r a key from the flag, a new login, the environment or the saved login. temporary reports that the
+// session must be logged out after the command.
 func (f *connection) authenticate(ctx context.Context, r *remote) (temporary bool, err error) {
 	p := f.program
 	user, envKey := f.user, p.getenv("HYDRASTORE_SESSION_KEY")
@@ -233,26 +232,26 @@ func (f *connection) authenticate(ctx context.Context, r *remote) (temporary boo
 	switch {
 	case f.socket != "":
 		if f.user != "" || f.key != "" || password {
-			return false, usagef("over --socket nobody logs in: leave out --user, --password and --session-key")
+			return false, usagef("--socket needs no login: omit --user, --password and --session-key")
 		}
 		return false, nil
 	case f.key != "" && f.user != "":
-		return false, usagef("give --user or --session-key, not both")
+		return false, usagef("use --user or --session-key, not both")
 	case password && (f.key != "" || user == ""):
 		return false, &usageError{
-			text: "whose password? it needs --user",
-			hint: "A password that is set, not proved, is given with --new-password-file FILE or HYDRASTORE_NEW_PASSWORD.",
-		} // nobody's: another log-in must not be used in its place
+			text: "a password requires --user",
+			hint: "To set a new password, use --new-password-file FILE or HYDRASTORE_NEW_PASSWORD.",
+		} // do not fall back to other credentials
 	case f.key != "":
-		return false, r.use(f.key)
+		return false, r.useKey(f.key)
 	case user != "":
 		return f.logInForCommand(ctx, r, user)
-	case f.issueKey.asked:
-		return false, usagef("--issue-key needs --user")
+	case f.issueKey.requested:
+		return false, usagef("--issue-key requires --user")
 	case envKey != "":
-		return false, r.use(envKey)
+		return false, r.useKey(envKey)
 	}
-	return false, r.useSaved()
+	return false, r.useSavedKey()
 }
 
 func (f *connection) logInForCommand(ctx context.Context, r *remote, user string) (temporary bool, err error) {
@@ -260,44 +259,44 @@ func (f *connection) logInForCommand(ctx context.Context, r *remote, user string
 	if err != nil {
 		return false, err
 	}
-	r.become(issued.Key)
-	if f.issueKey.asked {
+	r.setKey(issued.Key)
+	if f.issueKey.requested {
 		fmt.Fprintln(f.program.Stderr, issued.Key.Reveal())
 	}
-	return !f.issueKey.asked, nil
+	return !f.issueKey.requested, nil
 }
 
-// logIn asks for the password where it is not given, and for a session.
-func (f *connection) logIn(ctx context.Context, r *remote, asked session.Login) (session.Issued, error) {
+// logIn creates a session, prompting for the password if none was given.
+func (f *connection) logIn(ctx context.Context, r *remote, login session.Login) (session.Issued, error) {
 	password, err := f.program.readSecret(secretSource{
-		flag: f.password, file: f.passwordFile, env: "HYDRASTORE_PASSWORD", prompt: "Password of " + asked.User,
+		flag: f.password, file: f.passwordFile, env: "HYDRASTORE_PASSWORD", prompt: "Password for " + login.User,
 	})
 	if err != nil {
 		return session.Issued{}, err
 	}
-	asked.Password = password
-	issued, err := r.Login(ctx, asked)
+	login.Password = password
+	issued, err := r.Login(ctx, login)
 	if session.CodeOf(err) == session.CodeUnauthenticated {
-		err = &unhinted{err}
+		err = &noHintError{err}
 	}
-	return issued, f.issueKey.notIssued(asked.User, err)
+	return issued, f.issueKey.explainPolicyError(login.User, err)
 }
 
-func (r *remote) become(key session.Key) {
+func (r *remote) setKey(key session.Key) {
 	r.key = key
 	r.Client = r.With(key)
 }
 
-func (r *remote) use(text string) error {
+func (r *remote) useKey(text string) error {
 	key, err := session.ParseKey(text)
 	if err != nil {
 		return err
 	}
-	r.become(key)
+	r.setKey(key)
 	return nil
 }
 
-func (r *remote) useSaved() error {
+func (r *remote) useSavedKey() error {
 	saved, found, err := r.program.loadLogin()
 	if err != nil {
 		return err
@@ -305,8 +304,8 @@ func (r *remote) useSaved() error {
 	if !found {
 		return &session.Error{Code: session.CodeUnauthenticated, Message: "you are not logged in"}
 	}
-	if err := r.use(saved.Key); err != nil {
-		return errors.Join(usagef("the saved log-in is damaged: log in again"), err)
+	if err := r.useKey(saved.Key); err != nil {
+		return errors.Join(usagef("the saved login is corrupt: log in again"), err)
 	}
 	return nil
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )
 
-// TestLoginKeepsCertificates: later commands need neither the node's address nor its CA again.
-func TestLoginKeepsCertificates(t *testing.T) {
+// Later commands need neither --address nor --ca-file.
+func TestLogin_SavesAddressAndCA(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
 	plain, err := url.Parse("http://" + strings.TrimPrefix(x.environ[0], "HYDRASTORE_ADDRESS="))
@@ -36,13 +36,13 @@ func TestLoginKeepsCertificates(t *testing.T) {
 	}
 }
 
-// TestApplicationIsThereAlready: as after `hydrastore dev`, which makes one.
-func TestApplicationIsThereAlready(t *testing.T) {
+// This happens after `hydrastore dev`, which creates an application.
+func TestAppAdd_AlreadyExists(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	home, _ := clusterHome(t, nil)
+	home, _ := startCluster(t, nil)
 	x.must("app add shop" + socketOf(home))
-	const want = "hydrastore app key shop prints its address"
+	const want = "hydrastore app key shop prints its URL"
 	_, stderr, code := x.run("app add shop" + socketOf(home))
 	if code != cli.ExitFailure || !strings.Contains(stderr, want) {
 		t.Errorf("got exit code %d and %s, want %q", code, stderr, want)

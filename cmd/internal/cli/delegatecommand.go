@@ -15,38 +15,38 @@ func (p *Program) sessionDelegateCommand() *cobra.Command {
 	var d session.Delegation
 	var idle durationFlag
 	c := &cobra.Command{
-		Use: "delegate --label TEXT", Short: "Make a session for a program that acts for you, and print its key",
+		Use: "delegate --label TEXT", Short: "Create a delegated session and print its key",
 		Args: cobra.NoArgs,
-		Long: `Makes a session for a program, such as a script or an agent, and prints its key on standard output.
-The program may do what you may. Its session ends when the session ends that you are logged in with, or before:
+		Long: `Creates a delegated session for a script or agent and prints its key on standard output.
+It has your permissions and ends with your current session. To revoke it earlier:
 "hydrastore session revoke ID".`,
 		Example: `  hydrastore session delegate --label "backup script" > backup.key`,
 	}
 	f.define(c)
-	c.Flags().StringVar(&d.Label, "label", "", "what the program is; lists show it")
-	c.Flags().Var(&idle, "idle-timeout", "end the session when the program does not use it for so long, such as 1h")
+	c.Flags().StringVar(&d.Label, "label", "", "description shown in session lists")
+	c.Flags().Var(&idle, "idle-timeout", "idle timeout of the delegated session, such as 1h")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if f.user != "" {
-			return usagef("a session that --user makes ends with this command, and the program's with it: " +
-				"log in first, with hydrastore login, and leave out --user")
+			return usagef("a --user session ends with this command, and so would the delegated session: run hydrastore login " +
+				"first and omit --user")
 		}
 		if d.Label == "" {
-			return usagef("--label is needed: say what the program is")
+			return usagef("--label is required")
 		}
 		d.IdleTimeout = idle.value
 		return f.withLogin(c.Context(), func(ctx context.Context, r *remote) error {
 			if r.key.IsZero() {
-				return usagef("over --socket there is no session that a program could act for")
+				return usagef("--socket has no session to delegate")
 			}
 			issued, err := r.Delegate(ctx, d)
 			if err != nil {
 				return err
 			}
 			view := apiv1.FromIssued(issued)
-			if err := r.say(view, "%s", view.Key); err != nil || r.output.format == "json" {
+			if err := r.printMessage(view, "%s", view.Key); err != nil || r.output.format == "json" {
 				return err
 			}
-			_, err = fmt.Fprintf(p.Stderr, "This is the key of %q, which is not shown again. Its session is %s.\n",
+			_, err = fmt.Fprintf(p.Stderr, "This key for %q is shown only once. Its session ID is %s.\n",
 				issued.Label, issued.ID)
 			return err
 		})

@@ -15,13 +15,13 @@ func (p *Program) devCommand() *cobra.Command {
 	var file string
 	var verbose bool
 	c := &cobra.Command{
-		Use: "dev", Short: "Run three nodes in this process, to look at and to try", Args: cobra.NoArgs,
-		Long: `Runs a cluster of three real nodes on 127.0.0.1. Their APIs are on the ports 8700, 8710 and 8720.
+		Use: "dev", Short: "Run a three-node development cluster in one process", Args: cobra.NoArgs,
+		Long: `Runs a three-node cluster on 127.0.0.1, with APIs on ports 8700, 8710 and 8720.
 
-It makes the users admin and demo. The password of admin is HYDRASTORE_ADMIN_PASSWORD, or one that is printed. Then it
-logs in at one node, checks the session at the others, logs out, and shows the curl lines that do the same.
+It creates the users admin and demo. The admin password is HYDRASTORE_ADMIN_PASSWORD, or is generated and printed. It
+then logs in on one node, checks the session on the others, logs out, and prints the equivalent curl commands.
 
-It runs until Ctrl-C. With --once it ends after these checks. If one failed, the exit code is 1.`,
+It runs until Ctrl-C. With --once it exits after the checks. The exit code is 1 if a check fails.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := o.Validate(); err != nil {
 				return usagef("%v", err)
@@ -36,7 +36,7 @@ It runs until Ctrl-C. With --once it ends after these checks. If one failed, the
 			if o.Base, err = config.Load(config.Input{File: file, Environ: p.Environ, Dev: true}); err != nil {
 				return err
 			}
-			o.Logger = slog.New(slog.DiscardHandler) // what matters to the person comes as an error
+			o.Logger = slog.New(slog.DiscardHandler) // important failures are returned as errors
 			if verbose {
 				o.Base.Log.Format = "text"
 				o.Logger = server.NewLogger(p.Stderr, o.Base.Log)
@@ -44,11 +44,11 @@ It runs until Ctrl-C. With --once it ends after these checks. If one failed, the
 			return dev.Run(c.Context(), o)
 		},
 	}
-	c.Flags().BoolVar(&o.Once, "once", false, "end after the checks")
-	c.Flags().IntVar(&o.PortBase, "port-base", dev.DefaultPortBase, "first port; 0 takes free ones")
+	c.Flags().BoolVar(&o.Once, "once", false, "exit after the checks")
+	c.Flags().IntVar(&o.PortBase, "port-base", dev.DefaultPortBase, "first port; 0 picks free ports")
 	c.Flags().
-		StringVar(&o.Data, "data", "", "keep the data in this folder (default: a temporary one that goes when it ends)")
-	config.AddFileFlag(c.Flags(), &file, "YAML file with policies and limits; its addresses and folders are not used")
-	c.Flags().BoolVarP(&verbose, "verbose", "v", false, "show the nodes' log")
+		StringVar(&o.Data, "data", "", "data directory (default: a temporary directory, removed on exit)")
+	config.AddFileFlag(c.Flags(), &file, "YAML file with policies and limits; its addresses and directories are ignored")
+	c.Flags().BoolVarP(&verbose, "verbose", "v", false, "print the nodes' logs")
 	return c
 }

@@ -1,5 +1,5 @@
-// Package cli is the command line of Hydrastore: what is said, asked, printed and answered to the shell.
+// Package cli implements the hydrastore command line: flags, prompts, output and exit codes.
 //
-// Program is the whole of it; main only adds signals and the exit code. Commands for a cluster are clients of its API
-// like any other and know nothing of the nodes' insides; server and dev start nodes.
+// Program is the entry point; main only adds signal handling and exits. Client commands use the public API and do not
+// depend on node internals. The server and dev commands start nodes.
 package cli

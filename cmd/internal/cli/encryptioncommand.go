@@ -9,7 +9,9 @@ import (
 )
 
 func (p *Program) encryptionCommand() *cobra.Command {
-	c := group(&cobra.Command{Use: "encryption", Short: "Generate and rotate the key for stored data and backups"})
+	c := requireSubcommand(&cobra.Command{
+		Use: "encryption", Short: "Generate and rotate the key for stored data and backups",
+	})
 	c.AddCommand(p.encryptionInitCommand(), p.encryptionRotateCommand())
 	return c
 }

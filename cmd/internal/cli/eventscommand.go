@@ -15,16 +15,16 @@ func (p *Program) eventsCommand() *cobra.Command {
 	var state bool
 	var after string
 	c := &cobra.Command{
-		Use: "events", Short: "Show log-ins, log-outs and their causes as they happen", Args: cobra.NoArgs,
-		Long: `Shows what happens from now on, until you end it with Ctrl-C. It goes on at another node when one fails.
-With -o json each event is one line. For what has happened earlier, use hydrastore audit.`,
+		Use: "events", Short: "Stream logins, logouts and other session events", Args: cobra.NoArgs,
+		Long: `Prints new events until Ctrl-C. If a node fails, the stream resumes on another node.
+With -o json, each event is one line. For past events, use hydrastore audit.`,
 	}
-	c.Flags().BoolVar(&state, "state", false, "begin with the sessions that live now")
-	c.Flags().StringVar(&after, "after", "", "begin behind the event with this id, if what came since is still kept")
+	c.Flags().BoolVar(&state, "state", false, "start with a snapshot of the active sessions")
+	c.Flags().StringVar(&after, "after", "", "resume after this event ID, if the later events are still retained")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
-		events := r.Follow(session.Follow{State: state, After: session.EventID(after)})
+		events := r.Subscribe(session.SubscribeOptions{State: state, After: session.EventID(after)})
 		defer events.Close()
-		for ctx.Err() == nil { // Ctrl-C is no failure
+		for ctx.Err() == nil { // Ctrl-C is not an error
 			batch, err := events.Next(ctx)
 			if err != nil && ctx.Err() == nil {
 				return err
@@ -43,7 +43,7 @@ func (r *remote) printEvent(e *session.Event) error {
 	if r.output.format == "json" {
 		return json.NewEncoder(r.program.Stdout).Encode(e)
 	}
-	words := []string{instant(e.Time), strings.ReplaceAll(string(e.Kind), "_", " ")}
+	words := []string{formatTime(e.Time), strings.ReplaceAll(string(e.Kind), "_", " ")}
 	if !e.Session.IsZero() {
 		words = append(words, e.Session.String())
 	}

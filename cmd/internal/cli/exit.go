@@ -20,13 +20,13 @@ import (
 // Exit codes, the same for every command. Scripts may rely on them.
 const (
 	ExitOK              = 0
-	ExitFailure         = 1 // asked and refused, or something broke
-	ExitUsage           = 2 // the command line, an input or the configuration is wrong; nothing was asked
-	ExitUnauthenticated = 3 // no key, a key that is not good, or a wrong password
-	ExitUnavailable     = 4 // no node answered, or the cluster cannot serve now; asking again may help
+	ExitFailure         = 1 // the request was rejected or failed
+	ExitUsage           = 2 // invalid command line, input or configuration; no request was sent
+	ExitUnauthenticated = 3 // missing or invalid key, or wrong password
+	ExitUnavailable     = 4 // no node responded, or the cluster is unavailable; a retry may help
 )
 
-// usageError is a mistake on the command line; hint says where to read on.
+// usageError is a command-line error with an optional hint.
 type usageError struct {
 	text string
 	hint string
@@ -36,25 +36,24 @@ func (e *usageError) Error() string { return e.text }
 
 func usagef(format string, args ...any) error { return &usageError{text: fmt.Sprintf(format, args...)} }
 
-// errSaidAlready ends a command with code 1 whose output has said why.
-var errSaidAlready = errors.New("see above")
+// errAlreadyReported makes a command exit with code 1 after it has printed the reason itself.
+var errAlreadyReported = errors.New("see above")
 
-// unhinted is an error after which the usual next step is none: who fails to log in need not be told to log in.
-type unhinted struct{ error }
+// noHintError suppresses the usual hint. For example, a failed login should not suggest logging in.
+type noHintError struct{ error }
 
-func (e *unhinted) Unwrap() error { return e.error }
+func (e *noHintError) Unwrap() error { return e.error }
 
-// atSocket is an error of a command that asked the node behind a socket: no other node can be named for it.
-type atSocket struct{ error }
+// socketError wraps an error of a command that used --socket, where trying another address does not help.
+type socketError struct{ error }
 
-func (e *atSocket) Unwrap() error { return e.error }
+func (e *socketError) Unwrap() error { return e.error }
 
-// socketHint is for a socket behind which nothing listens.
+// socketHint is printed when nothing listens on the socket.
 const socketHint = "Nothing was changed. --socket takes the socket of a node that runs on this machine: api.socket " +
-	"in its configuration, " +
-	"by default operator.sock in its data folder."
+	"in its configuration, by default operator.sock in its data directory."
 
-// exitCode is the one place where errors become codes.
+// exitCode maps an error to an exit code.
 func exitCode(err error) int {
 	var usage *usageError
 	var problems config.Problems
@@ -83,34 +82,34 @@ func exitCode(err error) int {
 	return ExitFailure
 }
 
-// explain writes an error as a person wants to read it, and what to do next where that is known.
-func explain(w io.Writer, err error) {
-	if err == nil || errors.Is(err, errSaidAlready) {
+// printError writes a readable error message and, if there is one, a hint on what to do next.
+func printError(w io.Writer, err error) {
+	if err == nil || errors.Is(err, errAlreadyReported) {
 		return
 	}
 	var usage *usageError
 	var problems config.Problems
 	var coded *session.Error
-	var plain *unhinted
-	var move *moveFailure
+	var plain *noHintError
+	var move *migrationError
 	switch {
 	case errors.As(err, &move):
 		fmt.Fprintf(w, "hydrastore: %v\n", move)
 	case errors.As(err, &problems):
-		fmt.Fprintf(w, "hydrastore: the configuration is not usable:\n%v\n", problems)
+		fmt.Fprintf(w, "hydrastore: invalid configuration:\n%v\n", problems)
 	case errors.As(err, &usage):
 		fmt.Fprintf(w, "hydrastore: %s\n", usage.text)
 		if usage.hint != "" {
 			fmt.Fprintf(w, "%s\n", usage.hint)
 		}
 	case errors.As(err, &coded):
-		fmt.Fprintf(w, "hydrastore: %s\n", sentence(coded))
-		next := nextStep(coded)
-		if errors.As(err, new(*atSocket)) && coded.Code == session.CodeUnavailable {
+		fmt.Fprintf(w, "hydrastore: %s\n", formatError(coded))
+		next := hintFor(coded)
+		if errors.As(err, new(*socketError)) && coded.Code == session.CodeUnavailable {
 			switch next = "Nothing was changed."; {
 			case errors.Is(err, fs.ErrPermission):
-				next = "Nothing was changed. Run this command as the user that runs the node, or as root: nobody else may use " +
-					"its socket."
+				next = "Nothing was changed. Run this command as the user that runs the node, or as root: only they can use its " +
+					"socket."
 			case errors.As(err, new(*net.OpError)):
 				next = socketHint
 			}
@@ -123,8 +122,8 @@ func explain(w io.Writer, err error) {
 	}
 }
 
-// sentence is the message with the field in front and the cause behind it: the code is for programs.
-func sentence(e *session.Error) string {
+// formatError returns "field: message: cause", without the error code.
+func formatError(e *session.Error) string {
 	text := e.Message
 	if e.Field != "" {
 		text = e.Field + ": " + text
@@ -135,7 +134,7 @@ func sentence(e *session.Error) string {
 	return text
 }
 
-// messageOf is the sentence of a coded error, without its code.
+// messageOf returns the message of a coded error without its code.
 func messageOf(err error) string {
 	var coded *session.Error
 	if errors.As(err, &coded) {
@@ -144,48 +143,48 @@ func messageOf(err error) string {
 	return err.Error()
 }
 
-// certificateHint says what helps where https has failed, "" when it has not.
+// certificateHint returns a hint for a TLS error, or "" for any other error.
 func certificateHint(err error) string {
 	var invalid *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return "Name the certificate of that authority with --ca-file FILE or HYDRASTORE_CA_FILE. " +
-			"A certificate that has signed itself is its own authority."
+		return "Pass the CA certificate with --ca-file FILE or HYDRASTORE_CA_FILE. For a self-signed certificate, pass the " +
+			"certificate itself."
 	case errors.As(err, &invalid), errors.Is(err, http.ErrSchemeMismatch):
 		return "Nothing was changed."
 	}
 	return ""
 }
 
-// nextStep tells what usually helps.
-func nextStep(e *session.Error) string {
+// hintFor returns the usual remedy for an error, or "".
+func hintFor(e *session.Error) string {
 	switch e.Code {
 	case session.CodeUnauthenticated, session.CodeCallerUnauthenticated:
 		return "Log in with: hydrastore login NAME"
 	case session.CodeForbidden:
 		if e.Field != "" {
-			return "" // the message names what stands in the way
+			return "" // the message already gives the reason
 		}
-		return "This needs another role. `hydrastore whoami` shows yours."
+		return "This requires another role. `hydrastore whoami` shows your roles."
 	case session.CodeOutcomeUnknown:
 		if errors.Is(e, io.EOF) {
-			return "It may have been done: look before you do it again. If no answer ever comes, another program has this " +
-				"port: the node's is that of api.listen."
+			return "The request may have been applied: check before you retry. If there is never a response, another program " +
+				"may own this port: use the port of api.listen."
 		}
-		return "It may have been done: look before you do it again."
+		return "The request may have been applied: check before you retry."
 	case session.CodeThrottled:
-		return fmt.Sprintf("The next attempt counts in %v.", e.RetryAfter.Round(time.Second))
+		return fmt.Sprintf("Try again in %v.", e.RetryAfter.Round(time.Second))
 	case session.CodeNoQuorum:
-		return "`hydrastore cluster members` at a node's --socket shows who is missing."
+		return "To see which members are down, run `hydrastore cluster members` with a node's --socket."
 	case session.CodeUnavailable:
 		if hint := certificateHint(e); hint != "" {
 			return hint
 		}
 		if errors.Is(e, syscall.ECONNREFUSED) {
-			return "Nothing was changed. Start the node, or name another one with --address or HYDRASTORE_ADDRESS. " +
-				"The port is that of api.listen, 8700 by default."
+			return "Nothing was changed. Start the node, or select another with --address or HYDRASTORE_ADDRESS. Use the port " +
+				"of api.listen, 8700 by default."
 		}
-		return "Nothing was changed. Name other nodes with --address https://a:8700,https://b:8700 or HYDRASTORE_ADDRESS."
+		return "Nothing was changed. Select other nodes with --address https://a:8700,https://b:8700 or HYDRASTORE_ADDRESS."
 	}
 	return ""
 }

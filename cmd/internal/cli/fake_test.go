@@ -20,39 +20,39 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// password opens every user of the fake.
+// password is the password of every user of the fake.
 const password = "correct-horse"
 
-// fake is a cluster in memory that remembers what it was asked to change.
+// fake is an in-memory cluster that records mutating calls.
 type fake struct {
-	nodetest.Service // nil: a method that the fake does not have must not be called
+	nodetest.Service // nil, so unimplemented methods panic
 
-	mu      sync.Mutex
-	alive   map[session.KeyHash]session.Session
-	asked   []string // changes, in words
-	failure error    // of every call, when set
-	member  bool     // the caller is no admin
+	mu       sync.Mutex
+	sessions map[session.KeyHash]session.Session
+	calls    []string // descriptions of mutating calls
+	failure  error    // returned by every call if set
+	nonAdmin bool     // the caller is not an admin
 
-	refuseLocal bool // local checks are too stale
-	noKeys      bool // there is no policy flowtraq
-	uncounted   bool // nobody counts what is left to be sealed anew
-	resealed    bool // nothing is
+	rejectLocal bool // local checks are too stale
+	noKeys      bool // the policy flowtraq does not exist
+	uncounted   bool // the number of values left to reseal is unknown
+	resealed    bool // no values are left to reseal
 }
 
-func newFake() *fake { return &fake{alive: map[session.KeyHash]session.Session{}} }
+func newFake() *fake { return &fake{sessions: map[session.KeyHash]session.Session{}} }
 
-func (f *fake) changed(format string, args ...any) session.Meta {
-	f.asked = append(f.asked, fmt.Sprintf(format, args...))
+func (f *fake) record(format string, args ...any) session.Meta {
+	f.calls = append(f.calls, fmt.Sprintf(format, args...))
 	return session.Meta{Index: "1:7"}
 }
 
 func (f *fake) changes() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return strings.Join(f.asked, "; ")
+	return strings.Join(f.calls, "; ")
 }
 
-// enter locks and answers who calls.
+// enter locks f and returns the caller's session.
 func (f *fake) enter(c session.Call) (session.Session, error) {
 	f.mu.Lock()
 	if f.failure != nil {
@@ -61,7 +61,7 @@ func (f *fake) enter(c session.Call) (session.Session, error) {
 	if c.Operator {
 		return session.Session{User: "operator"}, nil
 	}
-	s, ok := f.alive[c.Key.Hash()]
+	s, ok := f.sessions[c.Key.Hash()]
 	if !ok {
 		return s, session.ErrUnauthenticated()
 	}
@@ -82,7 +82,7 @@ func someSession(n uint64, user string) session.Session {
 	}
 }
 
-// Identify is how the server judges a key before it reads a body.
+// Identify is called by the server to authenticate a key before it reads a request body.
 func (f *fake) Identify(_ context.Context, c session.Call) (session.Identified, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
@@ -107,7 +107,7 @@ func (f *fake) Login(_ context.Context, _ session.Call, l session.Login) (sessio
 	if f.failure != nil {
 		return session.Issued{}, f.failure
 	}
-	if l.Password != password && !l.Vouched {
+	if l.Password != password && !l.Trusted {
 		return session.Issued{}, session.ErrWrongCredentials()
 	}
 	format := session.KeyNative
@@ -121,19 +121,19 @@ func (f *fake) Login(_ context.Context, _ session.Call, l session.Login) (sessio
 		}
 	}
 	key, err := session.NewKeyFor(l.User, format, rand.Reader)
-	s := someSession(uint64(len(f.alive)+1), l.User)
-	f.alive[key.Hash()] = s
-	return session.Issued{Key: key, Session: s, Meta: f.changed("login %s %s", l.User, l.Policy+timersText(l))}, err
+	s := someSession(uint64(len(f.sessions)+1), l.User)
+	f.sessions[key.Hash()] = s
+	return session.Issued{Key: key, Session: s, Meta: f.record("login %s %s", l.User, l.Policy+timersText(l))}, err
 }
 
-func (f *fake) Look(ctx context.Context, c session.Call) (session.Checked, error) {
+func (f *fake) Peek(ctx context.Context, c session.Call) (session.Checked, error) {
 	return f.Check(ctx, c)
 }
 
 func (f *fake) Check(_ context.Context, c session.Call) (session.Checked, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
-	if f.refuseLocal && c.Consistency == session.Local {
+	if f.rejectLocal && c.Consistency == session.Local {
 		return session.Checked{}, session.Errorf(session.CodeTooStale, "too old")
 	}
 	return session.Checked{
@@ -146,11 +146,11 @@ func (f *fake) Check(_ context.Context, c session.Call) (session.Checked, error)
 func (f *fake) Logout(_ context.Context, c session.Call) (session.Meta, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	delete(f.alive, c.Key.Hash())
-	return f.changed("logout"), f.failure
+	delete(f.sessions, c.Key.Hash())
+	return f.record("logout"), f.failure
 }
 
-// Rotate ends the key before at once.
+// Rotate invalidates the previous key immediately.
 func (f *fake) Rotate(_ context.Context, c session.Call) (session.Issued, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
@@ -158,9 +158,9 @@ func (f *fake) Rotate(_ context.Context, c session.Call) (session.Issued, error)
 		return session.Issued{}, err
 	}
 	key, err := session.NewKey(rand.Reader)
-	delete(f.alive, c.Key.Hash())
-	f.alive[key.Hash()] = s
-	return session.Issued{Key: key, Session: s, Meta: f.changed("rotate")}, err
+	delete(f.sessions, c.Key.Hash())
+	f.sessions[key.Hash()] = s
+	return session.Issued{Key: key, Session: s, Meta: f.record("rotate")}, err
 }
 
 func (f *fake) Delegate(_ context.Context, c session.Call, d session.Delegation) (session.Issued, error) {
@@ -175,7 +175,7 @@ func (f *fake) Delegate(_ context.Context, c session.Call, d session.Delegation)
 	if d.IdleTimeout != nil {
 		idle = fmt.Sprintf(" idle=%v", *d.IdleTimeout)
 	}
-	return session.Issued{Key: key, Session: s, Meta: f.changed("delegate %s%s", d.Label, idle)}, err
+	return session.Issued{Key: key, Session: s, Meta: f.record("delegate %s%s", d.Label, idle)}, err
 }
 
 func (f *fake) Reauthenticate(ctx context.Context, c session.Call, p session.Proof) (session.Issued, error) {
@@ -193,8 +193,8 @@ func (f *fake) ListSessions(
 ) (session.SessionList, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	f.changed("list %+v", filter)
-	if err == nil && f.member && filter.User == "" {
+	f.record("list %+v", filter)
+	if err == nil && f.nonAdmin && filter.User == "" {
 		err = session.ErrListOfOthers()
 	}
 	return session.SessionList{
@@ -214,13 +214,13 @@ func (f *fake) GetSession(_ context.Context, c session.Call, id session.ID) (ses
 func (f *fake) RevokeSession(_ context.Context, c session.Call, id session.ID) (session.Meta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return f.changed("revoke %s", id), err
+	return f.record("revoke %s", id), err
 }
 
 func (f *fake) RevokeSessions(_ context.Context, c session.Call, filter session.Filter) (session.Revoked, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.Revoked{Count: 3, Meta: f.changed("revoke where user=%s policy=%s", filter.User, filter.Policy)}, err
+	return session.Revoked{Count: 3, Meta: f.record("revoke where user=%s policy=%s", filter.User, filter.Policy)}, err
 }
 
 func (f *fake) CreateUser(_ context.Context, c session.Call, u session.NewUser) (session.UserResult, error) {
@@ -232,7 +232,7 @@ func (f *fake) CreateUser(_ context.Context, c session.Call, u session.NewUser) 
 	}
 	return session.UserResult{
 		User: session.User{Name: u.Name, Roles: u.Roles},
-		Meta: f.changed("add %s %v %v password=%q%s", u.Name, u.Roles, u.Policies, u.Password, md5),
+		Meta: f.record("add %s %v %v password=%q%s", u.Name, u.Roles, u.Policies, u.Password, md5),
 	}, err
 }
 
@@ -288,22 +288,22 @@ func (f *fake) UpdateUser(
 	if ch.Disabled != nil {
 		what += fmt.Sprintf(" disabled=%v", *ch.Disabled)
 	}
-	if ch.EndPermanent {
+	if ch.RevokePermanent {
 		what += " revoke_permanent"
 	}
-	return session.UserResult{User: session.User{Name: name}, Meta: f.changed("update %s%s", name, what)}, err
+	return session.UserResult{User: session.User{Name: name}, Meta: f.record("update %s%s", name, what)}, err
 }
 
 func (f *fake) DeleteUser(_ context.Context, c session.Call, name string) (session.Meta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return f.changed("delete %s", name), err
+	return f.record("delete %s", name), err
 }
 
 func (f *fake) Unlock(_ context.Context, c session.Call, w session.WrongPasswords) (session.Unlocked, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.Unlocked{Count: len(w.User), Meta: f.changed("unlock %s%v", w.User, w.ClientAddress)}, err
+	return session.Unlocked{Count: len(w.User), Meta: f.record("unlock %s%v", w.User, w.ClientAddress)}, err
 }
 
 func (f *fake) ListPolicies(_ context.Context, c session.Call) (session.PolicyList, error) {
@@ -332,7 +332,7 @@ func (f *fake) PatchPolicy(
 		return session.PolicyResult{}, firstError(err, session.Errorf(session.CodeNotFound, "no such policy"))
 	}
 	defer f.mu.Unlock()
-	return session.PolicyResult{Policy: session.DefaultPolicy(), Meta: f.changed("patch %s %s", name, describe(ch))}, nil
+	return session.PolicyResult{Policy: session.DefaultPolicy(), Meta: f.record("patch %s %s", name, describe(ch))}, nil
 }
 
 func (f *fake) PutPolicy(
@@ -345,7 +345,7 @@ func (f *fake) PutPolicy(
 	defer f.mu.Unlock()
 	policy := session.DefaultPolicy()
 	policy.Name = name
-	return session.PolicyResult{Policy: policy, Meta: f.changed("put %s %s", name, describe(ch))}, err
+	return session.PolicyResult{Policy: policy, Meta: f.record("put %s %s", name, describe(ch))}, err
 }
 
 func someApplication() session.Application {
@@ -365,8 +365,8 @@ func (f *fake) putApplication(
 ) (session.Application, session.Meta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return a, f.changed("%s {%s %v %s %s %s} %d %s scripts=%t", how, a.Name, a.SessionPatterns, a.Policy, a.UserField,
-		a.People, a.MaxMemoryBytes, a.Eviction, !a.ScriptsDisabled), err
+	return a, f.record("%s {%s %v %s %s %s} %d %s scripts=%t", how, a.Name, a.SessionPatterns, a.Policy, a.UserField,
+		a.Realm, a.MaxMemoryBytes, a.Eviction, !a.ScriptsDisabled), err
 }
 
 func (f *fake) CreateApplication(
@@ -403,26 +403,26 @@ func (f *fake) IssueApplicationKey(
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	key, failed := session.NewKey(rand.Reader)
-	made := session.NewApplication{Application: someApplication(), Key: key, Meta: f.changed("another key for %s", name)}
-	return made, errors.Join(err, failed)
+	created := session.NewApplication{Application: someApplication(), Key: key, Meta: f.record("another key for %s", name)}
+	return created, errors.Join(err, failed)
 }
 
 func (f *fake) DeleteApplication(_ context.Context, c session.Call, name string) (session.Revoked, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.Revoked{Count: 2, Meta: f.changed("remove %s", name)}, err
+	return session.Revoked{Count: 2, Meta: f.record("remove %s", name)}, err
 }
 
 func (f *fake) DeletePolicy(_ context.Context, c session.Call, name string) (session.Meta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return f.changed("delete policy %s", name), err
+	return f.record("delete policy %s", name), err
 }
 
 func (f *fake) GetLimits(_ context.Context, c session.Call) (session.ClusterLimitsResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.ClusterLimitsResult{ClusterLimits: session.ClusterLimits{OnLimit: session.OnLimitRefuse}}, err
+	return session.ClusterLimitsResult{ClusterLimits: session.ClusterLimits{OnLimit: session.OnLimitReject}}, err
 }
 
 func (f *fake) PatchLimits(
@@ -432,10 +432,10 @@ func (f *fake) PatchLimits(
 ) (session.ClusterLimitsResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	limits := ch.Over(session.ClusterLimits{OnLimit: session.OnLimitRefuse, Version: 9})
+	limits := ch.ApplyTo(session.ClusterLimits{OnLimit: session.OnLimitReject, Version: 9})
 	return session.ClusterLimitsResult{
 		ClusterLimits: limits,
-		Meta:          f.changed("limits max=%d on_limit=%s", limits.MaxSessions, limits.OnLimit),
+		Meta:          f.record("limits max=%d on_limit=%s", limits.MaxSessions, limits.OnLimit),
 	}, err
 }
 
@@ -473,25 +473,25 @@ func (f *fake) ClusterStatus(_ context.Context, c session.Call) (session.Cluster
 func (f *fake) AddMember(_ context.Context, c session.Call, address string) (session.Meta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return f.changed("add member %s", address), err
+	return f.record("add member %s", address), err
 }
 
 func (f *fake) RemoveMember(_ context.Context, c session.Call, id string) (session.Meta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return f.changed("remove %s", id), err
+	return f.record("remove %s", id), err
 }
 
 func (f *fake) TransferLeadership(_ context.Context, c session.Call, id string) (session.Meta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return f.changed("transfer to %q", id), err
+	return f.record("transfer to %q", id), err
 }
 
 func (f *fake) Reseal(_ context.Context, c session.Call, cursor string) (session.Resealed, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	meta := f.changed("reseal from %q", cursor)
+	meta := f.record("reseal from %q", cursor)
 	if f.uncounted {
 		count := 3
 		if f.resealed {
@@ -505,13 +505,15 @@ func (f *fake) Reseal(_ context.Context, c session.Call, cursor string) (session
 	return session.Resealed{Count: 2, Meta: meta}, err
 }
 
-func (f *fake) Move(_ context.Context, c session.Call, step session.MoveStep) (session.Moving, error) {
+func (f *fake) Move(_ context.Context, c session.Call, step session.MigrationStep) (session.MigrationStatus, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	if err == nil && !c.Operator {
 		err = session.ErrOperatorOnly()
 	}
-	return session.Moving{Phase: session.MoveOpen, Users: 3, Sessions: 4, Meta: f.changed("move: %s", step.Kind)}, err
+	return session.MigrationStatus{
+		Phase: session.PhaseOpen, Users: 3, Sessions: 4, Meta: f.record("move: %s", step.Kind),
+	}, err
 }
 
 func firstError(errs ...error) error {
@@ -572,13 +574,13 @@ func describe(ch session.PolicyChange) string {
 	return strings.Join(parts, ",")
 }
 
-// terminal is a user at a shell: a home folder, an environment, a cluster.
+// terminal simulates a user's shell, with a home directory, an environment and a cluster.
 type terminal struct {
 	t       *testing.T
 	fake    *fake
 	environ []string
 	stdin   string
-	login   string // file of the saved log-in
+	login   string // path of the saved login
 }
 
 func newTerminal(t *testing.T) *terminal {
@@ -618,7 +620,7 @@ func (x *terminal) run(line string) (stdout, stderr string, code int) {
 	return out.String(), errs.String(), code
 }
 
-// must runs a line that has to succeed.
+// must runs a command line that must succeed.
 func (x *terminal) must(line string) string {
 	x.t.Helper()
 	stdout, stderr, code := x.run(line)

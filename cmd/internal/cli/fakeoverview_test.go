@@ -13,12 +13,12 @@ func (f *fake) Activity(_ context.Context, c session.Call) (session.Activity, er
 	defer f.mu.Unlock()
 	begin := time.Date(2026, 3, 1, 9, 40, 0, 0, time.UTC)
 	return session.Activity{Step: session.ActivityStepLength, Steps: []session.ActivityStep{
-		{Begin: begin, Logins: 3, Refused: 1, Sessions: 8, Ends: map[string]int{"idle": 1}},
+		{Begin: begin, Logins: 3, Rejected: 1, Sessions: 8, Ends: map[string]int{"idle": 1}},
 		{Begin: begin.Add(session.ActivityStepLength), Logins: 4, Sessions: 9, Ends: map[string]int{"idle": 1, "logout": 2}},
 	}}, err
 }
 
-// History implements session.Overview: a trail with one event, which the second call reaches.
+// History implements session.Overview: an audit log with one event, on the second page.
 func (f *fake) History(_ context.Context, c session.Call, q session.HistoryQuery) (session.History, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
@@ -29,17 +29,18 @@ func (f *fake) History(_ context.Context, c session.Call, q session.HistoryQuery
 		return session.History{Next: "further"}, err
 	}
 	return session.History{Events: []session.HistoryEvent{{
-		Time: time.Unix(1_800_000_000, 0), Kind: session.EventLogin, Words: "logged in", User: q.User,
+		Time: time.Unix(1_800_000_000, 0), Kind: session.EventLogin, Description: "logged in", User: q.User,
 	}}}, err
 }
 
-// PreviewPolicy implements session.Overview.
+// PreviewPolicy returns the effect that PatchPolicy would have on existing sessions, and changes nothing. Its role and
+// errors are those of PatchPolicy.
 func (f *fake) PreviewPolicy(
 	_ context.Context, c session.Call, name string, ch session.PolicyChange,
 ) (session.PolicyPreview, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	p := ch.Over(session.DefaultPolicy())
+	p := ch.ApplyTo(session.DefaultPolicy())
 	p.Name = name
 	return session.PolicyPreview{Policy: session.PolicyResult{Policy: p}, Sessions: 7, EndNow: 2, EndSooner: 4}, err
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// durationFlag is a duration, none, or not given.
+// durationFlag is an optional duration flag that also accepts "none".
 type durationFlag struct{ value *time.Duration }
 
 // String implements pflag.Value.
@@ -14,7 +14,7 @@ func (f *durationFlag) String() string {
 	if f.value == nil {
 		return ""
 	}
-	return span(*f.value)
+	return formatDuration(*f.value)
 }
 
 // Set implements pflag.Value.
@@ -23,7 +23,7 @@ func (f *durationFlag) Set(text string) error {
 	if text != "none" {
 		var err error
 		if d, err = time.ParseDuration(text); err != nil || d <= 0 {
-			return fmt.Errorf("a duration such as 90s or 12h is needed, or none; this is %q", text)
+			return fmt.Errorf("use a duration such as 90s or 12h, or none; got %q", text)
 		}
 	}
 	f.value = &d
@@ -33,18 +33,18 @@ func (f *durationFlag) Set(text string) error {
 // Type implements pflag.Value.
 func (f *durationFlag) Type() string { return "duration" }
 
-// switchFlag is true, false or not given: pflag's own booleans do not tell the last two apart.
-type switchFlag struct{ value *bool }
+// optionalBoolFlag is true, false or unset. pflag's booleans do not distinguish false from unset.
+type optionalBoolFlag struct{ value *bool }
 
-// set puts a value that was given into a field.
-func (f *switchFlag) set(field **bool) {
+// set assigns the value to field if the flag was given.
+func (f *optionalBoolFlag) set(field **bool) {
 	if f.value != nil {
 		*field = f.value
 	}
 }
 
 // String implements pflag.Value.
-func (f *switchFlag) String() string {
+func (f *optionalBoolFlag) String() string {
 	if f.value == nil {
 		return ""
 	}
@@ -52,15 +52,15 @@ func (f *switchFlag) String() string {
 }
 
 // Set implements pflag.Value.
-func (f *switchFlag) Set(text string) error {
+func (f *optionalBoolFlag) Set(text string) error {
 	switch text {
 	case "true", "false":
 		on := text == "true"
 		f.value = &on
 		return nil
 	}
-	return fmt.Errorf("use true or false, this is %q", text)
+	return fmt.Errorf("use true or false, got %q", text)
 }
 
 // Type implements pflag.Value.
-func (f *switchFlag) Type() string { return "true|false" }
+func (f *optionalBoolFlag) Type() string { return "true|false" }

@@ -19,23 +19,23 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// skippingClock is the machine's clock until it is stopped, and tests let time pass.
+// skippingClock follows the system clock until it is stopped, and lets tests skip ahead.
 type skippingClock struct {
 	node.Clock
-	begun time.Time
+	start time.Time
 
 	mu      sync.Mutex
 	skipped time.Duration
 	stopped bool
 }
 
-func (c *skippingClock) Wall() time.Time { return c.begun.Add(c.Monotonic()) }
+func (c *skippingClock) Wall() time.Time { return c.start.Add(c.Monotonic()) }
 
 func (c *skippingClock) Monotonic() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
-		c.skipped += time.Microsecond // the node can still tell what came first
+		c.skipped += time.Microsecond // keeps timestamps ordered
 		return c.skipped
 	}
 	return c.Clock.Monotonic() + c.skipped
@@ -47,20 +47,20 @@ func (c *skippingClock) skip(d time.Duration) {
 	c.skipped += d
 }
 
-// stop lets time pass by skip alone, however long the machine takes.
+// stop freezes the clock, so that only skip advances it.
 func (c *skippingClock) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.skipped, c.stopped = c.skipped+c.Clock.Monotonic(), true
 }
 
-const elsewhere = "203.0.113.9"
+const otherClientIP = "203.0.113.9"
 
-// startFlowTraq runs a real node whose sessions of the policy flowtraq end after maxAge without use, 0 = there is no
-// such policy. elsewhere answers like home to somebody who comes from another address.
+// startFlowTraq runs a real node whose flowtraq policy has the idle timeout maxAge; 0 omits the policy. Requests to the
+// address away appear to come from otherClientIP.
 func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skippingClock, away string) {
 	t.Helper()
-	clock = &skippingClock{Clock: node.SystemClock(), begun: time.Now()}
+	clock = &skippingClock{Clock: node.SystemClock(), start: time.Now()}
 	config := node.DefaultConfig()
 	address, err := testutil.FreeAddress()
 	if err != nil {
@@ -108,7 +108,7 @@ func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skip
 	home := httptest.NewServer(server.Handler(false))
 	t.Cleanup(home.Close)
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Header.Set("X-Forwarded-For", elsewhere)
+		r.Header.Set("X-Forwarded-For", otherClientIP)
 		server.Handler(false).ServeHTTP(w, r)
 	}))
 	t.Cleanup(other.Close)
@@ -120,12 +120,12 @@ func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skip
 	return x, clock, strings.TrimPrefix(other.URL, "http://")
 }
 
-// await asks again until there is no error, for a minute at most.
-func await(t *testing.T, what string, ask func() error) {
+// await retries for up to a minute until try returns nil.
+func await(t *testing.T, what string, try func() error) {
 	t.Helper()
 	deadline := time.Now().Add(time.Minute)
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
-		err := ask()
+		err := try()
 		if err == nil {
 			return
 		}
@@ -136,17 +136,17 @@ func await(t *testing.T, what string, ask func() error) {
 	}
 }
 
-// TestFlowTraqsTimeLines: keys of 120 seconds, by the commands that scripts call. The exact second is judged on the
-// replicated clock (fsm: TestTimeLines).
-func TestFlowTraqsTimeLines(t *testing.T) {
+// Keys with a 120-second timeout are checked through the commands that scripts use. The fsm package tests the exact
+// second on the replicated clock.
+func TestFlowTraq_KeyExpiry(t *testing.T) {
 	t.Parallel()
 	x, clock, away := startFlowTraq(t, 120*time.Second)
 	clock.stop()
 	x.stdin = password
 	issue := func() string { t.Helper(); return issuedKey(t, x, "whoami -un ada --password-file - -us") }
 	type use struct {
-		after time.Duration // since the step before
-		from  string        // "" = home
+		after time.Duration // since the previous step
+		from  string        // "" = the login's address
 		code  int
 	}
 	for name, uses := range map[string][]use{
@@ -174,9 +174,8 @@ func TestFlowTraqsTimeLines(t *testing.T) {
 	}
 }
 
-// TestFlowTraqsKeysAreOffAtFirst: without maxsessionkeyage there is none, whoever asks, and the reason is told to who
-// has the password.
-func TestFlowTraqsKeysAreOffAtFirst(t *testing.T) {
+// Without maxsessionkeyage no user gets a key, and only authenticated users learn why.
+func TestFlowTraq_KeysDisabledByDefault(t *testing.T) {
 	t.Parallel()
 	x, _, _ := startFlowTraq(t, 0)
 	for line, want := range map[string]int{
@@ -185,15 +184,15 @@ func TestFlowTraqsKeysAreOffAtFirst(t *testing.T) {
 		"whoami -un ada -up wrong -us":                    cli.ExitUnauthenticated,
 	} {
 		stdout, stderr, code := x.run(line)
-		if told := strings.Contains(stderr, "session keys are not issued here"); code != want || stdout != "" ||
+		if told := strings.Contains(stderr, "session keys are disabled"); code != want || stdout != "" ||
 			told != (want == cli.ExitFailure) {
 			t.Errorf("%s: exit code %d, want %d: %s%s", line, code, want, stdout, stderr)
 		}
 	}
 }
 
-// TestAKeyIsNotForUsersWithoutThePolicy: who has other policies gets none, and is told what an admin has to do.
-func TestAKeyIsNotForUsersWithoutThePolicy(t *testing.T) {
+// A user without the policy gets no key, and the error says what an admin must do.
+func TestFlowTraq_KeyRequiresPolicy(t *testing.T) {
 	t.Parallel()
 	x, _, _ := startFlowTraq(t, time.Minute)
 	x.stdin = password + "-admin"

@@ -11,15 +11,15 @@ func (p *Program) healthCommand() *cobra.Command {
 	f := &connection{program: p, rounds: 1}
 	var local bool
 	c := &cobra.Command{
-		Use: "health", Short: "Ask whether a node is ready to serve", Args: cobra.NoArgs,
-		Long: `Asks GET /readyz once. The exit code is 0 if the node is ready to serve, and 4 if it is not. Use it for health checks of
-containers, and in scripts that wait. If you name several addresses, one ready node is enough.`,
+		Use: "health", Short: "Check whether a node is ready", Args: cobra.NoArgs,
+		Long: `Sends one GET /readyz request. The exit code is 0 if the node is ready and 4 if it is not. Use it in container health
+checks and scripts. With several addresses, one ready node is enough.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return f.health(c.Context(), local)
 		},
 	}
 	f.define(c)
-	c.Flags().BoolVar(&local, "local", false, "ready for reads with consistency=local is enough")
+	c.Flags().BoolVar(&local, "local", false, "only require readiness for reads with consistency=local")
 	return c
 }
 
@@ -32,7 +32,7 @@ func (f *connection) health(ctx context.Context, local bool) error {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	if err := r.Ready(ctx, local); err != nil {
-		return &unhinted{fmt.Errorf("not ready: %w", err)}
+		return &noHintError{fmt.Errorf("not ready: %w", err)}
 	}
-	return r.say(map[string]string{"status": "ready"}, "ready")
+	return r.printMessage(map[string]string{"status": "ready"}, "ready")
 }

@@ -8,23 +8,23 @@ import (
 )
 
 const (
-	helpWidth       = 120
-	leastUsageWidth = 50 // of what is said about a flag, beside long names
+	helpWidth     = 120
+	minUsageWidth = 50 // of flag descriptions next to long names
 )
 
-// wrapHelp makes --help wrap what it says about flags. A template could do that, too, but it makes the program half as
-// large again, because the linker then keeps every method.
+// wrapHelp makes --help wrap flag descriptions. A template would make the binary 50% larger, because the linker then
+// keeps every method.
 func wrapHelp(root *cobra.Command) {
 	show := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		names := 0
 		c.Flags().VisitAll(func(f *pflag.Flag) { names = max(names, len(f.Name)+len(f.Value.Type())+len("  -x, --   ")) })
-		c.Flags().VisitAll(func(f *pflag.Flag) { f.Usage = wrap(f.Usage, max(leastUsageWidth, helpWidth-names)) })
+		c.Flags().VisitAll(func(f *pflag.Flag) { f.Usage = wrap(f.Usage, max(minUsageWidth, helpWidth-names)) })
 		show(c, args)
 	})
 }
 
-// wrap breaks text between words into lines of at most width bytes, where words allow that.
+// wrap breaks text at spaces into lines of at most width bytes, where possible.
 func wrap(text string, width int) string {
 	var b strings.Builder
 	column := 0

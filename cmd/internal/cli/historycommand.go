@@ -10,17 +10,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// historyPages bounds how many parts of a long trail one command reads, when it finds little.
-const historyPages = 100
+// maxHistoryPages bounds how many audit log pages one command reads when matches are sparse.
+const maxHistoryPages = 100
 
 func (p *Program) userHistoryCommand() *cobra.Command {
 	var limit int
 	c := &cobra.Command{
-		Use: "history NAME", Short: "Say what happened to a user lately", Args: cobra.ExactArgs(1),
-		Long: `Shows log-ins, log-outs and their causes, the newest first, from the audit trail of the node that answers.
-With audit.nodes: leader each node knows a part. hydrastore audit searches a trail by more than users.`,
+		Use: "history NAME", Short: "Show a user's recent audit events", Args: cobra.ExactArgs(1),
+		Long: `Shows logins, logouts and their causes, newest first, from the audit log of the responding node.
+With audit.nodes: leader, each node has only part of the log. hydrastore audit offers more filters.`,
 	}
-	c.Flags().IntVar(&limit, "limit", 20, "at most so many")
+	c.Flags().IntVar(&limit, "limit", 20, "maximum number of events")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		if limit < 1 || limit > session.MaxPageSize {
 			return usagef("--limit must be between 1 and %d", session.MaxPageSize)
@@ -31,18 +31,18 @@ With audit.nodes: leader each node knows a part. hydrastore audit searches a tra
 		}
 		if last.Off {
 			return session.Errorf(session.CodeNotFound,
-				"the node that answered keeps no audit trail in a file: set audit.file in its configuration")
+				"the responding node has no audit log file: set audit.file in its configuration")
 		}
 		last.Events = events
 		return r.print(apiv1.FromHistory(last), func() *table { return historyTable(events, last) })
 	})
 }
 
-// history reads parts of the trail until there are as many events as q asks for, or the trail ends.
+// history reads audit log pages until it has q.Limit events or reaches the end.
 func (r *remote) history(
 	ctx context.Context, q session.HistoryQuery,
 ) (events []session.HistoryEvent, last session.History, err error) {
-	for range historyPages {
+	for range maxHistoryPages {
 		if last, err = r.History(ctx, q); err != nil {
 			return nil, last, err
 		}
@@ -56,15 +56,15 @@ func (r *remote) history(
 }
 
 func historyTable(events []session.HistoryEvent, last session.History) *table {
-	t := &table{head: []string{"time", "session", "client", "what happened"}}
+	t := &table{header: []string{"time", "session", "client", "description"}}
 	for _, e := range events {
-		t.add(instant(e.Time), idOrNone(e.Session), addressOrNone(e.ClientAddress), e.Words)
+		t.add(formatTime(e.Time), idOrNone(e.Session), addressOrNone(e.ClientAddress), e.Description)
 	}
 	switch {
-	case !last.Back.IsZero():
-		t.foot = fmt.Sprintf("The trail was read back to %s.", instant(last.Back))
+	case !last.ReadBackTo.IsZero():
+		t.footer = fmt.Sprintf("Searched the audit log back to %s.", formatTime(last.ReadBackTo))
 	case len(events) == 0:
-		t.foot = "Nothing was found in the whole trail."
+		t.footer = "No records found in the audit log."
 	}
 	return t
 }

@@ -21,7 +21,7 @@ func (p *Program) importCommand() *cobra.Command {
 	var o importer.Options
 	c := &cobra.Command{
 		Use:   "import --from-file FILE --to-file FILE",
-		Short: "Bring an application's sessions over from Redis, while it runs",
+		Short: "Import a running application's sessions from Redis",
 		Long: `Copies the sessions and all other keys of a web application from Redis to Hydrastore, with their TTLs.
 Redis is only read. Nobody is logged out:
 
@@ -43,7 +43,7 @@ For this, --checkpoint-file holds what was brought. It is encrypted with the app
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if from == "" || to == "" {
-				return usagef("import: --from-file and --to-file are needed")
+				return usagef("import: --from-file and --to-file are required")
 			}
 			var err error
 			if o.From, err = redisAddresses(from); err != nil {
@@ -54,39 +54,39 @@ For this, --checkpoint-file holds what was brought. It is encrypted with the app
 				return err
 			}
 			if o.To = targets[0]; len(targets) > 1 || o.To.Password == "" {
-				return usagef("import: %s must have one address with its key, as \"hydrastore app add\" prints it", to)
+				return usagef("import: %s must contain one URL with a key, as printed by \"hydrastore app add\"", to)
 			}
 			if slices.ContainsFunc(o.From, func(f *goredis.Options) bool { return f.Addr == o.To.Addr }) {
 				return usagef("import: %s and %s name the same server", from, to)
 			}
-			if o.Notes == "" {
-				o.Notes = from + ".checkpoint"
+			if o.CheckpointFile == "" {
+				o.CheckpointFile = from + ".checkpoint"
 			}
-			begun, told := time.Now(), time.Now()
+			start, lastReport := time.Now(), time.Now()
 			o.Progress = func(s *importer.Summary) {
-				if time.Since(told) >= progressPause {
-					told = time.Now()
-					fmt.Fprintf(p.Stderr, "%s read, %d of them written\n", plural(s.Sessions(), "key"), s.Brought+s.Updated)
+				if time.Since(lastReport) >= progressInterval {
+					lastReport = time.Now()
+					fmt.Fprintf(p.Stderr, "%s read, %d of them written\n", plural(s.Sessions(), "key"), s.Imported+s.Updated)
 				}
 			}
 			s, err := importer.Run(c.Context(), o)
-			p.printImport(&s, o.Notes)
+			p.printImport(&s, o.CheckpointFile)
 			if err != nil {
-				return fmt.Errorf("%w (the import is not complete: run it again to go on)", err)
+				return fmt.Errorf("%w (the import is incomplete: run it again to continue)", err)
 			}
-			fmt.Fprintf(p.Stderr, "took %v\n", time.Since(begun).Round(time.Millisecond))
+			fmt.Fprintf(p.Stderr, "took %v\n", time.Since(start).Round(time.Millisecond))
 			return nil
 		},
 	}
-	c.Flags().StringVar(&from, "from-file", "", "file with the old Redis' address: redis://NAME:PASSWORD@HOST:PORT/0")
-	c.Flags().StringVar(&to, "to-file", "", "file with the application's new address, which holds its key")
-	c.Flags().StringSliceVar(&o.Prefixes, "prefix", nil, "copy only keys whose names start with this (default: all)")
-	c.Flags().StringVar(&o.Notes, "checkpoint-file", "",
+	c.Flags().StringVar(&from, "from-file", "", "file with the source Redis URL: redis://NAME:PASSWORD@HOST:PORT/0")
+	c.Flags().StringVar(&to, "to-file", "", "file with the application's new URL, including its key")
+	c.Flags().StringSliceVar(&o.Prefixes, "prefix", nil, "copy only keys with this prefix (default: all)")
+	c.Flags().StringVar(&o.CheckpointFile, "checkpoint-file", "",
 		"file that records the imported keys (default: --from-file with the suffix .checkpoint)")
 	return c
 }
 
-// redisAddresses reads a file with one address in each line. Errors do not show them: they have passwords.
+// redisAddresses reads a file with one URL per line. Errors omit the URLs, which contain passwords.
 func redisAddresses(path string) ([]*goredis.Options, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -102,8 +102,8 @@ func redisAddresses(path string) ([]*goredis.Options, error) {
 		}
 		o, err := goredis.ParseURL(line)
 		if err != nil {
-			return nil, usagef("line %d of %s is not an address like redis://NAME:PASSWORD@HOST:PORT/DATABASE. "+
-				"Characters such as / and @ in a password are written as %%2F and %%40", n, path)
+			return nil, usagef("line %d of %s is not a URL like redis://NAME:PASSWORD@HOST:PORT/DATABASE. In a password, "+
+				"escape characters such as / and @ as %%2F and %%40", n, path)
 		}
 		all = append(all, o)
 	}
@@ -111,29 +111,29 @@ func redisAddresses(path string) ([]*goredis.Options, error) {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	if len(all) == 0 {
-		return nil, usagef("there is no address in %s", path)
+		return nil, usagef("no URL in %s", path)
 	}
 	return all, nil
 }
 
-// printImport says what has become of all that Redis has.
+// printImport prints the number of keys for each outcome.
 func (p *Program) printImport(s *importer.Summary, notes string) {
-	say := func(n int, format string, args ...any) {
+	printf := func(n int, format string, args ...any) {
 		if n > 0 {
 			fmt.Fprintf(p.Stdout, "%8d  "+format+"\n", append([]any{n}, args...)...)
 		}
 	}
-	fmt.Fprintf(p.Stdout, "%8d  brought\n", s.Brought)
-	say(s.Updated, "brought earlier, and written again because Redis has a later state")
-	say(s.Unchanged, "brought earlier, and unchanged")
-	say(s.LoggedOut, "ended, because they have ended in Redis since they were brought")
-	say(s.Changed, "left alone: changed in Hydrastore since")
-	say(s.Ended, "left out: ended in Hydrastore since (without %s the import would not know)", notes)
-	say(s.TooLarge, "left out: larger than 4 MiB or 100,000 elements")
-	for _, reason := range slices.Sorted(maps.Keys(s.Refused)) {
-		say(s.Refused[reason], "left out, Hydrastore refuses them: %s", reason)
+	fmt.Fprintf(p.Stdout, "%8d  imported\n", s.Imported)
+	printf(s.Updated, "updated: changed in Redis since the last import")
+	printf(s.Unchanged, "unchanged since the last import")
+	printf(s.LoggedOut, "deleted: ended in Redis since the last import")
+	printf(s.Changed, "kept: changed in Hydrastore")
+	printf(s.Ended, "skipped: ended in Hydrastore (according to %s)", notes)
+	printf(s.TooLarge, "skipped: larger than 4 MiB or 100,000 elements")
+	for _, reason := range slices.Sorted(maps.Keys(s.Rejected)) {
+		printf(s.Rejected[reason], "skipped: rejected by Hydrastore: %s", reason)
 	}
-	say(s.Locks, "left out: locks")
-	say(s.OtherKinds, "left out: unsupported types, such as streams")
-	say(s.OtherNames, "left out: not selected by --prefix")
+	printf(s.Locks, "skipped: locks")
+	printf(s.OtherTypes, "skipped: unsupported types, such as streams")
+	printf(s.Unselected, "skipped: not selected by --prefix")
 }

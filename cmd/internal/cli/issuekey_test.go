@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )
 
-// TestKeysAsFlowTraqIssuesThem: any command issues one, beside what it is for, wherever the password comes from.
-func TestKeysAsFlowTraqIssuesThem(t *testing.T) {
+// Any command can also issue a key, with any password source.
+func TestIssueKey_FlowTraqFlags(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
 	file := filepath.Join(t.TempDir(), "password")
@@ -19,12 +19,12 @@ func TestKeysAsFlowTraqIssuesThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, line := range map[string]string{
-		"flags":           "session list -un ada -up " + password + " -us",
-		"key asked first": "whoami -us -un ada -up " + password,
-		"password file":   "whoami -un ada --password-file " + file + " -us",
-		"long names":      "whoami --user ada --password " + password + " -us",
-		"standard input":  "whoami -un ada --password-file - -us",
-		"environment":     "whoami -un ada -us",
+		"flags":          "session list -un ada -up " + password + " -us",
+		"-us first":      "whoami -us -un ada -up " + password,
+		"password file":  "whoami -un ada --password-file " + file + " -us",
+		"long names":     "whoami --user ada --password " + password + " -us",
+		"standard input": "whoami -un ada --password-file - -us",
+		"environment":    "whoami -un ada -us",
 	} {
 		x.stdin = password
 		x.environ = append(x.environ, "HYDRASTORE_PASSWORD=")
@@ -41,7 +41,7 @@ func TestKeysAsFlowTraqIssuesThem(t *testing.T) {
 	}
 }
 
-func TestKeysThatAreNotIssued(t *testing.T) {
+func TestIssueKey_Errors(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
 	for name, c := range map[string]struct {
@@ -52,7 +52,7 @@ func TestKeysThatAreNotIssued(t *testing.T) {
 		"wrong password": {line: "whoami -un ada -up wrong -us", want: "the user name or password is not right",
 			code: cli.ExitUnauthenticated},
 		"turned off": {line: "whoami -un ada -up " + password + " -us", off: true,
-			want: "session keys are not issued here", code: cli.ExitFailure},
+			want: "session keys are disabled", code: cli.ExitFailure},
 		"turned off, too": {line: "login -un ada -up " + password + " -us", off: true,
 			want: "hydrastore policy set flowtraq --create --preset flowtraq", code: cli.ExitFailure},
 		"not this user": {line: "whoami -un eve -up " + password + " -us",
@@ -72,13 +72,12 @@ func TestKeysThatAreNotIssued(t *testing.T) {
 			t.Errorf("%s: exit code %d, want %d; %q, %q, want in it %q", name, code, c.code, stdout, stderr, c.want)
 		}
 	}
-	if n := len(x.fake.alive); n != 0 {
+	if n := len(x.fake.sessions); n != 0 {
 		t.Errorf("%d sessions were left alive", n)
 	}
 }
 
-// TestIssueKeyAloneIsOfTheUsersOwnPolicy.
-func TestIssueKeyAloneIsOfTheUsersOwnPolicy(t *testing.T) {
+func TestIssueKey_DefaultsToUserPolicy(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
 	if _, stderr, code := x.run("whoami --user ada --password " + password + " --issue-key"); code != cli.ExitOK ||
@@ -87,6 +86,6 @@ func TestIssueKeyAloneIsOfTheUsersOwnPolicy(t *testing.T) {
 	}
 	if _, stderr, _ := x.run("login --policy web -un ada -up " + password + " -us"); !strings.HasPrefix(stderr, "hs_") ||
 		!strings.Contains(x.fake.changes(), "login ada web") {
-		t.Errorf("with a policy of its own: %q, asked %s", stderr, x.fake.changes())
+		t.Errorf("with the user's policy: %q, calls %s", stderr, x.fake.changes())
 	}
 }

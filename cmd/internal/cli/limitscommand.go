@@ -10,7 +10,7 @@ import (
 )
 
 func (p *Program) limitsCommand() *cobra.Command {
-	c := group(&cobra.Command{Use: "limits", Short: "Look at and change what caps the whole cluster"})
+	c := requireSubcommand(&cobra.Command{Use: "limits", Short: "Manage cluster-wide limits"})
 	c.AddCommand(p.limitsShowCommand(), p.limitsSetCommand())
 	return c
 }
@@ -27,18 +27,19 @@ func (p *Program) limitsShowCommand() *cobra.Command {
 }
 
 func (p *Program) limitsSetCommand() *cobra.Command {
-	var most, onLimit string
+	var maxSessions, onLimit string
 	c := &cobra.Command{
-		Use: "set", Short: "Change the limits", Args: cobra.NoArgs,
-		Long: `Changes the named limits on all nodes at once. The other limits stay. A lower limit ends no session: it counts from the
-next log-in on. For limits on one user, one address or one policy, use hydrastore policy set.`,
+		Use: "set", Short: "Update the limits", Args: cobra.NoArgs,
+		Long: `Updates the given limits on all nodes. A lower limit applies from the next login and does not revoke sessions.
+For limits per user, address or policy, use hydrastore policy set.`,
 	}
-	c.Flags().StringVar(&most, "max-sessions", "", "sessions in the cluster, under whatever policy: a number, or none")
+	c.Flags().StringVar(&maxSessions, "max-sessions", "",
+		"maximum sessions in the cluster, across all policies: a number, or none")
 	c.Flags().
 		StringVar(&onLimit, "on-limit", "", "what a log-in does that would exceed it: reject, evict_oldest or evict_idle")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		var change session.ClusterLimitsChange
-		if err := setLimit(&change.MaxSessions, "--max-sessions", most); err != nil {
+		if err := setLimit(&change.MaxSessions, "--max-sessions", maxSessions); err != nil {
 			return err
 		}
 		setString(&change.OnLimit, onLimit)
@@ -50,10 +51,10 @@ next log-in on. For limits on one user, one address or one policy, use hydrastor
 	})
 }
 
-func (r *remote) printLimits(l session.ClusterLimits, foot string) error {
+func (r *remote) printLimits(l session.ClusterLimits, footer string) error {
 	return r.print(apiv1.FromLimits(l), func() *table {
 		t := limitsTable(l)
-		t.foot = foot
+		t.footer = footer
 		return t
 	})
 }

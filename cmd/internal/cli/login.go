@@ -14,89 +14,90 @@ import (
 
 func (p *Program) loginCommand() *cobra.Command {
 	f := &connection{program: p}
-	var asked session.Login
+	var login session.Login
 	var idle durationFlag
 	c := &cobra.Command{
-		Use: "login [USER]", Short: "Log in and keep the key for later commands",
-		Long: `Logs in and saves the session key in a file that only you can read, with --address and --ca-file. Later commands use
-them. The file is HYDRASTORE_LOGIN_FILE, or hydrastore/login.json in your configuration folder. With --issue-key the key
+		Use: "login [USER]", Short: "Log in and save the session key",
+		Long: `Logs in and saves the session key, --address and --ca-file for later commands, in a file that only you can read.
+The file is HYDRASTORE_LOGIN_FILE, or hydrastore/login.json in your configuration directory. With --issue-key, the key
 is printed on standard error instead.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			user := f.user
 			if len(args) == 1 {
 				if user != "" && user != args[0] {
-					return usagef("two users are named: %s and %s", user, args[0])
+					return usagef("conflicting user names: %s and %s", user, args[0])
 				}
 				user = args[0]
 			}
 			if user == "" {
 				user = p.getenv("HYDRASTORE_USER")
 			}
-			asked.User, asked.IdleTimeout = user, idle.value
-			return f.keepLogin(c.Context(), asked)
+			login.User, login.IdleTimeout = user, idle.value
+			return f.loginAndSave(c.Context(), login)
 		},
 	}
 	f.define(c)
-	c.Flags().StringVar(&asked.Policy, "policy", "", "policy of the session (default: the user's first)")
+	c.Flags().StringVar(&login.Policy, "policy", "", "session policy (default: the user's first policy)")
 	c.Flags().
-		BoolVar(&asked.Permanent, "permanent", false, "a session that no timer ends: an API key; its policy must allow it")
+		BoolVar(&login.Permanent, "permanent", false,
+			"create a session that never expires (an API key); the policy must allow it")
 	c.Flags().Var(&idle, "idle-timeout", "idle timeout of this session: 10m, or none (default: the policy's)")
 	return c
 }
 
-func (f *connection) keepLogin(ctx context.Context, asked session.Login) error {
+func (f *connection) loginAndSave(ctx context.Context, login session.Login) error {
 	switch {
 	case f.socket != "" || f.key != "":
 		return usagef("log in with a user name and a password, not with --socket or --session-key")
-	case asked.User == "":
-		return usagef("who? hydrastore login USER")
+	case login.User == "":
+		return usagef("a user name is required: hydrastore login USER")
 	}
 	r, err := f.connect()
 	if err != nil {
 		return err
 	}
 	if f.socket != "" { // from the environment
-		return usagef("nobody logs in over a socket: unset HYDRASTORE_SOCKET or give --address")
+		return usagef("cannot log in over a socket: unset HYDRASTORE_SOCKET or use --address")
 	}
 	defer r.Close()
-	if asked.Policy == "" {
-		asked.Policy = f.issueKey.policy
+	if login.Policy == "" {
+		login.Policy = f.issueKey.policy
 	}
-	issued, err := f.logIn(ctx, r, asked)
+	issued, err := f.logIn(ctx, r, login)
 	if err != nil {
 		return err
 	}
-	kept := "its key is on standard error"
-	if f.issueKey.asked {
+	keyLocation := "its key is on standard error"
+	if f.issueKey.requested {
 		fmt.Fprintln(f.program.Stderr, issued.Key.Reveal())
 	} else {
 		saved := savedLogin{User: issued.User, Addresses: r.addresses, Key: issued.Key.Reveal()}
 		if r.caFile != "" {
 			if saved.CAFile, err = filepath.Abs(r.caFile); err != nil {
-				return fmt.Errorf("save log-in: %w", err)
+				return fmt.Errorf("save login: %w", err)
 			}
 		}
 		path, err := f.program.saveLogin(saved)
 		if err != nil {
 			return err
 		}
-		kept = "its key is saved in " + path
+		keyLocation = "its key is saved in " + path
 	}
-	return r.say(apiv1.FromSession(issued.Session), "logged in as %s at %s: session %s, %s; %s", issued.User,
-		strings.Join(r.addresses, ", "), issued.ID, lifeText(issued.Session), kept)
+	return r.printMessage(apiv1.FromSession(issued.Session), "logged in as %s at %s: session %s, %s; %s", issued.User,
+		strings.Join(r.addresses, ", "), issued.ID, expiryText(issued.Session), keyLocation)
 }
 
-// lifeText says how long a session lives.
-func lifeText(s session.Session) string {
+// expiryText formats a session's expiry.
+func expiryText(s session.Session) string {
 	if s.Permanent {
 		return "permanent"
 	}
-	return "until " + instant(s.ExpiresAt)
+	return "until " + formatTime(s.ExpiresAt)
 }
 
 func (p *Program) whoamiCommand() *cobra.Command {
-	c := &cobra.Command{Use: "whoami", Short: "Show the session that you are logged in with", Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "whoami", Short: "Show the current session", Args: cobra.NoArgs}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		if r.key.IsZero() {
 			return usagef("over --socket you are the operator and have no session")
@@ -112,19 +113,19 @@ func (p *Program) whoamiCommand() *cobra.Command {
 func (p *Program) logoutCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "logout",
-		Short: "End the session that you are logged in with, and forget its key",
+		Short: "Log out and delete the saved key",
 		Args:  cobra.NoArgs,
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		if r.key.IsZero() {
-			return usagef("over --socket there is no session to end")
+			return usagef("--socket has no session to log out")
 		}
 		if _, err := r.Logout(ctx); err != nil {
 			return err
 		}
-		if err := p.forgetLogin(r.key); err != nil {
+		if err := p.deleteSavedLogin(r.key); err != nil {
 			return err
 		}
-		return r.say(done{true}, "logged out")
+		return r.printMessage(doneView{true}, "logged out")
 	})
 }

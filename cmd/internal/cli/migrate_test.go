@@ -18,24 +18,24 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// overStore lets a cluster keep its log in a store instead of Raft.
-func overStore(c *node.Config) { c.Store = memory.New(time.Now) }
+// withMemoryStore makes a cluster keep its log in a store instead of Raft.
+func withMemoryStore(c *node.Config) { c.Store = memory.New(time.Now) }
 
-// TestMigrate moves from Raft to a store and back. Every key stays good, and the cluster that was left refuses
-// everything and says why.
+// TestMigrate migrates from Raft to a store and back. All keys stay valid, and the old cluster rejects every request
+// with an explanation.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	one, oneNode := clusterHome(t, nil)
-	all := furnish(t, oneNode)
-	two, twoNode := clusterHome(t, overStore)
-	const moved = "moved: 2 accounts, 35 sessions"
+	one, oneNode := startCluster(t, nil)
+	all := populate(t, oneNode)
+	two, twoNode := startCluster(t, withMemoryStore)
+	const moved = "migrated: 2 accounts, 35 sessions"
 	if out := x.must("migrate --from " + one + " --to " + two); !strings.Contains(out, moved) {
 		t.Errorf("got %s", out)
 	}
-	verifyHome(t, "in the store", twoNode, all)
-	wantLeft(t, oneNode, all[1].key)
-	if out := x.must("migrate --from " + one + " --to " + two); !strings.Contains(out, "moved already") {
+	verifySessions(t, "in the store", twoNode, all)
+	wantMigratedAway(t, oneNode, all[1].key)
+	if out := x.must("migrate --from " + one + " --to " + two); !strings.Contains(out, "already migrated") {
 		t.Errorf("repeated: %s", out)
 	}
 
@@ -48,39 +48,39 @@ func TestMigrate(t *testing.T) {
 	}
 	awaitReady(t, twoNode)
 	x.must(back + " --drop-target")
-	verifyHome(t, "back", oneNode, all[1:])
+	verifySessions(t, "back", oneNode, all[1:])
 	if _, err := oneNode.Check(t.Context(), session.Call{Key: all[0].key}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("a session that was ended at the other cluster: %v", err)
 	}
-	wantLeft(t, twoNode, all[1].key)
+	wantMigratedAway(t, twoNode, all[1].key)
 }
 
-// TestMigrateThroughDynamoDB moves from Raft to DynamoDB and back.
-func TestMigrateThroughDynamoDB(t *testing.T) {
+// Migrates from Raft to DynamoDB and back.
+func TestMigrate_DynamoDB(t *testing.T) {
 	t.Parallel()
 	server := dynamodbtest.Start(t)
 	x := newTerminal(t)
-	one, oneNode := clusterHome(t, nil)
-	all := furnish(t, oneNode)
-	two, twoNode := clusterHome(t, func(c *node.Config) { c.Store = dynamodbtest.Open(t, server.Table(t)) })
+	one, oneNode := startCluster(t, nil)
+	all := populate(t, oneNode)
+	two, twoNode := startCluster(t, func(c *node.Config) { c.Store = dynamodbtest.Open(t, server.Table(t)) })
 	x.must("migrate --from " + one + " --to " + two)
-	verifyHome(t, "in DynamoDB", twoNode, all)
-	wantLeft(t, oneNode, all[0].key)
+	verifySessions(t, "in DynamoDB", twoNode, all)
+	wantMigratedAway(t, oneNode, all[0].key)
 	awaitReady(t, twoNode)
 	x.must("migrate --drop-target --from " + socketPath(two) + " --to " + one)
-	verifyHome(t, "back", oneNode, all)
-	wantLeft(t, twoNode, all[0].key)
+	verifySessions(t, "back", oneNode, all)
+	wantMigratedAway(t, twoNode, all[0].key)
 }
 
 func socketPath(config string) string { return filepath.Join(filepath.Dir(config), "operator.sock") }
 
-// wantLeft holds a cluster to it that it serves nobody, reads neither, and says where the sessions are.
-func wantLeft(t *testing.T, n *node.Node, key session.Key) {
+// wantMigratedAway checks that a cluster rejects all requests, including reads, and reports where the sessions are.
+func wantMigratedAway(t *testing.T, n *node.Node, key session.Key) {
 	t.Helper()
 	_, check := n.Check(t.Context(), session.Call{Key: key, Consistency: session.Local})
-	_, login := n.Login(t.Context(), operator, session.Login{User: "new", Vouched: true})
+	_, login := n.Login(t.Context(), operator, session.Login{User: "new", Trusted: true})
 	for _, err := range []error{n.Ready(false), n.Ready(true), check, login} {
 		if session.CodeOf(err) != session.CodeUnavailable ||
 			!strings.Contains(err.Error(), "its sessions were moved to cluster ") {
@@ -89,19 +89,19 @@ func wantLeft(t *testing.T, n *node.Node, key session.Key) {
 	}
 }
 
-// killer stands between the command and two clusters. From one call on it answers nothing any more, as if the command
-// had been killed there: neither cluster hears of it again.
+// killer intercepts the command's calls to both clusters. From a chosen call on it fails all calls, as if the command
+// had been killed there.
 type killer struct {
-	point
+	killPoint
 	dead atomic.Bool
 }
 
-type point struct {
-	at   string // the call that is the last one
-	done bool   // the call reaches the cluster, and its answer is lost
+type killPoint struct {
+	at   string // the last call
+	done bool   // the call is applied, but its response is lost
 }
 
-// errKilled is none that the command asks again for.
+// errKilled is an error that the command does not retry.
 var errKilled = session.Errorf(session.CodeForbidden, "killed")
 
 func (k *killer) before(call string) error {
@@ -124,22 +124,22 @@ func (k *killer) after(call string, err error) error {
 	return err
 }
 
-// killable is a node that a killer stands before.
+// killable is a node whose calls pass through a killer.
 type killable struct {
 	*node.Node
 	*killer
 }
 
-func (k *killable) Moving(ctx context.Context, c session.Call) (session.Moving, error) {
+func (k *killable) Moving(ctx context.Context, c session.Call) (session.MigrationStatus, error) {
 	if err := k.before("moving"); err != nil {
-		return session.Moving{}, err
+		return session.MigrationStatus{}, err
 	}
 	return k.Node.Moving(ctx, c)
 }
 
-func (k *killable) Move(ctx context.Context, c session.Call, s session.MoveStep) (session.Moving, error) {
+func (k *killable) Move(ctx context.Context, c session.Call, s session.MigrationStep) (session.MigrationStatus, error) {
 	if err := k.before(string(s.Kind)); err != nil {
-		return session.Moving{}, err
+		return session.MigrationStatus{}, err
 	}
 	m, err := k.Node.Move(ctx, c, s)
 	return m, k.after(string(s.Kind), err)
@@ -148,16 +148,16 @@ func (k *killable) Move(ctx context.Context, c session.Call, s session.MoveStep)
 func (k *killable) Restore(
 	ctx context.Context, c session.Call, file io.Reader, o session.RestoreOptions,
 ) (session.Restored, error) {
-	call := string(o.Move)
+	call := string(o.Migration)
 	if err := k.before(call); err != nil {
 		return session.Restored{}, err
 	}
-	if k.at == "half a fill" && o.Move == session.FillForMove {
+	if k.at == "half a fill" && o.Migration == session.MigrationRestore {
 		stopped, stop := context.WithCancel(ctx)
 		defer stop()
 		go func() {
 			for ctx.Err() == nil {
-				if m, err := k.Node.Moving(ctx, operator); err == nil && m.Phase == session.MoveFilling {
+				if m, err := k.Node.Moving(ctx, operator); err == nil && m.Phase == session.PhaseRestoring {
 					k.dead.Store(true)
 					stop()
 					return
@@ -166,7 +166,7 @@ func (k *killable) Restore(
 		}()
 		_, err := k.Node.Restore(stopped, c, file, o)
 		if err == nil {
-			err = k.after(k.at, nil) // it was too fast
+			err = k.after(k.at, nil) // the restore finished before the kill
 		}
 		return session.Restored{}, err
 	}
@@ -174,8 +174,8 @@ func (k *killable) Restore(
 	return r, k.after(call, err)
 }
 
-// between gives the socket at which a killer stands before a node.
-func between(t *testing.T, k *killer, n *node.Node) (socket string) {
+// serveKillable serves n behind k and returns the socket.
+func serveKillable(t *testing.T, k *killer, n *node.Node) (socket string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "hs")
 	if err != nil {
@@ -187,14 +187,13 @@ func between(t *testing.T, k *killer, n *node.Node) (socket string) {
 	return socket
 }
 
-// TestAKilledMigrationGoesOn, wherever it was killed: both clusters never serve at once, and the same command ends the
-// move.
-func TestAKilledMigrationGoesOn(t *testing.T) {
+// Wherever the command is killed, the clusters never serve at the same time, and repeating it completes the migration.
+func TestMigrate_ResumesAfterKill(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	one, oneNode := clusterHome(t, nil)
-	all := furnish(t, oneNode)
-	two, twoNode := clusterHome(t, nil)
+	one, oneNode := startCluster(t, nil)
+	all := populate(t, oneNode)
+	two, twoNode := startCluster(t, nil)
 	serving := func() string {
 		return fmt.Sprintf("old %t, new %t", oneNode.Ready(false) == nil, twoNode.Ready(false) == nil)
 	}
@@ -205,44 +204,44 @@ func TestAKilledMigrationGoesOn(t *testing.T) {
 		newServes = closed
 	)
 	for _, c := range []struct {
-		point
+		killPoint
 		want string
 	}{
-		{point{at: "check"}, oldServes},
-		{point{at: "check", done: true}, oldServes},
-		{point{at: "close"}, oldServes},
-		{point{at: "close", done: true}, closed},
-		{point{at: "import"}, closed},
-		{point{at: "half a fill", done: true}, neither},
-		{point{at: "import", done: true}, neither},
-		{point{at: "leave"}, neither},
-		{point{at: "leave", done: true}, neither},
-		{point{at: "finish"}, neither},
-		{point{at: "finish", done: true}, newServes},
+		{killPoint{at: "check"}, oldServes},
+		{killPoint{at: "check", done: true}, oldServes},
+		{killPoint{at: "close"}, oldServes},
+		{killPoint{at: "close", done: true}, closed},
+		{killPoint{at: "import"}, closed},
+		{killPoint{at: "half a fill", done: true}, neither},
+		{killPoint{at: "import", done: true}, neither},
+		{killPoint{at: "leave"}, neither},
+		{killPoint{at: "leave", done: true}, neither},
+		{killPoint{at: "finish"}, neither},
+		{killPoint{at: "finish", done: true}, newServes},
 	} {
-		k := &killer{point: c.point}
-		_, stderr, code := x.run("migrate --from " + between(t, k, oneNode) + " --to " + between(t, k, twoNode))
+		k := &killer{killPoint: c.killPoint}
+		_, stderr, code := x.run("migrate --from " + serveKillable(t, k, oneNode) + " --to " + serveKillable(t, k, twoNode))
 		if got := serving(); code == 0 || !k.dead.Load() || got != c.want {
 			t.Fatalf("killed at %s (%t): exit code %d, serving %s, want %s\n%s", c.at, c.done, code, got, c.want, stderr)
 		}
 	}
-	if out := x.must("migrate --from " + one + " --to " + two); !strings.Contains(out, "moved already") {
+	if out := x.must("migrate --from " + one + " --to " + two); !strings.Contains(out, "already migrated") {
 		t.Errorf("got %s", out)
 	}
-	verifyHome(t, "in the new cluster", twoNode, all)
-	wantLeft(t, oneNode, all[1].key)
+	verifySessions(t, "in the new cluster", twoNode, all)
+	wantMigratedAway(t, oneNode, all[1].key)
 }
 
-// TestAKilledMigrationIsGivenUp: the command that it has named opens the old cluster, and the move cannot end after
-// that.
-func TestAKilledMigrationIsGivenUp(t *testing.T) {
+// The suggested command reopens the old cluster, after which the migration cannot complete.
+func TestMigrate_AbortAfterKill(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	one, oneNode := clusterHome(t, nil)
-	all := furnish(t, oneNode)
-	two, twoNode := clusterHome(t, nil)
-	k := &killer{point: point{at: "leave"}}
-	if _, _, code := x.run("migrate --from " + between(t, k, oneNode) + " --to " + between(t, k, twoNode)); code == 0 {
+	one, oneNode := startCluster(t, nil)
+	all := populate(t, oneNode)
+	two, twoNode := startCluster(t, nil)
+	k := &killer{killPoint: killPoint{at: "leave"}}
+	if _, _, code := x.run("migrate --from " + serveKillable(t, k, oneNode) + " --to " + serveKillable(t, k,
+		twoNode)); code == 0 {
 		t.Fatal("the move was not killed")
 	}
 	for _, c := range []struct{ config, want string }{
@@ -251,7 +250,7 @@ func TestAKilledMigrationIsGivenUp(t *testing.T) {
 	} {
 		if out := x.must("cluster members" + socketOf(c.config)); !strings.Contains(out, "CLOSED since ") ||
 			!strings.Contains(out, c.want) {
-			t.Errorf("cluster members says %s", out)
+			t.Errorf("cluster members printed %s", out)
 		}
 	}
 	closed, err := oneNode.Moving(t.Context(), operator)
@@ -261,8 +260,8 @@ func TestAKilledMigrationIsGivenUp(t *testing.T) {
 	if out := x.must("cluster open" + socketOf(one)); !strings.Contains(out, "35 sessions") {
 		t.Errorf("got %s", out)
 	}
-	verifyHome(t, "given up", oneNode, all)
-	late := session.MoveStep{Kind: session.MoveLeave, Number: closed.Number, Target: "another"}
+	verifySessions(t, "given up", oneNode, all)
+	late := session.MigrationStep{Kind: session.MigrationLeave, Number: closed.Number, Target: "another"}
 	if _, err := oneNode.Move(t.Context(), operator, late); session.CodeOf(err) != session.CodeConflict {
 		t.Errorf("the move ends after it was given up: %v", err)
 	}
@@ -274,36 +273,36 @@ func TestAKilledMigrationIsGivenUp(t *testing.T) {
 	if list, err := twoNode.ListUsers(t.Context(), operator, session.Page{}); err != nil || len(list.Items) != 0 {
 		t.Errorf("what had arrived is there: %+v, %v", list.Items, err)
 	}
-	x.must("migrate --from " + one + " --to " + two) // and anew
-	verifyHome(t, "in the new cluster", twoNode, all)
+	x.must("migrate --from " + one + " --to " + two) // a new migration succeeds
+	verifySessions(t, "in the new cluster", twoNode, all)
 }
 
-// TestAFailedMigrationOpensTheOldCluster, and the next one needs no other options.
-func TestAFailedMigrationOpensTheOldCluster(t *testing.T) {
+// A failed migration reopens the old cluster, and a retry needs no extra flags.
+func TestMigrate_FailureReopensSource(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	one, oneNode := clusterHome(t, nil)
-	all := furnish(t, oneNode)
-	two, twoNode := clusterHome(t, nil)
-	for _, c := range []point{{at: "import"}, {at: "half a fill", done: true}, {at: "import", done: true}} {
-		k := &killer{point: c} // before the new cluster alone: the old one can be asked
-		line := "migrate --from " + one + " --to " + between(t, k, twoNode)
-		if _, stderr, code := x.run(line); code == 0 || !strings.Contains(stderr, "The old cluster serves again.") {
+	one, oneNode := startCluster(t, nil)
+	all := populate(t, oneNode)
+	two, twoNode := startCluster(t, nil)
+	for _, c := range []killPoint{{at: "import"}, {at: "half a fill", done: true}, {at: "import", done: true}} {
+		k := &killer{killPoint: c} // only the new cluster fails
+		line := "migrate --from " + one + " --to " + serveKillable(t, k, twoNode)
+		if _, stderr, code := x.run(line); code == 0 || !strings.Contains(stderr, "The old cluster is serving again.") {
 			t.Errorf("%s: got %d %s", c.at, code, stderr)
 		}
-		verifyHome(t, "after a failure", oneNode, all)
+		verifySessions(t, "after a failure", oneNode, all)
 	}
 	x.must("migrate --from " + one + " --to " + two)
-	verifyHome(t, "in the new cluster", twoNode, all)
+	verifySessions(t, "in the new cluster", twoNode, all)
 }
 
-// TestAnInterruptedMigrationOpensTheOldCluster: Ctrl-C is a failure like any other.
-func TestAnInterruptedMigrationOpensTheOldCluster(t *testing.T) {
+// Ctrl-C is handled like any other failure.
+func TestMigrate_InterruptReopensSource(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	one, oneNode := clusterHome(t, nil)
-	all := furnish(t, oneNode)
-	_, twoNode := clusterHome(t, nil)
+	one, oneNode := startCluster(t, nil)
+	all := populate(t, oneNode)
+	_, twoNode := startCluster(t, nil)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	to := &interrupting{twoNode, interrupt}
@@ -315,13 +314,13 @@ func TestAnInterruptedMigrationOpensTheOldCluster(t *testing.T) {
 		Stdout: &out, Stderr: &errs,
 	}
 	if code := program.Run(ctx); code == 0 ||
-		!strings.Contains(errs.String(), "migrate: interrupted\nThe old cluster serves again.") {
+		!strings.Contains(errs.String(), "migrate: interrupted\nThe old cluster is serving again.") {
 		t.Errorf("got %d %s", code, &errs)
 	}
-	verifyHome(t, "after Ctrl-C", oneNode, all)
+	verifySessions(t, "after Ctrl-C", oneNode, all)
 }
 
-// interrupting is a node that lets the command be interrupted while it is being filled.
+// interrupting is a node that interrupts the command during a restore.
 type interrupting struct {
 	*node.Node
 	interrupt func()
@@ -330,45 +329,47 @@ type interrupting struct {
 func (i *interrupting) Restore(
 	ctx context.Context, c session.Call, file io.Reader, o session.RestoreOptions,
 ) (session.Restored, error) {
-	if o.Move == session.FillForMove {
+	if o.Migration == session.MigrationRestore {
 		i.interrupt()
 	}
 	return i.Node.Restore(ctx, c, file, o)
 }
 
-// TestAMoveWhoseLeaveIsUnansweredEnds: the old cluster says that the move is decided, so it goes on.
-func TestAMoveWhoseLeaveIsUnansweredEnds(t *testing.T) {
+// The old cluster reports that the migration is committed, so the command continues.
+func TestMigrate_LostLeaveResponse(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	one, oneNode := clusterHome(t, nil)
-	all := furnish(t, oneNode)
-	two, twoNode := clusterHome(t, nil)
+	one, oneNode := startCluster(t, nil)
+	all := populate(t, oneNode)
+	two, twoNode := startCluster(t, nil)
 	socket := filepath.Join(filepath.Dir(one), "from.sock")
 	serveOperator(t, &silentLeave{oneNode}, socket)
 	x.must("migrate --from " + socket + " --to " + two)
-	verifyHome(t, "in the new cluster", twoNode, all)
-	wantLeft(t, oneNode, all[1].key)
+	verifySessions(t, "in the new cluster", twoNode, all)
+	wantMigratedAway(t, oneNode, all[1].key)
 }
 
-// silentLeave is a node whose answers to leave are lost.
+// silentLeave is a node whose responses to the leave step are lost.
 type silentLeave struct{ *node.Node }
 
-func (s *silentLeave) Move(ctx context.Context, c session.Call, step session.MoveStep) (session.Moving, error) {
+func (s *silentLeave) Move(
+	ctx context.Context, c session.Call, step session.MigrationStep,
+) (session.MigrationStatus, error) {
 	m, err := s.Node.Move(ctx, c, step)
-	if step.Kind == session.MoveLeave && err == nil {
+	if step.Kind == session.MigrationLeave && err == nil {
 		err = session.ErrOutcomeUnknown()
 	}
 	return m, err
 }
 
-// TestMigrationsThatCannotBe end before the old cluster is closed, and say what to do.
-func TestMigrationsThatCannotBe(t *testing.T) {
+// Impossible migrations fail before the old cluster is closed, and the error says what to do.
+func TestMigrate_Preconditions(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	one, oneNode := clusterHome(t, nil)
-	all := furnish(t, oneNode)
-	other, otherNode := clusterHome(t, func(c *node.Config) { c.Sealing.Password = "another-safe-password" })
-	full, fullNode := clusterHome(t, func(c *node.Config) { c.AdminPassword = adminOfCluster })
+	one, oneNode := startCluster(t, nil)
+	all := populate(t, oneNode)
+	other, otherNode := startCluster(t, func(c *node.Config) { c.Sealing.Password = "another-safe-password" })
+	full, fullNode := startCluster(t, func(c *node.Config) { c.AdminPassword = clusterAdminPassword })
 	none := filepath.Join(t.TempDir(), "none.yaml")
 	if err := os.WriteFile(none, fmt.Appendf(nil, "node: {data_dir: %s}\n", filepath.Dir(none)), 0o600); err != nil {
 		t.Fatal(err)
@@ -382,12 +383,12 @@ func TestMigrationsThatCannotBe(t *testing.T) {
 	}
 	before := history()
 	for line, want := range map[string]string{
-		" --to " + other: "opens with no password of node",
+		" --to " + other: "cannot be opened with any passphrase of node",
 		" --to " + full:  "--drop-target",
 		" --to " + none:  "which must run on this machine",
 		" --to " + one:   "servers of the same cluster",
 		" --to /no.yaml": "/no.yaml does not exist",
-		"":               "--from and --to are needed",
+		"":               "--from and --to are required",
 	} {
 		if _, stderr, code := x.run("migrate --from " + one + line); code == 0 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: got %d %s, want %q", line, code, stderr, want)
@@ -396,12 +397,12 @@ func TestMigrationsThatCannotBe(t *testing.T) {
 			t.Errorf("%s: the old cluster was %s and is %s", line, before, now)
 		}
 	}
-	verifyHome(t, "after refusals", oneNode, all)
+	verifySessions(t, "after rejected requests", oneNode, all)
 	awaitReady(t, otherNode)
 	if _, err := fullNode.Login(t.Context(), session.Call{}, session.Login{User: "admin",
-		Password: adminOfCluster}); err != nil {
+		Password: clusterAdminPassword}); err != nil {
 		t.Errorf("a cluster that was to be the new one: %v", err)
 	}
 	x.must("migrate --drop-target --from " + one + " --to " + full)
-	verifyHome(t, "in a cluster that had an admin", fullNode, all)
+	verifySessions(t, "in a cluster that had an admin", fullNode, all)
 }

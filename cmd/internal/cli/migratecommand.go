@@ -16,15 +16,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// progressPause is how often a long command says how far it is.
-const progressPause = 2 * time.Second
+// progressInterval is how often a long-running command prints its progress.
+const progressInterval = 2 * time.Second
 
 func (p *Program) migrateCommand() *cobra.Command {
 	var from, to string
-	m := migration{say: func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }}
+	m := migration{logf: func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }}
 	c := &cobra.Command{
 		Use:   "migrate --from CONFIG|SOCKET --to CONFIG|SOCKET",
-		Short: "Move everything to another cluster, or to another kind of storage",
+		Short: "Migrate all data to another cluster or storage backend",
 		Long: `Moves users, policies and sessions. The keys that clients have stay good. Each side is a running server, named by
 its configuration file or by its Unix socket (api.socket). Any kind of storage can be on either side (storage.type).
 
@@ -43,53 +43,55 @@ The new cluster's encryption.keys_file must contain the old cluster's current ke
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if from == "" || to == "" {
-				return usagef("migrate: --from and --to are needed")
+				return usagef("migrate: --from and --to are required")
 			}
 			var err error
-			if m.from, err = newSide(from); err != nil {
+			if m.from, err = newMigrationEndpoint(from); err != nil {
 				return err
 			}
 			defer m.from.Close()
-			if m.to, err = newSide(to); err != nil {
+			if m.to, err = newMigrationEndpoint(to); err != nil {
 				return err
 			}
 			defer m.to.Close()
-			begun := time.Now()
+			start := time.Now()
 			if err := m.run(c.Context()); err != nil {
 				return err
 			}
-			if m.moved.Filling == 0 {
-				fmt.Fprintln(p.Stdout, "moved already, by an earlier run")
+			if m.restored.RestoreNumber == 0 {
+				fmt.Fprintln(p.Stdout, "already migrated by an earlier run")
 			} else {
-				fmt.Fprintf(p.Stdout, "moved: %s, %s\n", plural(m.moved.Users, "account"), plural(m.moved.Sessions, "session"))
+				fmt.Fprintf(p.Stdout, "migrated: %s, %s\n", plural(m.restored.Users, "account"),
+					plural(m.restored.Sessions, "session"))
 			}
-			m.say("Took %v. The new cluster serves, and the old one stays closed.\nTo go back: %s",
-				time.Since(begun).Round(time.Millisecond), "hydrastore migrate --from "+to+" --to "+from+" --drop-target")
+			m.logf("Took %v. The new cluster is serving, and the old one stays closed.\nTo roll back: %s",
+				time.Since(start).Round(time.Millisecond), "hydrastore migrate --from "+to+" --to "+from+" --drop-target")
 			return nil
 		},
 	}
-	c.Flags().StringVar(&from, "from", "", "configuration or socket of a server of the old cluster")
-	c.Flags().StringVar(&to, "to", "", "configuration or socket of a server of the new cluster")
-	c.Flags().BoolVar(&m.replace, "drop-target", false, "delete the users and sessions that the new cluster holds")
+	c.Flags().StringVar(&from, "from", "", "configuration file or socket of a server in the old cluster")
+	c.Flags().StringVar(&to, "to", "", "configuration file or socket of a server in the new cluster")
+	c.Flags().BoolVar(&m.replace, "drop-target", false, "delete the new cluster's existing users and sessions")
 	return c
 }
 
-// side is one cluster of a move, through the operator's socket of one of its servers.
-type side struct {
+// migrationEndpoint is the source or target of a migration, reached through a server's operator socket.
+type migrationEndpoint struct {
 	*client.Client
 	socket string
 }
 
-// newSide finds the socket of a server, by its configuration or by itself.
-func newSide(name string) (*side, error) {
+// newMigrationEndpoint connects to a server given by its configuration file or its socket.
+func newMigrationEndpoint(name string) (*migrationEndpoint, error) {
 	socket := name
 	switch info, err := os.Stat(name); {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, usagef("migrate: %s does not exist: name a server's configuration, or its socket while it runs", name)
+		return nil, usagef(
+			"migrate: %s does not exist: pass a server's configuration file, or the socket of a running server", name)
 	case err != nil:
 		return nil, fmt.Errorf("migrate: %w", err)
 	case info.Mode()&fs.ModeSocket == 0:
-		settings, err := config.Load(config.Input{File: name}) // the environment would speak for both sides
+		settings, err := config.Load(config.Input{File: name}) // the environment would apply to both sides
 		if err != nil {
 			return nil, err
 		}
@@ -99,11 +101,11 @@ func newSide(name string) (*side, error) {
 	if err != nil {
 		return nil, fmt.Errorf("migrate: %w", err)
 	}
-	return &side{c, socket}, nil
+	return &migrationEndpoint{c, socket}, nil
 }
 
-// id asks for the id of the cluster, and so whether the server can be asked at all.
-func (s *side) id(ctx context.Context) (string, error) {
+// clusterID returns the cluster's ID, which also verifies that the server is reachable.
+func (s *migrationEndpoint) clusterID(ctx context.Context) (string, error) {
 	status, err := s.ClusterStatus(ctx)
 	var unconnected *net.OpError
 	if errors.As(err, &unconnected) {

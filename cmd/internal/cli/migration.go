@@ -12,127 +12,129 @@ import (
 )
 
 const (
-	// reopenPatience is how long a move that fails tries to open the old cluster again.
-	reopenPatience = 10 * time.Second
-	// finishPatience is how long a move that is decided tries to let the new cluster serve.
-	finishPatience = time.Minute
-	finishPause    = 250 * time.Millisecond
-	// fillings is how often a move fills the new cluster anew because another filling overtook it. The server may begin
-	// one late for a command that was killed.
-	fillings = 3
+	// reopenTimeout is how long a failed migration tries to reopen the old cluster.
+	reopenTimeout = 10 * time.Second
+	// finishTimeout is how long a committed migration tries to open the new cluster.
+	finishTimeout    = time.Minute
+	finishRetryDelay = 250 * time.Millisecond
+	// maxRestoreAttempts bounds the retries when another restore preempts this one. The server may start a restore late on
+	// behalf of a killed command.
+	maxRestoreAttempts = 3
 )
 
-// migration moves everything from one cluster to another:
+// migration copies all data from one cluster to another:
 //
-//  1. check: the new cluster reads a backup and says what stands in the way. Nothing changes.
-//  2. close: the old cluster serves nobody and does not change.
-//  3. fill: the new cluster takes a backup of it, and serves nobody yet.
-//  4. leave: the old cluster records that the new one has the sessions. This decides the move.
-//  5. finish: the new cluster serves.
+//  1. check: the new cluster validates a backup. Nothing changes.
+//  2. close: the old cluster stops serving and becomes immutable.
+//  3. load: the new cluster restores a backup of the old one, but does not serve yet.
+//  4. leave: the old cluster records that the new one has the sessions. This commits the migration.
+//  5. finish: the new cluster starts serving.
 //
-// Whoever breaks off before 4 leaves an old cluster that can be opened, and then 4 is refused. After 4 it cannot be
-// opened, and the next run begins with 3. So both never serve at once.
+// If a run stops before step 4, the old cluster can be reopened, and step 4 is then rejected. After step 4 it cannot be
+// reopened, and the next run starts at step 3. The two clusters therefore never serve at the same time.
 type migration struct {
-	from, to *side
+	from, to *migrationEndpoint
 	replace  bool
-	say      func(format string, args ...any)
+	logf     func(format string, args ...any)
 
-	target string // the new cluster's id
-	filled bool   // the new cluster may hold a part
-	moved  session.Restored
+	target      string // ID of the new cluster
+	loadStarted bool   // the new cluster may hold partial data
+	restored    session.Restored
 }
 
-// moveFailure is why a move ended before its end, and what it leaves behind.
-type moveFailure struct {
-	cause error
-	left  string // sentences for people
+// migrationError is the cause of a failed migration and the state that it leaves behind.
+type migrationError struct {
+	cause  error
+	advice string // current state and next step, for the operator
 }
 
-func (f *moveFailure) Error() string { return "migrate: " + messageOf(f.cause) + "\n" + f.left }
-func (f *moveFailure) Unwrap() error { return f.cause }
+func (f *migrationError) Error() string { return "migrate: " + messageOf(f.cause) + "\n" + f.advice }
+func (f *migrationError) Unwrap() error { return f.cause }
 
 func (m *migration) run(ctx context.Context) error {
 	now, err := m.prepare(ctx)
 	if err != nil {
-		return &moveFailure{err, "Nothing was changed."}
+		return &migrationError{err, "Nothing was changed."}
 	}
-	m.say("closing the old cluster. If this command is killed, run it again, or give the move up: %s", opening(m.from, ""))
-	closed, err := m.from.Move(ctx, session.MoveStep{Kind: session.MoveClose})
+	m.logf("closing the old cluster. If this command is killed, run it again, or abort the migration: %s",
+		openCommandLine(m.from, ""))
+	closed, err := m.from.Migrate(ctx, session.MigrationStep{Kind: session.MigrationClose})
 	if err == nil {
-		err = m.fill(ctx)
+		err = m.loadTarget(ctx)
 	}
-	if session.CodeOf(err) == session.CodeExists && now.Phase == session.MoveMoved {
-		return nil // an earlier run was killed when everything was done
+	if session.CodeOf(err) == session.CodeExists && now.Phase == session.PhaseMigrated {
+		return nil // an earlier run completed but was killed before it exited
 	}
 	if err == nil {
-		_, err = m.from.Move(ctx, session.MoveStep{Kind: session.MoveLeave, Number: closed.Number, Target: m.target})
+		_, err = m.from.Migrate(ctx,
+			session.MigrationStep{Kind: session.MigrationLeave, Number: closed.Number, Target: m.target})
 	}
 	if err != nil {
-		if decided, told := m.giveUp(ctx, closed.Number, err); !decided {
-			return told
+		if committed, failure := m.abort(ctx, closed.Number, err); !committed {
+			return failure
 		}
 	}
 	return m.finish(ctx)
 }
 
-// prepare says what stands in the way of the move, before anything changes.
-func (m *migration) prepare(ctx context.Context) (now session.Moving, err error) {
-	source, err := m.from.id(ctx)
+// prepare checks the preconditions of the migration without changing anything.
+func (m *migration) prepare(ctx context.Context) (now session.MigrationStatus, err error) {
+	source, err := m.from.clusterID(ctx)
 	if err != nil {
 		return now, err
 	}
-	if m.target, err = m.to.id(ctx); err != nil {
+	if m.target, err = m.to.clusterID(ctx); err != nil {
 		return now, err
 	}
 	if source == m.target {
 		return now, usagef("migrate: --from and --to are servers of the same cluster")
 	}
-	if now, err = m.from.Moving(ctx); err != nil {
+	if now, err = m.from.MigrationStatus(ctx); err != nil {
 		return now, err
 	}
 	switch {
-	case now.Phase == session.MoveMoved && now.Target != m.target:
-		return now, fmt.Errorf("the sessions of the old cluster were moved to cluster %s, and --to is cluster %s",
+	case now.Phase == session.PhaseMigrated && now.Target != m.target:
+		return now, fmt.Errorf("the old cluster was migrated to cluster %s, but --to is cluster %s",
 			now.Target, m.target)
-	case now.Phase == session.MoveFilling:
-		return now, errors.New("a move or a restore into the old cluster is under way")
-	case now.Phase == session.MoveOpen:
-		_, err = m.restore(ctx, session.CheckForMove)
+	case now.Phase == session.PhaseRestoring:
+		return now, errors.New("a migration or restore into the old cluster is in progress")
+	case now.Phase == session.PhaseOpen:
+		_, err = m.restore(ctx, session.MigrationCheck)
 	}
 	return now, err
 }
 
-func (m *migration) fill(ctx context.Context) (err error) {
+func (m *migration) loadTarget(ctx context.Context) (err error) {
 	watching, stop := context.WithCancel(ctx)
 	var watch sync.WaitGroup
-	watch.Go(func() { m.watch(watching) })
+	watch.Go(func() { m.reportProgress(watching) })
 	defer watch.Wait()
 	defer stop()
-	m.filled = true
-	for range fillings {
-		m.moved, err = m.restore(ctx, session.FillForMove)
-		if !overtaken(err) {
+	m.loadStarted = true
+	for range maxRestoreAttempts {
+		m.restored, err = m.restore(ctx, session.MigrationRestore)
+		if !isPreempted(err) {
 			break
 		}
 	}
 	return err
 }
 
-// overtaken reports whether another filling began before this one could.
-func overtaken(err error) bool {
-	var refused *session.Error
-	return errors.As(err, &refused) && refused.Code == session.CodeConflict && refused.Field == "history"
+// isPreempted reports whether another restore started before this one.
+func isPreempted(err error) bool {
+	var coded *session.Error
+	return errors.As(err, &coded) && coded.Code == session.CodeConflict && coded.Field == "history"
 }
 
-// restore sends a backup of the old cluster to the new one, which reads it as it comes.
+// restore streams a backup of the old cluster to the new one.
 func (m *migration) restore(ctx context.Context, how session.RestoreMove) (session.Restored, error) {
 	file, err := m.from.Backup(ctx)
 	if err != nil {
 		return session.Restored{}, err
 	}
 	defer file.Close()
-	from := &failingReader{Reader: file}
-	options := session.RestoreOptions{Sessions: session.KeepSessions, Move: how, Replace: m.replace}
+	from := &errRecordingReader{Reader: file}
+	options := session.RestoreOptions{Sessions: session.KeepSessions, Migration: how, Replace: m.replace}
 	restored, err := m.to.Restore(ctx, from, options)
 	if from.err != nil {
 		err = fmt.Errorf("read the old cluster: %w", from.err)
@@ -140,13 +142,13 @@ func (m *migration) restore(ctx context.Context, how session.RestoreMove) (sessi
 	return restored, err
 }
 
-// failingReader keeps the error of a reader that somebody else reads.
-type failingReader struct {
+// errRecordingReader records the read error of a reader that is handed to other code.
+type errRecordingReader struct {
 	io.Reader
 	err error
 }
 
-func (f *failingReader) Read(p []byte) (int, error) {
+func (f *errRecordingReader) Read(p []byte) (int, error) {
 	n, err := f.Reader.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
 		f.err = err
@@ -154,76 +156,78 @@ func (f *failingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// watch says from time to time how many sessions have arrived.
-func (m *migration) watch(ctx context.Context) {
+// reportProgress periodically prints how many sessions have arrived.
+func (m *migration) reportProgress(ctx context.Context) {
 	for {
 		select {
-		case <-time.After(progressPause):
+		case <-time.After(progressInterval):
 		case <-ctx.Done():
 			return
 		}
-		if now, err := m.to.Moving(ctx); err == nil && now.Phase == session.MoveFilling {
-			m.say("%s and %s are in the new cluster", plural(now.Users, "account"), plural(now.Sessions, "session"))
+		if now, err := m.to.MigrationStatus(ctx); err == nil && now.Phase == session.PhaseRestoring {
+			m.logf("%s and %s are in the new cluster", plural(now.Users, "account"), plural(now.Sessions, "session"))
 		}
 	}
 }
 
-// giveUp lets the old cluster serve again after a failure. Where the move turns out to be decided it goes on instead.
-func (m *migration) giveUp(ctx context.Context, closing uint64, cause error) (decided bool, err error) {
+// abort reopens the old cluster after a failure. If the migration turns out to be committed, it reports that instead.
+func (m *migration) abort(ctx context.Context, closing uint64, cause error) (committed bool, err error) {
 	if ctx.Err() != nil {
 		cause = errors.New("interrupted")
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reopenPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reopenTimeout)
 	defer cancel()
-	_, failed := m.from.Move(ctx, session.MoveStep{Kind: session.MoveReopen, Number: closing})
-	var refused *session.Error
-	text := "The old cluster serves again."
+	_, failed := m.from.Migrate(ctx, session.MigrationStep{Kind: session.MigrationReopen, Number: closing})
+	var coded *session.Error
+	text := "The old cluster is serving again."
 	switch {
 	case failed == nil:
-	case errors.As(failed, &refused) && refused.Code == session.CodeConflict && refused.Field == string(session.MoveMoved):
-		if m.moved.Filling != 0 {
-			return true, nil // the answer of leave was lost
+	case errors.As(failed, &coded) && coded.Code == session.CodeConflict && coded.Field == string(session.PhaseMigrated):
+		if m.restored.RestoreNumber != 0 {
+			return true, nil // the response to the leave step was lost
 		}
-		return false, &moveFailure{cause, "The move is decided, and neither cluster serves yet. Run this command again."}
-	case refused != nil && refused.Code == session.CodeConflict:
-		text = "The old cluster was closed by another move since, and stays closed."
+		return false, &migrationError{
+			cause, "The migration is committed, but neither cluster is serving yet. Run this command again.",
+		}
+	case coded != nil && coded.Code == session.CodeConflict:
+		text = "Another migration has closed the old cluster in the meantime, so it stays closed."
 	default:
-		text = fmt.Sprintf("The old cluster is closed, or may be (%v). Run this command again, or give the move up: %s",
-			failed, opening(m.from, ""))
+		text = fmt.Sprintf("The old cluster may still be closed (%v). Run this command again, or abort the migration: %s",
+			failed, openCommandLine(m.from, ""))
 	}
-	if m.filled {
-		now, failed := m.to.Moving(ctx)
-		if failed != nil || now.Phase == session.MoveFilling {
-			text += "\nThe new cluster is not complete and serves nobody. Run this command again, or leave it empty: " +
-				opening(m.to, " --force")
+	if m.loadStarted {
+		now, failed := m.to.MigrationStatus(ctx)
+		if failed != nil || now.Phase == session.PhaseRestoring {
+			text += "\nThe new cluster is incomplete and not serving. Run this command again, or reset it to empty: " +
+				openCommandLine(m.to, " --force")
 		}
 	}
-	return false, &moveFailure{cause, text}
+	return false, &migrationError{cause, text}
 }
 
-func opening(s *side, force string) string {
+func openCommandLine(s *migrationEndpoint, force string) string {
 	return "hydrastore cluster open --socket " + s.socket + force
 }
 
-// finish lets the new cluster serve. Nothing else can happen any more, so it insists.
+// finish opens the new cluster. The migration is already committed, so finish retries transient errors.
 func (m *migration) finish(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, finishPatience)
+	ctx, cancel := context.WithTimeout(ctx, finishTimeout)
 	defer cancel()
 	for {
-		_, err := m.to.Move(ctx, session.MoveStep{
-			Kind: session.MoveFinish, Number: m.moved.Filling, Origin: m.moved.Origin,
-			Users: m.moved.Users, Sessions: m.moved.Sessions,
+		_, err := m.to.Migrate(ctx, session.MigrationStep{
+			Kind: session.MigrationFinish, Number: m.restored.RestoreNumber, Origin: m.restored.Origin,
+			Users: m.restored.Users, Sessions: m.restored.Sessions,
 		})
 		switch session.CodeOf(err) {
 		case "", session.CodeExists:
 			return nil
 		case session.CodeNoQuorum, session.CodeUnavailable, session.CodeOverloaded, session.CodeOutcomeUnknown:
 			select {
-			case <-time.After(finishPause):
+			case <-time.After(finishRetryDelay):
 				continue
 			case <-ctx.Done():
 			}
 		}
-		return &moveFailure{err, "The new cluster has everything, and does not serve yet. Run this command again."}
+		return &migrationError{err, "The new cluster has all data but is not serving yet. Run this command again."}
 	}
 }

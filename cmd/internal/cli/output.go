@@ -12,22 +12,22 @@ import (
 	"unicode"
 )
 
-// table is what a person sees: rows of cells under a head. Without a head it is a list of names and values.
+// table is human-readable output. Without a header it is a list of names and values.
 type table struct {
-	head []string
-	rows [][]string
-	foot string // a line below, "" = none
+	header []string
+	rows   [][]string
+	footer string // optional line below the rows
 }
 
 func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
 
-// write aligns the columns. Cells come from the cluster and may hold anything: control characters are made visible so
-// that a user's agent string cannot repaint the terminal.
+// write prints the table with aligned columns. Cells are untrusted: control characters are replaced so that a user
+// agent string cannot manipulate the terminal.
 func (t *table) write(w io.Writer) error {
 	var out bytes.Buffer
 	tabs := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
-	if len(t.head) > 0 {
-		fmt.Fprintln(tabs, strings.ToUpper(strings.Join(t.head, "\t")))
+	if len(t.header) > 0 {
+		fmt.Fprintln(tabs, strings.ToUpper(strings.Join(t.header, "\t")))
 	}
 	for _, row := range t.rows {
 		for i, cell := range row {
@@ -46,8 +46,8 @@ func (t *table) write(w io.Writer) error {
 			return err
 		}
 	}
-	if t.foot != "" {
-		if _, err := fmt.Fprintln(w, t.foot); err != nil {
+	if t.footer != "" {
+		if _, err := fmt.Fprintln(w, t.footer); err != nil {
 			return err
 		}
 	}
@@ -83,16 +83,16 @@ func writeJSON(w io.Writer, value any) error {
 	return encoder.Encode(value)
 }
 
-// instant is a time for tables: local to nobody, to the second.
-func instant(t time.Time) string {
+// formatTime formats a time for tables, in UTC with second precision.
+func formatTime(t time.Time) string {
 	if t.IsZero() {
 		return "never"
 	}
 	return t.UTC().Format("2006-01-02 15:04:05Z")
 }
 
-// span is a duration for tables: 1h30m, not 1h30m0s.
-func span(d time.Duration) string {
+// formatDuration formats a duration for tables: 1h30m, not 1h30m0s.
+func formatDuration(d time.Duration) string {
 	if d == 0 {
 		return "none"
 	}
@@ -107,7 +107,7 @@ func span(d time.Duration) string {
 	return text
 }
 
-// writeCompactJSON writes one line without its end.
+// writeCompactJSON writes one line of JSON without a trailing newline.
 func writeCompactJSON(w io.Writer, value any) error {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
@@ -124,17 +124,17 @@ type outputFlag struct{ format string }
 
 func (o *outputFlag) define(c *cobra.Command) {
 	o.format = "table"
-	c.Flags().VarP(o, "output", "o", "`table` for people, `json` for programs")
+	c.Flags().VarP(o, "output", "o", "output format: `table` or `json`")
 	_ = c.RegisterFlagCompletionFunc(
 		"output",
 		cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp),
 	) // the flag exists
 }
 
-// String, Set and Type make it a pflag.Value, so that a wrong word is a mistake on the command line.
+// String implements pflag.Value, so that an invalid format is a usage error.
 func (o *outputFlag) String() string { return o.format }
 
-// Set takes one of the two words.
+// Set accepts "json" or "table".
 func (o *outputFlag) Set(format string) error {
 	if format != "json" && format != "table" {
 		return usagef("use json or table")
@@ -146,10 +146,10 @@ func (o *outputFlag) Set(format string) error {
 // Type names the value in help texts.
 func (o *outputFlag) Type() string { return "format" }
 
-// print writes value as JSON, or the table that people gets.
-func (o *outputFlag) print(w io.Writer, value any, people func() *table) error {
+// print writes value as JSON, or the table that toTable returns.
+func (o *outputFlag) print(w io.Writer, value any, toTable func() *table) error {
 	if o.format == "json" {
 		return writeJSON(w, value)
 	}
-	return people().write(w)
+	return toTable().write(w)
 }

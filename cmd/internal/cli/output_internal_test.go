@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func TestSpan(t *testing.T) {
+func TestFormatDuration(t *testing.T) {
 	t.Parallel()
 	cases := map[time.Duration]string{
 		0: "none", time.Second: "1s", 10 * time.Second: "10s", 90 * time.Second: "1m30s", 30 * time.Minute: "30m",
@@ -16,7 +16,7 @@ func TestSpan(t *testing.T) {
 		time.Hour + 20*time.Second: "1h0m20s", 100 * time.Second: "1m40s", 10 * time.Minute: "10m", 20 * time.Hour: "20h",
 	}
 	for d, want := range cases {
-		if got := span(d); got != want {
+		if got := formatDuration(d); got != want {
 			t.Errorf("span(%v): got %q, want %q", d, got, want)
 		}
 	}
@@ -24,7 +24,7 @@ func TestSpan(t *testing.T) {
 
 func TestTable(t *testing.T) {
 	t.Parallel()
-	tab := table{head: []string{"user", "agent"}, foot: "1 more"}
+	tab := table{header: []string{"user", "agent"}, footer: "1 more"}
 	tab.add("ada", "curl\x1b[2J\tx")
 	tab.add("bartholomew", "")
 	var out strings.Builder
@@ -37,8 +37,8 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestServersOverAStoreNeedNoLeader: who asks them for their members is not told to look for a majority.
-func TestServersOverAStoreNeedNoLeader(t *testing.T) {
+// With a shared store, the summary does not ask for a majority.
+func TestClusterSummary_SharedStore(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		healthy bool
@@ -46,11 +46,11 @@ func TestServersOverAStoreNeedNoLeader(t *testing.T) {
 		want    string
 	}{
 		{healthy: true, role: session.Peer, want: "one server is enough"},
-		{role: session.Peer, want: "does not serve this one"},
+		{role: session.Peer, want: "cannot use the shared store"},
 		{role: "follower", want: "a majority must be alive"},
 	} {
 		members := []session.Member{{ID: "a1", Role: c.role}}
-		got := reserve(session.ClusterStatus{Healthy: c.healthy, Members: members})
+		got := faultToleranceText(session.ClusterStatus{Healthy: c.healthy, Members: members})
 		if !strings.Contains(got, c.want) {
 			t.Errorf("healthy %v, role %q: got %q, want %q", c.healthy, c.role, got, c.want)
 		}

@@ -7,18 +7,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// gathered is a list of several pages.
-type gathered[T any] struct {
+// pagedList holds the items of several pages.
+type pagedList[T any] struct {
 	items []T
-	nodes []string // whose sessions alone the pages speak of; none = all of the cluster's
-	more  bool     // there are more than were asked for
+	nodes []string // nodes whose node-local sessions are listed; empty = cluster-wide
+	more  bool     // the list was truncated at the limit
 }
 
-// gather goes through the pages of a list, up to limit items; 0 = all.
-func gather[T any](
+// collectPages fetches pages until it has limit items; 0 = all.
+func collectPages[T any](
 	limit int,
 	page func(session.Page) (items []T, cursor string, m session.Meta, err error),
-) (out gathered[T], err error) {
+) (out pagedList[T], err error) {
 	for next := (session.Page{Limit: session.MaxPageSize}); ; {
 		items, cursor, meta, err := page(next)
 		if err != nil {
@@ -38,22 +38,22 @@ func gather[T any](
 	}
 }
 
-// ofNodes says whose sessions alone an answer speaks of; "" when they are all of the cluster's.
-func ofNodes(what string, nodes ...string) string {
+// nodeLocalNote returns a note that a result covers only the sessions of the given nodes, or "" if it is cluster-wide.
+func nodeLocalNote(what string, nodes ...string) string {
 	nodes = slices.DeleteFunc(nodes, func(node string) bool { return node == "" })
 	switch len(nodes) {
 	case 0:
 		return ""
 	case 1:
-		return what + " of node " + nodes[0] + " alone: each node serves its own"
+		return what + " of node " + nodes[0] + " only: sessions are node-local"
 	}
-	return what + " of nodes " + strings.Join(nodes, ", ") + ", each alone: each node serves its own"
+	return what + " of nodes " + strings.Join(nodes, ", ") + " only: sessions are node-local"
 }
 
-// lines puts those that say something one below the other.
-func lines(all ...string) string {
+// joinLines joins the non-empty strings with newlines.
+func joinLines(all ...string) string {
 	return strings.Join(slices.DeleteFunc(all, func(line string) bool { return line == "" }), "\n")
 }
 
 // meta names all nodes whose sessions the pages cover, separated by commas.
-func (g gathered[T]) meta() session.Meta { return session.Meta{Node: strings.Join(g.nodes, ",")} }
+func (g pagedList[T]) meta() session.Meta { return session.Meta{Node: strings.Join(g.nodes, ",")} }

@@ -12,13 +12,13 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )
 
-// command is how pages name a command within a sentence. Blocks of commands are run by e2e/docs.
+// command matches a command in inline code. e2e/docs runs the code blocks.
 var command = regexp.MustCompile("`hydrastore ([a-z][^`]+)`")
 
-// TestPagesNameCommandsThatExist: each command that a sentence names is there, with these flags.
-func TestPagesNameCommandsThatExist(t *testing.T) {
+// Every command and flag that the documentation mentions inline must exist.
+func TestDocs_CommandsExist(t *testing.T) {
 	t.Parallel()
-	// What stands for a value, and what a shell would take.
+	// Replace placeholders and strip shell syntax.
 	plain := strings.NewReplacer(" N", " 1", "…", "VALUE", "[", "", "]", "", `"`, "", "> FILE", "")
 	found := map[string]bool{}
 	for _, pattern := range []string{"README.md", "docs/*.md", "docs/protocols/*.md"} {
@@ -33,8 +33,8 @@ func TestPagesNameCommandsThatExist(t *testing.T) {
 			}
 			for _, m := range command.FindAllStringSubmatch(string(text), -1) {
 				found[m[1]] = true
-				if said := misnamed(t, strings.Fields(plain.Replace(m[1]))); said != "" {
-					t.Errorf("%s: hydrastore %s: %s", filepath.Base(page), m[1], said)
+				if output := checkCommandLine(t, strings.Fields(plain.Replace(m[1]))); output != "" {
+					t.Errorf("%s: hydrastore %s: %s", filepath.Base(page), m[1], output)
 				}
 			}
 		}
@@ -44,11 +44,11 @@ func TestPagesNameCommandsThatExist(t *testing.T) {
 	}
 }
 
-// misnamed asks for a command's help. It returns what is wrong with the command's name or flags; "" = nothing.
-func misnamed(t *testing.T, args []string) string {
+// checkCommandLine runs a command with --help and returns the error in its name or flags, or "".
+func checkCommandLine(t *testing.T, args []string) string {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // a command that takes --help for the value of its last flag does nothing
+	cancel() // in case the last flag consumes --help as its value
 	var help, errs bytes.Buffer
 	program := cli.Program{Args: append(args, "--help"), Stdin: strings.NewReader(""), Stdout: &help, Stderr: &errs}
 	if code := program.Run(ctx); code != 0 {

@@ -14,8 +14,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// policyDifference is one rule that the cluster and a file do not agree on. From is null for a policy that the cluster
-// does not have.
+// policyDifference is a field that differs between the cluster and a file. From is null if the cluster lacks the
+// policy.
 type policyDifference struct {
 	Policy string `json:"policy"`
 	Field  string `json:"field"`
@@ -32,17 +32,17 @@ func (p *Program) policyApplyCommand() *cobra.Command {
 	var file string
 	var dryRun bool
 	c := &cobra.Command{
-		Use: "apply --from-config FILE", Short: "Give the cluster's policies the values of a configuration file",
+		Use: "apply --from-config FILE", Short: "Apply the policies of a configuration file",
 		Args: cobra.NoArgs,
-		Long: `Shows where the policies of a configuration file differ from the cluster's. Then the cluster gets the file's values,
-on all nodes at once and also for sessions that exist. Policies that the file does not name stay as they are.
-HYDRASTORE_… variables count, as for hydrastore server.`,
+		Long: `Shows how the policies in a configuration file differ from the cluster's, then applies them on all nodes, including to
+existing sessions. Policies that are not in the file are left unchanged.
+HYDRASTORE_… variables apply as they do for hydrastore server.`,
 	}
 	c.Flags().StringVar(&file, "from-config", "", "the configuration file")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show the differences")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		if file == "" {
-			return usagef("which file? --from-config FILE")
+			return usagef("--from-config FILE is required")
 		}
 		settings, err := config.Load(config.Input{File: file, Environ: p.Environ})
 		if err != nil {
@@ -64,7 +64,7 @@ HYDRASTORE_… variables count, as for hydrastore server.`,
 	})
 }
 
-// applyPolicy gives one policy its wanted rules and returns what was different.
+// applyPolicy updates one policy to match wanted and returns the differences.
 func (r *remote) applyPolicy(ctx context.Context, wanted session.Policy, dryRun bool) ([]policyDifference, error) {
 	change := wanted.AsChange()
 	current, err := r.GetPolicy(ctx, wanted.Name)
@@ -87,16 +87,15 @@ func (r *remote) applyPolicy(ctx context.Context, wanted session.Policy, dryRun 
 	return policyDifferences(before, wanted)
 }
 
-// policyDifferences compares in the words of the API, whatever fields policies have. before nil = there is no such
-// policy.
+// policyDifferences compares two policies by their JSON fields. before is nil if the policy does not exist.
 func policyDifferences(before *session.Policy, after session.Policy) ([]policyDifference, error) {
-	to, err := policyWords(after)
+	to, err := policyFields(after)
 	if err != nil {
 		return nil, err
 	}
 	from := map[string]any{}
 	if before != nil {
-		if from, err = policyWords(*before); err != nil {
+		if from, err = policyFields(*before); err != nil {
 			return nil, err
 		}
 	}
@@ -109,24 +108,24 @@ func policyDifferences(before *session.Policy, after session.Policy) ([]policyDi
 	return found, nil
 }
 
-// policyWords are the rules of a policy by their names.
-func policyWords(p session.Policy) (map[string]any, error) {
+// policyFields returns a policy's settings by JSON field name.
+func policyFields(p session.Policy) (map[string]any, error) {
 	text, err := json.Marshal(apiv1.FromPolicy(p))
 	if err != nil {
 		return nil, err
 	}
-	words := map[string]any{}
-	if err := json.Unmarshal(text, &words); err != nil {
+	fields := map[string]any{}
+	if err := json.Unmarshal(text, &fields); err != nil {
 		return nil, err
 	}
 	for _, derived := range []string{"name", "version", "effective_touch_window_s"} {
-		delete(words, derived)
+		delete(fields, derived)
 	}
-	return words, nil
+	return fields, nil
 }
 
 func differenceTable(view appliedView, policies int) *table {
-	t := &table{head: []string{"policy", "field", "cluster", "file"}}
+	t := &table{header: []string{"policy", "field", "cluster", "file"}}
 	for _, d := range view.Differences {
 		from := "none"
 		if d.From != nil {
@@ -136,11 +135,11 @@ func differenceTable(view appliedView, policies int) *table {
 	}
 	switch {
 	case policies == 0:
-		return &table{foot: "the cluster's policies are those of the file"}
+		return &table{footer: "the cluster's policies match the file"}
 	case view.Applied:
-		t.foot = plural(policies, "policy change") + " made"
+		t.footer = plural(policies, "policy change") + " made"
 	default:
-		t.foot = plural(policies, "policy change") + " to make; without --dry-run they are made"
+		t.footer = plural(policies, "policy change") + " pending; run without --dry-run to apply"
 	}
 	return t
 }

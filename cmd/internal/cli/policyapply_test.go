@@ -10,8 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )
 
-// TestPolicyApply: the difference between a file and the cluster is shown, and what the file says is put; what it does
-// not name stays.
+// TestPolicyApply checks that the differences are shown and applied, and that policies missing from the file are kept.
 func TestPolicyApply(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
@@ -28,7 +27,7 @@ func TestPolicyApply(t *testing.T) {
 	shown := x.must("policy apply --dry-run --from-config " + changed)
 	for _, want := range []string{
 		"default   idle_timeout_s", "1800", "900", "flowtraq  bind_address              none     strict",
-		"2 policy changes to make; without --dry-run",
+		"2 policy changes pending; run without --dry-run",
 	} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("got:\n%s\nwant in it: %q", shown, want)
@@ -37,23 +36,23 @@ func TestPolicyApply(t *testing.T) {
 	if got := x.fake.changes(); got != "login ada " {
 		t.Errorf("a dry run changed something: %s", got)
 	}
-	var answer struct {
+	var result struct {
 		Differences []struct{ Policy, Field string }
 		Applied     bool
 	}
-	if err := json.Unmarshal([]byte(x.must("policy apply -o json --from-config "+changed)), &answer); err != nil ||
-		!answer.Applied ||
-		len(answer.Differences) < 2 {
-		t.Errorf("got %+v, %v", answer, err)
+	if err := json.Unmarshal([]byte(x.must("policy apply -o json --from-config "+changed)), &result); err != nil ||
+		!result.Applied ||
+		len(result.Differences) < 2 {
+		t.Errorf("got %+v, %v", result, err)
 	}
 	if got := x.fake.changes(); !strings.Contains(got, "put default idle=15m0s,absolute=12h0m0s,") ||
 		!strings.Contains(got, "put flowtraq idle=1m0s,absolute=0s,window=1s,") {
-		t.Errorf("asked: %s", got)
+		t.Errorf("calls: %s", got)
 	}
 	same := file("same.yaml", "policies: {default: {}}")
 	if got := x.must("policy apply --from-config " + same); !strings.Contains(
 		got,
-		"the cluster's policies are those of the file",
+		"the cluster's policies match the file",
 	) {
 		t.Errorf("got %s", got)
 	}

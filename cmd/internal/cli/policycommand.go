@@ -15,7 +15,7 @@ import (
 )
 
 func (p *Program) policyCommand() *cobra.Command {
-	c := group(&cobra.Command{Use: "policy", Short: "Look at and change the timers and rules of sessions"})
+	c := requireSubcommand(&cobra.Command{Use: "policy", Short: "Manage session policies"})
 	c.AddCommand(
 		p.policyListCommand(),
 		p.policyShowCommand(),
@@ -39,7 +39,7 @@ func (p *Program) policyListCommand() *cobra.Command {
 }
 
 func (p *Program) policyShowCommand() *cobra.Command {
-	c := &cobra.Command{Use: "show NAME", Short: "Show one policy", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{Use: "show NAME", Short: "Show a policy", Args: cobra.ExactArgs(1)}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		policy, err := r.GetPolicy(ctx, args[0])
 		if err != nil {
@@ -49,59 +49,59 @@ func (p *Program) policyShowCommand() *cobra.Command {
 	})
 }
 
-// policyFlags are the fields of a policy; those that are not given stay.
+// policyFlags are the fields of a policy. Fields that are not given stay unchanged.
 type policyFlags struct {
 	preset, idle, inactivity, absolute, window, bindAddress, attributes, attributesWrite, rotateGrace, keyFormat string
 	deviceBound, perUser, perAddress, total, onLimit                                                             string
 
-	noTickle, permanentAllowed, permanentCounted, longerIdleAllowed, single switchFlag
+	noTickle, permanentAllowed, permanentCounted, longerIdleAllowed, single optionalBoolFlag
 }
 
 func (f *policyFlags) define(c *cobra.Command) {
 	c.Flags().
-		StringVar(&f.preset, "preset", "", "begin with all rules of a preset: "+strings.Join(session.PresetNames(), ", "))
-	c.Flags().StringVar(&f.idle, "idle-timeout", "", "end sessions not used for so long: 30m, or none")
-	c.Flags().StringVar(&f.absolute, "absolute-lifetime", "", "end sessions so long after log-in: 12h, or none")
+		StringVar(&f.preset, "preset", "", "start from a preset: "+strings.Join(session.PresetNames(), ", "))
+	c.Flags().StringVar(&f.idle, "idle-timeout", "", "expire sessions after this idle time: 30m, or none")
+	c.Flags().StringVar(&f.absolute, "absolute-lifetime", "", "expire sessions this long after login: 12h, or none")
 	c.Flags().
-		StringVar(&f.window, "touch-window", "", "do not write uses within this time of the last written one: 20s, 0 to "+
-			"write every use, auto for a 32nd of the idle timeout, at most 1m")
+		StringVar(&f.window, "touch-window", "", "minimum interval between recorded touches: 20s, 0 to record every touch, "+
+			"or auto for 1/32 of the idle timeout (at most 1m)")
 	c.Flags().
-		StringVar(&f.inactivity, "inactivity-timeout", "", "ask the user to stay after so long with nothing but touches, "+
-			"and end the session a minute later: 1h, or none")
-	c.Flags().Var(&f.noTickle, "no-tickle", "true: touches move no timer; false: they do")
+		StringVar(&f.inactivity, "inactivity-timeout", "",
+			"prompt the user after this long with only touches, and expire the session a minute later: 1h, or none")
+	c.Flags().Var(&f.noTickle, "no-tickle", "if true, touches do not extend a session")
 	c.Flags().
-		StringVar(&f.bindAddress, "bind-address", "", "uses at another address than that of the log-in: off (nothing), "+
-			"log, or strict (the key is unknown there)")
+		StringVar(&f.bindAddress, "bind-address", "",
+			"handling of requests from an address other than the login's: off, log, or strict (the key is treated as unknown)")
 	c.Flags().
-		StringVar(&f.deviceBound, "device-bound", "", "bind sessions to the browser's device, so that a stolen cookie ends "+
-			"soon: off, offer (browsers that can), or require (others are logged out after a minute)")
-	c.Flags().Var(&f.permanentAllowed, "allow-permanent", "true: sessions without timers may be made; false: no")
+		StringVar(&f.deviceBound, "device-bound", "", "bind sessions to the browser's device, so that a stolen cookie "+
+			"expires quickly: off, offer (browsers that support it), or require (others are logged out after a minute)")
+	c.Flags().Var(&f.permanentAllowed, "allow-permanent", "allow permanent sessions")
 	c.Flags().
-		Var(&f.longerIdleAllowed, "allow-longer-idle", "true: users may ask for a longer idle timeout than the "+
-			"policy's, or none; false: services and admins only")
-	c.Flags().StringVar(&f.rotateGrace, "rotate-grace", "", "let a key work for so long after its rotation: 30s, or none")
+		Var(&f.longerIdleAllowed, "allow-longer-idle",
+			"let users request a longer idle timeout than the policy's, or none; if false, only services and admins can")
+	c.Flags().StringVar(&f.rotateGrace, "rotate-grace", "",
+		"how long the previous key stays valid after a rotation: 30s, or none")
 	c.Flags().
-		StringVar(&f.keyFormat, "key-format", "", "what the keys of log-ins look like from now on: "+
+		StringVar(&f.keyFormat, "key-format", "", "format of new session keys: "+
 			join(session.KeyFormats(), ", "))
 	c.Flags().
-		StringVar(&f.attributes, "attributes", "", "where attributes are: shared (at every node) or local (in the memory "+
-			"of the node that wrote them)")
-	c.Flags().StringVar(&f.attributesWrite, "attributes-write", "", "who changes attributes: service or bearer")
+		StringVar(&f.attributes, "attributes", "",
+			"where attributes are stored: shared (on every node) or local (in the memory of the node that wrote them)")
+	c.Flags().StringVar(&f.attributesWrite, "attributes-write", "", "who can write attributes: service or bearer")
 	c.Flags().
-		StringVar(&f.perUser, "max-sessions-per-user", "", "sessions of one user under this policy: a number, or none")
+		StringVar(&f.perUser, "max-sessions-per-user", "", "maximum sessions per user under this policy: a number, or none")
 	c.Flags().
-		StringVar(&f.perAddress, "max-sessions-per-address", "", "sessions from one client address under this policy: a "+
-			"number, or none")
-	c.Flags().StringVar(&f.total, "max-sessions", "", "sessions under this policy: a number, or none")
+		StringVar(&f.perAddress, "max-sessions-per-address", "",
+			"maximum sessions per client address under this policy: a number, or none")
+	c.Flags().StringVar(&f.total, "max-sessions", "", "maximum sessions under this policy: a number, or none")
 	c.Flags().
 		StringVar(&f.onLimit, "on-limit", "", "what a log-in does that would exceed a limit: reject, evict_oldest or "+
 			"evict_idle")
 	c.Flags().
-		Var(&f.permanentCounted, "count-permanent", "true: permanent sessions count towards this policy's limits; "+
-			"false: they do not")
+		Var(&f.permanentCounted, "count-permanent", "count permanent sessions toward this policy's limits")
 	c.Flags().
 		Var(&f.single, "single-session",
-			"true: a log-in ends the user's other sessions under this policy; false: it does not")
+			"if true, a login revokes the user's other sessions under this policy")
 }
 
 func (f *policyFlags) change() (session.PolicyChange, error) {
@@ -109,7 +109,7 @@ func (f *policyFlags) change() (session.PolicyChange, error) {
 	if f.preset != "" {
 		preset, found := session.Preset(f.preset)
 		if !found {
-			return change, usagef("--preset: use one of %s; this is %q", strings.Join(session.PresetNames(), ", "), f.preset)
+			return change, usagef("--preset: use one of %s; got %q", strings.Join(session.PresetNames(), ", "), f.preset)
 		}
 		change = preset.AsChange()
 	}
@@ -144,7 +144,7 @@ func setString[S ~string](field **S, text string) {
 	}
 }
 
-// setLimit reads a limit, or "none".
+// setLimit parses a limit or "none" into field.
 func setLimit(field **int, flag, text string) error {
 	switch text {
 	case "":
@@ -155,13 +155,13 @@ func setLimit(field **int, flag, text string) error {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 {
-		return usagef("%s: a number is needed, or none; this is %q", flag, text)
+		return usagef("%s: use a number, or none; got %q", flag, text)
 	}
 	*field = &n
 	return nil
 }
 
-// setDuration reads a duration, or the word that stands for a special one.
+// setDuration parses a duration into field. The keyword word selects the value special.
 func setDuration(field **time.Duration, flag, text, word string, special time.Duration) error {
 	switch text {
 	case "":
@@ -172,7 +172,7 @@ func setDuration(field **time.Duration, flag, text, word string, special time.Du
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		return usagef("%s: a duration such as 90s or 12h is needed, or %s; this is %q", flag, word, text)
+		return usagef("%s: use a duration such as 90s or 12h, or %s; got %q", flag, word, text)
 	}
 	*field = &d
 	return nil
@@ -181,9 +181,8 @@ func setDuration(field **time.Duration, flag, text, word string, special time.Du
 func (p *Program) policyPresetsCommand() *cobra.Command {
 	var output outputFlag
 	c := &cobra.Command{
-		Use: "presets", Short: "List the rules that a policy can begin with", Args: cobra.NoArgs,
-		Long: "Lists what `policy set NAME --preset PRESET`, and `preset:` in the configuration file, give a policy. No " +
-			"cluster is asked.",
+		Use: "presets", Short: "List policy presets", Args: cobra.NoArgs,
+		Long: "Lists the presets for `policy set NAME --preset PRESET` and for `preset:` in the configuration file. Works offline.",
 		RunE: func(*cobra.Command, []string) error {
 			all := session.Presets()
 			return output.print(p.Stdout, apiv1.FromPolicies(all), func() *table { return policyTable(all) })
@@ -197,15 +196,15 @@ func (p *Program) policySetCommand() *cobra.Command {
 	var flags policyFlags
 	var create, dryRun bool
 	c := &cobra.Command{
-		Use: "set NAME", Short: "Change a policy, or make one with --create", Args: cobra.ExactArgs(1),
-		Long: `Changes the named fields on all nodes at once, also for sessions that exist. The other fields stay as they are.
-Sessions that have ended stay ended. An absolute lifetime can get shorter for sessions that exist, never longer.
-With --dry-run nothing changes: you see the policy as it would be, and how many sessions would end.
-With --create a policy that does not exist is made. Fields that are not named get their defaults.`,
+		Use: "set NAME", Short: "Update a policy, or create one with --create", Args: cobra.ExactArgs(1),
+		Long: `Updates the given fields on all nodes, including for existing sessions. Other fields are left unchanged.
+Expired sessions stay expired. The absolute lifetime of an existing session can be shortened but not extended.
+--dry-run shows the resulting policy and how many sessions would expire, without changing anything.
+--create creates the policy if it does not exist, with defaults for the fields that are not given.`,
 	}
 	flags.define(c)
-	c.Flags().BoolVar(&create, "create", false, "make the policy if there is none with this name")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "say what the change would do to sessions, and change nothing")
+	c.Flags().BoolVar(&create, "create", false, "create the policy if it does not exist")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect on sessions without changing anything")
 	c.MarkFlagsMutuallyExclusive("create", "dry-run")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		change, err := flags.change()
@@ -221,7 +220,7 @@ With --create a policy that does not exist is made. Fields that are not named ge
 			if !create {
 				return noSuchPolicy(ctx, r, args[0])
 			}
-			verb = "made"
+			verb = "created"
 			result, err = r.PutPolicy(ctx, args[0], change)
 		}
 		if err != nil {
@@ -229,7 +228,7 @@ With --create a policy that does not exist is made. Fields that are not named ge
 		}
 		return r.print(apiv1.FromPolicy(result.Policy), func() *table {
 			t := policyDetails(result.Policy)
-			t.foot = verb
+			t.footer = verb
 			return t
 		})
 	})
@@ -245,13 +244,14 @@ func previewPolicy(ctx context.Context, r *remote, name string, change session.P
 	}
 	return r.print(apiv1.FromPolicyPreview(preview), func() *table {
 		t := policyDetails(preview.Policy.Policy)
-		t.foot = fmt.Sprintf("Nothing was changed. Of %d sessions %d would end at once, and %d sooner than now.",
+		t.footer = fmt.Sprintf(
+			"Nothing was changed. Of %d sessions, %d would expire immediately and %d would expire earlier.",
 			preview.Sessions, preview.EndNow, preview.EndSooner)
 		return t
 	})
 }
 
-// noSuchPolicy names the policies that there are: a name may be mistyped.
+// noSuchPolicy returns a not-found error that lists the existing policies, in case of a typo.
 func noSuchPolicy(ctx context.Context, r *remote, name string) error {
 	list, err := r.ListPolicies(ctx)
 	if err != nil {
@@ -263,7 +263,7 @@ func noSuchPolicy(ctx context.Context, r *remote, name string) error {
 	}
 	return session.Errorf(
 		session.CodeNotFound,
-		"there is no policy %q, only %s; to make it, add --create",
+		"policy %q not found (existing: %s); add --create to create it",
 		name,
 		strings.Join(names, ", "),
 	)
@@ -272,13 +272,13 @@ func noSuchPolicy(ctx context.Context, r *remote, name string) error {
 func (p *Program) policyDeleteCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Remove a policy that no session and no user has",
+		Short: "Delete a policy that no session or user refers to",
 		Args:  cobra.ExactArgs(1),
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		if _, err := r.DeletePolicy(ctx, args[0]); err != nil {
 			return err
 		}
-		return r.say(done{true}, "policy %s removed", args[0])
+		return r.printMessage(doneView{true}, "policy %s deleted", args[0])
 	})
 }

@@ -8,7 +8,7 @@ import (
 
 func policyTable(items []session.Policy) *table {
 	t := &table{
-		head: []string{
+		header: []string{
 			"policy",
 			"idle timeout",
 			"absolute lifetime",
@@ -21,75 +21,75 @@ func policyTable(items []session.Policy) *table {
 	for _, p := range items {
 		t.add(
 			p.Name,
-			span(p.IdleTimeout),
-			span(p.AbsoluteLifetime),
-			span(p.InactivityTimeout),
+			formatDuration(p.IdleTimeout),
+			formatDuration(p.AbsoluteLifetime),
+			formatDuration(p.InactivityTimeout),
 			windowText(p),
 			string(p.BindAddress),
-			allowed(p.PermanentAllowed),
+			allowedText(p.PermanentAllowed),
 		)
 	}
 	return t
 }
 
-// policyDetails shows one policy whole.
+// policyDetails lists all fields of a policy.
 func policyDetails(p session.Policy) *table {
 	t := &table{}
-	tickles := "keep a session alive"
+	tickles := "extend the session"
 	if p.NoTickle {
-		tickles = "move no timer"
+		tickles = "do not extend the session"
 	}
 	t.add("policy", p.Name)
-	t.add("idle timeout", span(p.IdleTimeout))
-	t.add("absolute lifetime", span(p.AbsoluteLifetime))
-	t.add("inactivity timeout", span(p.InactivityTimeout))
+	t.add("idle timeout", formatDuration(p.IdleTimeout))
+	t.add("absolute lifetime", formatDuration(p.AbsoluteLifetime))
+	t.add("inactivity timeout", formatDuration(p.InactivityTimeout))
 	t.add("touches", tickles)
 	t.add("touch window", windowText(p))
 	t.add("bound to address", string(p.BindAddress))
 	t.add("bound to device", string(p.DeviceBound))
-	t.add("permanent sessions", allowed(p.PermanentAllowed))
-	t.add("longer idle timeouts", allowed(p.LongerIdleAllowed))
+	t.add("permanent sessions", allowedText(p.PermanentAllowed))
+	t.add("longer idle timeouts", allowedText(p.LongerIdleAllowed))
 	t.add("attributes", string(p.Attributes))
 	t.add("attributes written by", string(p.AttributesWrite))
 	t.add("keys", string(p.KeyFormat))
-	t.add("rotated keys work", graceText(p))
+	t.add("rotation grace", graceText(p))
 	t.add("sessions per user", perUser(p))
-	t.add("sessions per address", limit(p.MaxSessionsPerAddress))
-	t.add("sessions in all", limit(p.MaxSessions))
-	t.add("at a limit", string(p.OnLimit))
+	t.add("sessions per address", limitText(p.MaxSessionsPerAddress))
+	t.add("max sessions", limitText(p.MaxSessions))
+	t.add("on limit", string(p.OnLimit))
 	return t
 }
 
 func graceText(p session.Policy) string {
 	if p.RotateGrace > 0 {
-		return span(p.RotateGrace)
+		return formatDuration(p.RotateGrace)
 	}
-	return "not at all"
+	return "none"
 }
 
 func windowText(p session.Policy) string {
 	if w := p.EffectiveTouchWindow(); w > 0 {
-		return span(w)
+		return formatDuration(w)
 	}
-	return "every use"
+	return "every touch"
 }
 
-func allowed(yes bool) string {
+func allowedText(yes bool) string {
 	if yes {
 		return "allowed"
 	}
 	return "no"
 }
 
-// perUser shows how many sessions of one user a policy allows.
+// perUser formats a policy's per-user session limit.
 func perUser(p session.Policy) string {
 	if p.SingleSession {
 		return "single"
 	}
-	return limit(p.MaxSessionsPerUser)
+	return limitText(p.MaxSessionsPerUser)
 }
 
-func limit(n int) string {
+func limitText(n int) string {
 	if n == 0 {
 		return "any"
 	}
@@ -97,7 +97,7 @@ func limit(n int) string {
 }
 
 func limitsTable(l session.ClusterLimits) *table {
-	t := &table{head: []string{"sessions in all", "at the limit"}}
-	t.add(limit(l.MaxSessions), string(l.OnLimit))
+	t := &table{header: []string{"max sessions", "on limit"}}
+	t.add(limitText(l.MaxSessions), string(l.OnLimit))
 	return t
 }

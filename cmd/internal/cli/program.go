@@ -14,23 +14,23 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 )
 
-// Program is one run of hydrastore. Its fields are all that it knows of the world; tests give their own.
+// Program is one invocation of hydrastore. Its fields are its whole environment, so tests can substitute them.
 type Program struct {
-	Args    []string // without the program's name
+	Args    []string // without the program name
 	Environ []string // NAME=value
 	Stdin   io.Reader
 	Stdout  io.Writer
 	Stderr  io.Writer
-	Version string // as built; "" = ask the build information
+	Version string // set at link time; "" = from the build info
 	Commit  string // likewise
-	// Notify tells the service manager how a node is, as sd_notify(3) does. nil = there is none.
+	// Notify reports the node's state to the service manager, like sd_notify(3). It may be nil.
 	Notify func(state string)
-	// LimitMemory receives the memory of the node before a server starts; nil = ignored.
+	// LimitMemory is called with the node's memory size before a server starts. It may be nil.
 	LimitMemory func(bytes int64)
 }
 
-// Run runs the command that Args name and returns the exit code. It returns when the command has ended; cancelling ctx
-// asks for that: server and dev stop in good order, a client's command gives up.
+// Run executes the command in Args and returns its exit code. Cancelling ctx shuts down server and dev gracefully and
+// aborts a client command.
 func (p *Program) Run(ctx context.Context) int {
 	root := p.root()
 	root.SetArgs(rewriteShortLogin(p.Args))
@@ -38,25 +38,26 @@ func (p *Program) Run(ctx context.Context) int {
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
 	err := root.ExecuteContext(ctx)
-	explain(p.Stderr, err)
+	printError(p.Stderr, err)
 	return exitCode(err)
 }
 
 func (p *Program) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "hydrastore",
-		Short: "A clustered store for log-in sessions",
-		Long: `A clustered store for log-in sessions. Log in at any node, and every node knows the session.
+		Short: "A clustered session store",
+		Long: `A clustered session store. Log in on any node, and the session is valid on all nodes.
 
-  hydrastore dev          three nodes in this process, to try it
-  hydrastore server       one node of a real cluster
+  hydrastore dev          run a three-node development cluster
+  hydrastore server       run one node of a production cluster
 
-Exit codes: 0 done, 1 refused or failed, 2 wrong command line or configuration, 3 not logged in, 4 no node can serve.`,
+Exit codes: 0 success, 1 rejected or failed, 2 invalid usage or configuration, 3 not logged in, 4 cluster unavailable.`,
 		SilenceErrors: true, SilenceUsage: true,
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
 	wrapHelp(root)
-	root.AddGroup(&cobra.Group{ID: groupNode, Title: "Nodes:"}, &cobra.Group{ID: groupClient, Title: "At a cluster:"})
+	root.AddGroup(&cobra.Group{ID: groupNode, Title: "Server commands:"},
+		&cobra.Group{ID: groupClient, Title: "Client commands:"})
 	root.AddCommand(
 		inGroup(
 			groupNode,
@@ -90,8 +91,8 @@ Exit codes: 0 done, 1 refused or failed, 2 wrong command line or configuration, 
 			p.benchCommand(),
 		)...)
 	root.AddCommand(p.versionCommand(), p.completionCommand())
-	group(root)
-	strict(root)
+	requireSubcommand(root)
+	wrapUsageErrors(root)
 	return root
 }
 
@@ -107,17 +108,17 @@ func inGroup(id string, commands ...*cobra.Command) []*cobra.Command {
 	return commands
 }
 
-// group makes a command that only has others below it say so, where cobra would print help and succeed.
-func group(c *cobra.Command) *cobra.Command {
+// requireSubcommand makes a missing or unknown subcommand an error. By default cobra prints help and succeeds.
+func requireSubcommand(c *cobra.Command) *cobra.Command {
 	c.Args = cobra.ArbitraryArgs
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			if !c.HasParent() {
 				return c.Help()
 			}
-			return &usageError{text: "say what to do: " + c.CommandPath() + " " + subcommands(c), hint: seeHelp(c)}
+			return &usageError{text: "missing subcommand: " + c.CommandPath() + " " + subcommands(c), hint: seeHelp(c)}
 		}
-		text := "there is no command \"" + c.CommandPath() + " " + args[0] + "\""
+		text := "unknown command \"" + c.CommandPath() + " " + args[0] + "\""
 		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
 			text += "; did you mean " + near[0] + "?"
 		}
@@ -136,8 +137,8 @@ func subcommands(c *cobra.Command) string {
 	return strings.Join(names, "|")
 }
 
-// strict makes every mistake on the command line a usageError, whichever layer finds it.
-func strict(c *cobra.Command) {
+// wrapUsageErrors turns all flag and argument errors of c and its subcommands into usageErrors.
+func wrapUsageErrors(c *cobra.Command) {
 	c.SuggestionsMinimumDistance = 2
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		text := err.Error()
@@ -156,11 +157,11 @@ func strict(c *cobra.Command) {
 			if err == nil || errors.As(err, &usage) {
 				return err
 			}
-			return &usageError{text: err.Error() + "; use it as: " + c.UseLine(), hint: seeHelp(c)}
+			return &usageError{text: err.Error() + "; usage: " + c.UseLine(), hint: seeHelp(c)}
 		}
 	}
 	for _, sub := range c.Commands() {
-		strict(sub)
+		wrapUsageErrors(sub)
 	}
 }
 
@@ -172,7 +173,7 @@ func flagNames(c *cobra.Command) []string {
 
 func seeHelp(c *cobra.Command) string { return "More: " + c.CommandPath() + " --help" }
 
-// getenv reads one variable of the given environment; the last one wins, as in a shell.
+// getenv looks up a variable in p.Environ. The last entry wins, as in a shell.
 func (p *Program) getenv(name string) string {
 	for i := len(p.Environ) - 1; i >= 0; i-- {
 		if value, found := strings.CutPrefix(p.Environ[i], name+"="); found {
@@ -182,13 +183,13 @@ func (p *Program) getenv(name string) string {
 	return ""
 }
 
-// terminal is standard input when a person sits at it.
+// terminal returns standard input and whether it is a terminal.
 func (p *Program) terminal() (*os.File, bool) {
 	f, ok := p.Stdin.(*os.File)
 	return f, ok && term.IsTerminal(int(f.Fd()))
 }
 
-// splitList reads items with commas between them.
+// splitList splits a comma-separated list.
 func splitList(text string) []string {
 	var items []string
 	for item := range strings.SplitSeq(text, ",") {

@@ -17,23 +17,23 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// peerPatience is how long recover waits for each of the other members to answer.
-const peerPatience = 2 * time.Second
+// peerDialTimeout is how long recover tries to connect to each of the other members.
+const peerDialTimeout = 2 * time.Second
 
 func (p *Program) recoverCommand() *cobra.Command {
 	var dir, keysFile string
 	var yes bool
 	c := &cobra.Command{
-		Use: "recover --data-dir DIR FILE", Short: "Save what a node's folder holds, when the majority is lost for good",
+		Use: "recover --data-dir DIR FILE", Short: "Write a backup from a node's data directory after quorum loss",
 		Args: cobra.ExactArgs(1),
-		Long: `Reads the data folder of a node that does not run, and writes a backup of it to FILE. A new cluster then takes over
-with: hydrastore restore FILE
+		Long: `Reads the data directory of a stopped node and writes a backup to FILE. Load it into a new cluster with:
+hydrastore restore FILE
 
-Use this only when the majority of the cluster's disks is lost. What this node had not heard of yet is missing. The
-command refuses while the node runs, or while another member answers. It leaves the data folder as it is.`,
+Use this only if a majority of the cluster's disks is lost. Writes that this node had not received are missing. The
+command fails if the node is running or another member is reachable. It does not modify the data directory.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if dir == "" {
-				return usagef("recover: --data-dir is needed: the node.data_dir of a node that is left")
+				return usagef("recover: --data-dir is required: the node.data_dir of a surviving node")
 			}
 			keys, err := p.recoveryKeys(keysFile)
 			if err != nil {
@@ -48,9 +48,9 @@ command refuses while the node runs, or while another member answers. It leaves 
 			return p.recover(c.Context(), found, args[0], yes)
 		},
 	}
-	c.Flags().StringVar(&dir, "data-dir", "", "the data folder of a node that is left")
+	c.Flags().StringVar(&dir, "data-dir", "", "data directory of a surviving node")
 	c.Flags().StringVar(&keysFile, "encryption-keys-file", "", "the node's encryption.keys_file; also encrypts FILE")
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return c
 }
 
@@ -69,26 +69,26 @@ func (p *Program) recoveryKeys(file string) (encryption.Keyring, error) {
 func (p *Program) recover(ctx context.Context, found *node.Recovered, name string, yes bool) error {
 	if at := firstReachable(ctx, found.Others); at != "" {
 		return fmt.Errorf(
-			"another member of the cluster answers at %s: start this node again, for together they may be a majority; "+
-				"if they are not, stop the other one and recover from the newer of the two",
+			"another cluster member is reachable at %s: restart this node, because together they may have quorum; if not, "+
+				"stop the other member and recover from the more recent of the two",
 			at,
 		)
 	}
-	fmt.Fprintf(p.Stderr, "%s holds %s and %s, up to entry %d of the log.\nWhat was changed after %s may be missing.\n",
+	fmt.Fprintf(p.Stderr, "%s contains %s and %s, up to log index %d.\nChanges after %s may be missing.\n",
 		found.Dir, plural(found.Users, "account"), plural(found.Sessions, "session"), found.Index,
 		found.Time.Format(time.RFC3339))
-	if !yes && !p.confirmed("Are the disks of the other members lost for good? Type yes: ") {
-		return errors.New("nothing was written: recover needs a yes, or --yes")
+	if !yes && !p.confirm("Are the other members' disks permanently lost? Type yes: ") {
+		return errors.New("nothing was written: confirm with yes, or pass --yes")
 	}
 	reading, writing := io.Pipe()
 	go func() { writing.CloseWithError(found.Save(writing)) }()
 	defer reading.Close()
-	if _, err := saveWhole(name, reading); err != nil {
-		return fmt.Errorf("%s is not written: %w", name, err)
+	if _, err := saveBackup(name, reading); err != nil {
+		return fmt.Errorf("%s was not written: %w", name, err)
 	}
 	fmt.Fprintf(
 		p.Stdout,
-		"%s is written. Start a new cluster with empty data folders, and run: hydrastore restore %s --sessions keep "+
+		"%s written. Start a new cluster with empty data directories, then run: hydrastore restore %s --sessions keep "+
 			"--socket SOCKET\n",
 		name,
 		name,
@@ -96,16 +96,16 @@ func (p *Program) recover(ctx context.Context, found *node.Recovered, name strin
 	return nil
 }
 
-// confirmed asks a person. Who does not answer has not said yes.
-func (p *Program) confirmed(question string) bool {
-	fmt.Fprint(p.Stderr, question)
+// confirm prompts the user and reports whether the reply is "yes".
+func (p *Program) confirm(prompt string) bool {
+	fmt.Fprint(p.Stderr, prompt)
 	line, _ := bufio.NewReader(p.Stdin).ReadString('\n')
 	return strings.TrimSpace(line) == "yes"
 }
 
-// firstReachable returns the first of the addresses where somebody answers; "" = none.
+// firstReachable returns the first address that accepts a connection, or "".
 func firstReachable(ctx context.Context, addresses []string) string {
-	dialer := net.Dialer{Timeout: peerPatience}
+	dialer := net.Dialer{Timeout: peerDialTimeout}
 	for _, address := range addresses {
 		if conn, err := dialer.DialContext(ctx, "tcp", address); err == nil {
 			_ = conn.Close()

@@ -19,7 +19,7 @@ func (p *Program) restoreCommand() *cobra.Command {
 	var o session.RestoreOptions
 	var sessions string
 	c := &cobra.Command{
-		Use: "restore FILE --sessions keep|drop", Short: "Replace all that the cluster holds by a backup",
+		Use: "restore FILE --sessions keep|drop", Short: "Restore the cluster from a backup",
 		Args: cobra.ExactArgs(1),
 		Long: `Replaces users, policies and sessions by those of a backup. Needs --socket, at one of the nodes. The cluster may be
 empty or in use.
@@ -34,22 +34,22 @@ given. The output lists the accounts and application keys that regain access.
 The node's encryption.keys_file must contain the backup's key. Sealed attributes need the encryption.passphrase of
 the cluster that made the backup.`,
 	}
-	c.Flags().StringVar(&sessions, "sessions", "", "keep or drop the sessions of the backup; must be given")
-	c.Flags().BoolVar(&o.Extend, "extend", false, "add the time since the backup to all deadlines of sessions")
+	c.Flags().StringVar(&sessions, "sessions", "", "keep or drop the sessions in the backup (required)")
+	c.Flags().BoolVar(&o.Extend, "extend", false, "extend all session expiry times by the age of the backup")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if c.Flags().Changed("socket") || !c.Flags().Changed("address") && p.getenv("HYDRASTORE_SOCKET") != "" {
 			return nil
 		}
 		return &usageError{
-			text: "restore works only at a node's socket: give --socket FILE, on the machine of one of the nodes",
-			hint: "FILE is operator.sock in the node's data folder, such as /var/lib/hydrastore/operator.sock.",
+			text: "restore requires a node's socket: use --socket FILE on the machine of one of the nodes",
+			hint: "FILE is operator.sock in the node's data directory, such as /var/lib/hydrastore/operator.sock.",
 		}
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		o.Sessions = session.RestoredSessions(sessions)
 		if o.Sessions != session.KeepSessions && o.Sessions != session.DropSessions {
-			return usagef("restore: choose --sessions=keep or --sessions=drop: " +
-				"the backup can hold sessions that were ended since")
+			return usagef(
+				"restore: choose --sessions=keep or --sessions=drop: the backup can contain sessions that were revoked later")
 		}
 		return r.restore(ctx, args[0], o)
 	})
@@ -65,15 +65,17 @@ func (r *remote) restore(ctx context.Context, name string, o session.RestoreOpti
 		defer opened.Close()
 		file = opened
 	}
-	begun := time.Now()
-	sent := &toldReader{Reader: bufio.NewReader(file), what: "the node has read", to: r.program.Stderr, told: begun}
+	start := time.Now()
+	sent := &progressReader{
+		Reader: bufio.NewReader(file), label: "the node has read", out: r.program.Stderr, lastReport: start,
+	}
 	restored, err := r.Restore(ctx, sent, o)
 	if err != nil {
-		return notRestored(name, err)
+		return explainRestoreError(name, err)
 	}
-	fmt.Fprintf(r.program.Stderr, "took %v\n", time.Since(begun).Round(time.Millisecond))
-	return r.say(apiv1.FromRestored(restored),
-		"restored as of %s: %s, %s; left out because they have timed out since: %d. The cluster serves again%s",
+	fmt.Fprintf(r.program.Stderr, "took %v\n", time.Since(start).Round(time.Millisecond))
+	return r.printMessage(apiv1.FromRestored(restored),
+		"restored as of %s: %s, %s; skipped as expired: %d. The cluster is serving again%s",
 		restored.Time.Format(time.RFC3339), plural(restored.Users, "account"), plural(restored.Sessions, "session"),
 		restored.TimedOut, regainedText(restored))
 }
@@ -93,18 +95,20 @@ func regainedText(r session.Restored) string {
 	return strings.Join(lines, "\n")
 }
 
-// notRestored names the file where the file is at fault, and says what to do where the node was lost.
-func notRestored(name string, err error) error {
-	var told *session.Error
+// explainRestoreError adds the file name if the backup is invalid, and a hint if the outcome is unknown.
+func explainRestoreError(name string, err error) error {
+	var coded *session.Error
 	if session.CodeOf(err) == session.CodeOutcomeUnknown {
 		return fmt.Errorf(
-			"the restore may have broken off: then the cluster serves nobody. Repeat the command, at any node: "+
-				"it begins anew. Cause: %w",
+			"the restore may have been interrupted, which leaves the cluster unavailable. Repeat the command on any node; it "+
+				"starts over. Cause: %w",
 			err,
 		)
 	}
-	if !errors.As(err, &told) || told.Field != "body" {
+	if !errors.As(err, &coded) || coded.Field != "body" {
 		return err
 	}
-	return &session.Error{Code: told.Code, Message: name + " cannot be restored, and nothing was changed: " + told.Message}
+	return &session.Error{
+		Code: coded.Code, Message: name + " cannot be restored, and nothing was changed: " + coded.Message,
+	}
 }

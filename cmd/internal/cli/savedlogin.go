@@ -11,15 +11,16 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// savedLogin is what `login` keeps for later commands, in a file that only its owner can read.
+// savedLogin is the state that `login` saves for later commands, in a file that only its owner can read.
 type savedLogin struct {
 	User      string   `json:"user"`
 	Addresses []string `json:"addresses"`
-	CAFile    string   `json:"ca_file,omitempty"` // trusted for https at these addresses
+	CAFile    string   `json:"ca_file,omitempty"` // CA for https at these addresses
 	Key       string   `json:"key"`
 }
 
-// loginFile is HYDRASTORE_LOGIN_FILE, else hydrastore/login.json in the user's configuration folder; "" without a home.
+// loginFile returns HYDRASTORE_LOGIN_FILE, or hydrastore/login.json in the user's configuration directory, or "" if
+// there is no home directory.
 func (p *Program) loginFile() string {
 	if path := p.getenv("HYDRASTORE_LOGIN_FILE"); path != "" {
 		return path
@@ -34,7 +35,7 @@ func (p *Program) loginFile() string {
 	return filepath.Join(dir, "hydrastore", "login.json")
 }
 
-// loadLogin answers the saved log-in; found is false when there is none.
+// loadLogin returns the saved login. found is false if there is none.
 func (p *Program) loadLogin() (saved savedLogin, found bool, err error) {
 	path := p.loginFile()
 	if path == "" {
@@ -45,7 +46,7 @@ func (p *Program) loadLogin() (saved savedLogin, found bool, err error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return saved, false, nil
 	case err != nil:
-		return saved, false, fmt.Errorf("read saved log-in: %w", err)
+		return saved, false, fmt.Errorf("read saved login: %w", err)
 	case info.Mode().Perm()&0o077 != 0:
 		return saved, false, usagef(
 			"others can read %s, which holds a session key: run chmod 600 %s, or log in again",
@@ -55,46 +56,46 @@ func (p *Program) loadLogin() (saved savedLogin, found bool, err error) {
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return saved, false, fmt.Errorf("read saved log-in: %w", err)
+		return saved, false, fmt.Errorf("read saved login: %w", err)
 	}
 	if err := json.Unmarshal(text, &saved); err != nil {
-		return saved, false, usagef("%s is damaged: remove it and log in again", path)
+		return saved, false, usagef("%s is corrupt: remove it and log in again", path)
 	}
 	return saved, true, nil
 }
 
-// saveLogin writes a new file and puts it in place of the old one: never half a log-in, never readable by others.
+// saveLogin atomically replaces the login file, which is never readable by other users.
 func (p *Program) saveLogin(saved savedLogin) (path string, err error) {
 	path = p.loginFile()
 	if path == "" {
-		return "", usagef("there is no home folder to keep the log-in in: set HYDRASTORE_LOGIN_FILE, or use --issue-key")
+		return "", usagef("no home directory to save the login in: set HYDRASTORE_LOGIN_FILE, or use --issue-key")
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return "", fmt.Errorf("save log-in: %w", err)
+		return "", fmt.Errorf("save login: %w", err)
 	}
 	temporary, err := os.CreateTemp(filepath.Dir(path), ".login-*") // mode 0600
 	if err != nil {
-		return "", fmt.Errorf("save log-in: %w", err)
+		return "", fmt.Errorf("save login: %w", err)
 	}
 	defer os.Remove(temporary.Name())
 	err = writeJSON(temporary, saved)
 	if err = errors.Join(err, temporary.Close()); err != nil {
-		return "", fmt.Errorf("save log-in: %w", err)
+		return "", fmt.Errorf("save login: %w", err)
 	}
 	if err := os.Rename(temporary.Name(), path); err != nil {
-		return "", fmt.Errorf("save log-in: %w", err)
+		return "", fmt.Errorf("save login: %w", err)
 	}
 	return path, nil
 }
 
-// forgetLogin removes the file when it holds that key.
-func (p *Program) forgetLogin(key session.Key) error {
+// deleteSavedLogin removes the login file if it contains key.
+func (p *Program) deleteSavedLogin(key session.Key) error {
 	saved, found, err := p.loadLogin()
 	if err != nil || !found || saved.Key != key.Reveal() {
 		return err
 	}
 	if err := os.Remove(p.loginFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("forget log-in: %w", err)
+		return fmt.Errorf("delete saved login: %w", err)
 	}
 	return nil
 }

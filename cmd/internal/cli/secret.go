@@ -14,22 +14,22 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// secretSource says where a password comes from, in this order: the flag, a file ("-" = standard input), the
-// environment, a prompt. The flag shows it to whoever lists processes; the others do not.
+// secretSource lists the sources of a password in order of precedence: flag, file ("-" = standard input), environment,
+// prompt. Only the flag exposes it in process lists.
 type secretSource struct {
-	flag   string
-	file   string
-	option string // the option that gives the file, --password-file when empty
-	env    string // a variable's name
-	prompt string
-	twice  bool // ask again, for new passwords
+	flag    string
+	file    string
+	option  string // name of the file flag; "" = --password-file
+	env     string // variable name
+	prompt  string
+	confirm bool // prompt twice, for new passwords
 }
 
-// read answers the secret. Without a source it is a usageError that names the ways.
+// readSecret returns the secret, or a usageError that lists the ways to supply it.
 func (p *Program) readSecret(s secretSource) (string, error) {
 	switch {
 	case s.flag != "" && s.file != "":
-		return "", usagef("give the password or the file with it, not both")
+		return "", usagef("use a password or a password file, not both")
 	case s.flag != "":
 		return s.flag, nil
 	case s.file != "":
@@ -40,37 +40,37 @@ func (p *Program) readSecret(s secretSource) (string, error) {
 	}
 	terminal, ok := p.terminal()
 	if !ok {
-		text := "a password is needed: use " + cmp.Or(s.option, "--password-file") + " FILE (- reads standard input)"
+		text := "a password is required: use " + cmp.Or(s.option, "--password-file") + " FILE (- reads standard input)"
 		if s.env != "" {
 			text += " or the variable " + s.env
 		}
 		return "", &usageError{text: text}
 	}
-	first, err := p.ask(terminal, s.prompt+": ")
-	if err != nil || !s.twice {
+	first, err := p.promptPassword(terminal, s.prompt+": ")
+	if err != nil || !s.confirm {
 		return first, err
 	}
-	second, err := p.ask(terminal, s.prompt+", again: ")
+	second, err := p.promptPassword(terminal, s.prompt+", again: ")
 	if err == nil && first != second {
-		return "", usagef("the two passwords are not the same")
+		return "", usagef("the passwords do not match")
 	}
 	return first, err
 }
 
-// ask shows the question on the terminal itself, and reads without echo. Standard output and standard error can so go
-// to files. With --issue-key, standard error holds a key alone.
-func (p *Program) ask(terminal *os.File, question string) (string, error) {
+// promptPassword writes the prompt to the terminal itself and reads without echo, so that standard output and standard
+// error can be redirected. With --issue-key, standard error must contain only the key.
+func (p *Program) promptPassword(terminal *os.File, prompt string) (string, error) {
 	var screen io.Writer = terminal
-	if _, err := io.WriteString(screen, question); err != nil { // it was opened for reading alone
+	if _, err := io.WriteString(screen, prompt); err != nil { // opened read-only
 		screen = p.Stderr
-		fmt.Fprint(screen, question)
+		fmt.Fprint(screen, prompt)
 	}
-	answer, err := term.ReadPassword(int(terminal.Fd()))
+	password, err := term.ReadPassword(int(terminal.Fd()))
 	fmt.Fprintln(screen)
 	if err != nil {
 		return "", fmt.Errorf("read password: %w", err)
 	}
-	return string(answer), nil
+	return string(password), nil
 }
 
 // secretFromFile reads the first line.

@@ -13,9 +13,8 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )
 
-// TestQuestionsStayOutOfStandardError: `login --issue-key 2>FILE` leaves a key alone in the file, also for who types
-// the password.
-func TestQuestionsStayOutOfStandardError(t *testing.T) {
+// `login --issue-key 2>FILE` writes only the key to the file, even if the password is typed at the prompt.
+func TestLogin_PromptBypassesStderr(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
 	screen, keyboard := openTerminal(t)
@@ -32,7 +31,7 @@ func TestQuestionsStayOutOfStandardError(t *testing.T) {
 		case <-time.After(5 * time.Second):
 			shown <- ""
 		}
-		time.Sleep(100 * time.Millisecond) // turning the echo off drops what was typed before
+		time.Sleep(100 * time.Millisecond) // disabling echo discards earlier input
 		fmt.Fprintln(screen, password)
 	}()
 	var out, errs strings.Builder
@@ -42,7 +41,7 @@ func TestQuestionsStayOutOfStandardError(t *testing.T) {
 	if code := program.Run(t.Context()); code != cli.ExitOK {
 		t.Fatalf("got exit code %d, want 0\n%s", code, errs.String())
 	}
-	if got := <-shown; got != "Password of ada: " {
+	if got := <-shown; got != "Password for ada: " {
 		t.Errorf("the terminal shows %q", got)
 	}
 	if !regexp.MustCompile(`^\S+\n$`).MatchString(errs.String()) {
@@ -50,7 +49,7 @@ func TestQuestionsStayOutOfStandardError(t *testing.T) {
 	}
 }
 
-// openTerminal makes a terminal: what a user sees and types, and the program's side of it.
+// openTerminal opens a pseudo-terminal and returns the user's side and the program's side.
 func openTerminal(t *testing.T) (user, program *os.File) {
 	t.Helper()
 	user, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)

@@ -11,15 +11,15 @@ import (
 func (p *Program) serverCommand() *cobra.Command {
 	var flags *config.Flags
 	c := &cobra.Command{
-		Use: "server", Short: "Run one node", Args: cobra.NoArgs,
-		Long: `Runs one node until SIGTERM or SIGINT. Then the node drains: /readyz answers 503, the drain delay passes, open requests
-are finished, and another node leads.
+		Use: "server", Short: "Run a node", Args: cobra.NoArgs,
+		Long: `Runs a node until SIGTERM or SIGINT. The node then drains: /readyz returns 503, the drain delay elapses, in-flight
+requests finish, and leadership is transferred.
 
-Settings come from --config FILE, HYDRASTORE_… variables and the flags below. Later ones in this list win.
-docs/configuration.md explains them. To check them without a start: hydrastore config check FILE
+Settings come from --config FILE, HYDRASTORE_… variables and the flags below, in increasing order of precedence.
+See docs/configuration.md. To validate them without starting: hydrastore config check FILE
 
-If the cluster has no admin, the node makes the user "admin" with the password in HYDRASTORE_ADMIN_PASSWORD, or in the
-file that HYDRASTORE_ADMIN_PASSWORD_FILE names.`,
+If the cluster has no admin, the node creates the user "admin" with the password in HYDRASTORE_ADMIN_PASSWORD, or in
+the file HYDRASTORE_ADMIN_PASSWORD_FILE.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			settings, err := config.Load(flags.Input(p.Environ, p.getenv))
 			if err != nil {
@@ -42,7 +42,7 @@ file that HYDRASTORE_ADMIN_PASSWORD_FILE names.`,
 	return c
 }
 
-// adminPassword reads the first admin's password; "" when none is given.
+// adminPassword returns the initial admin password, or "" if none is set.
 func (p *Program) adminPassword() (string, error) {
 	password, file := p.getenv("HYDRASTORE_ADMIN_PASSWORD"), p.getenv("HYDRASTORE_ADMIN_PASSWORD_FILE")
 	switch {

@@ -19,25 +19,25 @@ type filterFlags struct {
 	user, prefix, clientIP, policy, application string
 	idleLongerThan                              time.Duration
 	permanent                                   bool
-	flags                                       *pflag.FlagSet // that were given
+	flags                                       *pflag.FlagSet // to detect which flags were set
 }
 
 func (f *filterFlags) define(c *cobra.Command) {
 	f.flags = c.Flags()
-	c.Flags().StringVar(&f.user, "of-user", "", "sessions of this user; shop/42 is whom the application shop knows as 42")
-	c.Flags().StringVar(&f.prefix, "search", "", "sessions of users whose names begin with this")
-	c.Flags().StringVar(&f.clientIP, "client-ip", "", "sessions from this address")
-	c.Flags().StringVar(&f.policy, "policy", "", "sessions under this policy")
-	c.Flags().StringVar(&f.application, "application", "", "sessions that this application keeps with its own library")
-	c.Flags().DurationVar(&f.idleLongerThan, "idle-longer-than", 0, "sessions not used for so long, such as 10m")
+	c.Flags().StringVar(&f.user, "of-user", "", "filter by user; shop/42 is user 42 of the application shop")
+	c.Flags().StringVar(&f.prefix, "search", "", "filter by user name prefix")
+	c.Flags().StringVar(&f.clientIP, "client-ip", "", "filter by client IP address")
+	c.Flags().StringVar(&f.policy, "policy", "", "filter by policy")
+	c.Flags().StringVar(&f.application, "application", "", "filter by application")
+	c.Flags().DurationVar(&f.idleLongerThan, "idle-longer-than", 0, "only sessions idle for longer than this, such as 10m")
 	c.Flags().
-		BoolVar(&f.permanent, "permanent", false, "permanent sessions, which are listed apart, instead of the others")
+		BoolVar(&f.permanent, "permanent", false, "select permanent sessions instead of regular ones")
 }
 
 func (f *filterFlags) filter() (session.Filter, error) {
 	for _, name := range []string{"of-user", "search", "client-ip", "policy", "application"} {
-		if given := f.flags.Lookup(name); given.Changed && given.Value.String() == "" { // such as a script's empty variable
-			return session.Filter{}, usagef("--%s is empty. Leave it out if you mean everybody", name)
+		if given := f.flags.Lookup(name); given.Changed && given.Value.String() == "" { // such as an unset shell variable
+			return session.Filter{}, usagef("--%s is empty. Omit it to match all sessions", name)
 		}
 	}
 	filter := session.Filter{
@@ -47,7 +47,7 @@ func (f *filterFlags) filter() (session.Filter, error) {
 	if f.clientIP != "" {
 		address, err := netip.ParseAddr(f.clientIP)
 		if err != nil {
-			return filter, usagef("--client-ip: %q is no IP address", f.clientIP)
+			return filter, usagef("--client-ip: %q is not an IP address", f.clientIP)
 		}
 		filter.ClientAddress = address
 	}
@@ -58,7 +58,7 @@ func (f *filterFlags) filter() (session.Filter, error) {
 }
 
 func (p *Program) sessionCommand() *cobra.Command {
-	c := group(&cobra.Command{Use: "session", Short: "List, show, end and rotate sessions, and make some for programs"})
+	c := requireSubcommand(&cobra.Command{Use: "session", Short: "List, show, revoke, rotate and delegate sessions"})
 	c.AddCommand(
 		p.sessionListCommand(),
 		p.sessionShowCommand(),
@@ -75,13 +75,13 @@ func (p *Program) sessionListCommand() *cobra.Command {
 	var limit int
 	var newest bool
 	c := &cobra.Command{
-		Use: "list", Short: "List live sessions", Args: cobra.NoArgs,
-		Long: "Lists live sessions, the oldest first, or the newest with --newest; permanent ones with --permanent. Admins " +
-			"see those of all users, others their own.",
+		Use: "list", Short: "List active sessions", Args: cobra.NoArgs,
+		Long: "Lists active sessions, oldest first. Permanent sessions are listed only with --permanent.\nAdmins see the " +
+			"sessions of all users; other users see their own.",
 	}
 	flags.define(c)
-	c.Flags().IntVar(&limit, "limit", 1000, "at most so many, 0 for all")
-	c.Flags().BoolVar(&newest, "newest", false, "begin with the newest")
+	c.Flags().IntVar(&limit, "limit", 1000, "maximum number of sessions, 0 for all")
+	c.Flags().BoolVar(&newest, "newest", false, "list the newest first")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		filter, err := flags.filter()
 		if err != nil {
@@ -90,11 +90,11 @@ func (p *Program) sessionListCommand() *cobra.Command {
 		if limit < 0 {
 			return usagef("--limit must not be negative")
 		}
-		list, err := gather(limit, func(p session.Page) ([]session.Session, string, session.Meta, error) {
+		list, err := collectPages(limit, func(p session.Page) ([]session.Session, string, session.Meta, error) {
 			p.Newest = newest
 			page, err := r.ListSessions(ctx, filter, p)
 			if session.CodeOf(err) == session.CodeForbidden && filter.User == "" {
-				if filter.User, err = r.ownName(ctx); err == nil {
+				if filter.User, err = r.currentUser(ctx); err == nil {
 					page, err = r.ListSessions(ctx, filter, p)
 				}
 			}
@@ -109,20 +109,20 @@ func (p *Program) sessionListCommand() *cobra.Command {
 			if list.more {
 				cut = fmt.Sprintf("only the first %d; --limit 0 shows all", limit)
 			}
-			t.foot = lines(cut, ofNodes("these are the sessions", list.nodes...))
+			t.footer = joinLines(cut, nodeLocalNote("these are the sessions", list.nodes...))
 			return t
 		})
 	})
 }
 
-// ownName is that of the user who is logged in.
-func (r *remote) ownName(ctx context.Context) (string, error) {
-	own, err := r.Check(ctx, client.Look())
-	return own.User, err
+// currentUser returns the name of the logged-in user.
+func (r *remote) currentUser(ctx context.Context) (string, error) {
+	current, err := r.Check(ctx, client.Peek())
+	return current.User, err
 }
 
 func (p *Program) sessionShowCommand() *cobra.Command {
-	c := &cobra.Command{Use: "show ID", Short: "Show one session with its attributes", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{Use: "show ID", Short: "Show a session and its attributes", Args: cobra.ExactArgs(1)}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		id, err := session.ParseID(args[0])
 		if err != nil {
@@ -140,13 +140,13 @@ func (p *Program) sessionRevokeCommand() *cobra.Command {
 	var flags filterFlags
 	var all bool
 	c := &cobra.Command{
-		Use: "revoke [ID…]", Short: "End sessions, by id or all that filters select",
-		Long: `Ends the named sessions, or those that filters select: "hydrastore session list" with the same filters shows them.
-With --all it ends every session of the cluster that is not permanent, your own too.`,
+		Use: "revoke [ID…]", Short: "Revoke sessions by ID or filter",
+		Long: `Revokes the given sessions, or those that match the filters. Preview them with "hydrastore session list".
+--all revokes every non-permanent session in the cluster, including your own.`,
 		Args: cobra.ArbitraryArgs,
 	}
 	flags.define(c)
-	c.Flags().BoolVar(&all, "all", false, "every session of the cluster that is not permanent")
+	c.Flags().BoolVar(&all, "all", false, "revoke every non-permanent session in the cluster")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		filter, err := flags.filter()
 		if err != nil {
@@ -158,15 +158,15 @@ With --all it ends every session of the cluster that is not permanent, your own 
 			return err
 		}
 		defer r.warn(warnings)
-		return r.say(
+		return r.printMessage(
 			apiv1.FromRevoked(revoked),
 			"%s",
-			lines(plural(revoked.Count, "session")+" ended", ofNodes("they were sessions", revoked.Node)),
+			joinLines(plural(revoked.Count, "session")+" revoked", nodeLocalNote("they were sessions", revoked.Node)),
 		)
 	})
 }
 
-// revoke takes exactly one way of saying which.
+// revoke revokes the sessions selected by exactly one of ids, filter and all.
 func revoke(ctx context.Context, r *remote, ids []string, filter session.Filter, all bool) (session.Revoked, error) {
 	ways := 0
 	for _, given := range []bool{len(ids) > 0, !filter.IsZero(), all} {
@@ -176,8 +176,8 @@ func revoke(ctx context.Context, r *remote, ids []string, filter session.Filter,
 	}
 	if ways != 1 {
 		return session.Revoked{}, usagef(
-			"say which sessions in one of three ways: ids, filters (--of-user, --search, --client-ip, --policy, " +
-				"--idle-longer-than, --permanent, --application), or --all",
+			"specify exactly one of: session IDs, filters (--of-user, --search, --client-ip, --policy, --idle-longer-than, " +
+				"--permanent, --application), or --all",
 		)
 	}
 	switch {
@@ -186,7 +186,7 @@ func revoke(ctx context.Context, r *remote, ids []string, filter session.Filter,
 	case !filter.IsZero():
 		return r.RevokeSessions(ctx, filter)
 	}
-	parsed := make([]session.ID, len(ids)) // all of them first: a typo in the last must not leave half done
+	parsed := make([]session.ID, len(ids)) // parse all first, so a typo revokes nothing
 	for i, text := range ids {
 		var err error
 		if parsed[i], err = session.ParseID(text); err != nil {
@@ -195,7 +195,7 @@ func revoke(ctx context.Context, r *remote, ids []string, filter session.Filter,
 	}
 	for i, id := range parsed {
 		if _, err := r.RevokeSession(ctx, id); err != nil {
-			return session.Revoked{Count: i}, fmt.Errorf("%s ended, then %s: %w", plural(i, "session"), id, err)
+			return session.Revoked{Count: i}, fmt.Errorf("%s revoked, then %s: %w", plural(i, "session"), id, err)
 		}
 	}
 	return session.Revoked{Count: len(parsed)}, nil

@@ -9,8 +9,8 @@ import (
 )
 
 func sessionTable(items []session.Session) *table {
-	t := &table{head: []string{
-		"id", "user", "number", "policy", "created", "last used", "expires", "client", "application", "label", "ends with",
+	t := &table{header: []string{
+		"id", "user", "number", "policy", "created", "last used", "expires", "client", "application", "label", "parent",
 	}}
 	for _, s := range items {
 		t.add(
@@ -18,9 +18,9 @@ func sessionTable(items []session.Session) *table {
 			s.User,
 			strconv.FormatUint(s.Number, 10),
 			s.Policy,
-			instant(s.CreatedAt),
-			instant(s.LastUsedAt),
-			instant(s.ExpiresAt),
+			formatTime(s.CreatedAt),
+			formatTime(s.LastUsedAt),
+			formatTime(s.ExpiresAt),
 			addressOrNone(s.ClientAddress),
 			s.Application,
 			s.Label,
@@ -51,15 +51,15 @@ func checkedTable(c session.Checked) *table {
 	t.add("session", c.ID.String())
 	t.add("number", strconv.FormatUint(c.Number, 10))
 	t.add("policy", c.Policy)
-	t.add("created", instant(c.CreatedAt))
-	t.add("last used", instant(c.LastUsedAt))
-	t.add("proved", provedText(c.Session))
-	t.add("expires", instant(c.ExpiresAt))
+	t.add("created", formatTime(c.CreatedAt))
+	t.add("last used", formatTime(c.LastUsedAt))
+	t.add("auth time", authText(c.Session))
+	t.add("expires", formatTime(c.ExpiresAt))
 	t.add("idle timeout", idleText(c.Session))
 	t.add("client", addressOrNone(c.ClientAddress))
 	t.add("user agent", c.UserAgent)
 	for _, row := range [][2]string{
-		{"application", c.Application}, {"label", c.Label}, {"ends with", idOrNone(c.Parent)},
+		{"application", c.Application}, {"label", c.Label}, {"parent", idOrNone(c.Parent)},
 	} {
 		if row[1] != "" {
 			t.add(row[0], row[1])
@@ -67,25 +67,25 @@ func checkedTable(c session.Checked) *table {
 	}
 	t.add("attributes", attributesText(c.Attributes))
 	if c.Rotate {
-		t.foot = "rotate it: there is another key for this session, or its user's roles have changed"
+		t.footer = "rotate this session: it has a newer key, or the user's roles have changed"
 	}
 	return t
 }
 
-// idleText is a session's idle timeout for people.
+// idleText formats a session's idle timeout.
 func idleText(s session.Session) string {
 	if s.Permanent {
 		return "permanent"
 	}
-	return span(s.IdleTimeout)
+	return formatDuration(s.IdleTimeout)
 }
 
-// provedText tells when and how a session's user proved who it is.
-func provedText(s session.Session) string {
+// authText formats when and how the session's user authenticated.
+func authText(s session.Session) string {
 	if len(s.Methods) == 0 {
-		return instant(s.AuthTime)
+		return formatTime(s.AuthTime)
 	}
-	return instant(s.AuthTime) + " by " + join(s.Methods, ", ")
+	return formatTime(s.AuthTime) + " by " + join(s.Methods, ", ")
 }
 
 func attributesText(a session.Attributes) string {

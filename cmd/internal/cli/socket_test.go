@@ -11,7 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )
 
-// TestOperatorSocket: who can open the node's socket needs no log-in.
+// TestOperatorSocket checks that access to the node's socket needs no login.
 func TestOperatorSocket(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
@@ -22,7 +22,7 @@ func TestOperatorSocket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, err := os.MkdirTemp("", "hs") // a socket's path must be short
+	dir, err := os.MkdirTemp("", "hs") // socket paths must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestOperatorSocket(t *testing.T) {
 	go func() { ended <- server.ServeOperator(listener) }()
 	t.Cleanup(func() {
 		if err := server.Shutdown(t.Context()); err != nil {
-			t.Log(err) // the test's context has ended; the listener is closed all the same
+			t.Log(err) // the test's context is done; the listener is closed anyway
 		}
 		if err := <-ended; err != nil {
 			t.Error(err)
@@ -48,11 +48,11 @@ func TestOperatorSocket(t *testing.T) {
 	if out := x.must("cluster members"); !strings.Contains(out, "leader one") {
 		t.Errorf("got %s", out)
 	}
-	if out := x.must("cluster open"); !strings.Contains(out, "the cluster serves again: 3 users, 4 sessions") {
+	if out := x.must("cluster open"); !strings.Contains(out, "cluster reopened: 3 users, 4 sessions") {
 		t.Errorf("got %s", out)
 	}
 	if got := x.fake.changes(); got != "update admin password=long-enough; move: open" {
-		t.Errorf("asked: %s", got)
+		t.Errorf("calls: %s", got)
 	}
 	for _, line := range []string{"whoami", "logout", "login ada", "bench check"} {
 		if _, stderr, code := x.run(line); code != cli.ExitUsage {

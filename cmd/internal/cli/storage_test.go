@@ -20,15 +20,15 @@ import (
 )
 
 const (
-	adminOfCluster = "correct-horse-battery"
-	safePassword   = "a-safe-password-of-tests"
+	clusterAdminPassword = "correct-horse-battery"
+	safePassword         = "a-safe-password-of-tests"
 )
 
-// clusterHome runs a real cluster of one node with an operator's socket, and returns its configuration for the command
-// line. change may be nil.
-func clusterHome(t *testing.T, change func(*node.Config)) (file string, n *node.Node) {
+// startCluster runs a real single-node cluster with an operator socket and returns its configuration file. change may
+// be nil.
+func startCluster(t *testing.T, change func(*node.Config)) (file string, n *node.Node) {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "hs") // a socket's path must be short
+	dir, err := os.MkdirTemp("", "hs") // socket paths must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,15 +108,15 @@ func awaitReady(t *testing.T, n *node.Node) {
 
 var operator = session.Call{Operator: true}
 
-// known is what must be true of a session in whichever cluster it is.
-type known struct {
+// wantSession is the expected state of a session in any cluster that holds it.
+type wantSession struct {
 	session.Checked
 	key    session.Key
 	sealed string
 }
 
-// furnish fills a cluster with sessions of every kind.
-func furnish(t *testing.T, s nodetest.Service) []known {
+// populate creates sessions of every kind in a cluster.
+func populate(t *testing.T, s nodetest.Service) []wantSession {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -137,10 +137,10 @@ func furnish(t *testing.T, s nodetest.Service) []known {
 	must(err)
 	_, err = s.CreateUser(t.Context(), operator, session.NewUser{Name: "gone", Password: "long-enough-2", Disabled: true})
 	must(err)
-	var all []known
+	var all []wantSession
 	for i := range 30 {
 		l := session.Login{
-			User: fmt.Sprint("guest-", i%4), Vouched: true, Policy: "web", UserAgent: "browser",
+			User: fmt.Sprint("guest-", i%4), Trusted: true, Policy: "web", UserAgent: "browser",
 			Attributes: session.Attributes{"html": json.RawMessage(`"<&>"`), "i": json.RawMessage(fmt.Sprint(i))},
 			Sealed:     session.Attributes{"token": json.RawMessage(fmt.Sprintf("%q", fmt.Sprint("secret-", i)))},
 		}
@@ -156,27 +156,27 @@ func furnish(t *testing.T, s nodetest.Service) []known {
 			issued, err = s.Rotate(t.Context(), session.Call{Key: issued.Key})
 			must(err)
 		}
-		all = append(all, known{key: issued.Key, sealed: fmt.Sprint("secret-", i)})
+		all = append(all, wantSession{key: issued.Key, sealed: fmt.Sprint("secret-", i)})
 	}
-	for i, hours := range []time.Duration{3, 2, 5, 7} { // all but the last are past, and hold for sessions of their time
+	for i, hours := range []time.Duration{3, 2, 5, 7} { // each lifetime applies to the sessions created while it is set
 		_, err = s.PutPolicy(t.Context(), operator, "aged", session.PolicyChange{
 			AbsoluteLifetime: ptr(hours * time.Hour), IdleTimeout: ptr(8 * time.Hour),
 		})
 		must(err)
-		awaitNextMillisecond() // the millisecond tells under which form a session was made
+		awaitNextMillisecond() // the creation time selects the policy version
 		issued, err := s.Login(
 			t.Context(),
 			operator,
-			session.Login{User: fmt.Sprint("aged-", i), Vouched: true, Policy: "aged"},
+			session.Login{User: fmt.Sprint("aged-", i), Trusted: true, Policy: "aged"},
 		)
 		must(err)
-		all = append(all, known{key: issued.Key})
+		all = append(all, wantSession{key: issued.Key})
 	}
 	byPassword, err := s.Login(t.Context(), session.Call{}, session.Login{User: "ada", Password: "long-enough-1"})
 	must(err)
-	all = append(all, known{key: byPassword.Key})
+	all = append(all, wantSession{key: byPassword.Key})
 	for i := range all {
-		all[i].Checked, err = s.Look(t.Context(), session.Call{Key: all[i].key})
+		all[i].Checked, err = s.Peek(t.Context(), session.Call{Key: all[i].key})
 		must(err)
 	}
 	return all
@@ -190,11 +190,11 @@ func awaitNextMillisecond() {
 
 func ptr[T any](v T) *T { return &v }
 
-// verifyHome holds a cluster to what was known of the one before it.
-func verifyHome(t *testing.T, where string, s nodetest.Service, all []known) {
+// verifySessions checks that a cluster has the state of the original one.
+func verifySessions(t *testing.T, where string, s nodetest.Service, all []wantSession) {
 	t.Helper()
 	for i, k := range all {
-		got, err := s.Look(t.Context(), session.Call{Key: k.key})
+		got, err := s.Peek(t.Context(), session.Call{Key: k.key})
 		if err != nil {
 			t.Errorf("%s: key %d: %v", where, i, err)
 			continue

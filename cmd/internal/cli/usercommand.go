@@ -14,7 +14,7 @@ import (
 )
 
 func (p *Program) userCommand() *cobra.Command {
-	c := group(&cobra.Command{Use: "user", Short: "Make and change users"})
+	c := requireSubcommand(&cobra.Command{Use: "user", Short: "Manage users"})
 	c.AddCommand(
 		p.userAddCommand(),
 		p.userSetCommand(),
@@ -22,11 +22,11 @@ func (p *Program) userCommand() *cobra.Command {
 		p.userListCommand(),
 		p.userShowCommand(),
 		p.userHistoryCommand(),
-		p.userSwitchCommand("disable", true, "Refuse a user's log-ins and end its sessions"),
+		p.userSwitchCommand("disable", true, "Disable a user and revoke their sessions"),
 		p.userSwitchCommand(
 			"enable",
 			false,
-			"Let a disabled user log in again",
+			"Enable a disabled user",
 		),
 		p.userRenameCommand(),
 		p.userUnlockCommand(),
@@ -35,19 +35,19 @@ func (p *Program) userCommand() *cobra.Command {
 	return c
 }
 
-// newPassword is the flags for a password that is set, beside those for the caller's own.
-type newPassword struct{ file string }
+// newPasswordFlags supply a password to set, as opposed to the caller's password.
+type newPasswordFlags struct{ file string }
 
-func (n *newPassword) define(c *cobra.Command) {
+func (n *newPasswordFlags) define(c *cobra.Command) {
 	c.Flags().
-		StringVar(&n.file, "new-password-file", "", "file with the new password in its first line, - for standard input "+
-			"(HYDRASTORE_NEW_PASSWORD; default: ask)")
+		StringVar(&n.file, "new-password-file", "", "read the new password from the first line of this file, - for "+
+			"standard input (HYDRASTORE_NEW_PASSWORD; default: prompt)")
 }
 
-func (n *newPassword) read(p *Program, user string) (string, error) {
+func (n *newPasswordFlags) read(p *Program, user string) (string, error) {
 	password, err := p.readSecret(secretSource{
-		file: n.file, option: "--new-password-file", env: "HYDRASTORE_NEW_PASSWORD", prompt: "New password of " + user,
-		twice: true,
+		file: n.file, option: "--new-password-file", env: "HYDRASTORE_NEW_PASSWORD", prompt: "New password for " + user,
+		confirm: true,
 	})
 	if err != nil {
 		return "", err
@@ -56,17 +56,17 @@ func (n *newPassword) read(p *Program, user string) (string, error) {
 }
 
 func (p *Program) userAddCommand() *cobra.Command {
-	var password newPassword
+	var password newPasswordFlags
 	var roles, policies []string
 	var disabled, none, md5 bool
-	c := &cobra.Command{Use: "add NAME", Short: "Make a user", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{Use: "add NAME", Short: "Create a user", Args: cobra.ExactArgs(1)}
 	password.define(c)
-	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "user, service or admin; several with commas")
+	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "comma-separated roles: user, service or admin")
 	c.Flags().
-		StringSliceVar(&policies, "policy", nil, "policies that the user may log in under, the first is used when none is "+
-			"named (default: default, and those of all protocols)")
-	c.Flags().BoolVar(&disabled, "disabled", false, "make it disabled")
-	c.Flags().BoolVar(&none, "no-password", false, "without a password: only services can log it in")
+		StringSliceVar(&policies, "policy", nil,
+			"policies that the user may log in under; the first is the default (default: default and all protocol policies)")
+	c.Flags().BoolVar(&disabled, "disabled", false, "create the user disabled")
+	c.Flags().BoolVar(&none, "no-password", false, "create the user without a password; only services can log the user in")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp)
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		user := session.NewUser{Name: args[0], Roles: rolesOf(roles), Policies: policies, Disabled: disabled, MD5Login: md5}
@@ -76,11 +76,12 @@ func (p *Program) userAddCommand() *cobra.Command {
 				return err
 			}
 		}
-		made, err := r.CreateUser(ctx, user)
+		created, err := r.CreateUser(ctx, user)
 		if err != nil {
 			return err
 		}
-		return r.say(apiv1.FromUserResult(made), "user %s made, with the roles %s", made.Name, roleList(made.Roles))
+		return r.printMessage(apiv1.FromUserResult(created), "user %s created with roles %s", created.Name,
+			roleList(created.Roles))
 	})
 }
 
@@ -91,13 +92,12 @@ func (p *Program) userSetCommand() *cobra.Command {
 	var roles, policies []string
 	var md5 bool
 	c := &cobra.Command{
-		Use: "set NAME", Short: "Change a user's roles, policies and ways to log in", Args: changesSomething,
-		Long: "Changes what is named and leaves the rest. If the user loses a role, its sessions lose it at once.",
+		Use: "set NAME", Short: "Update a user's roles, policies and login methods", Args: requireUserChange,
+		Long: "Updates only the given fields. A removed role is removed from the user's sessions immediately.",
 	}
-	c.Flags().StringSliceVar(&roles, "role", nil, "user, service or admin; several with commas")
+	c.Flags().StringSliceVar(&roles, "role", nil, "comma-separated roles: user, service or admin")
 	c.Flags().
-		StringSliceVar(&policies, "policy", nil, "policies that the user may log in under, the first is used when none is "+
-			"named")
+		StringSliceVar(&policies, "policy", nil, "policies that the user may log in under; the first is the default")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp+"; --md5-login=false removes it")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		var change session.UserChange
@@ -115,75 +115,76 @@ func (p *Program) userSetCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.say(apiv1.FromUserResult(changed), "user %s is changed", changed.Name)
+		return r.printMessage(apiv1.FromUserResult(changed), "user %s updated", changed.Name)
 	})
 }
 
-func changesSomething(c *cobra.Command, args []string) error {
+func requireUserChange(c *cobra.Command, args []string) error {
 	for _, flag := range []string{"role", "policy", "md5-login"} {
 		if c.Flags().Changed(flag) {
 			return cobra.ExactArgs(1)(c, args)
 		}
 	}
-	return usagef("nothing to change: name --role, --policy or --md5-login")
+	return usagef("nothing to change: use --role, --policy or --md5-login")
 }
 
 func (p *Program) userPasswdCommand() *cobra.Command {
-	var password newPassword
+	var password newPasswordFlags
 	var currentFile string
 	var endPermanent bool
 	c := &cobra.Command{
-		Use: "passwd [NAME]", Short: "Set a user's password, or your own, and end its other sessions",
+		Use: "passwd [NAME]", Short: "Set a password and revoke the user's other sessions",
 		Args: cobra.MaximumNArgs(1),
 		Long: "Sets a user's password, as an admin. Without NAME it sets your own; that needs your present one.\n" +
 			"The user's other sessions end, permanent ones only with --revoke-permanent.",
 	}
 	password.define(c)
 	c.Flags().
-		StringVar(&currentFile, "current-password-file", "", "file with your present password in its first line, - for "+
-			"standard input (HYDRASTORE_PASSWORD; default: ask)")
-	c.Flags().BoolVar(&endPermanent, "revoke-permanent", false, "end permanent sessions too")
+		StringVar(&currentFile, "current-password-file", "", "read your current password from the first line of this file, "+
+			"- for standard input (HYDRASTORE_PASSWORD; default: prompt)")
+	c.Flags().BoolVar(&endPermanent, "revoke-permanent", false, "also revoke permanent sessions")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		if len(args) == 0 {
-			return p.changeOwnPassword(ctx, r, ownPassword{currentFile, &password, endPermanent})
+			return p.changeOwnPassword(ctx, r, passwordChange{currentFile, &password, endPermanent})
 		}
 		if currentFile != "" {
-			return usagef("--current-password-file is for your own password: leave out the name")
+			return usagef("--current-password-file applies only to your own password: omit NAME")
 		}
 		text, err := password.read(p, args[0])
 		if err != nil {
 			return err
 		}
-		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Password: &text, EndPermanent: endPermanent})
-		var refused *session.Error
-		if errors.As(err, &refused) && refused.Field == "current_password" {
-			return fmt.Errorf("%w (to change your own password leave out the name)", err)
+		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Password: &text, RevokePermanent: endPermanent})
+		var coded *session.Error
+		if errors.As(err, &coded) && coded.Field == "current_password" {
+			return fmt.Errorf("%w (omit NAME to change your own password)", err)
 		}
 		if err != nil {
 			return err
 		}
-		return r.say(apiv1.FromUserResult(changed), "the password of %s is set; its other sessions have ended", changed.Name)
+		return r.printMessage(apiv1.FromUserResult(changed), "password of %s updated; their other sessions were revoked",
+			changed.Name)
 	})
 }
 
-// ownPassword is what the one who asks says of a change of its own password.
-type ownPassword struct {
+// passwordChange holds the options for changing the caller's own password.
+type passwordChange struct {
 	currentFile  string
-	next         *newPassword
+	next         *newPasswordFlags
 	endPermanent bool
 }
 
-// changeOwnPassword sets the password of the one who asks.
-func (p *Program) changeOwnPassword(ctx context.Context, r *remote, o ownPassword) error {
+// changeOwnPassword changes the caller's password.
+func (p *Program) changeOwnPassword(ctx context.Context, r *remote, o passwordChange) error {
 	if r.key.IsZero() {
-		return usagef("over --socket there is no password of your own: name the user")
+		return usagef("--socket has no current user: specify NAME")
 	}
-	own, err := r.Check(ctx, client.Look())
+	own, err := r.Check(ctx, client.Peek())
 	if err != nil {
 		return err
 	}
 	current, err := p.readSecret(
-		secretSource{file: o.currentFile, env: "HYDRASTORE_PASSWORD", prompt: "Present password of " + own.User},
+		secretSource{file: o.currentFile, env: "HYDRASTORE_PASSWORD", prompt: "Current password for " + own.User},
 	)
 	if err != nil {
 		return err
@@ -195,18 +196,18 @@ func (p *Program) changeOwnPassword(ctx context.Context, r *remote, o ownPasswor
 	changed, err := r.UpdateUser(
 		ctx,
 		own.User,
-		session.UserChange{Password: &text, CurrentPassword: &current, EndPermanent: o.endPermanent},
+		session.UserChange{Password: &text, CurrentPassword: &current, RevokePermanent: o.endPermanent},
 	)
 	if err != nil {
 		return err
 	}
-	return r.say(apiv1.FromUserResult(changed), "your password is set; your other sessions have ended")
+	return r.printMessage(apiv1.FromUserResult(changed), "your password was updated; your other sessions were revoked")
 }
 
 func (p *Program) userListCommand() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List users", Args: cobra.NoArgs}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
-		list, err := gather(0, func(p session.Page) ([]session.User, string, session.Meta, error) {
+		list, err := collectPages(0, func(p session.Page) ([]session.User, string, session.Meta, error) {
 			page, err := r.ListUsers(ctx, p)
 			return page.Items, page.NextCursor, page.Meta, err
 		})
@@ -219,7 +220,7 @@ func (p *Program) userListCommand() *cobra.Command {
 }
 
 func (p *Program) userShowCommand() *cobra.Command {
-	c := &cobra.Command{Use: "show NAME", Short: "Show one user", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{Use: "show NAME", Short: "Show a user", Args: cobra.ExactArgs(1)}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		user, err := r.GetUser(ctx, args[0])
 		if err != nil {
@@ -240,42 +241,42 @@ func (p *Program) userSwitchCommand(verb string, disabled bool, short string) *c
 		if disabled {
 			defer r.warn(warnings)
 		}
-		return r.say(apiv1.FromUserResult(changed), "user %s is %sd", changed.Name, verb)
+		return r.printMessage(apiv1.FromUserResult(changed), "user %s %sd", changed.Name, verb)
 	})
 }
 
 func (p *Program) userRenameCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "rename NAME NEW-NAME", Short: "Give a user another name", Args: cobra.ExactArgs(2),
-		Long: "Gives a user another name. Its sessions, API keys, roles and password stay.",
+		Use: "rename NAME NEW-NAME", Short: "Rename a user", Args: cobra.ExactArgs(2),
+		Long: "Renames a user. Sessions, API keys, roles and the password are kept.",
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Name: &args[1]})
 		if err != nil {
 			return err
 		}
-		return r.say(apiv1.FromUserResult(changed), "user %s is now called %s", args[0], changed.Name)
+		return r.printMessage(apiv1.FromUserResult(changed), "user %s renamed to %s", args[0], changed.Name)
 	})
 }
 
 func (p *Program) userUnlockCommand() *cobra.Command {
 	var address string
 	c := &cobra.Command{
-		Use: "unlock [NAME]", Short: "Let a user log in again at once after wrong passwords", Args: cobra.MaximumNArgs(1),
-		Long: "Forgets the wrong passwords for a user. With --client-ip: those that came from an address and its network.\n" +
-			"hydrastore user passwd does that, too.",
+		Use: "unlock [NAME]", Short: "Clear the lockout caused by failed logins", Args: cobra.MaximumNArgs(1),
+		Long: "Resets the failed login count of a user or, with --client-ip, of an address and its subnet.\nhydrastore " +
+			"user passwd also resets the user's count.",
 	}
-	c.Flags().StringVar(&address, "client-ip", "", "in place of NAME: the address of clients who are locked out")
+	c.Flags().StringVar(&address, "client-ip", "", "unlock this client address instead of a user")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		var which session.WrongPasswords
 		what := address
 		switch {
 		case (len(args) == 0) == (address == ""):
-			return usagef("name a user, or an address with --client-ip")
+			return usagef("specify either a user or --client-ip")
 		case address != "":
 			var err error
 			if which.ClientAddress, err = netip.ParseAddr(address); err != nil {
-				return usagef("--client-ip: %q is no IP address", address)
+				return usagef("--client-ip: %q is not an IP address", address)
 			}
 		default:
 			which.User, what = args[0], args[0]
@@ -285,24 +286,24 @@ func (p *Program) userUnlockCommand() *cobra.Command {
 			return err
 		}
 		if unlocked.Count == 0 {
-			return r.say(done{true}, "no wrong passwords were counted for %s", what)
+			return r.printMessage(doneView{true}, "no failed logins recorded for %s", what)
 		}
-		return r.say(done{true}, "the wrong passwords for %s are forgotten", what)
+		return r.printMessage(doneView{true}, "failed logins cleared for %s", what)
 	})
 }
 
 func (p *Program) userDeleteCommand() *cobra.Command {
-	c := &cobra.Command{Use: "delete NAME…", Short: "Remove users and end their sessions", Args: cobra.MinimumNArgs(1)}
+	c := &cobra.Command{Use: "delete NAME…", Short: "Delete users and revoke their sessions", Args: cobra.MinimumNArgs(1)}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		for i, name := range args {
 			if _, err := r.DeleteUser(ctx, name); err != nil {
 				if i > 0 {
-					err = fmt.Errorf("%s removed, then %s: %w", plural(i, "user"), name, err)
+					err = fmt.Errorf("%s deleted, then %s: %w", plural(i, "user"), name, err)
 				}
 				return err
 			}
 		}
-		return r.say(done{true}, "%s removed", plural(len(args), "user"))
+		return r.printMessage(doneView{true}, "%s deleted", plural(len(args), "user"))
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 
 func userTable(items []session.User, nodes ...string) *table {
 	t := &table{
-		head: []string{"user", "roles", "policies", "state", "password", "sessions", "created"},
-		foot: ofNodes("these are the numbers of sessions", nodes...),
+		header: []string{"user", "roles", "policies", "state", "password", "sessions", "created"},
+		footer: nodeLocalNote("these are the session counts", nodes...),
 	}
 	for _, u := range items {
 		state, password := "enabled", "none"
@@ -30,7 +30,7 @@ func userTable(items []session.User, nodes ...string) *table {
 			state,
 			password,
 			strconv.Itoa(u.Sessions),
-			instant(u.CreatedAt),
+			formatTime(u.CreatedAt),
 		)
 	}
 	return t

@@ -37,7 +37,7 @@ func (p *Program) versionCommand() *cobra.Command {
 	return c
 }
 
-// version asks the build information for what the linker did not say.
+// version returns the version, falling back to the build info for values that were not set at link time.
 func (p *Program) version() versionView {
 	v := versionView{
 		Version:  p.Version,

@@ -88,7 +88,8 @@ func groupMapping[T any](placeholder string, pair func(group, value string) T) p
 // validateAuthenticators fills Config.Directories in the order of authenticator.order.
 func (l *loader) validateAuthenticators() {
 	if len(l.authenticators) == 0 || l.authenticators[0] != "local" {
-		l.problem("authenticator.order", "local comes first: an account that has a password here is judged by it alone")
+		l.problem("authenticator.order",
+			"local must come first: an account with a local password is authenticated only by it")
 		return
 	}
 	byName := map[string]*auth.DirectoryConfig{"openldap": &l.openldap, "microsoft": &l.microsoft, "ldap": &l.microsoft}
@@ -96,7 +97,7 @@ func (l *loader) validateAuthenticators() {
 	for _, name := range l.authenticators[1:] {
 		switch d := byName[name]; {
 		case d == nil:
-			l.problem("authenticator.order", "use local, openldap and microsoft, this is %s", describe(name))
+			l.problem("authenticator.order", "use local, openldap or microsoft, got %s", describe(name))
 		case slices.Contains(used, d):
 			l.problem("authenticator.order", "%s is named twice", d.Kind)
 		default:
@@ -114,7 +115,7 @@ func (l *loader) validateAuthenticators() {
 func (l *loader) addDirectory(d *auth.DirectoryConfig) {
 	if limit := l.config.RequestTimeout; d.Timeout >= limit {
 		l.problem(directorySection(d)+"timeout",
-			"%v is not below limits.request_timeout (%v): requests would be given up first", d.Timeout, limit)
+			"%v must be below limits.request_timeout (%v), or requests time out first", d.Timeout, limit)
 	}
 	_, err := auth.NewDirectory(*d) // validates without connecting
 	l.reportField(directorySection(d), err)

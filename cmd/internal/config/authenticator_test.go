@@ -28,7 +28,7 @@ authenticator:
     domain: CORP
 `
 
-func TestDirectories(t *testing.T) {
+func TestLoad_LDAP(t *testing.T) {
 	t.Parallel()
 	c, err := load(t, directories, nil, nil)
 	if err != nil {
@@ -60,8 +60,8 @@ func TestDirectories(t *testing.T) {
 	}
 }
 
-// TestDirectoriesThatCannotWork are told by the setting that is to be mended.
-func TestDirectoriesThatCannotWork(t *testing.T) {
+// Each error names the setting to fix.
+func TestLoad_LDAPErrors(t *testing.T) {
 	t.Parallel()
 	notPEM := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(notPEM, []byte("-"), 0o600); err != nil {
@@ -69,16 +69,22 @@ func TestDirectoriesThatCannotWork(t *testing.T) {
 	}
 	for _, c := range []struct{ environ, want string }{
 		{"ORDER=openldap", "HYDRASTORE_AUTHENTICATOR_ORDER: authenticator.order: local comes first"},
-		{"ORDER=local,kerberos", `authenticator.order: use local, openldap and microsoft, this is "kerberos"`},
+		{"ORDER=local,kerberos", `authenticator.order: use local, openldap or microsoft, got "kerberos"`},
 		{"ORDER=local,ldap,microsoft,openldap", "authenticator.order: microsoft is named twice"},
 		{"ORDER=local,openldap", "authenticator.microsoft.servers: has no effect while microsoft is not in " +
 			"authenticator.order"},
-		{"OPENLDAP_SERVERS=ldap.example.org", "authenticator.openldap.servers: \"ldap.example.org\" is no server"},
-		{"OPENLDAP_USER_PATTERN=ada", "authenticator.openldap.user_pattern: needs {user} once"},
+		{
+			"OPENLDAP_SERVERS=ldap.example.org",
+			"authenticator.openldap.servers: \"ldap.example.org\" is not a directory server URL",
+		},
+		{"OPENLDAP_USER_PATTERN=ada", "authenticator.openldap.user_pattern: must contain {user} exactly once"},
 		{"OPENLDAP_BASE_DN=example", "authenticator.openldap.base_dn: "},
 		{"OPENLDAP_GROUP_POLICIES=ops", "authenticator.openldap.group_policies: GROUP=POLICY is needed"},
-		{"OPENLDAP_GROUP_POLICIES=ops=no policy", "authenticator.openldap.group_policies: \"no policy\" is no policy's name"},
-		{"OPENLDAP_GROUP_ROLES=ops=root", "authenticator.openldap.group_roles: \"root\" is no role"},
+		{
+			"OPENLDAP_GROUP_POLICIES=ops=no policy",
+			"authenticator.openldap.group_policies: \"no policy\" is not a valid policy name",
+		},
+		{"OPENLDAP_GROUP_ROLES=ops=root", "authenticator.openldap.group_roles: \"root\" is not a role"},
 		{"OPENLDAP_CA_FILE=" + notPEM, "holds no PEM certificate"},
 		{"OPENLDAP_TIMEOUT=5s", "authenticator.openldap.timeout: 5s is not below limits.request_timeout"},
 		{"OPENLDAP_TIMEOUT=1ms", "authenticator.openldap.timeout: a duration from 100ms"},

@@ -16,7 +16,7 @@ import (
 
 func hostname() (string, error) { return "box7.example.net", nil }
 
-// load reads settings from a file with the given text, when there is one.
+// load loads the settings, with a file that contains yaml unless that is empty.
 func load(t *testing.T, yaml string, environ []string, flags map[string]string) (config.Config, error) {
 	t.Helper()
 	in := config.Input{Environ: environ, Flags: flags, Hostname: hostname}
@@ -29,7 +29,7 @@ func load(t *testing.T, yaml string, environ []string, flags map[string]string) 
 	return config.Load(in)
 }
 
-func TestDefaults(t *testing.T) {
+func TestLoad_Defaults(t *testing.T) {
 	t.Parallel()
 	c, err := load(t, "", nil, nil)
 	if err != nil {
@@ -58,7 +58,7 @@ func TestDefaults(t *testing.T) {
 		{"limits.request_timeout", c.RequestTimeout, 5 * time.Second},
 		{"limits.max_stale", c.MaxStale, 5 * time.Second},
 		{"limits.attribute_kib", c.Attributes.Bytes, 4 << 10},
-		{"limits.attributes_kib", c.Attributes.AllBytes, 16 << 10},
+		{"limits.attributes_kib", c.Attributes.TotalBytes, 16 << 10},
 		{"throttle.window", c.Throttle.Window, 5 * time.Minute},
 		{"throttle.per_user", c.Throttle.PerUser, 10},
 		{"throttle.per_address", c.Throttle.PerAddress, 100},
@@ -77,7 +77,7 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
-func TestWholeFile(t *testing.T) {
+func TestLoad_FullFile(t *testing.T) {
 	t.Parallel()
 	key := base64.StdEncoding.EncodeToString(make([]byte, 32))
 	c, err := load(t, `
@@ -104,7 +104,8 @@ policies:
 		t.Fatal(err)
 	}
 	if c.Cluster.APIAddress != "n1.example:8700" || c.Cluster.GossipAdvertise != "n1.example:8702" {
-		t.Errorf("advertised: API %q, gossip %q; want the host of peer.advertise", c.Cluster.APIAddress, c.Cluster.GossipAdvertise)
+		t.Errorf("advertised: API %q, gossip %q; want the host of peer.advertise", c.Cluster.APIAddress,
+			c.Cluster.GossipAdvertise)
 	}
 	if got, want := c.API.TrustedProxies, []netip.Prefix{netip.MustParsePrefix("10.0.0.9/32"),
 		netip.MustParsePrefix("10.0.0.0/8")}; len(
@@ -163,7 +164,7 @@ policies:
 	}
 }
 
-func TestMergeKeysAndAliases(t *testing.T) {
+func TestLoad_YAMLMergeKeysAndAliases(t *testing.T) {
 	t.Parallel()
 	c, err := load(t, "api: &a {listen: '127.0.0.1:9000'}\npeer: {<<: *a, listen: '127.0.0.1:9001'}", nil, nil)
 	if err != nil {

@@ -19,9 +19,8 @@ import (
 
 const root = "../../.."
 
-// TestComposeFileIsUsable: each container of docker-compose.yml gets settings that a node accepts, and they fit
-// together.
-func TestComposeFileIsUsable(t *testing.T) {
+// Each container of docker-compose.yml gets valid settings that are consistent with the others.
+func TestDeploy_ComposeFileIsValid(t *testing.T) {
 	t.Parallel()
 	var compose struct {
 		Services map[string]struct {
@@ -32,7 +31,7 @@ func TestComposeFileIsUsable(t *testing.T) {
 	if err := yaml.Unmarshal(readFile(t, "docker-compose.yml"), &compose); err != nil {
 		t.Fatal(err)
 	}
-	required := regexp.MustCompile(`\$\{(\w+):\?[^}]*\}`) // secrets that "make up" makes
+	required := regexp.MustCompile(`\$\{(\w+):\?[^}]*\}`) // secrets that "make up" generates
 	balancer := compose.Services["haproxy"].Environment
 	peers := map[string]bool{}
 	var joins []string
@@ -59,7 +58,7 @@ func TestComposeFileIsUsable(t *testing.T) {
 			t.Errorf("%s: HAProxy does not pass the Redis protocol on to it: %v", name, balancer)
 		}
 		if !c.Audit.ToFile() || c.Audit.MaxBytes == 0 || filepath.Dir(c.Audit.File) != "/var/lib/hydrastore" {
-			t.Errorf("%s keeps no audit trail of limited size on its volume: %+v", name, c.Audit)
+			t.Errorf("%s has no size-limited audit log on its volume: %+v", name, c.Audit)
 		}
 		peers[c.Cluster.PeerAdvertise] = true
 		joins = c.Cluster.Join
@@ -77,8 +76,8 @@ func TestComposeFileIsUsable(t *testing.T) {
 	}
 }
 
-// TestVariablesInDeploymentFilesExist: a setting that is renamed must be renamed there too.
-func TestVariablesInDeploymentFilesExist(t *testing.T) {
+// A renamed setting must also be renamed in the deployment files.
+func TestDeploy_VariablesExist(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"Dockerfile", "docker-compose.yml", "scripts/compose", "docs/operations.md",
 		"docs/configuration.md", "README.md"} {
@@ -91,8 +90,8 @@ func TestVariablesInDeploymentFilesExist(t *testing.T) {
 	}
 }
 
-// TestExamplesKeepAnAuditTrail: whoever copies one can say later why somebody was logged out.
-func TestExamplesKeepAnAuditTrail(t *testing.T) {
+// An operator who copies an example can later find out why a user was logged out.
+func TestExamples_EnableAuditLog(t *testing.T) {
 	t.Parallel()
 	examples := 0
 	for _, page := range []string{"README.md", "docs/configuration.md", "docs/operations.md", "docs/backends.md"} {
@@ -102,7 +101,7 @@ func TestExamplesKeepAnAuditTrail(t *testing.T) {
 			}
 			examples++
 			if !regexp.MustCompile(`(?m)^audit: \{file: .*max_mib: `).MatchString(block) {
-				t.Errorf("%s has a node's configuration without an audit trail:\n%s", page, block)
+				t.Errorf("%s has a node configuration without an audit log:\n%s", page, block)
 			}
 		}
 	}
@@ -111,8 +110,8 @@ func TestExamplesKeepAnAuditTrail(t *testing.T) {
 	}
 }
 
-// TestExamplesInTheDocumentation: the files that people copy are accepted, but for the files of their certificates.
-func TestExamplesInTheDocumentation(t *testing.T) {
+// The documented configurations are valid, apart from their missing certificate files.
+func TestExamples_AreValid(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{"docs/configuration.md", "docs/install.md"} {
 		example := regexp.MustCompile("(?s)( *)```yaml\n(.*?)```").FindStringSubmatch(string(readFile(t, page)))
@@ -132,9 +131,8 @@ func TestExamplesInTheDocumentation(t *testing.T) {
 	}
 }
 
-// TestTheInstalledConfigurationIsUsable: it is that of the Debian package and of the archives, also with what it
-// suggests.
-func TestTheInstalledConfigurationIsUsable(t *testing.T) {
+// The configuration in the Debian package and the archives is valid, also with its commented-out suggestions.
+func TestDeploy_PackagedConfigIsValid(t *testing.T) {
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
 	if _, err := encryption.CreateFile(keys, false); err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 )
 
-// TestRefusals gives what people get wrong, and what they are told. Each want is a part of one line.
-func TestRefusals(t *testing.T) {
+// Common mistakes and their messages. Each want is a substring of one line.
+func TestLoad_Errors(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := func(name, text string) string {
@@ -181,7 +181,9 @@ func TestRefusals(t *testing.T) {
 			yaml: "cluster: {bootstrap_expect: 3}",
 			want: []string{"cluster.join: cluster.bootstrap_expect is 3"},
 		},
-		{name: "audit of nobody", yaml: "audit: {file: x, nodes: some}", want: []string{"audit.nodes: use all or leader"}},
+		{
+			name: "invalid audit.nodes", yaml: "audit: {file: x, nodes: some}", want: []string{"audit.nodes: use all or leader"},
+		},
 		{
 			name: "audit to nowhere",
 			yaml: "audit:\n  nodes: leader",
@@ -225,14 +227,14 @@ func TestRefusals(t *testing.T) {
 		},
 		{name: "empty keys file", yaml: "gossip: {keys_file: " + file("empty", "\n") + "}", want: []string{"holds no key"}},
 		{
-			name: "data folder is a file",
+			name: "data directory is a file",
 			yaml: "node: {data_dir: " + file("plain", "") + "}",
-			want: []string{"is not a folder"},
+			want: []string{"is not a directory"},
 		},
 		{
-			name: "folder of sessions is a file",
+			name: "storage path is a file",
 			yaml: "storage: {type: local, path: " + file("plain too", "") + "}",
-			want: []string{"storage.path: ", "is not a folder"},
+			want: []string{"storage.path: ", "is not a directory"},
 		},
 		{
 			name: "log store",
@@ -251,7 +253,7 @@ func TestRefusals(t *testing.T) {
 			want: []string{`a cookie's name has 1 to 64 letters, digits, '-' and '_', this is "a b"`},
 		},
 		{
-			name: "PROXY from nobody",
+			name: "PROXY without trusted proxies",
 			yaml: "api: {proxy_protocol: true}",
 			want: []string{"api.proxy_protocol: true needs api.trusted_proxies"},
 		},
@@ -263,7 +265,7 @@ func TestRefusals(t *testing.T) {
 		{
 			name: "safe password of the example",
 			yaml: "encryption: {passphrase: default_password}",
-			want: []string{":1: encryption.passphrase: the empty one and the one of the example are refused"},
+			want: []string{":1: encryption.passphrase: must not be empty or the example value"},
 		},
 		{
 			name: "empty safe password",
@@ -318,9 +320,10 @@ func TestRefusals(t *testing.T) {
 			yaml: "tokenizer: {timeout: 0}",
 			want: []string{":1: tokenizer.timeout: a number above 0"},
 		},
-		{name: "compat timers", yaml: "user: {sessionDuration: 99999999999}\nuserdata: {maxsessionkeyage: -1}", want: []string{
-			":1: user.sessionDuration: gives the policy netx a value that cannot be: must be between",
-			":2: userdata.maxsessionkeyage: gives the policy flowtraq"}},
+		{name: "compat timers", yaml: "user: {sessionDuration: 99999999999}\nuserdata: {maxsessionkeyage: -1}",
+			want: []string{
+				":1: user.sessionDuration: gives the policy netx a value that cannot be: must be between",
+				":2: userdata.maxsessionkeyage: gives the policy flowtraq"}},
 		{
 			name: "compat word misspelt",
 			yaml: "user: {sesionDuration: 30}",
@@ -460,7 +463,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func TestMissingFile(t *testing.T) {
+func TestLoad_MissingFile(t *testing.T) {
 	t.Parallel()
 	_, err := config.Load(config.Input{File: "/none/hydrastore.yaml"})
 	if want := "/none/hydrastore.yaml: cannot be read: no such file or directory"; err == nil || err.Error() != want {
@@ -468,7 +471,7 @@ func TestMissingFile(t *testing.T) {
 	}
 }
 
-func TestSecretsAreNotRepeated(t *testing.T) {
+func TestLoad_ErrorsOmitSecrets(t *testing.T) {
 	t.Parallel()
 	const secret = "c2VjcmV0LXNlY3JldA"
 	for _, yaml := range []string{"gossip: {keys: [" + secret + "]}", "gossip: {keys: [{a: " + secret + "}]}",

@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// MaxFileBytes bounds a configuration file.
+// MaxFileBytes is the maximum size of a configuration file.
 const MaxFileBytes = 1 << 20
 
 var (
@@ -49,7 +49,7 @@ func (l *loader) readFile() {
 	}
 }
 
-// readBounded reads a small regular file, with an error that needs no prefix.
+// readBounded reads a regular file of at most limit bytes. Its error reads well after the file name.
 func readBounded(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrPermission) {
@@ -69,11 +69,11 @@ func readBounded(path string, limit int64) ([]byte, error) {
 	return text, nil
 }
 
-// yamlProblem turns "yaml: line 3: …" into a place and a sentence.
+// yamlProblem converts "yaml: line 3: …" to a Problem with a line number.
 func yamlProblem(path string, file []byte, err error) Problem {
 	p := Problem{Source: Source{File: path}}
 	if line := tabbedLine(file); line > 0 {
-		p.Source.Line, p.Text = line, "this line begins with a tab: indent with spaces, YAML takes no tabs there"
+		p.Source.Line, p.Text = line, "this line is indented with a tab: YAML requires spaces"
 		return p
 	}
 	text := strings.TrimPrefix(err.Error(), "yaml: ")
@@ -86,7 +86,7 @@ func yamlProblem(path string, file []byte, err error) Problem {
 	return p
 }
 
-// tabbedLine is the first line with a tab in its indentation, from 1; 0 = there is none.
+// tabbedLine returns the first line (from 1) that is indented with a tab, or 0.
 func tabbedLine(file []byte) int {
 	n := 0
 	for line := range bytes.Lines(file) {
@@ -98,7 +98,7 @@ func tabbedLine(file []byte) int {
 	return 0
 }
 
-// yamlHint says what usually is behind what the parser found.
+// yamlHint returns the usual remedy for a parser error.
 func yamlHint(found string) string {
 	for part, hint := range map[string]string{
 		"mapping values are not allowed": "settings of one section begin in the same column, and a value with a colon and " +

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Flags offers every setting that is no secret as a flag, and --config.
+// Flags defines --config and a flag for every setting that is not a secret.
 type Flags struct {
 	byName map[string]*pflag.Flag // by key or alias
 	file   string
@@ -33,8 +33,8 @@ func AddFlags(set *pflag.FlagSet) *Flags {
 	return f
 }
 
-// AddFileFlag defines --config on set. It refuses an empty name: that is a script's unset variable, and would start a
-// node with defaults in place of the settings that were meant.
+// AddFileFlag defines --config on set. It rejects an empty name, which usually comes from an unset shell variable and
+// would start a node with default settings.
 func AddFileFlag(set *pflag.FlagSet, file *string, help string) {
 	set.VarP((*fileName)(file), "config", "c", help)
 }
@@ -54,7 +54,7 @@ func (f *fileName) Set(name string) error {
 	return nil
 }
 
-// Input gathers what was given. lookup reads one variable of the environment.
+// Input collects the given flags and the environment. lookup reads one environment variable.
 func (f *Flags) Input(environ []string, lookup func(string) string) Input {
 	in := Input{File: f.file, Environ: environ, Flags: map[string]string{}}
 	if in.File == "" {

@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 )
 
-// FuzzLoad: whatever a file holds, Load answers with a complete configuration or with problems that name a place.
+// FuzzLoad checks that Load returns either a complete configuration or problems with a location, for any file.
 func FuzzLoad(f *testing.F) {
 	for _, seed := range []string{
 		"", "api: {listen: ':1'}", "- a", "api: &a {<<: *a}", "a: &a [*a]", "policies: {default: {idle_timeout_s: .nan}}",

@@ -31,7 +31,7 @@ func Load(in Input) (Config, error) {
 	l := newLoader(in)
 	for _, step := range []func(){l.read, l.parse, l.validate} {
 		if step(); len(l.problems) > 0 { // the next step would report follow-up errors
-			return Config{}, l.problems.ordered()
+			return Config{}, l.problems.sorted()
 		}
 	}
 	return l.config, nil
@@ -213,7 +213,7 @@ const noSuchSetting = "there is no such setting"
 func unknownText(name string, candidates []string) string {
 	near := Nearest(name, candidates)
 	if at := slices.IndexFunc(candidates, func(c string) bool { return strings.HasSuffix(c, "."+name) }); at >= 0 {
-		near = candidates[at] // its section is missing
+		near = candidates[at] // the section prefix is missing
 	}
 	if near == "" {
 		return noSuchSetting
@@ -221,7 +221,7 @@ func unknownText(name string, candidates []string) string {
 	return noSuchSetting + "; did you mean " + near + "?"
 }
 
-// otherVariables are the variables of Hydrastore that are no settings of a node.
+// otherVariables returns the HYDRASTORE_ variables that are not node settings.
 func otherVariables() []string {
 	return []string{
 		EnvPrefix + "CONFIG", EnvPrefix + "ADMIN_PASSWORD", EnvPrefix + "ADMIN_PASSWORD_FILE", EnvPrefix + "ADDRESS",
@@ -230,8 +230,8 @@ func otherVariables() []string {
 	}
 }
 
-// isOtherVariable tells variables that are meant for other parts: commands, tests, and what Kubernetes sets in every
-// pod for services whose names begin with "hydrastore".
+// isOtherVariable reports whether a variable is meant for client commands or tests, or is one that Kubernetes sets in
+// every pod for services named hydrastore*.
 func isOtherVariable(name string) bool {
 	return slices.Contains(otherVariables(), name) || strings.HasPrefix(name, EnvPrefix+"E2E") ||
 		serviceLink.MatchString(name)

@@ -43,7 +43,7 @@ func parseIssuer(raw any) (i backchannel.Issuer, _ error) {
 		return i, valueError{"issuer and client_id are needed here,", raw}
 	}
 	fields := map[string]binding{
-		"issuer": text().into(&i.URL), "client_id": text().into(&i.ClientID), "realm": text().into(&i.People),
+		"issuer": text().into(&i.URL), "client_id": text().into(&i.ClientID), "realm": text().into(&i.Realm),
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if err := setField(fields, name, values[name]); err != nil {

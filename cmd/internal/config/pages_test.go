@@ -10,11 +10,11 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 )
 
-// TestPagesAreChecked: what is wrong with the pages is told with the setting, before anybody asks for one.
-func TestPagesAreChecked(t *testing.T) {
+// Errors in the pages are reported at load time, with the setting's name.
+func TestLoad_ValidatesPages(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "login.html"), []byte("<p>\n{{.Nobody}}"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "login.html"), []byte("<p>\n{{.Missing}}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct{ settings, want string }{
@@ -31,8 +31,8 @@ func TestPagesAreChecked(t *testing.T) {
 	for settings, want := range map[string]bool{
 		`{}`:                  false,
 		`{cookie: {name: s}}`: true,
-		`{cookie: {name: s}, pages: {prefix: ""}}`:      false,
-		`{cookie: {name: s}, pages: {prefix: /people}}`: true,
+		`{cookie: {name: s}, pages: {prefix: ""}}`:       false,
+		`{cookie: {name: s}, pages: {prefix: /account}}`: true,
 	} {
 		c, err := load(t, "api: "+settings, nil, nil)
 		if err != nil || c.API.ShowsPages() != want {
@@ -41,8 +41,8 @@ func TestPagesAreChecked(t *testing.T) {
 	}
 }
 
-// TestDevTrustsProxiesOfThisMachine: so a proxy in front of dev needs no settings, and tells whose browser asks.
-func TestDevTrustsProxiesOfThisMachine(t *testing.T) {
+// A proxy in front of dev can pass on client addresses without any settings.
+func TestLoad_DevTrustsLoopbackProxies(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		in   config.Input
@@ -62,8 +62,8 @@ func TestDevTrustsProxiesOfThisMachine(t *testing.T) {
 	}
 }
 
-// TestConsoleIsOffByDefault: whoever reaches the API's port could open its log-in page. In dev that is this machine.
-func TestConsoleIsOffByDefault(t *testing.T) {
+// The console would expose its login page to every client of the API port. In dev, that is only this machine.
+func TestLoad_ConsoleOffByDefault(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		in   config.Input

@@ -7,21 +7,21 @@ import (
 	"strings"
 )
 
-// Problem is one thing that is wrong, with the place where a person can mend it.
+// Problem is one configuration error and its location.
 type Problem struct {
 	Source Source
-	Key    string // the setting; "" when the whole source is unreadable
-	Text   string // a sentence without secrets
+	Key    string // the setting; "" if the whole source is unreadable
+	Text   string // the message; never contains a secret
 }
 
-// Source is where a value was written.
+// Source is the location of a value.
 type Source struct {
 	File string // path as given, with Line; "" = not from a file
 	Line int    // from 1; 0 = unknown
 	Name string // "HYDRASTORE_API_LISTEN" or "--api-listen"; "" = neither
 }
 
-// String is the place as compilers write it.
+// String returns "file:line", or the name of the variable or flag.
 func (s Source) String() string {
 	switch {
 	case s.File != "" && s.Line > 0:
@@ -32,16 +32,16 @@ func (s Source) String() string {
 	return s.Name
 }
 
-// String is "place: key: sentence".
+// String returns "source: key: message".
 func (p Problem) String() string {
 	parts := []string{p.Source.String(), p.Key, p.Text}
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ": ")
 }
 
-// Problems is the error of Load: everything that is wrong, not only the first.
+// Problems is the error that Load returns. It lists all errors, not only the first.
 type Problems []Problem
 
-// Error has one problem a line.
+// Error returns one problem per line.
 func (p Problems) Error() string {
 	lines := make([]string, len(p))
 	for i, one := range p {
@@ -50,8 +50,8 @@ func (p Problems) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// ordered sorts by place, so that the list reads like the file.
-func (p Problems) ordered() Problems {
+// sorted sorts the problems by source and line.
+func (p Problems) sorted() Problems {
 	slices.SortStableFunc(p, func(a, b Problem) int {
 		return cmp.Or(
 			cmp.Compare(b.Source.File, a.Source.File),

@@ -12,7 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// servicesJSON is the block of FairCom's own services.json, as its documents show it.
+// servicesJSON is the block from FairCom's services.json, as its documentation shows it.
 const servicesJSON = `
 "jsonActionApiDefaults":
   {
@@ -25,7 +25,7 @@ const servicesJSON = `
   }
 `
 
-func TestFairComsOwnBlockIsTaken(t *testing.T) {
+func TestLoad_FairComBlock(t *testing.T) {
 	t.Parallel()
 	c, err := load(t, servicesJSON, nil, nil)
 	if err != nil {
@@ -41,8 +41,8 @@ func TestFairComsOwnBlockIsTaken(t *testing.T) {
 	}
 }
 
-// TestProtocolsAreOffUnlessAsked: a server speaks no more than it was told to; dev speaks what nobody has turned off.
-func TestProtocolsAreOffUnlessAsked(t *testing.T) {
+// A server enables only the configured protocols. dev enables all that are not disabled.
+func TestLoad_ProtocolsOffByDefault(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "off.yaml")
 	if err := os.WriteFile(path, []byte("protocols: {faircom: false, livejournal: false, netx: false}"),
@@ -54,7 +54,7 @@ func TestProtocolsAreOffUnlessAsked(t *testing.T) {
 		want bool
 	}{
 		"server": {config.Input{}, false},
-		"server, asked": {config.Input{Environ: []string{"HYDRASTORE_PROTOCOLS_FAIRCOM=true",
+		"server, enabled": {config.Input{Environ: []string{"HYDRASTORE_PROTOCOLS_FAIRCOM=true",
 			"HYDRASTORE_PROTOCOLS_LIVEJOURNAL=true", "HYDRASTORE_PROTOCOLS_NETX=true"}}, true},
 		"dev":             {config.Input{Dev: true}, true},
 		"dev, turned off": {config.Input{Dev: true, File: path}, false},
@@ -82,8 +82,8 @@ func TestProtocolsAreOffUnlessAsked(t *testing.T) {
 	}
 }
 
-// TestRedisProtocol: it is off unless asked for, on in dev, and says what stands against it.
-func TestRedisProtocol(t *testing.T) {
+// The Redis protocol is off by default and on in dev, and conflicting settings are reported.
+func TestLoad_RedisProtocol(t *testing.T) {
 	t.Parallel()
 	type flags = map[string]string
 	for name, test := range map[string]struct {
@@ -91,7 +91,7 @@ func TestRedisProtocol(t *testing.T) {
 		want string // the address, or a part of the error
 	}{
 		"server":          {config.Input{}, ""},
-		"server, asked":   {config.Input{Flags: flags{"protocols.redis.listen": ":8703"}}, ":8703"},
+		"server, enabled": {config.Input{Flags: flags{"protocols.redis.listen": ":8703"}}, ":8703"},
 		"dev":             {config.Input{Dev: true}, "127.0.0.1:8703"},
 		"dev, turned off": {config.Input{Dev: true, Flags: flags{"protocols.redis.listen": ""}}, ""},
 		"dev, where each node serves its own sessions": {
@@ -117,7 +117,7 @@ func TestRedisProtocol(t *testing.T) {
 	}
 }
 
-func TestApplicationValue(t *testing.T) {
+func TestLoad_ApplicationValueLimit(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]int{
 		"": 4 << 20, "1MiB": 1 << 20, " 1 KiB ": 1 << 10, "4097KiB": 0, "0KiB": 0, "65536": 0, "64KB": 0, "-1KiB": 0,

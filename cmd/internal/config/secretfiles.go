@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// readableByAll is the permission of those who are neither the file's owner nor in its group.
+// readableByAll is the read permission for other users.
 const readableByAll fs.FileMode = 0o004
 
-// secretFiles warns of files with secrets that every user of this machine can read: the configuration itself, and what
-// settings name.
-func (l *loader) secretFiles() {
+// warnOfReadableSecrets warns of world-readable files with secrets: the configuration itself and the files that it
+// names.
+func (l *loader) warnOfReadableSecrets() {
 	open := map[string]bool{}
 	warn := func(source Source, key, file string) {
 		info, err := os.Stat(file)

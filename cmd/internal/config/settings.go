@@ -54,7 +54,7 @@ func (l *loader) encryptionSettings() []Setting {
 	keys, sealing := &l.config.Cluster.EncryptionKeys, &l.config.Sealing
 	parseKeys := func(items []string) (err error) { *keys, err = encryption.Parse(items...); return err }
 	readKeys := func(path string) (err error) { *keys, err = encryption.ReadFile(path); return err }
-	passphrases := listOf(func(s string) (string, error) { return s, session.ValidateSafePassword(s) })
+	passphrases := listOf(func(s string) (string, error) { return s, session.ValidatePassphrase(s) })
 	return []Setting{
 		{Key: "encryption.keys", Secret: true, value: list().apply(parseKeys),
 			Help: "Keys that encrypt the log, snapshots, Redis or DynamoDB records, and backups: each is 32 random bytes " +
@@ -63,7 +63,7 @@ func (l *loader) encryptionSettings() []Setting {
 			Help: "File with the encryption keys, instead of `encryption.keys`; `hydrastore encryption init` generates it. " +
 				"It must be outside the data directory."},
 		{Key: "encryption.passphrase", Alias: "tokenizer.safe_password", Secret: true,
-			value: text().check(session.ValidateSafePassword).into(&sealing.Password),
+			value: text().check(session.ValidatePassphrase).into(&sealing.Password),
 			Help: "Passphrase from which the key for sealed attributes is derived: at least 12 bytes, the same on all nodes. " +
 				"It is not stored: if it is lost, sealed values cannot be recovered. Default: none, which disables sealing."},
 		{Key: "encryption.previous_passphrases", Alias: "tokenizer.safe_password_previous", Secret: true,
@@ -119,7 +119,7 @@ func (l *loader) apiSettings() []Setting {
 			value: text().check(optional(pages.ValidatePrefix)).into(&a.Pages.Prefix),
 			Help: "URL prefix of the `login`, `logout` and `devices` pages, which require `api.cookie.name`. Empty: " +
 				"disabled. See [protect a site](protect-a-site.md)."},
-		{Key: "api.pages.dir", value: text().into(&a.Pages.Folder),
+		{Key: "api.pages.dir", value: text().into(&a.Pages.Dir),
 			Help: "Directory with custom pages. Each file overrides the file of the same name in `api/pages/templates`; " +
 				"`style.css` is enough to change colours and fonts."},
 		{Key: "api.console", Default: "false", DevDefault: "true", value: boolean().into(&a.Console),
@@ -202,7 +202,7 @@ func (l *loader) limitSettings() []Setting {
 			Help: "Maximum size of one session attribute, in KiB; 33 bytes less if it is sealed. Tokens of identity " +
 				"providers often exceed 4 KiB."},
 		{Key: "limits.attributes_kib", Default: "16",
-			value: kib(session.DefaultAttributesBytes, session.MaxAttributesBytes, &c.Attributes.AllBytes),
+			value: kib(session.DefaultAttributesBytes, session.MaxAttributesBytes, &c.Attributes.TotalBytes),
 			Help: "Maximum total size of a session's attributes, and of a user's preferences, in KiB. Every node keeps all " +
 				"sessions in memory. Must be the same on all nodes."},
 		{Key: "limits.application_value", Default: "4MiB",
@@ -294,7 +294,7 @@ func checkCookieName(name string) error {
 // checkDir accepts a directory, or a path that does not exist yet.
 func checkDir(path string) error {
 	if info, err := os.Stat(path); err == nil && !info.IsDir() {
-		return fmt.Errorf("%s is not a folder", path)
+		return fmt.Errorf("%s is not a directory", path)
 	}
 	return nil
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestWordsOfOthersGiveFirstValues: each block of another system's words makes the policy of its preset, with what is
-// given changed.
-func TestWordsOfOthersGiveFirstValues(t *testing.T) {
+// Each block of another system's settings creates the policy of its preset, with the given overrides.
+func TestLoad_CompatBlocksCreatePolicies(t *testing.T) {
 	t.Parallel()
 	c, err := load(t, `
 tokenizer: {timeout: 7}
@@ -54,9 +53,8 @@ policies:
 	}
 }
 
-// TestAWordLeftOutKeepsThePreset: what a block does not say stays as the preset has it, and keys that are not issued
-// need no policy.
-func TestAWordLeftOutKeepsThePreset(t *testing.T) {
+// Settings that a block omits keep the preset's values, and disabled keys need no policy.
+func TestLoad_CompatBlocksKeepPresetDefaults(t *testing.T) {
 	t.Parallel()
 	c, err := load(t, "user: {sessionNoTickle: false}\nuserdata: {maxsessionkeyage: 0}\npolicies: {default: {}}", nil, nil)
 	if err != nil {
@@ -68,7 +66,7 @@ func TestAWordLeftOutKeepsThePreset(t *testing.T) {
 	}
 }
 
-func TestLaterSourcesWin(t *testing.T) {
+func TestLoad_SourcePrecedence(t *testing.T) {
 	t.Parallel()
 	file := "cluster: {heartbeat_timeout: 1s, dead_after: 1h, name: file}"
 	environ := []string{"HYDRASTORE_CLUSTER_HEARTBEAT_TIMEOUT=2s", "HYDRASTORE_CLUSTER_NAME=env", "HOME=/root"}
@@ -86,7 +84,7 @@ func TestLaterSourcesWin(t *testing.T) {
 	}
 }
 
-func TestPoliciesFromTheEnvironment(t *testing.T) {
+func TestLoad_PoliciesFromEnvironment(t *testing.T) {
 	t.Parallel()
 	c, err := load(t, "", []string{`HYDRASTORE_POLICIES={"default":{"idle_timeout_s":2,"touch_window_s":0}}`}, nil)
 	if err != nil {
@@ -97,7 +95,7 @@ func TestPoliciesFromTheEnvironment(t *testing.T) {
 	}
 }
 
-func TestEnvironmentOfOthersIsLeftAlone(t *testing.T) {
+func TestLoad_IgnoresUnrelatedVariables(t *testing.T) {
 	t.Parallel()
 	environ := []string{
 		"HYDRASTORE_SERVICE_HOST=10.0.0.1", "HYDRASTORE_SERVICE_PORT_API=8700", "HYDRASTORE_PORT=tcp://10.0.0.1:8700",
@@ -109,7 +107,7 @@ func TestEnvironmentOfOthersIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestEverySettingHasAFlagAndAVariable(t *testing.T) {
+func TestSettings_HaveFlagAndVariable(t *testing.T) {
 	t.Parallel()
 	set := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags := config.AddFlags(set)

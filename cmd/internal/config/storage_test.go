@@ -17,7 +17,7 @@ func write(t *testing.T, name, text string) string {
 	return path
 }
 
-func TestRedisDefaults(t *testing.T) {
+func TestStorage_RedisDefaults(t *testing.T) {
 	t.Parallel()
 	c, err := load(t, "storage: {type: redis}", nil, nil)
 	if err != nil {
@@ -36,7 +36,7 @@ func TestRedisDefaults(t *testing.T) {
 	}
 }
 
-func TestRedisSettings(t *testing.T) {
+func TestStorage_RedisSettings(t *testing.T) {
 	t.Parallel()
 	password := write(t, "password", "a secret\n")
 	c, err := load(t, `
@@ -88,7 +88,7 @@ storage:
 	}
 }
 
-func TestDynamoDBSettings(t *testing.T) {
+func TestStorage_DynamoDBSettings(t *testing.T) {
 	t.Parallel()
 	c, err := load(
 		t,
@@ -114,8 +114,8 @@ func TestDynamoDBSettings(t *testing.T) {
 	}
 }
 
-// Over a log in a store everything holds that holds in a cluster.
-func TestStoresHaveWhatAClusterHas(t *testing.T) {
+// An external storage backend supports the same settings as a Raft cluster.
+func TestStorage_SupportsAllFeatures(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"redis", "dynamodb"} {
 		_, err := load(t, "storage: {type: "+kind+`}
@@ -129,8 +129,8 @@ policies: {web: {max_sessions: 5, max_sessions_per_address: 2, attributes: local
 	}
 }
 
-// TestStoresThatCannotWork are told by the setting that is to be mended, without secrets.
-func TestStoresThatCannotWork(t *testing.T) {
+// Each error names the setting to fix and contains no secret.
+func TestStorage_Errors(t *testing.T) {
 	t.Parallel()
 	empty := write(t, "empty", "\n")
 	for _, c := range []struct{ name, yaml, want string }{
@@ -139,7 +139,7 @@ func TestStoresThatCannotWork(t *testing.T) {
 			"storage.table: has no effect while storage.type is redis"},
 		{"Redis's words for DynamoDB", "storage: {type: dynamodb, connect_timeout: 2s}",
 			"storage.connect_timeout: has no effect while storage.type is dynamodb"},
-		{"calls of nobody", "storage: {type: local, call_timeout: 2s}",
+		{"call timeout without a remote backend", "storage: {type: local, call_timeout: 2s}",
 			"storage.call_timeout: has no effect while storage.type is local"},
 		{"audit of a leader without one", "storage: {type: redis}\naudit: {file: x, nodes: leader}",
 			"audit.nodes: no server leads while"},
@@ -199,7 +199,7 @@ func TestStoresThatCannotWork(t *testing.T) {
 				t.Errorf("got %v, want in it: %s", err, c.want)
 			}
 			if err != nil && strings.Contains(err.Error(), "hidden-word") {
-				t.Errorf("the error tells a secret: %v", err)
+				t.Errorf("the error reveals a secret: %v", err)
 			}
 		})
 	}

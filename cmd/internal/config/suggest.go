@@ -1,6 +1,6 @@
 package config
 
-// Nearest returns the candidate with the fewest edits to word, "" when none is near enough to be what was meant.
+// Nearest returns the candidate with the smallest edit distance to word, or "" if none is close.
 func Nearest(word string, candidates []string) string {
 	best, bestDistance := "", max(2, len(word)/3)+1
 	for _, c := range candidates {
@@ -11,7 +11,7 @@ func Nearest(word string, candidates []string) string {
 	return best
 }
 
-// editDistance is Levenshtein's, over bytes: keys are ASCII.
+// editDistance returns the Levenshtein distance in bytes. Keys are ASCII.
 func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

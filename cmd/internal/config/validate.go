@@ -33,7 +33,7 @@ func (l *loader) validate() {
 	l.validateStorage()
 	l.addCompatPolicies()
 	l.addImpliedPolicies()
-	l.secretFiles()
+	l.warnOfReadableSecrets()
 }
 
 func (l *loader) validateNodeName() {
@@ -45,7 +45,7 @@ func (l *loader) validateNodeName() {
 		}
 		name, err := hostname()
 		if err != nil {
-			l.problem("node.name", "the host's name cannot be found (%v): set it", err)
+			l.problem("node.name", "cannot determine the host name (%v): set it", err)
 			return
 		}
 		c.Name, _, _ = strings.Cut(name, ".")
@@ -108,7 +108,7 @@ func (l *loader) defaultAdvertise(section, listen string) string {
 	peerHost, _, err := net.SplitHostPort(l.config.Cluster.PeerAdvertise)
 	if err != nil {
 		l.problem(section+".advertise",
-			"%s.listen is %s, all addresses of this machine: say under which host:port others reach it", section, listen)
+			"%s.listen is the wildcard address %s: set the host:port at which others reach this node", section, listen)
 		return ""
 	}
 	return net.JoinHostPort(peerHost, port)
@@ -175,17 +175,17 @@ func (l *loader) validateLimits() {
 func (l *loader) validateAPI() {
 	a := &l.config.API
 	if a.ProxyProtocol && len(a.TrustedProxies) == 0 {
-		l.problem("api.proxy_protocol", "true needs api.trusted_proxies: headers of nobody else are taken")
+		l.problem("api.proxy_protocol", "requires api.trusted_proxies: PROXY headers are accepted only from them")
 	}
 	switch {
-	case a.Pages.Folder == "":
+	case a.Pages.Dir == "":
 	case !a.ShowsPages():
 		l.problem("api.pages.dir", "there are no pages: they need api.cookie.name and api.pages.prefix")
 	default:
-		l.report("api.pages.dir", pages.CheckFolder(a.Pages.Folder))
+		l.report("api.pages.dir", pages.CheckDir(a.Pages.Dir))
 	}
 	if l.isSet("webhook.url") && !l.isSet("webhook.secret_file") {
-		l.problem("webhook.secret_file", "is needed with webhook.url: by it the receiver knows that events are genuine")
+		l.problem("webhook.secret_file", "is required with webhook.url: the receiver uses it to authenticate events")
 	}
 }
 
@@ -200,8 +200,8 @@ func (l *loader) validateProtocols() {
 	}
 	if l.config.SessionsAtNode && p.RedisListen != "" {
 		if l.isGiven("protocols.redis.listen") {
-			l.problem("protocols.redis.listen", "the Redis protocol needs sessions that all nodes serve: a library asks "+
-				"another node in each request. Remove %s: false, or this setting", l.given["storage.shared_sessions"].name)
+			l.problem("protocols.redis.listen", "the Redis protocol needs sessions that all nodes serve, because a client may "+
+				"use another node for each request. Remove %s: false, or this setting", l.given["storage.shared_sessions"].name)
 		}
 		p.RedisListen = "" // the default of dev does not apply
 	}

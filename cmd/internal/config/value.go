@@ -314,7 +314,7 @@ func mapping(raw any) (map[string]any, bool) {
 	return m, ok
 }
 
-// describe shows a value of the wrong kind, briefly.
+// describe briefly formats a value for an error message.
 func describe(value any) string {
 	switch v := value.(type) {
 	case string:

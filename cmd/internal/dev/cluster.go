@@ -17,45 +17,45 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// cluster is the running nodes.
+// cluster is the set of running nodes.
 type cluster struct {
-	places  []place
+	layouts []nodeLayout
 	servers []*server.Server
-	failed  chan error // has room for every node's one failure
-	// policies are those that the demo user may log in under: all that the settings name, so that every protocol takes it.
-	policies []string
-	seals    bool // the nodes have a safe password
-	// ownSessions: only the node that made a session serves it (storage.shared_sessions: false).
-	ownSessions bool
-	redis       bool   // the nodes speak the Redis protocol
-	audit       string // the first node's audit trail
+	failed  chan error // buffered for one failure per node
+	// policies are the demo user's policies: all configured ones, so that every protocol accepts the user.
+	policies      []string
+	hasPassphrase bool // attributes can be sealed
+	// localSessions: only the node that made a session serves it (storage.shared_sessions: false).
+	localSessions bool
+	redis         bool   // the nodes serve the Redis protocol
+	audit         string // the first node's audit log
 }
 
-// place is where one node listens and keeps its data.
-type place struct {
+// nodeLayout holds a node's addresses and data directory.
+type nodeLayout struct {
 	name              string
 	api, peer, gossip string // host:port
-	redis             string // likewise, of the Redis protocol
+	redis             string // host:port of the Redis protocol
 	dir               string
 }
 
-func (p place) url() string { return "http://" + p.api }
+func (p nodeLayout) url() string { return "http://" + p.api }
 
-// start starts all nodes, or none. With free ports it tries again when another program was faster.
+// start starts all nodes, or none. With free ports, it retries if another program takes one first.
 func start(ctx context.Context, o Options, dir string) (*cluster, error) {
 	const attempts = 5
 	for i := 1; ; i++ {
-		places, err := findPlaces(ctx, o.PortBase, dir)
+		layouts, err := layoutNodes(ctx, o.PortBase, dir)
 		if err != nil {
 			return nil, err
 		}
 		c := &cluster{
-			places:      places,
-			failed:      make(chan error, nodes),
-			policies:    demoPolicies(o.Base.Policies),
-			seals:       o.Base.Sealing.Password != "",
-			ownSessions: o.Base.SessionsAtNode,
-			redis:       o.Base.Protocols.RedisListen != "",
+			layouts:       layouts,
+			failed:        make(chan error, nodes),
+			policies:      demoPolicies(o.Base.Policies),
+			hasPassphrase: o.Base.Sealing.Password != "",
+			localSessions: o.Base.SessionsAtNode,
+			redis:         o.Base.Protocols.RedisListen != "",
 		}
 		err = c.start(ctx, o)
 		if err == nil {
@@ -71,7 +71,7 @@ func start(ctx context.Context, o Options, dir string) (*cluster, error) {
 func portHint(base int, err error) error {
 	if base != 0 && errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf(
-			"%w\nAnother dev cluster? Use other ports with --port-base 9700, or free ones with --port-base 0",
+			"%w\nIs another dev cluster running? Use --port-base 9700 for other ports, or --port-base 0 for free ones",
 			err,
 		)
 	}
@@ -80,20 +80,20 @@ func portHint(base int, err error) error {
 
 func (c *cluster) start(ctx context.Context, o Options) error {
 	c.audit = c.settings(o.Base, 0).Audit.File
-	for i := range c.places {
+	for i := range c.layouts {
 		s, err := server.Start(ctx, server.Options{
 			Config: c.settings(o.Base, i), AdminPassword: o.AdminPassword, Version: o.Version, Logger: o.Logger,
-			Fatal: func(err error) { c.failed <- fmt.Errorf("%s cannot go on: %w", c.places[i].name, err) },
+			Fatal: func(err error) { c.failed <- fmt.Errorf("%s failed: %w", c.layouts[i].name, err) },
 		})
 		if err != nil {
-			return fmt.Errorf("start %s: %w", c.places[i].name, err)
+			return fmt.Errorf("start %s: %w", c.layouts[i].name, err)
 		}
 		c.servers = append(c.servers, s)
 	}
 	return nil
 }
 
-// demoPolicies are the policies that the demo user may log in under, the default first, as many as a user can have.
+// demoPolicies returns the demo user's policies, the default first, up to the per-user limit.
 func demoPolicies(policies []session.Policy) []string {
 	names := []string{session.DefaultPolicyName}
 	for _, p := range policies {
@@ -104,9 +104,9 @@ func demoPolicies(policies []session.Policy) []string {
 	return names
 }
 
-// settings are those of the user with the places of this node.
+// settings returns the user's configuration with the addresses and directory of node i.
 func (c *cluster) settings(base config.Config, i int) config.Config {
-	p := c.places[i]
+	p := c.layouts[i]
 	base.Cluster.Name, base.Cluster.Dir, base.LocalPath = p.name, p.dir, ""
 	base.API.Listen, base.Cluster.APIAddress = p.api, p.api
 	base.Socket = filepath.Join(p.dir, "operator.sock")
@@ -117,8 +117,8 @@ func (c *cluster) settings(base config.Config, i int) config.Config {
 		base.MemoryBytes = base.Memory() / nodes
 	}
 	base.API.TLSCertFile, base.API.TLSKeyFile = "", ""
-	base.API.ProxyProtocol = false // this program asks the nodes directly
-	base.API.DrainDelay = 0        // no load balancer looks
+	base.API.ProxyProtocol = false // this program connects directly
+	base.API.DrainDelay = 0        // there is no load balancer
 	base.Cluster.PeerListen, base.Cluster.PeerAdvertise, base.Cluster.TLS = p.peer, p.peer, nil
 	base.Cluster.GossipListen, base.Cluster.GossipAdvertise = p.gossip, p.gossip
 	switch {
@@ -131,15 +131,15 @@ func (c *cluster) settings(base config.Config, i int) config.Config {
 	}
 	base.Cluster.BootstrapExpect = nodes
 	base.Cluster.Join = nil
-	for _, other := range c.places {
+	for _, other := range c.layouts {
 		base.Cluster.Join = append(base.Cluster.Join, other.peer)
 	}
 	return base
 }
 
-// waitReady answers when every node serves linearizable requests, with the leader's name.
+// waitReady blocks until every node serves linearizable requests, and returns the leader's name.
 func (c *cluster) waitReady(ctx context.Context) (leader string, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, readyPatience, errors.New("the nodes did not become ready in time"))
+	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, errors.New("the nodes did not become ready in time"))
 	defer cancel()
 	every := time.NewTicker(20 * time.Millisecond)
 	defer every.Stop()
@@ -161,13 +161,13 @@ func (c *cluster) waitReady(ctx context.Context) (leader string, err error) {
 func (c *cluster) notReady() error {
 	for i, s := range c.servers {
 		if err := s.Ready(); err != nil {
-			return fmt.Errorf("%s: %w", c.places[i].name, err)
+			return fmt.Errorf("%s: %w", c.layouts[i].name, err)
 		}
 	}
 	return nil
 }
 
-// leader asks the first node's operator socket.
+// leader queries the first node's operator socket for the leader's name.
 func (c *cluster) leader(ctx context.Context) (string, error) {
 	status, err := c.operator().do(ctx, "GET", "/v1/cluster", "", nil)
 	if err != nil {
@@ -178,19 +178,19 @@ func (c *cluster) leader(ctx context.Context) (string, error) {
 			return member.Name, nil
 		}
 	}
-	return "not known", nil
+	return "unknown", nil
 }
 
-// stop stops all nodes at once: there is nobody to hand leadership to.
+// stop stops all nodes concurrently, because no node remains to take over leadership.
 func (c *cluster) stop() error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	errs := make([]error, len(c.servers))
 	var wait sync.WaitGroup
 	for i, s := range c.servers {
 		wait.Go(func() {
 			if err := s.Shutdown(ctx); err != nil {
-				errs[i] = fmt.Errorf("stop %s: %w", c.places[i].name, err)
+				errs[i] = fmt.Errorf("stop %s: %w", c.layouts[i].name, err)
 			}
 		})
 	}
@@ -198,46 +198,46 @@ func (c *cluster) stop() error {
 	return errors.Join(errs...)
 }
 
-// findPlaces lays the nodes out: base, base+10, base+20 for the APIs, peers one above, gossip two, the Redis
-// protocol three.
-func findPlaces(ctx context.Context, base int, dir string) ([]place, error) {
+// layoutNodes assigns ports: base, base+10 and base+20 for the APIs, +1 for peers, +2 for gossip and +3 for the Redis
+// protocol.
+func layoutNodes(ctx context.Context, base int, dir string) ([]nodeLayout, error) {
 	const each = 4
-	places := make([]place, nodes)
-	var free []int // all at once: so none is taken twice
+	layouts := make([]nodeLayout, nodes)
+	var free []int // allocated together, so none repeats
 	if base == 0 {
 		var err error
 		if free, err = freePorts(ctx, each*nodes); err != nil {
 			return nil, err
 		}
 	}
-	for i := range places {
+	for i := range layouts {
 		ports := []int{base + 10*i, base + 10*i + 1, base + 10*i + 2, base + 10*i + 3}
 		if base == 0 {
 			ports = free[each*i : each*(i+1)]
 		}
 		name := "node" + strconv.Itoa(i+1)
-		places[i] = place{
+		layouts[i] = nodeLayout{
 			name:   name,
-			api:    local(ports[0]),
-			peer:   local(ports[1]),
-			gossip: local(ports[2]),
-			redis:  local(ports[3]),
+			api:    loopback(ports[0]),
+			peer:   loopback(ports[1]),
+			gossip: loopback(ports[2]),
+			redis:  loopback(ports[3]),
 			dir:    filepath.Join(dir, name),
 		}
 	}
-	return places, nil
+	return layouts, nil
 }
 
-func local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// Free ports come from below the range from which kernels take ports for outgoing connections: a node listens for
-// gossip only once its cluster is ready, and some connection might have the port by then.
+// Free ports are chosen below the kernel's ephemeral range: a node listens for gossip only once its cluster is ready,
+// and an outgoing connection could take the port in the meantime.
 const (
 	firstFreePort = 12_000
 	lastFreePort  = 31_999
 )
 
-// freePorts finds ports that are free for TCP and UDP. They may be taken before they are used: start then tries again.
+// freePorts finds ports that are free for TCP and UDP. If one is taken before it is used, start retries.
 func freePorts(ctx context.Context, n int) ([]int, error) {
 	var settings net.ListenConfig
 	var open []interface{ Close() error }
@@ -249,14 +249,14 @@ func freePorts(ctx context.Context, n int) ([]int, error) {
 	var ports []int
 	for tries := 0; len(ports) < n; tries++ {
 		port := firstFreePort + rand.IntN(lastFreePort-firstFreePort+1)
-		l, err := settings.Listen(ctx, "tcp", local(port))
+		l, err := settings.Listen(ctx, "tcp", loopback(port))
 		if err != nil && tries < 1000 {
 			continue
 		} else if err != nil {
 			return nil, fmt.Errorf("find a free port: %w", err)
 		}
 		open = append(open, l)
-		u, err := settings.ListenPacket(ctx, "udp", local(port))
+		u, err := settings.ListenPacket(ctx, "udp", loopback(port))
 		if err != nil && tries < 1000 {
 			continue
 		} else if err != nil {

@@ -20,19 +20,19 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// nodes is how many there are: the smallest cluster that survives the loss of one.
+// nodes is the cluster size: the smallest that tolerates one failure.
 const nodes = 3
 
 // DefaultPortBase puts the nodes' APIs on 8700, 8710 and 8720.
 const DefaultPortBase = 8700
 
-// Bounds of waiting.
+// Timeouts.
 const (
-	readyPatience = 60 * time.Second // for the cluster to be ready; a busy machine takes seconds
-	stopPatience  = 10 * time.Second
+	readyTimeout = 60 * time.Second // a busy machine takes several seconds
+	stopTimeout  = 10 * time.Second
 )
 
-// The demo user. Its password is no secret: the cluster listens on 127.0.0.1 only and has nothing to keep.
+// The demo user's password is not secret: the cluster listens only on 127.0.0.1 and holds no real data.
 const (
 	demoUser     = "demo"
 	demoPassword = "demo-password"
@@ -40,19 +40,19 @@ const (
 	demoApp      = "shop"
 )
 
-// Options of Run.
+// Options configure Run.
 type Options struct {
-	Base          config.Config // policies and limits; its addresses and folders are not used
-	PortBase      int           // first port; 0 = free ones
-	Data          string        // folder to keep; "" = a temporary one that is removed
-	AdminPassword string        // "" = one is made and printed
-	Once          bool          // end after the checks
+	Base          config.Config // policies and limits; addresses and directories are ignored
+	PortBase      int           // first port; 0 = free ports
+	Data          string        // data directory; "" = temporary, removed on exit
+	AdminPassword string        // "" = generate and print one
+	Once          bool          // exit after the checks
 	Version       string
 	Out           io.Writer
 	Logger        *slog.Logger
 }
 
-// Validate tells what cannot work, in the words of the command's flags.
+// Validate reports invalid options, using the command's flag names.
 func (o Options) Validate() error {
 	if o.PortBase < 0 || o.PortBase > 65535-10*nodes {
 		return fmt.Errorf("--port-base is %d, must be 0 (free ports) or 1 to %d", o.PortBase, 65535-10*nodes)
@@ -60,13 +60,13 @@ func (o Options) Validate() error {
 	return nil
 }
 
-// Run starts the cluster, shows what it does, and stays until ctx ends, or with Once until the checks are done. Its
-// error is that of a failed start, of failed checks, or of a node that could not go on.
+// Run starts the cluster, runs the checks and blocks until ctx is done, or returns after the checks if Once is set. It
+// returns an error if startup, a check or a node fails.
 func Run(ctx context.Context, o Options) (err error) {
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	dir, remove, err := dataFolder(o.Data)
+	dir, remove, err := dataDir(o.Data)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func Run(ctx context.Context, o Options) (err error) {
 			return err
 		}
 	}
-	out := &screen{w: o.Out}
+	out := &printer{w: o.Out}
 	begin := time.Now()
 	c, err := start(ctx, o, dir)
 	if err != nil {
@@ -103,29 +103,29 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := c.makeUsers(ctx, o.AdminPassword); err != nil {
-		return fmt.Errorf("make the users: %w", err)
+	if err := c.ensureUsers(ctx, o.AdminPassword); err != nil {
+		return fmt.Errorf("create users: %w", err)
 	}
-	out.ready(leader, time.Since(begin)) // a script that waits for this line logs the demo user in next
+	out.ready(leader, time.Since(begin)) // after this line, scripts can log in as the demo user
 	if o.Base.API.Console {
-		out.console(c.places[0].url() + console.Path)
+		out.console(c.layouts[0].url() + console.Path)
 	}
 	out.users(o.AdminPassword, printed)
 	checked := c.check(ctx, out)
 	if o.Once || ctx.Err() != nil {
-		return out.verdict(checked)
+		return out.summary(checked)
 	}
 	if c.redis {
-		address, err := c.makeApplication(ctx)
+		address, err := c.ensureApplication(ctx)
 		if err != nil {
-			return fmt.Errorf("make the application: %w", err)
+			return fmt.Errorf("create application: %w", err)
 		}
 		out.application(address)
 	}
 	if o.Base.API.ShowsPages() {
-		out.pages(c.places[0].url() + pages.DevicesPath(o.Base.API.Pages.Prefix))
+		out.pages(c.layouts[0].url() + pages.DevicesPath(o.Base.API.Pages.Prefix))
 	}
-	out.repeat(c, o.Data, dir)
+	out.curlExamples(c, o.Data, dir)
 	select {
 	case <-ctx.Done():
 		out.line("stopping")
@@ -145,17 +145,17 @@ func encryptionKeys(dir string) (encryption.Keyring, error) {
 	return keys, err
 }
 
-// dataFolder makes the folder; remove does nothing for one that the user named.
-func dataFolder(named string) (dir string, remove func(), err error) {
+// dataDir creates the data directory. remove does nothing if the user named it.
+func dataDir(named string) (dir string, remove func(), err error) {
 	if named != "" {
 		if err := os.MkdirAll(named, 0o700); err != nil {
-			return "", nil, fmt.Errorf("make the data folder (--data): %w", err)
+			return "", nil, fmt.Errorf("create data directory (--data): %w", err)
 		}
 		return named, func() {}, nil
 	}
 	dir, err = os.MkdirTemp("", "hydrastore-dev-")
 	if err != nil {
-		return "", nil, fmt.Errorf("make a temporary data folder: %w", err)
+		return "", nil, fmt.Errorf("create temporary data directory: %w", err)
 	}
 	return dir, func() { os.RemoveAll(dir) }, nil
 }

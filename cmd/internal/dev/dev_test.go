@@ -25,17 +25,17 @@ func options(t *testing.T, out io.Writer) dev.Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unhurried(&base)
+	relaxTimeouts(&base)
 	return dev.Options{Base: base, Out: out, Version: "test", Logger: slog.New(slog.DiscardHandler), Once: true}
 }
 
-// unhurried is for a busy machine, and for CI's race detector: nothing here judges time.
-func unhurried(c *config.Config) {
+// relaxTimeouts allows for a busy machine and the race detector. These tests do not measure time.
+func relaxTimeouts(c *config.Config) {
 	c.Cluster.ElectionTimeout = time.Duration(testutil.Count(1, 2)) * time.Second
 	c.RequestTimeout = 20 * time.Second
 }
 
-// shortDir is a folder for Unix sockets, whose paths must be short.
+// shortDir returns a directory with a path short enough for Unix sockets.
 func shortDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "hs")
@@ -46,7 +46,7 @@ func shortDir(t *testing.T) string {
 	return dir
 }
 
-func TestOnce(t *testing.T) {
+func TestRun_Once(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	o := options(t, &out)
@@ -54,14 +54,14 @@ func TestOnce(t *testing.T) {
 	if err := dev.Run(t.Context(), o); err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
-	for _, node := range []string{"node1", "node2", "node3"} { // each has a file of its own
+	for _, node := range []string{"node1", "node2", "node3"} { // one file per node
 		if text, err := os.ReadFile(o.Base.Audit.File + "." + node); err != nil ||
 			!strings.Contains(string(text), `"event":"login"`) {
-			t.Errorf("the audit trail of %s: %v; got %s", node, err, text)
+			t.Errorf("audit log of %s: %v; got %s", node, err, text)
 		}
 	}
 	for _, want := range []string{"node3", "the leader is node", "user admin", "log in at node1", "check at node3",
-		"refused, as it should be", "all checks passed"} {
+		"rejected, as expected", "all checks passed"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("got:\n%s\nwant in it: %s", out.String(), want)
 		}
@@ -71,9 +71,8 @@ func TestOnce(t *testing.T) {
 	}
 }
 
-// TestOwnSessions: where each node serves its own sessions, the checks are that one node knows the key and the others
-// do not.
-func TestOwnSessions(t *testing.T) {
+// With node-local sessions, the checks expect only one node to accept the key.
+func TestRun_NodeLocalSessions(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "own.yaml")
 	if err := os.WriteFile(file, []byte("storage: {shared_sessions: false}\n"), 0o600); err != nil {
@@ -83,29 +82,30 @@ func TestOwnSessions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unhurried(&base)
+	relaxTimeouts(&base)
 	var out strings.Builder
 	o := options(t, &out)
 	o.Base = base
 	if err := dev.Run(t.Context(), o); err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
-	for _, want := range []string{"check at node1", "check at node2      401  unknown here: each node serves its own " +
-		"sessions", "check at node3      401", "all checks passed"} {
+	for _, want := range []string{
+		"check at node1", "check at node2      401  unknown here: sessions are node-local", "check at node3      401",
+		"all checks passed",
+	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("got:\n%s\nwant in it: %s", out.String(), want)
 		}
 	}
 }
 
-// TestKeptDataAndStay starts in one folder twice, the second time with another password, and stops the second one as
-// Ctrl-C does.
-func TestKeptDataAndStay(t *testing.T) {
+// Starts twice in one directory, the second time with another password, and stops as on Ctrl-C.
+func TestRun_ReusesDataDir(t *testing.T) {
 	t.Parallel()
 	dir := shortDir(t)
 	o := options(t, io.Discard)
 	o.Data, o.AdminPassword = dir, "first-password"
-	o.Base.Protocols.RedisListen = "127.0.0.1:8703" // each node has a port of its own
+	o.Base.Protocols.RedisListen = "127.0.0.1:8703" // each node gets its own port
 	if err := dev.Run(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestKeptDataAndStay(t *testing.T) {
 		t.Fatalf("the data are gone: %v", err)
 	}
 	ctx, interrupt := context.WithCancel(t.Context())
-	seen := &watch{until: "Ctrl-C", then: interrupt}
+	seen := &outputWatcher{until: "Ctrl-C", then: interrupt}
 	o.Out, o.Once, o.AdminPassword = seen, false, "second-password"
 	if err := dev.Run(ctx, o); err != nil {
 		t.Fatalf("%v\n%s", err, seen.text())
@@ -121,13 +121,13 @@ func TestKeptDataAndStay(t *testing.T) {
 	if !strings.Contains(seen.text(), "REDIS_URL=redis://shop:hs_") {
 		t.Errorf("got:\n%s\nwant the address of an application in it", seen.text())
 	}
-	trail := filepath.Join(dir, "node1", "audit.log")
-	if text, err := os.ReadFile(trail); err != nil || !strings.Contains(string(text), `"cause":"logout"`) {
-		t.Errorf("the audit trail of node1: %v; got %s", err, text)
+	auditLog := filepath.Join(dir, "node1", "audit.log")
+	if text, err := os.ReadFile(auditLog); err != nil || !strings.Contains(string(text), `"cause":"logout"`) {
+		t.Errorf("audit log of node1: %v; got %s", err, text)
 	}
 	for _, want := range []string{
 		"curl -s", "as in HYDRASTORE_ADMIN_PASSWORD", dir + ", which stays", "stopping", "hydrastore audit --of-user demo " +
-			trail,
+			auditLog,
 	} {
 		if !strings.Contains(seen.text(), want) {
 			t.Errorf("got:\n%s\nwant in it: %s", seen.text(), want)
@@ -138,16 +138,16 @@ func TestKeptDataAndStay(t *testing.T) {
 	}
 }
 
-// TestReadyIsSaidLast: whoever waits for the word "ready" can log the demo user in, at every node.
-func TestReadyIsSaidLast(t *testing.T) {
+// Once "ready" is printed, the demo user can log in on every node.
+func TestRun_PrintsReadyLast(t *testing.T) {
 	t.Parallel()
 	nodes := regexp.MustCompile(`http://127\.0\.0\.1:[0-9]+`)
-	var seen *watch
-	asked := 0
-	seen = &watch{until: "ready after", then: func() {
+	var seen *outputWatcher
+	checked := 0
+	seen = &outputWatcher{until: "ready after", then: func() {
 		for _, url := range nodes.FindAllString(seen.seen.String(), -1) {
-			asked++
-			answer, err := http.Post(
+			checked++
+			resp, err := http.Post(
 				url+"/v1/sessions",
 				"application/json",
 				strings.NewReader(`{"user":"demo","password":"demo-password"}`),
@@ -156,29 +156,29 @@ func TestReadyIsSaidLast(t *testing.T) {
 				t.Error(err)
 				continue
 			}
-			answer.Body.Close()
-			if answer.StatusCode != http.StatusCreated {
-				t.Errorf("log in at %s: got %d, want %d", url, answer.StatusCode, http.StatusCreated)
+			resp.Body.Close()
+			if resp.StatusCode != http.StatusCreated {
+				t.Errorf("log in at %s: got %d, want %d", url, resp.StatusCode, http.StatusCreated)
 			}
 		}
 	}}
 	if err := dev.Run(t.Context(), options(t, seen)); err != nil {
 		t.Fatalf("%v\n%s", err, seen.text())
 	}
-	if asked != 3 {
-		t.Errorf("asked %d nodes, want 3:\n%s", asked, seen.text())
+	if checked != 3 {
+		t.Errorf("checked %d nodes, want 3:\n%s", checked, seen.text())
 	}
 }
 
-// watch is an output that calls then when a text has come by.
-type watch struct {
+// outputWatcher is a writer that calls then once it has seen the text until.
+type outputWatcher struct {
 	mu    sync.Mutex
 	seen  strings.Builder
 	until string
 	then  func()
 }
 
-func (w *watch) Write(p []byte) (int, error) {
+func (w *outputWatcher) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seen.Write(p)
@@ -188,13 +188,13 @@ func (w *watch) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (w *watch) text() string {
+func (w *outputWatcher) text() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.seen.String()
 }
 
-func TestBusyPortIsExplained(t *testing.T) {
+func TestRun_PortInUse(t *testing.T) {
 	t.Parallel()
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -215,17 +215,17 @@ func TestBusyPortIsExplained(t *testing.T) {
 	}
 }
 
-func TestInterruptedStartStops(t *testing.T) {
+func TestRun_InterruptedStart(t *testing.T) {
 	t.Parallel()
 	ctx, interrupt := context.WithCancel(t.Context())
-	seen := &watch{until: "Three nodes", then: interrupt}
+	seen := &outputWatcher{until: "Three nodes", then: interrupt}
 	err := dev.Run(ctx, options(t, seen))
 	if err == nil || !strings.Contains(err.Error(), "canceled") {
 		t.Errorf("got %v, want that it was interrupted", err)
 	}
 }
 
-func TestFolderThatCannotBe(t *testing.T) {
+func TestRun_InvalidDataDir(t *testing.T) {
 	t.Parallel()
 	o := options(t, io.Discard)
 	o.Data = filepath.Join(os.DevNull, "x")

@@ -1,4 +1,3 @@
-// Package dev runs three real nodes in one process, to look at and to try things with: real Raft, gossip and HTTP on
-// ports of 127.0.0.1, a data folder for each. It shows on them what Hydrastore is for, and every step with the curl
-// line that does the same.
+// Package dev runs a three-node development cluster in one process, with real Raft, gossip and HTTP on 127.0.0.1 and a
+// data directory per node. It demonstrates login, check and logout, and prints the equivalent curl commands.
 package dev

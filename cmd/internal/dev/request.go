@@ -11,19 +11,19 @@ import (
 	"time"
 )
 
-// caller asks one node over plain HTTP, exactly as the curl lines do that are shown.
-type caller struct {
+// apiClient sends plain HTTP requests to one node, like the printed curl commands.
+type apiClient struct {
 	base   string
 	client *http.Client
 }
 
 const (
-	requestTimeout = 30 * time.Second
-	maxAnswerBytes = 1 << 20
+	requestTimeout   = 30 * time.Second
+	maxResponseBytes = 1 << 20
 )
 
-// answer holds of an API's answer what the demonstration looks at.
-type answer struct {
+// apiResponse holds the response fields that the demonstration uses.
+type apiResponse struct {
 	status int
 
 	Key       string    `json:"key"`
@@ -40,38 +40,38 @@ type answer struct {
 	} `json:"members"`
 }
 
-// at calls the public API of node i.
-func (c *cluster) at(i int) caller {
-	return caller{base: c.places[i].url(), client: http.DefaultClient}
+// at returns a client for the public API of node i.
+func (c *cluster) at(i int) apiClient {
+	return apiClient{base: c.layouts[i].url(), client: http.DefaultClient}
 }
 
-// operator calls the first node over its own Unix socket, as an admin.
-func (c *cluster) operator() caller {
-	socket := c.settingsSocket(0)
+// operator returns a client for the first node's operator socket.
+func (c *cluster) operator() apiClient {
+	socket := c.socketPath(0)
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	}
-	return caller{
+	return apiClient{
 		base:   "http://operator",
 		client: &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}},
 	}
 }
 
-// do asks and reads. An answer with an error status is no error here: the caller knows which it wants.
-func (c caller) do(ctx context.Context, method, path, key string, body any) (answer, error) {
+// do sends a request and decodes the response. An error status is not an error: the caller checks it.
+func (c apiClient) do(ctx context.Context, method, path, key string, body any) (apiResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var content io.Reader
 	if body != nil {
 		text, err := json.Marshal(body)
 		if err != nil {
-			return answer{}, fmt.Errorf("write the request: %w", err)
+			return apiResponse{}, fmt.Errorf("encode request: %w", err)
 		}
 		content = bytes.NewReader(text)
 	}
 	request, err := http.NewRequestWithContext(ctx, method, c.base+path, content)
 	if err != nil {
-		return answer{}, fmt.Errorf("make the request: %w", err)
+		return apiResponse{}, fmt.Errorf("create request: %w", err)
 	}
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
@@ -81,25 +81,25 @@ func (c caller) do(ctx context.Context, method, path, key string, body any) (ans
 	}
 	response, err := c.client.Do(request)
 	if err != nil {
-		return answer{}, err
+		return apiResponse{}, err
 	}
 	defer response.Body.Close()
-	a := answer{status: response.StatusCode}
-	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
+	a := apiResponse{status: response.StatusCode}
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
 	if err != nil {
-		return answer{}, fmt.Errorf("read the answer of %s %s: %w", method, path, err)
+		return apiResponse{}, fmt.Errorf("read response to %s %s: %w", method, path, err)
 	}
 	if len(text) == 0 {
 		return a, nil
 	}
 	if err := json.Unmarshal(text, &a); err != nil {
-		return answer{}, fmt.Errorf("read the answer of %s %s (status %d): %w", method, path, a.status, err)
+		return apiResponse{}, fmt.Errorf("decode response to %s %s (status %d): %w", method, path, a.status, err)
 	}
 	return a, nil
 }
 
-// must is do for a request whose answer can only be one of the wanted statuses.
-func (c caller) must(ctx context.Context, method, path, key string, body any, wanted ...int) (answer, error) {
+// must is like do, but returns an error unless the status is one of wanted.
+func (c apiClient) must(ctx context.Context, method, path, key string, body any, wanted ...int) (apiResponse, error) {
 	a, err := c.do(ctx, method, path, key, body)
 	if err != nil {
 		return a, err
@@ -109,5 +109,5 @@ func (c caller) must(ctx context.Context, method, path, key string, body any, wa
 			return a, nil
 		}
 	}
-	return a, fmt.Errorf("%s %s answered %d: %s", method, path, a.status, a.Detail)
+	return a, fmt.Errorf("%s %s returned %d: %s", method, path, a.status, a.Detail)
 }

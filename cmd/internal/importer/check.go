@@ -19,8 +19,8 @@ import (
 // Report describes an existing Redis. It contains no value, user id or key name.
 type Report struct {
 	Keys, Sampled int              // in the given databases; the counts below are of the sample
-	Profile       *profile.Profile // that was given, or fits most keys; nil = none
-	OtherProfiles []string         // that fit other keys
+	Profile       *profile.Profile // the given or best-matching profile; nil = none
+	OtherProfiles []string         // profiles that match other keys
 
 	Sessions, WithUser, Unreadable int
 	TooLarge, OtherTypes           int // keys that an import would omit
@@ -28,10 +28,10 @@ type Report struct {
 	Largest     []KeySize // at most three, descending
 	MemoryBytes int64     // an estimate of the quota that all keys need
 
-	// Unsupported has the calls, since the server's start and by any client, of commands that Hydrastore lacks. It is nil
-	// if a server does not report its statistics.
+	// Unsupported counts the calls of commands that Hydrastore lacks, by any client since the server started. It is nil if
+	// a server does not report its statistics.
 	Unsupported    map[string]int64
-	OtherDatabases []string // that have keys and were not given, as "HOST:PORT/N"
+	OtherDatabases []string // non-empty databases that were not given, as "HOST:PORT/N"
 }
 
 // KeySize is the size of one value.
@@ -49,7 +49,7 @@ func Check(ctx context.Context, from []*goredis.Options, o profile.Options, maxK
 	if err != nil {
 		return report, err
 	}
-	if _, err := sample(ctx, from, maxKeys, func(b *brought, v keyspace.Value) {
+	if _, err := sample(ctx, from, maxKeys, func(b *item, v keyspace.Value) {
 		if p := classifier.Detect(b.name, profile.Stored(v)); p != nil {
 			votes[p.Name]++
 		}
@@ -64,9 +64,9 @@ func Check(ctx context.Context, from []*goredis.Options, o profile.Options, maxK
 	if classifier, err = profile.New(o); err != nil {
 		return report, err
 	}
-	omitted, err := sample(ctx, from, maxKeys, func(b *brought, v keyspace.Value) { report.add(classifier, b, v) })
-	report.Profile, report.TooLarge, report.OtherTypes = classifier.Profile(), omitted.TooLarge, omitted.OtherKinds
-	report.Sampled += omitted.TooLarge + omitted.OtherKinds
+	omitted, err := sample(ctx, from, maxKeys, func(b *item, v keyspace.Value) { report.add(classifier, b, v) })
+	report.Profile, report.TooLarge, report.OtherTypes = classifier.Profile(), omitted.TooLarge, omitted.OtherTypes
+	report.Sampled += omitted.TooLarge + omitted.OtherTypes
 	for i := 0; i < len(from) && err == nil; i++ {
 		err = report.addServer(ctx, from, i)
 	}
@@ -75,7 +75,7 @@ func Check(ctx context.Context, from []*goredis.Options, o profile.Options, maxK
 }
 
 func sample(
-	ctx context.Context, from []*goredis.Options, maxKeys int, visit func(*brought, keyspace.Value),
+	ctx context.Context, from []*goredis.Options, maxKeys int, visit func(*item, keyspace.Value),
 ) (Summary, error) {
 	var r run
 	for _, o := range from {
@@ -88,9 +88,9 @@ func sample(
 	return r.summary, nil
 }
 
-func (r *run) sampleDatabase(ctx context.Context, maxKeys int, visit func(*brought, keyspace.Value)) error {
+func (r *run) sampleDatabase(ctx context.Context, maxKeys int, visit func(*item, keyspace.Value)) error {
 	for cursor, more := uint64(0), true; more; more = cursor != 0 && maxKeys > 0 {
-		names, next, err := r.from.Scan(ctx, cursor, "", int64(min(maxKeys, batchNames))).Result()
+		names, next, err := r.from.Scan(ctx, cursor, "", int64(min(maxKeys, batchSize))).Result()
 		if err != nil {
 			return err
 		}
@@ -110,14 +110,14 @@ func (r *run) sampleDatabase(ctx context.Context, maxKeys int, visit func(*broug
 	return nil
 }
 
-// The bytes that a node accounts beside a value. TestAppCheck_ReportsWithoutSecrets compares the estimate with an
-// import.
+// The memory that a node accounts for in addition to a value. TestAppCheck_ReportsWithoutSecrets compares the estimate
+// with an import.
 const (
 	plainKeyOverhead = 128
 	sessionOverhead  = 512
 )
 
-func (r *Report) add(c *profile.Classifier, b *brought, v keyspace.Value) {
+func (r *Report) add(c *profile.Classifier, b *item, v keyspace.Value) {
 	_, isSession := c.Match(b.name)
 	r.Sampled++
 	r.Largest = append(r.Largest, KeySize{v.Type(), isSession, b.value.size()})

@@ -1,15 +1,15 @@
-// Package importer copies the sessions and other keys of a web application from Redis. It reads Redis and writes to
-// Hydrastore as the application's session library does. The application keeps running meanwhile, and nobody is logged
-// out.
+// Package importer copies the sessions and other keys of a web application from Redis. It writes to Hydrastore as the
+// application's session library does. The application keeps running, and users stay logged in.
 //
-// It can run again as often as needed. Notes on disk say what an earlier run has brought, so the next one can tell who
-// has changed a session since:
+// An import can be repeated. A checkpoint file records what earlier runs imported, so a run can detect which side has
+// changed a session since:
 //
-//  1. The import looks whether the session lives in Hydrastore, and whether its value is still what was brought.
-//  2. It writes the value of Redis in one transaction, which fails if anybody changes the session meanwhile.
-//  3. It notes the session. If it breaks off before that, the next run finds an equal value and notes it then.
+//  1. It checks whether the session exists in Hydrastore and still has the imported value.
+//  2. It writes the Redis value in a transaction that fails on a concurrent change.
+//  3. It records the session in the checkpoint. After a crash before this step, the next run finds an equal value and
+//     records it then.
 //
-// docs/adr/0076-import-from-redis.md says why.
+// See docs/adr/0076-checkpointed-import-from-redis.md for the rationale.
 package importer
 
 import (
@@ -26,78 +26,78 @@ import (
 )
 
 const (
-	workers    = 4   // batches under way at once
-	batchNames = 256 // names in one transaction
-	scanNames  = 1000
+	workers   = 4   // concurrent batches
+	batchSize = 256 // keys per transaction
+	scanCount = 1000
 )
 
-// Options of an import.
+// Options configure an import.
 type Options struct {
-	// From are the addresses of the Redis servers, redis://…/DATABASE; To is the one that the application gets.
+	// From are the source Redis databases. To is the application's Hydrastore URL.
 	From []*goredis.Options
 	To   *goredis.Options
-	// Prefixes select keys by the start of their names; empty = all.
+	// Prefixes select keys by prefix; empty = all.
 	Prefixes []string
-	// Notes is the file that says what was brought. It is made where it is missing.
-	Notes string
-	// Progress is told now and then how far the import is, by one goroutine at a time.
+	// CheckpointFile records the imported keys. It is created if it does not exist.
+	CheckpointFile string
+	// Progress is called with the running totals, never concurrently. It may be nil.
 	Progress func(*Summary)
 }
 
-// Summary counts sessions by what became of them.
+// Summary counts keys by outcome.
 type Summary struct {
-	Brought   int // that Hydrastore did not have
-	Updated   int // brought earlier, and used or changed in Redis since
-	Unchanged int // brought earlier
-	Changed   int // in Hydrastore since: they stay as they are there
-	Ended     int // in Hydrastore since: they are not brought again
-	LoggedOut int // in Redis since an earlier run: they were ended in Hydrastore, too
+	Imported  int // new in Hydrastore
+	Updated   int // touched or changed in Redis since an earlier run
+	Unchanged int // since an earlier run
+	Changed   int // changed in Hydrastore, so not overwritten
+	Ended     int // ended in Hydrastore, so not imported again
+	LoggedOut int // ended in Redis, so deleted from Hydrastore
 
-	OtherNames int // with another prefix
-	OtherKinds int // such as streams
+	Unselected int // no prefix matched
+	OtherTypes int // such as streams
 	Locks      int
-	TooLarge   int            // for any setting of Hydrastore
-	Refused    map[string]int // by Hydrastore, by its reason
+	TooLarge   int            // exceed the largest configurable size
+	Rejected   map[string]int // by Hydrastore, keyed by error message
 }
 
-// Sessions is how many were looked at.
-func (s *Summary) Sessions() int { return s.Brought + s.Updated + s.Unchanged + s.Changed + s.Ended }
+// Sessions returns the number of keys that were compared with the target.
+func (s *Summary) Sessions() int { return s.Imported + s.Updated + s.Unchanged + s.Changed + s.Ended }
 
 type run struct {
-	options Options
-	from    *goredis.Client // the server that is being read
-	to      *goredis.Client
-	notes   *notes
+	options    Options
+	from       *goredis.Client // the current source
+	to         *goredis.Client
+	checkpoint *checkpoint
 
 	mu      sync.Mutex
 	summary Summary
 }
 
-// Run imports everything once. An error leaves what was brought until then.
+// Run performs one import pass. After an error, the keys imported so far remain.
 func Run(ctx context.Context, o Options) (Summary, error) {
-	r := &run{options: o, to: newTarget(o.To), summary: Summary{Refused: map[string]int{}}}
+	r := &run{options: o, to: newTarget(o.To), summary: Summary{Rejected: map[string]int{}}}
 	defer r.to.Close()
 	if err := r.to.Ping(ctx).Err(); err != nil {
-		return r.summary, fmt.Errorf("ask Hydrastore at %s: %w", o.To.Addr, err)
+		return r.summary, fmt.Errorf("connect to Hydrastore at %s: %w", o.To.Addr, err)
 	}
 	var err error
-	if r.notes, err = openNotes(o.Notes, o.To); err != nil {
+	if r.checkpoint, err = openCheckpoint(o.CheckpointFile, o.To); err != nil {
 		return r.summary, err
 	}
-	defer r.notes.close()
+	defer r.checkpoint.close()
 	for _, from := range o.From {
-		if err := r.readServer(ctx, from); err != nil {
+		if err := r.importServer(ctx, from); err != nil {
 			return r.summary, err
 		}
 	}
-	if r.summary.Sessions() > 0 { // a Redis that has none was emptied: nobody has logged out there
-		err = r.endLoggedOut(ctx)
+	if r.summary.Sessions() > 0 { // an empty Redis was flushed; its users did not log out
+		err = r.deleteLoggedOut(ctx)
 	}
 	return r.summary, err
 }
 
-// readServer imports one Redis. Its names go to workers in batches.
-func (r *run) readServer(ctx context.Context, from *goredis.Options) error {
+// importServer imports one Redis database, handing batches of keys to workers.
+func (r *run) importServer(ctx context.Context, from *goredis.Options) error {
 	r.from = newSource(from)
 	defer r.from.Close()
 	ctx, stop := context.WithCancelCause(ctx)
@@ -107,7 +107,7 @@ func (r *run) readServer(ctx context.Context, from *goredis.Options) error {
 	for range workers {
 		working.Go(func() {
 			for names := range batches {
-				if err := r.bring(ctx, names); err != nil {
+				if err := r.importBatch(ctx, names); err != nil {
 					stop(err)
 					return
 				}
@@ -121,7 +121,7 @@ func (r *run) readServer(ctx context.Context, from *goredis.Options) error {
 		return cause
 	}
 	if err != nil {
-		return fmt.Errorf("list what Redis at %s has: %w", from.Addr, err)
+		return fmt.Errorf("scan Redis at %s: %w", from.Addr, err)
 	}
 	return nil
 }
@@ -132,11 +132,11 @@ func (r *run) scan(ctx context.Context, batches chan<- []string) error {
 		match = escapePattern(r.options.Prefixes[0]) + "*"
 	}
 	for cursor := uint64(0); ; {
-		names, next, err := r.from.Scan(ctx, cursor, match, scanNames).Result()
+		names, next, err := r.from.Scan(ctx, cursor, match, scanCount).Result()
 		if err != nil {
 			return err
 		}
-		for batch := range slices.Chunk(r.choose(names), batchNames) {
+		for batch := range slices.Chunk(r.filterKeys(names), batchSize) {
 			select {
 			case batches <- batch:
 			case <-ctx.Done():
@@ -149,13 +149,13 @@ func (r *run) scan(ctx context.Context, batches chan<- []string) error {
 	}
 }
 
-// escapePattern makes a text match itself only.
+// escapePattern escapes glob characters in text.
 func escapePattern(text string) string {
 	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(text)
 }
 
-// choose returns the names to import.
-func (r *run) choose(names []string) []string {
+// filterKeys returns the keys to import.
+func (r *run) filterKeys(names []string) []string {
 	chosen := names[:0]
 	locks, others := 0, 0
 	for _, name := range names {
@@ -168,7 +168,7 @@ func (r *run) choose(names []string) []string {
 			others++
 		}
 	}
-	r.count(func(s *Summary) { s.Locks += locks; s.OtherNames += others })
+	r.count(func(s *Summary) { s.Locks += locks; s.Unselected += others })
 	return chosen
 }
 
@@ -193,30 +193,31 @@ func (r *run) count(change func(*Summary)) {
 	}
 }
 
-// bring reads a batch from Redis and writes what is new to Hydrastore.
-func (r *run) bring(ctx context.Context, names []string) error {
+// importBatch reads a batch from Redis and writes new and changed keys to Hydrastore.
+func (r *run) importBatch(ctx context.Context, names []string) error {
 	found, err := r.read(ctx, names)
 	if err != nil {
 		return fmt.Errorf("read sessions from Redis: %w", err)
 	}
-	var asked []*brought
+	var pending []*item
 	unchanged, changed, ended := 0, 0, 0
 	for i := range found {
 		b := &found[i]
-		b.note, b.known = r.notes.find(b.name)
+		b.previous, b.hasPrevious = r.checkpoint.find(b.name)
 		switch {
-		case b.known && b.note.fate == hasEnded:
+		case b.hasPrevious && b.previous.state == endedInTarget:
 			ended++
-		case b.known && b.note.fate == hasChanged:
+		case b.hasPrevious && b.previous.state == changedInTarget:
 			changed++
-		case b.known && b.note.value.digest == b.value.digest && sameEnd(b.note.value.end, b.value.end):
+		case b.hasPrevious && b.previous.value.digest == b.value.digest && sameExpiry(b.previous.value.expiry,
+			b.value.expiry):
 			unchanged++
 		default:
-			asked = append(asked, b)
+			pending = append(pending, b)
 		}
 	}
 	r.count(func(s *Summary) { s.Unchanged += unchanged; s.Changed += changed; s.Ended += ended })
-	for part := range chunkBySize(asked) {
+	for part := range chunkBySize(pending) {
 		if err := r.save(ctx, part); err != nil {
 			return fmt.Errorf("write sessions to Hydrastore: %w", err)
 		}
@@ -226,8 +227,8 @@ func (r *run) bring(ctx context.Context, names []string) error {
 
 const transactionBytes = 256 << 10 // of values, unless a single one is larger
 
-func chunkBySize(all []*brought) func(yield func([]*brought) bool) {
-	return func(yield func([]*brought) bool) {
+func chunkBySize(all []*item) func(yield func([]*item) bool) {
+	return func(yield func([]*item) bool) {
 		for len(all) > 0 {
 			n, bytes := 0, 0
 			for n < len(all) {
@@ -244,13 +245,13 @@ func chunkBySize(all []*brought) func(yield func([]*brought) bool) {
 	}
 }
 
-func sameEnd(a, b time.Time) bool {
-	const slack = 2 * time.Second // two clocks, and notes have whole seconds
+func sameExpiry(a, b time.Time) bool {
+	const slack = 2 * time.Second // two clocks, and the checkpoint stores whole seconds
 	return a.IsZero() == b.IsZero() && a.Sub(b).Abs() <= slack
 }
 
-// tooLarge is more than any setting lets a session have.
-const tooLarge = session.MaxApplicationValueBytes
+// maxValueBytes is the largest value that any configuration allows.
+const maxValueBytes = session.MaxApplicationValueBytes
 
-// maxElements bounds the collections that are read: one command reads each, and blocks the Redis that is still in use.
+// maxElements bounds the size of imported collections: each is read with one command, which blocks the live Redis.
 const maxElements = 100_000

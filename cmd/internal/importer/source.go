@@ -10,33 +10,33 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// newSource makes a client of the old Redis.
+// newSource returns a client for the source Redis.
 func newSource(o *goredis.Options) *goredis.Client {
 	from := *o
-	from.DisableIdentity, from.MaintNotificationsConfig = true, quiet()
+	from.DisableIdentity, from.MaintNotificationsConfig = true, noMaintNotifications()
 	return goredis.NewClient(&from)
 }
 
-// quiet keeps the client from asking for notices that only one vendor's servers have.
-func quiet() *maintnotifications.Config {
+// noMaintNotifications disables maintenance notifications, which only one vendor's servers support.
+func noMaintNotifications() *maintnotifications.Config {
 	return &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 }
 
-// brought is a session on its way.
-type brought struct {
-	name  string
-	value value
-	note  note // of an earlier run
-	known bool // there is one
-	gone  bool // Redis does not have it any more
-	fate  fate
+// item is a key being imported.
+type item struct {
+	name        string
+	value       value
+	previous    checkpointEntry // from an earlier run
+	hasPrevious bool
+	deleted     bool // no longer in Redis
+	state       syncState
 
-	refusal  error
-	refusals int
+	rejection  error
+	rejections int
 }
 
 // read returns the keys that exist and fit into one transaction. It counts the others.
-func (r *run) read(ctx context.Context, names []string) (found []brought, err error) {
+func (r *run) read(ctx context.Context, names []string) (found []item, err error) {
 	types, lengths := make([]*goredis.StatusCmd, len(names)), make([]*goredis.Cmd, len(names))
 	reads, p := make([]func() (value, error), len(names)), r.from.Pipeline()
 	others, large := 0, 0
@@ -49,7 +49,7 @@ func (r *run) read(ctx context.Context, names []string) (found []brought, err er
 	for i, name := range names {
 		lengths[i] = queueLength(ctx, p, parseType(types[i].Val()), name)
 	}
-	if _, err := p.Exec(ctx); broken(err) {
+	if _, err := p.Exec(ctx); isTransportError(err) {
 		return nil, err
 	}
 	for i, name := range names {
@@ -57,7 +57,7 @@ func (r *run) read(ctx context.Context, names []string) (found []brought, err er
 		switch t := parseType(types[i].Val()); {
 		case t == otherType:
 			others++
-		case length > tooLarge || t != keyspace.TypeString && length > maxElements || len(name) > longestName:
+		case length > maxValueBytes || t != keyspace.TypeString && length > maxElements || len(name) > maxKeyBytes:
 			large++
 		default:
 			reads[i] = queueRead(ctx, p, max(t, keyspace.TypeString), name)
@@ -65,7 +65,7 @@ func (r *run) read(ctx context.Context, names []string) (found []brought, err er
 		}
 		r.keep(name)
 	}
-	if _, err := p.Exec(ctx); broken(err) {
+	if _, err := p.Exec(ctx); isTransportError(err) {
 		return nil, err
 	}
 	for i, read := range reads {
@@ -77,26 +77,26 @@ func (r *run) read(ctx context.Context, names []string) (found []brought, err er
 			return nil, err
 		case v.kind == otherType:
 			others++
-		case v.size() > tooLarge:
+		case v.size() > maxValueBytes:
 			large++
 			r.keep(names[i])
 		case v.kind != keyspace.TypeNone:
-			found = append(found, brought{name: names[i], value: v})
+			found = append(found, item{name: names[i], value: v})
 		}
 	}
-	r.count(func(s *Summary) { s.OtherKinds += others; s.TooLarge += large })
+	r.count(func(s *Summary) { s.OtherTypes += others; s.TooLarge += large })
 	return found, nil
 }
 
 // keep prevents the copy of an omitted key from being deleted as if Redis had lost it.
 func (r *run) keep(name string) {
-	if r.notes != nil {
-		r.notes.find(name)
+	if r.checkpoint != nil {
+		r.checkpoint.find(name)
 	}
 }
 
-// broken reports whether a pipeline was not answered. Answers that are errors belong to their commands.
-func broken(err error) bool {
-	var answer goredis.Error
-	return err != nil && !errors.As(err, &answer)
+// isTransportError reports whether a pipeline got no response. Error replies belong to their commands.
+func isTransportError(err error) bool {
+	var reply goredis.Error
+	return err != nil && !errors.As(err, &reply)
 }

@@ -15,104 +15,104 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// fate is what becomes of a session that Redis has.
-type fate uint8
+// syncState is the state of a source key in Hydrastore.
+type syncState uint8
 
 const (
-	follows    fate = iota // Hydrastore has what Redis has
-	hasChanged             // in Hydrastore since: what Redis has is old
-	hasEnded               // likewise
+	inSync          syncState = iota // Hydrastore has the Redis value
+	changedInTarget                  // the Redis value is stale
+	endedInTarget                    // must not be imported again
 )
 
 // action is what a transaction does to a session.
 type action uint8
 
 const (
-	nothingToDo action = iota
-	create
-	update
-	end
+	actionNone action = iota
+	actionCreate
+	actionUpdate
+	actionDelete
 )
 
 func newTarget(o *goredis.Options) *goredis.Client {
 	to := *o
-	to.ClientName, to.DisableIdentity, to.MaintNotificationsConfig = redis.ImportName, true, quiet()
+	to.ClientName, to.DisableIdentity, to.MaintNotificationsConfig = redis.ImportName, true, noMaintNotifications()
 	return goredis.NewClient(&to)
 }
 
-// decide compares what Redis has with what lives in Hydrastore. A missing string or hash without a TTL may be a session
-// that the policy has timed out; a missing list, set or sorted set is a drained queue.
-func decide(b *brought, here *value, now time.Time) (action, fate) {
+// decide compares a key in Redis with its state in Hydrastore. A missing string or hash without a TTL may be a session
+// that the policy has expired; a missing list, set or sorted set is a drained queue.
+func decide(b *item, target *value, now time.Time) (action, syncState) {
 	switch {
-	case here.kind == keyspace.TypeNone && b.known && now.Before(b.note.value.end),
-		here.kind == keyspace.TypeNone && b.known && b.note.value.end.IsZero() && b.value.kind > keyspace.TypeHash:
-		return nothingToDo, hasEnded
-	case here.kind == keyspace.TypeNone: // or it has timed out here, while it was used in Redis
-		return create, follows
-	case here.digest != b.value.digest && !(b.known && here.digest == b.note.value.digest):
-		return nothingToDo, hasChanged
-	case here.digest == b.value.digest && !later(b.value.end, here.end):
-		return nothingToDo, follows
+	case target.kind == keyspace.TypeNone && b.hasPrevious && now.Before(b.previous.value.expiry),
+		target.kind == keyspace.TypeNone && b.hasPrevious && b.previous.value.expiry.IsZero() &&
+			b.value.kind > keyspace.TypeHash:
+		return actionNone, endedInTarget
+	case target.kind == keyspace.TypeNone: // new, or expired here while still in use in Redis
+		return actionCreate, inSync
+	case target.digest != b.value.digest && !(b.hasPrevious && target.digest == b.previous.value.digest):
+		return actionNone, changedInTarget
+	case target.digest == b.value.digest && !expiresLater(b.value.expiry, target.expiry):
+		return actionNone, inSync
 	}
-	return update, follows
+	return actionUpdate, inSync
 }
 
-// later reports whether a session would live longer with the end a than with b.
-func later(a, b time.Time) bool {
-	return !sameEnd(a, b) && !b.IsZero() && (a.IsZero() || a.After(b))
+// expiresLater reports whether expiry a is after expiry b. The zero time means never.
+func expiresLater(a, b time.Time) bool {
+	return !sameExpiry(a, b) && !b.IsZero() && (a.IsZero() || a.After(b))
 }
 
-// decideEnd decides about a session that has ended in Redis. Who has used it in Hydrastore since is still logged in.
-func decideEnd(b *brought, here *value) (action, fate) {
+// decideDelete handles a session that has ended in Redis. A user who has used it in Hydrastore since stays logged in.
+func decideDelete(b *item, target *value) (action, syncState) {
 	switch {
-	case here.kind == keyspace.TypeNone:
-		return nothingToDo, hasEnded
-	case here.digest != b.note.value.digest || later(here.end, b.note.value.end):
-		return nothingToDo, hasChanged
+	case target.kind == keyspace.TypeNone:
+		return actionNone, endedInTarget
+	case target.digest != b.previous.value.digest || expiresLater(target.expiry, b.previous.value.expiry):
+		return actionNone, changedInTarget
 	}
-	return end, hasEnded
+	return actionDelete, endedInTarget
 }
 
 const (
-	attempts     = 12 // of one transaction, with pauses between: longer than a new leader needs
-	leastPause   = 50 * time.Millisecond
-	mostPause    = 5 * time.Second
-	errorRepeats = 2 // of a change that was refused alone: its outcome may only have been unknown
+	maxAttempts   = 12 // per transaction; with backoff, outlasts an election
+	minBackoff    = 50 * time.Millisecond
+	maxBackoff    = 5 * time.Second
+	maxRejections = 2 // retries of a single key, whose outcome may only have been unknown
 )
 
-// save brings a batch into Hydrastore and notes what has become of it.
-func (r *run) save(ctx context.Context, all []*brought) error {
-	results, err := r.insist(ctx, all)
+// save writes a batch to Hydrastore and records the outcomes in the checkpoint.
+func (r *run) save(ctx context.Context, all []*item) error {
+	results, err := r.transactWithRetry(ctx, all)
 	if err != nil {
 		return err
 	}
-	var done, refused []*brought
+	var done, rejected []*item
 	var actions []action
 	for i, b := range all {
-		if b.refusal = results[i].err; b.refusal != nil {
-			refused = append(refused, b)
+		if b.rejection = results[i].err; b.rejection != nil {
+			rejected = append(rejected, b)
 			continue
 		}
 		done, actions = append(done, b), append(actions, results[i].action)
 	}
-	if err := r.notes.add(done); err != nil {
+	if err := r.checkpoint.add(done); err != nil {
 		return err
 	}
 	r.count(func(s *Summary) {
 		for i, b := range done {
-			s.add(actions[i], b.fate)
+			s.add(actions[i], b.state)
 		}
 	})
-	return r.saveAlone(ctx, refused)
+	return r.saveIndividually(ctx, rejected)
 }
 
-// insist repeats a transaction until it is done. A transaction fails when somebody changes a session meanwhile, and
-// while the cluster has no leader.
-func (r *run) insist(ctx context.Context, all []*brought) ([]result, error) {
-	pause := leastPause
+// transactWithRetry retries a transaction, which fails on a concurrent change and while the cluster has no leader.
+func (r *run) transactWithRetry(ctx context.Context, all []*item) ([]result, error) {
+	pause := minBackoff
 	for attempt := 1; ; attempt++ {
 		results, err := r.transact(ctx, all)
-		if err == nil || attempt == attempts || isFinal(err) {
+		if err == nil || attempt == maxAttempts || isPermanent(err) {
 			return results, err
 		}
 		select {
@@ -120,26 +120,26 @@ func (r *run) insist(ctx context.Context, all []*brought) ([]result, error) {
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
-		pause = min(2*pause, mostPause)
+		pause = min(2*pause, maxBackoff)
 	}
 }
 
-// saveAlone tries refused sessions again one by one: the refusal may have been that of the whole transaction.
-func (r *run) saveAlone(ctx context.Context, refused []*brought) error {
-	for _, b := range refused {
-		if b.refusals++; b.refusals > errorRepeats {
-			r.count(func(s *Summary) { s.Refused[strings.TrimPrefix(b.refusal.Error(), "ERR ")]++ })
+// saveIndividually retries rejected keys one by one, because the whole transaction may have been rejected.
+func (r *run) saveIndividually(ctx context.Context, rejected []*item) error {
+	for _, b := range rejected {
+		if b.rejections++; b.rejections > maxRejections {
+			r.count(func(s *Summary) { s.Rejected[strings.TrimPrefix(b.rejection.Error(), "ERR ")]++ })
 			continue
 		}
-		if err := r.save(ctx, []*brought{b}); err != nil {
+		if err := r.save(ctx, []*item{b}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// isFinal reports whether it is useless to try again.
-func isFinal(err error) bool {
+// isPermanent reports whether a retry cannot succeed.
+func isPermanent(err error) bool {
 	return errors.Is(err, context.Canceled) || hasCode(err, "NOAUTH", "WRONGPASS", "OOM")
 }
 
@@ -158,18 +158,18 @@ func hasCode(err error, codes ...string) bool {
 
 type result struct {
 	action action
-	err    error // of this session alone
+	err    error // of this key only
 }
 
-// transact does a batch at once, if nobody changes one of its sessions meanwhile.
-func (r *run) transact(ctx context.Context, all []*brought) ([]result, error) {
+// transact applies a batch atomically, unless one of its keys changes concurrently.
+func (r *run) transact(ctx context.Context, all []*item) ([]result, error) {
 	names := make([]string, len(all))
 	for i, b := range all {
 		names[i] = b.name
 	}
 	results := make([]result, len(all))
 	err := r.to.Watch(ctx, func(tx *goredis.Tx) error {
-		here, err := readHere(ctx, tx, all)
+		target, err := readTarget(ctx, tx, all)
 		if err != nil {
 			return err
 		}
@@ -178,12 +178,12 @@ func (r *run) transact(ctx context.Context, all []*brought) ([]result, error) {
 		now := time.Now()
 		_, err = tx.TxPipelined(ctx, func(p goredis.Pipeliner) error {
 			for i, b := range all {
-				if b.gone {
-					results[i].action, b.fate = decideEnd(b, &here[i])
+				if b.deleted {
+					results[i].action, b.state = decideDelete(b, &target[i])
 				} else {
-					results[i].action, b.fate = decide(b, &here[i], now)
+					results[i].action, b.state = decide(b, &target[i], now)
 				}
-				commands[i] = b.queue(ctx, p, results[i].action, &here[i], now)
+				commands[i] = b.queue(ctx, p, results[i].action, &target[i], now)
 				some = some || len(commands[i]) > 0
 			}
 			return nil
@@ -191,15 +191,15 @@ func (r *run) transact(ctx context.Context, all []*brought) ([]result, error) {
 		if !some {
 			return nil
 		}
-		if errors.Is(err, goredis.TxFailedErr) || broken(err) || err != nil && !isRejection(err) {
+		if errors.Is(err, goredis.TxFailedErr) || isTransportError(err) || err != nil && !isRejection(err) {
 			return err
 		}
 		for i, b := range all {
 			for _, c := range commands[i] {
 				results[i].err = cmp.Or(results[i].err, c.Err())
 			}
-			if lives, asked := last(commands[i]).(*goredis.IntCmd); asked && results[i].action == create && lives.Val() == 0 {
-				results[i].action, b.fate = nothingToDo, hasEnded // which Hydrastore knew, and the notes did not
+			if exists, ok := last(commands[i]).(*goredis.IntCmd); ok && results[i].action == actionCreate && exists.Val() == 0 {
+				results[i].action, b.state = actionNone, endedInTarget // Hydrastore has a tombstone that the checkpoint lacked
 			}
 		}
 		return nil
@@ -214,75 +214,75 @@ func last(commands []goredis.Cmder) goredis.Cmder {
 	return commands[len(commands)-1]
 }
 
-// queue adds the commands that do an action. After create the last one asks whether the session lives.
-func (b *brought) queue(
-	ctx context.Context, p goredis.Pipeliner, a action, here *value, now time.Time,
+// queue adds the commands for an action. After a create, the last command checks that the key exists.
+func (b *item) queue(
+	ctx context.Context, p goredis.Pipeliner, a action, target *value, now time.Time,
 ) (commands []goredis.Cmder) {
-	if a == end {
+	if a == actionDelete {
 		return []goredis.Cmder{p.Del(ctx, b.name)}
 	}
-	if a != create && a != update {
+	if a != actionCreate && a != actionUpdate {
 		return nil
 	}
-	ends := b.value.end
-	if a == update && later(here.end, ends) { // it was used here since
-		ends = here.end
+	expiry := b.value.expiry
+	if a == actionUpdate && expiresLater(target.expiry, expiry) { // touched in Hydrastore since
+		expiry = target.expiry
 	}
 	commands = append(commands, p.Del(ctx, b.name), p.Do(ctx, b.value.writeCommand(b.name)...))
-	if !ends.IsZero() {
-		commands = append(commands, p.PExpire(ctx, b.name, max(ends.Sub(now), time.Millisecond)))
+	if !expiry.IsZero() {
+		commands = append(commands, p.PExpire(ctx, b.name, max(expiry.Sub(now), time.Millisecond)))
 	}
-	if a == create {
+	if a == actionCreate {
 		commands = append(commands, p.Exists(ctx, b.name))
 	}
 	return commands
 }
 
-// readHere reads what lives in Hydrastore.
-func readHere(ctx context.Context, tx *goredis.Tx, all []*brought) ([]value, error) {
-	here, reads, p := make([]value, len(all)), make([]func() (value, error), len(all)), tx.Pipeline()
+// readTarget reads the keys' current values from Hydrastore.
+func readTarget(ctx context.Context, tx *goredis.Tx, all []*item) ([]value, error) {
+	target, reads, p := make([]value, len(all)), make([]func() (value, error), len(all)), tx.Pipeline()
 	for i, b := range all {
 		reads[i] = queueRead(ctx, p, b.value.kind, b.name)
 	}
 	_, err := p.Exec(ctx)
-	if broken(err) {
+	if isTransportError(err) {
 		return nil, err
 	}
 	for i, read := range reads {
-		if here[i], err = read(); err != nil {
-			return nil, fmt.Errorf("read what Hydrastore has: %w", err)
+		if target[i], err = read(); err != nil {
+			return nil, fmt.Errorf("read from Hydrastore: %w", err)
 		}
 	}
-	return here, nil
+	return target, nil
 }
 
-func (s *Summary) add(a action, f fate) {
+func (s *Summary) add(a action, f syncState) {
 	switch {
-	case a == create:
-		s.Brought++
-	case a == update:
+	case a == actionCreate:
+		s.Imported++
+	case a == actionUpdate:
 		s.Updated++
-	case a == end:
+	case a == actionDelete:
 		s.LoggedOut++
-	case f == hasEnded:
+	case f == endedInTarget:
 		s.Ended++
-	case f == hasChanged:
+	case f == changedInTarget:
 		s.Changed++
 	default:
 		s.Unchanged++
 	}
 }
 
-// endLoggedOut ends the sessions that were brought by an earlier run and have ended in Redis since.
-func (r *run) endLoggedOut(ctx context.Context) error {
-	gone, err := r.notes.missing(time.Now())
+// deleteLoggedOut deletes previously imported sessions that have since ended in Redis.
+func (r *run) deleteLoggedOut(ctx context.Context) error {
+	gone, err := r.checkpoint.missing(time.Now())
 	if err != nil {
 		return err
 	}
 	for len(gone) > 0 {
-		n := min(len(gone), batchNames)
+		n := min(len(gone), batchSize)
 		if err := r.save(ctx, gone[:n]); err != nil {
-			return fmt.Errorf("end sessions that have ended in Redis: %w", err)
+			return fmt.Errorf("delete sessions that have ended in Redis: %w", err)
 		}
 		gone = gone[n:]
 	}

@@ -18,7 +18,7 @@ import (
 type value struct {
 	kind     keyspace.Type
 	elements []string  // as in keyspace.Value, but hashes and sets are sorted
-	end      time.Time // the zero time = no expiry
+	expiry   time.Time // the zero time = no expiry
 	digest   uint64    // of kind and elements
 }
 
@@ -72,7 +72,7 @@ func queueRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name s
 			return value{}, content.Err()
 		}
 		if v.digest = digestOf(&v); left >= 0 {
-			v.end = time.Now().Add(left)
+			v.expiry = time.Now().Add(left)
 		}
 		return v, nil
 	}

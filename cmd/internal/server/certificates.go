@@ -10,11 +10,11 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 )
 
-// certificateCollector shows when the node's certificates end. Renewed ones are in use as soon as their files are
-// there, so these are read for each scrape.
+// certificateCollector exports the expiry of the node's certificates. Renewed files take effect immediately, so it
+// reads them on every scrape.
 type certificateCollector struct {
-	ends  *prometheus.Desc
-	files map[string][2]string // certificate and key, by listener
+	expiry *prometheus.Desc
+	files  map[string][2]string // certificate and key, by listener
 }
 
 func newCertificateCollector(c config.Config) *certificateCollector {
@@ -23,15 +23,15 @@ func newCertificateCollector(c config.Config) *certificateCollector {
 		files["peer"] = [2]string{peer.Cert, peer.Key}
 	}
 	return &certificateCollector{
-		ends: prometheus.NewDesc("hydrastore_certificate_expiry_timestamp_seconds",
-			"When a certificate of this node ends, in seconds since the Unix epoch; +Inf without one.",
+		expiry: prometheus.NewDesc("hydrastore_certificate_expiry_timestamp_seconds",
+			"Expiry time of a certificate of this node, in seconds since the Unix epoch; +Inf if there is none.",
 			[]string{"listener"}, nil),
 		files: files,
 	}
 }
 
-// endOf reads when a certificate ends. One that cannot be read counts as ended.
-func endOf(cert, key string) float64 {
+// certificateExpiry returns a certificate's expiry in Unix seconds. An unreadable certificate counts as expired.
+func certificateExpiry(cert, key string) float64 {
 	if cert == "" {
 		return math.Inf(1)
 	}
@@ -43,11 +43,11 @@ func endOf(cert, key string) float64 {
 }
 
 // Describe implements prometheus.Collector.
-func (c *certificateCollector) Describe(out chan<- *prometheus.Desc) { out <- c.ends }
+func (c *certificateCollector) Describe(out chan<- *prometheus.Desc) { out <- c.expiry }
 
 // Collect implements prometheus.Collector.
 func (c *certificateCollector) Collect(out chan<- prometheus.Metric) {
 	for listener, f := range c.files {
-		out <- prometheus.MustNewConstMetric(c.ends, prometheus.GaugeValue, endOf(f[0], f[1]), listener)
+		out <- prometheus.MustNewConstMetric(c.expiry, prometheus.GaugeValue, certificateExpiry(f[0], f[1]), listener)
 	}
 }

@@ -24,7 +24,7 @@ var update = flag.Bool("update", false, "write the generated parts of docs/confi
 
 const configurationPage = "../../../docs/configuration.md"
 
-// TestConfigurationPage: what the page says of settings, defaults and limits is what the code does.
+// TestConfigurationPage checks the documented settings, defaults and limits against the code.
 func TestConfigurationPage(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(configurationPage)
@@ -48,7 +48,7 @@ func TestConfigurationPage(t *testing.T) {
 	}
 }
 
-// replacePart puts content between the comments that begin and end the part.
+// replacePart replaces the text between the marker comments of a generated section.
 func replacePart(t *testing.T, page, name, content string) string {
 	t.Helper()
 	_, after, found := strings.Cut(page, "<!-- "+name+":")
@@ -71,8 +71,8 @@ func firstDifference(got, want string) string {
 	return "the page is too short"
 }
 
-// TestThrottleDefaults: the table of settings says what a node does by itself.
-func TestThrottleDefaults(t *testing.T) {
+// The defaults in the settings table match the node's.
+func TestThrottle_DocumentedDefaults(t *testing.T) {
 	t.Parallel()
 	d := auth.DefaultThrottle()
 	want := map[string]string{
@@ -84,7 +84,7 @@ func TestThrottleDefaults(t *testing.T) {
 	}
 	for _, s := range config.Settings() {
 		if w, ours := want[s.Key]; ours && s.Default != w {
-			t.Errorf("%s: the table says %s, the node %s", s.Key, s.Default, w)
+			t.Errorf("%s: the table has %s, the node %s", s.Key, s.Default, w)
 		}
 	}
 }
@@ -95,10 +95,10 @@ func limitsTable() string {
 		{"Body of a request; without a key, or in a protocol beside REST; over the operator's socket",
 			size(int(a.MaxBodyBytes)) + "; " + size(int(a.MaxKeylessBodyBytes)) + "; " +
 				size(int(a.MaxOperatorBodyBytes))},
-		{"Bodies of requests and answers at a node, all together",
+		{"Total size of request and response bodies on a node",
 			size(int(a.MaxHeldBytes)) + "; the slowest clients are cut off first"},
 		{"Requests under way on one HTTP/2 connection", thousands(a.MaxStreams)},
-		{"Followers of events at a node", thousands(n.Followers)},
+		{"Followers of events at a node", thousands(n.Subscribers)},
 		{"Request line and headers", size(a.MaxHeaderBytes)},
 		{"Time for the headers, for the whole request", fmt.Sprintf("%v, %v", a.ReadHeaderTimeout, a.ReadTimeout)},
 		{"Silence on a kept connection", a.IdleTimeout.String()},
@@ -149,7 +149,7 @@ func limitsTable() string {
 			"Safe password; earlier ones that are still in use",
 			fmt.Sprintf(
 				"%s to %s; %d",
-				size(session.MinSafePasswordBytes),
+				size(session.MinPassphraseBytes),
 				size(session.MaxPasswordBytes),
 				session.MaxSealKeys-1,
 			),
@@ -172,7 +172,7 @@ func limitsTable() string {
 			),
 		},
 		{
-			"FairCom: tokens in a request; sessions in an answer",
+			"FairCom: tokens in a request; sessions in a response",
 			fmt.Sprintf("%d; %s", faircom.MaxTokensDescribed, thousands(faircom.MaxSessionsListed)),
 		},
 		{"NetX: parameters, `id` of a request", fmt.Sprintf("%d, %s", netx.MaxParams, size(netx.MaxIDBytes))},
@@ -201,13 +201,13 @@ func limitsTable() string {
 		{"Page of a list", fmt.Sprintf("%d, at most %s", session.DefaultPageSize, thousands(session.MaxPageSize))},
 		{"Counters of wrong passwords, in the cluster", thousands(session.MaxAttemptCounters) + "; the oldest makes room"},
 		{
-			"Networks from which somebody has logged in, in the cluster",
+			"Networks with a past login, in the cluster",
 			fmt.Sprintf("%s, remembered for %.0f days; the oldest makes room",
 				thousands(session.MaxKnownNetworks), session.KnownNetworkLifetime.Hours()/24),
 		},
 		{
-			"A challenge of a log-in, and used ones that are remembered",
-			fmt.Sprintf("%.0f s, %s in the cluster; beyond that log-ins by challenge fail",
+			"Lifetime of a login challenge; remembered used challenges",
+			fmt.Sprintf("%.0f s, %s in the cluster; beyond that, challenge logins fail",
 				session.ChallengeLifetime.Seconds(), thousands(session.MaxUsedChallenges)),
 		},
 		{"LiveJournal's protocol: arguments of a request", thousands(livejournal.MaxArguments)},
@@ -220,8 +220,8 @@ func limitsTable() string {
 		},
 		{"Audit lines waiting to be written", thousands(audit.DefaultQueueLines)},
 		{
-			"Failed log-ins at a node with a log entry of their own; the others once a second in a sum",
-			fmt.Sprintf("%d a second, %d at once", service.LoginFailuresPerSecond, service.LoginFailuresAtOnce),
+			"Failed logins per node that are logged individually; the rest are summed once a second",
+			fmt.Sprintf("%d a second, %d at once", service.LoginFailuresPerSecond, service.LoginFailuresBurst),
 		},
 		{"Configuration file", size(config.MaxFileBytes)},
 	}

@@ -1,3 +1,3 @@
-// Package server runs one node as its operator configured it: it puts node, API, operator socket and metrics together,
-// starts them in the order in which each finds the one below, and stops them in the order that loses no request.
+// Package server runs one configured node. It assembles the node, API, operator socket and metrics, starts them in
+// dependency order, and stops them in an order that loses no request.
 package server

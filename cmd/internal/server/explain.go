@@ -11,25 +11,25 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// explainListen says which setting wants which address, and why it cannot have it.
+// explainListen adds the setting's name and a remedy to a listen error.
 func explainListen(setting, address string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf(
-			"%s is in use: another program, or another node, listens there; stop it or change %s: %w",
+			"%s is in use by another program or node; stop it or change %s: %w",
 			address,
 			setting,
 			err,
 		)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("%s is no address of this machine: change %s: %w", address, setting, err)
+		return fmt.Errorf("%s is not an address of this machine: change %s: %w", address, setting, err)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("this user may not listen on %s: take a port above 1023 for %s: %w", address, setting, err)
+		return fmt.Errorf("no permission to listen on %s: use a port above 1023 for %s: %w", address, setting, err)
 	}
 	return fmt.Errorf("listen on %s (%s): %w", address, setting, err)
 }
 
-// explainStart finds out which of the node's addresses or folders an error of the rooms below is about.
+// explainStart adds the relevant address or directory setting to a node's startup error.
 func explainStart(c config.Config, err error) error {
 	var listening *net.OpError
 	if errors.As(err, &listening) && listening.Op == "listen" {
@@ -44,7 +44,7 @@ func explainStart(c config.Config, err error) error {
 		return explainListen(setting, address, err)
 	}
 	if errors.Is(err, node.ErrAudit) {
-		return fmt.Errorf("the audit trail cannot be written to %s (audit.file): %w", c.Audit.File, err)
+		return fmt.Errorf("cannot write the audit log to %s (audit.file): %w", c.Audit.File, err)
 	}
 	setting := "node.data_dir"
 	if c.LocalPath != "" {
@@ -52,11 +52,11 @@ func explainStart(c config.Config, err error) error {
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("this user may not write to the data folder %s (%s): %w", c.Cluster.Dir, setting, err)
+		return fmt.Errorf("no permission to write to the data directory %s (%s): %w", c.Cluster.Dir, setting, err)
 	case errors.Is(err, syscall.ENOTDIR):
-		return fmt.Errorf("%s is no folder, so it cannot hold data; change %s: %w", c.Cluster.Dir, setting, err)
+		return fmt.Errorf("%s is not a directory; change %s: %w", c.Cluster.Dir, setting, err)
 	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("the disk of the data folder %s (%s) is full: free some space: %w", c.Cluster.Dir, setting, err)
+		return fmt.Errorf("the disk of the data directory %s (%s) is full: free some space: %w", c.Cluster.Dir, setting, err)
 	}
 	return err
 }

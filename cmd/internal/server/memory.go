@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// nodeMemory is the memory of a node in bytes. It lowers the limits of what a small node holds outside of the cluster's
-// budget. docs/operations.md lists the fractions.
+// nodeMemory is a node's memory in bytes. On a small node it lowers the limits of buffers outside the cluster's budget.
+// docs/operations.md lists the fractions.
 type nodeMemory int64
 
 func (m nodeMemory) limitNode(c *node.Config) {

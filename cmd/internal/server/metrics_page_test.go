@@ -30,27 +30,27 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// firstScrape is what a new server shows at /metrics when it has one application and no other request.
-func firstScrape(t *testing.T, home string) string {
+// firstScrape returns /metrics of a new server with one application and no other requests.
+func firstScrape(t *testing.T, backend string) string {
 	t.Helper()
-	return scrapeWith(t, home, nil)
+	return scrapeWith(t, backend, nil)
 }
 
-// scrapeWith is the same of a server with further settings.
-func scrapeWith(t *testing.T, home string, settings map[string]string) string {
+// scrapeWith is like firstScrape, with additional settings.
+func scrapeWith(t *testing.T, backend string, settings map[string]string) string {
 	t.Helper()
-	dir := folder(t)
+	dir := newDataDir(t)
 	secret := filepath.Join(dir, "webhook.secret")
 	if err := os.WriteFile(secret, []byte(strings.Repeat("a", 32)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	flags := map[string]string{
 		"webhook.url": "http://127.0.0.1:1/", "webhook.secret_file": secret,
-		"node.data_dir": dir, "api.listen": "127.0.0.1:0", "api.drain_delay": "0s", "storage.type": home,
+		"node.data_dir": dir, "api.listen": "127.0.0.1:0", "api.drain_delay": "0s", "storage.type": backend,
 		"audit.file": filepath.Join(dir, "audit.log"), "protocols.netx": "true",
 		"protocols.redis.listen": "127.0.0.1:0",
 	}
-	if home == config.BackendRaft {
+	if backend == config.BackendRaft {
 		flags["peer.listen"], flags["gossip.listen"] = "127.0.0.1:0", "127.0.0.1:0"
 	}
 	maps.Copy(flags, settings)
@@ -106,7 +106,7 @@ func addApplication(t *testing.T, s *server.Server, socket string) {
 	}
 }
 
-// storeScrape is the same of a node whose log is in a store.
+// storeScrape is like firstScrape, for a node with an external store.
 func storeScrape(t *testing.T) string {
 	t.Helper()
 	c := node.DefaultConfig()
@@ -122,18 +122,18 @@ func storeScrape(t *testing.T) string {
 			t.Error(err)
 		}
 	})
-	answer := new(page)
-	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(answer, new(http.Request))
-	return answer.String()
+	reply := new(page)
+	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(reply, new(http.Request))
+	return reply.String()
 }
 
-// page keeps what a handler answers.
+// page records a handler's response.
 type page struct{ strings.Builder }
 
 func (*page) Header() http.Header { return http.Header{} }
 func (*page) WriteHeader(int)     {}
 
-// helpOf gives the help text of each metric in a scrape, but for those of every Go program.
+// helpOf returns the help text of each metric in a scrape, except the Go runtime's.
 func helpOf(scrape string) map[string]string {
 	found := map[string]string{}
 	for lines := bufio.NewScanner(strings.NewReader(scrape)); lines.Scan(); {
@@ -145,8 +145,8 @@ func helpOf(scrape string) map[string]string {
 	return found
 }
 
-// TestMetricsPage: docs/metrics.md has a row for each metric of a new server, and none else. So every metric is there
-// from the start: a counter with labels is not in a scrape before it has a series.
+// TestMetricsPage checks that docs/metrics.md lists exactly the metrics of a new server. Every metric must therefore be
+// exported from the start, although a labeled counter only appears once it has a series.
 func TestMetricsPage(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../../docs/metrics.md")
@@ -162,7 +162,7 @@ func TestMetricsPage(t *testing.T) {
 	}
 	served, ofStore := helpOf(firstScrape(t, config.BackendRaft)), helpOf(storeScrape(t))
 	if alone := helpOf(firstScrape(t, config.BackendLocal)); !maps.Equal(alone, served) {
-		t.Errorf("a server with its sessions in a folder has other metrics than a node of a cluster:\n%v\n%v", alone, served)
+		t.Errorf("a standalone server and a cluster node have different metrics:\n%v\n%v", alone, served)
 	}
 	for name, help := range ofStore {
 		if other, both := served[name]; both && other != help {
@@ -172,7 +172,7 @@ func TestMetricsPage(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(served)) {
 		if rows[name] != served[name] {
-			t.Errorf("the page says %q of a metric, and needs this row:\n| `%s` | %s |", rows[name], name, served[name])
+			t.Errorf("the page has %q for a metric, want this row:\n| `%s` | %s |", rows[name], name, served[name])
 		}
 	}
 	for _, name := range regexp.MustCompile(`hydrastore_\w+`).FindAllString(string(text), -1) {
@@ -182,8 +182,8 @@ func TestMetricsPage(t *testing.T) {
 	}
 }
 
-// TestAlertsAndDashboardNameMetricsThatExist: an expression with a metric that no node has never tells anything.
-func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
+// An expression over a nonexistent metric would silently return nothing.
+func TestMetrics_AlertsAndDashboardUseExisting(t *testing.T) {
 	t.Parallel()
 	scrape := firstScrape(t, config.BackendRaft)
 	for _, name := range []string{
@@ -202,8 +202,8 @@ func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	}
 }
 
-// TestEachAlertHasAChapter: who is woken finds what to do.
-func TestEachAlertHasAChapter(t *testing.T) {
+// The on-call operator must find instructions for every alert.
+func TestAlerts_HaveRunbooks(t *testing.T) {
 	t.Parallel()
 	alerts, err := os.ReadFile("../../../deploy/prometheus/alerts.yml")
 	if err != nil {
@@ -219,14 +219,14 @@ func TestEachAlertHasAChapter(t *testing.T) {
 		}
 		return all
 	}
-	there, told := names(alerts, ` +- alert: `), names(page, "### ")
-	if len(there) == 0 || !slices.Equal(there, told) {
-		t.Errorf("the alerts are\n%q, and docs/monitoring.md has chapters for\n%q", there, told)
+	there, reported := names(alerts, ` +- alert: `), names(page, "### ")
+	if len(there) == 0 || !slices.Equal(there, reported) {
+		t.Errorf("the alerts are\n%q, and docs/monitoring.md has chapters for\n%q", there, reported)
 	}
 }
 
-// TestSeriesBeginAtZero: an alarm on the growth of a counter misses the event with which the counter appears.
-func TestSeriesBeginAtZero(t *testing.T) {
+// An alert on a counter's increase misses the event that creates the series.
+func TestMetrics_SeriesStartAtZero(t *testing.T) {
 	t.Parallel()
 	scrape := "\n" + firstScrape(t, config.BackendRaft)
 	for _, series := range []string{
@@ -248,8 +248,8 @@ func TestSeriesBeginAtZero(t *testing.T) {
 	}
 }
 
-// TestTheEndOfCertificatesIsShown: an expired one keeps clients and peers out.
-func TestTheEndOfCertificatesIsShown(t *testing.T) {
+// An expired certificate locks out clients and peers.
+func TestMetrics_CertificateExpiry(t *testing.T) {
 	t.Parallel()
 	end := time.Now().Add(time.Hour).Truncate(time.Second)
 	files, err := testutil.NewCA().Issue(t.TempDir(), "node.hydrastore", end)

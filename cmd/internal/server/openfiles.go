@@ -7,17 +7,17 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 )
 
-// filesForOthers are the open files that a node needs besides its clients' connections: for its peers, the operator's
-// socket, its data, and the directories and stores that it asks. Connections of strangers must not take them.
-const filesForOthers = 1024
+// reservedFiles is the number of file descriptors reserved for peers, the operator socket, data files, LDAP servers and
+// stores. Client connections must not use them up.
+const reservedFiles = 1024
 
-// clientConnections is how many connections clients may have in a process that may open so many files. With few files,
-// clients get half of them.
+// clientConnections returns the client connection limit for a given open file limit. If that is low, clients get half.
 func clientConnections(wanted, files int) int {
-	return min(wanted, max(files-filesForOthers, files/2))
+	return min(wanted, max(files-reservedFiles, files/2))
 }
 
-// maxConnections is api.max_connections, as far as memory and open files allow. The Redis protocol has as many.
+// maxConnections returns api.max_connections, capped by memory and the open file limit. The Redis listener has the same
+// limit.
 func (s *Server) maxConnections(c config.Config) int {
 	wanted, ports := c.API.MaxConnections, 1
 	if c.Protocols.RedisListen != "" {
@@ -27,15 +27,15 @@ func (s *Server) maxConnections(c config.Config) int {
 		s.log.Info("the node's memory allows fewer connections than api.max_connections", slog.Int("connections", fit))
 		wanted = fit
 	}
-	files, known := openFiles()
+	files, known := openFileLimit()
 	if !known {
 		return wanted
 	}
-	most := clientConnections(wanted, files/ports)
-	if most < wanted {
-		s.log.Warn(fmt.Sprintf("api.max_connections is %d, and this process takes %d, because it may open only %d files: "+
-			"allow it %d (ulimit -n, or LimitNOFILE of systemd)", wanted, most, files, ports*(wanted+filesForOthers)),
+	limit := clientConnections(wanted, files/ports)
+	if limit < wanted {
+		s.log.Warn(fmt.Sprintf("api.max_connections is %d, but only %d are accepted because the open file limit is %d: "+
+			"raise it to %d (ulimit -n, or LimitNOFILE in systemd)", wanted, limit, files, ports*(wanted+reservedFiles)),
 			slog.String("part", "api"))
 	}
-	return most
+	return limit
 }

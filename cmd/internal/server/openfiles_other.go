@@ -2,5 +2,5 @@
 
 package server
 
-// openFiles is not limited here.
+// openFileLimit reports no limit on this platform.
 func openFiles() (n int, known bool) { return 0, false }

@@ -7,9 +7,8 @@ import (
 	"syscall"
 )
 
-// openFiles is how many files this process may have open at once. Go has raised the limit as far as it may when the
-// process started.
-func openFiles() (n int, known bool) {
+// openFileLimit returns the process's open file limit, which the Go runtime raised to the maximum at startup.
+func openFileLimit() (n int, known bool) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return 0, false

@@ -8,21 +8,21 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// comparePause is how often a node that is not ready yet is asked again.
-const comparePause = 250 * time.Millisecond
+// comparePollInterval is how often comparePolicies polls a node that is not ready.
+const comparePollInterval = 250 * time.Millisecond
 
-// comparePolicies warns when the cluster's policies are not what this node's configuration says: the file gave the
-// first values only, or another node's file did. It waits until the cluster can be asked, at most until ctx ends.
+// comparePolicies warns if the cluster's policies differ from this node's configuration, which only supplies initial
+// values. It blocks until the cluster is ready or ctx is done.
 func (s *Server) comparePolicies(ctx context.Context, given []session.Policy) {
 	if len(given) == 0 {
 		return
 	}
-	ticker := time.NewTicker(comparePause)
+	ticker := time.NewTicker(comparePollInterval)
 	defer ticker.Stop()
 	for {
 		if s.node.Ready(false) == nil {
 			if list, err := s.node.ListPolicies(ctx, session.Call{Operator: true}); err == nil {
-				s.warnOfPolicies(given, list.Items)
+				s.logPolicyDrift(given, list.Items)
 				return
 			}
 		}
@@ -34,7 +34,7 @@ func (s *Server) comparePolicies(ctx context.Context, given []session.Policy) {
 	}
 }
 
-func (s *Server) warnOfPolicies(given, replicated []session.Policy) {
+func (s *Server) logPolicyDrift(given, replicated []session.Policy) {
 	now := map[string]session.Policy{}
 	for _, p := range replicated {
 		now[p.Name] = p
@@ -46,11 +46,10 @@ func (s *Server) warnOfPolicies(given, replicated []session.Policy) {
 		}
 	}
 	if len(differ) == 0 {
-		s.log.Debug("the cluster's policies are those of the configuration")
+		s.log.Debug("the cluster's policies match the configuration")
 	} else {
-		s.log.Warn("the configuration has other values for policies than the cluster, whose values hold; "+
-			"hydrastore policy apply --from-config FILE shows the differences and applies the file's values (--dry-run: only "+
-			"shows)",
+		s.log.Warn("the configured policies differ from the cluster's, which take precedence; apply the file's values with "+
+			"hydrastore policy apply --from-config FILE (preview with --dry-run)",
 			"policies", strings.Join(differ, ", "))
 	}
 }

@@ -11,11 +11,10 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// TestAFileThatIsNotInForceIsSaid: the file gives first values. When the cluster has others, its node says so at its
-// start, and how to bring the two together.
-func TestAFileThatIsNotInForceIsSaid(t *testing.T) {
+// The file supplies only initial values. If the cluster's differ, the node logs that at startup, with a remedy.
+func TestStart_WarnsOfPolicyDrift(t *testing.T) {
 	t.Parallel()
-	dir := folder(t)
+	dir := newDataDir(t)
 	with := func(policies string) config.Config {
 		return settingsIn(t, dir, map[string]string{"policies": policies, "log.level": "debug"})
 	}
@@ -29,7 +28,7 @@ func TestAFileThatIsNotInForceIsSaid(t *testing.T) {
 		{"no word of policies", settingsIn(t, dir, nil), ""},
 		{"other values", with("{web: {idle_timeout_s: 61}, default: {bind_address: log}}"), `"policies":"default, web"`},
 	} {
-		var log journal
+		var log logBuffer
 		s, err := server.Start(
 			t.Context(),
 			server.Options{
@@ -51,7 +50,7 @@ func TestAFileThatIsNotInForceIsSaid(t *testing.T) {
 		} else if len(c.settings.GivenPolicies()) > 0 {
 			testutil.Eventually(t, c.name+": the comparison", func() bool {
 				return strings.Contains(log.String(),
-					"are those of the configuration")
+					"match the configuration")
 			})
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)

@@ -15,7 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/protocol"
 )
 
-// protocols are those beside REST that the settings turn on.
+// protocols returns the enabled protocols other than REST.
 func (s *Server) protocols(o Options) ([]protocol.Protocol, error) {
 	var on []protocol.Protocol
 	p := o.Config.Protocols
@@ -37,23 +37,23 @@ func (s *Server) protocols(o Options) ([]protocol.Protocol, error) {
 		on = append(on, backchannel.New(providers, s.node))
 	}
 	if o.Config.API.ShowsPages() {
-		shown, err := pages.New(o.Config.API.Pages, s.node)
+		handler, err := pages.New(o.Config.API.Pages, s.node)
 		if err != nil {
 			return nil, fmt.Errorf("read the pages (api.pages.dir): %w", err)
 		}
-		on = append(on, shown)
+		on = append(on, handler)
 	}
 	if o.Config.API.Console {
-		shown, err := console.New(s.node)
+		handler, err := console.New(s.node)
 		if err != nil {
-			return nil, fmt.Errorf("make the console: %w", err)
+			return nil, fmt.Errorf("create the console: %w", err)
 		}
-		on = append(on, shown)
+		on = append(on, handler)
 	}
 	return on, nil
 }
 
-// host is what the node says of itself to FairCom's clients: nothing that the cluster's members are not told either.
+// host describes the node to FairCom clients. It reveals nothing that cluster members do not already see.
 func (s *Server) host(o Options) faircom.Host {
 	c := o.Config.Cluster
 	h := faircom.Host{Name: c.Name, UUID: uuidOf(s.node.NodeID()), ServerNamePort: c.ClusterName}
@@ -64,7 +64,7 @@ func (s *Server) host(o Options) faircom.Host {
 	return h
 }
 
-// uuidOf gives an id the form of a UUID, version 8: clients may parse what FairCom calls one.
+// uuidOf derives a version 8 UUID from an ID, because FairCom clients may parse the field.
 func uuidOf(id string) string {
 	b := sha256.Sum256([]byte(id))
 	b[6], b[8] = b[6]&0x0f|0x80, b[8]&0x3f|0x80

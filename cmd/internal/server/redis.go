@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/redis"
 )
 
-// listenRedis opens the listener of the Redis protocol; nil where that is off.
+// listenRedis opens the Redis protocol listener, or returns nil if it is disabled.
 func (s *Server) listenRedis(ctx context.Context, o Options) (net.Listener, error) {
 	if o.Config.Protocols.RedisListen == "" {
 		return nil, nil
@@ -23,7 +23,7 @@ func (s *Server) listenRedis(ctx context.Context, o Options) (net.Listener, erro
 	return l, nil
 }
 
-// newRedis makes the server of the Redis protocol. What the API is told of its surroundings is true for it, too.
+// newRedis creates the Redis protocol server. It shares the API's TLS, proxy and connection settings.
 func (s *Server) newRedis(o Options, registry *prometheus.Registry) (*redis.Server, error) {
 	c := redis.DefaultConfig()
 	c.TLSCertFile, c.TLSKeyFile = o.Config.API.TLSCertFile, o.Config.API.TLSKeyFile
@@ -38,8 +38,8 @@ func (s *Server) newRedis(o Options, registry *prometheus.Registry) (*redis.Serv
 	return redis.New(c, s.node)
 }
 
-// tellRedis lets the API say where applications find the Redis protocol.
-func (s *Server) tellRedis(o Options, c *api.Config) {
+// advertiseRedis gives the API the Redis address, from which it builds application URLs.
+func (s *Server) advertiseRedis(o Options, c *api.Config) {
 	address, err := net.ResolveTCPAddr("tcp", s.redisAddress)
 	if s.redisAddress == "" || err != nil {
 		return

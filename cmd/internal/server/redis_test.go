@@ -15,13 +15,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestRedisProtocol: who speaks it needs nothing but the address that an application is given.
+// TestRedisProtocol checks that a Redis client needs only the application's URL.
 func TestRedisProtocol(t *testing.T) {
 	t.Parallel()
-	dir := folder(t)
+	dir := newDataDir(t)
 	c := settingsIn(t, dir, map[string]string{"protocols.redis.listen": "127.0.0.1:0", "limits.application_value": "1KiB"})
 	s, err := server.Start(t.Context(), server.Options{
-		Config: c, AdminPassword: adminPassword, Version: "v1", Logger: server.NewLogger(&journal{}, c.Log), Fatal: fatal(t),
+		Config: c, AdminPassword: adminPassword, Version: "v1", Logger: server.NewLogger(&logBuffer{},
+			c.Log), Fatal: fatal(t),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +46,7 @@ func TestRedisProtocol(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer library.Close()
-	answers := bufio.NewReader(library)
+	replies := bufio.NewReader(library)
 	send := func(words ...string) string {
 		t.Helper()
 		command := fmt.Sprintf("*%d\r\n", len(words))
@@ -55,27 +56,27 @@ func TestRedisProtocol(t *testing.T) {
 		if _, err := io.WriteString(library, command); err != nil {
 			t.Fatal(err)
 		}
-		answer, err := answers.ReadString('\n')
+		reply, err := replies.ReadString('\n')
 		if err != nil {
 			t.Fatal(err)
 		}
-		return strings.TrimSpace(answer)
+		return strings.TrimSpace(reply)
 	}
 	key, _ := address.User.Password()
 	for _, words := range [][]string{
 		{"AUTH", address.User.Username(), key},
 		{"SET", "sess:" + strings.Repeat("a", 32), `{"cookie":{},"passport":{"user":"42"}}`},
 	} {
-		if answer := send(words...); answer != "+OK" {
-			t.Fatalf("%s: %s", words[0], answer)
+		if reply := send(words...); reply != "+OK" {
+			t.Fatalf("%s: %s", words[0], reply)
 		}
 	}
 	list, err := operator.ListSessions(t.Context(), session.Filter{User: "shop/42", Application: "shop"}, session.Page{})
 	if err != nil || len(list.Items) != 1 || list.Items[0].Application != "shop" {
 		t.Errorf("listed %+v, %v", list.Items, err)
 	}
-	if answer := send("SET", "sess:b", strings.Repeat("b", 1025)); !strings.Contains(answer, "limits.application_value") {
-		t.Errorf("a value that is too large: %s", answer)
+	if reply := send("SET", "sess:b", strings.Repeat("b", 1025)); !strings.Contains(reply, "limits.application_value") {
+		t.Errorf("a value that is too large: %s", reply)
 	}
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Errorf("shutdown: %v", err)

@@ -10,23 +10,23 @@ import (
 	"time"
 )
 
-// stopPatience bounds everything of a stop after the drain delay: requests under way, writes under way and the
-// transfer of leadership. It is above the longest request.
-const stopPatience = 15 * time.Second
+// shutdownTimeout bounds the shutdown after the drain delay: in-flight requests, pending writes and the leadership
+// transfer. It exceeds the longest request.
+const shutdownTimeout = 15 * time.Second
 
-// reopenPatience bounds the writing of what waits before an audit file is let go of.
-const reopenPatience = 10 * time.Second
+// auditReopenTimeout bounds the flush of pending records before an audit file is reopened.
+const auditReopenTimeout = 10 * time.Second
 
-// Run runs a node until ctx ends, then stops it in good order. It returns an error when the node could not start,
-// cannot go on or could not be stopped in time; after one the process must end, because parts of the node may still be
-// running. Options.Fatal is called as well when it is set.
+// Run runs a node until ctx is done, then shuts it down gracefully. It returns an error if the node cannot start,
+// fails, or does not stop in time. The process must then exit, because parts of the node may still be running.
+// Options.Fatal is also called if it is set.
 func Run(ctx context.Context, o Options) error {
 	failed := make(chan error, 1)
-	told := o.Fatal
+	onFatal := o.Fatal
 	o.Fatal = func(err error) {
 		failed <- err
-		if told != nil {
-			told(err)
+		if onFatal != nil {
+			onFatal(err)
 		}
 	}
 	s, err := Start(ctx, o)
@@ -36,8 +36,8 @@ func Run(ctx context.Context, o Options) error {
 	if o.Notify == nil {
 		o.Notify = func(string) {}
 	}
-	stopTelling := s.notifyWhenReady(ctx, o.Notify)
-	defer stopTelling()
+	stopNotifying := s.notifyWhenReady(ctx, o.Notify)
+	defer stopNotifying()
 	if o.Config.Audit.ToFile() {
 		stopListening := s.reopenOnHangup()
 		defer stopListening()
@@ -45,19 +45,19 @@ func Run(ctx context.Context, o Options) error {
 	select {
 	case err := <-failed:
 		s.log.Error(
-			"the node cannot go on and stops at once; its data are safe on disk",
+			"fatal error, stopping immediately; the node's data is safe on disk",
 			"node",
 			s.node.NodeID(),
 			"error",
 			err.Error(),
 		)
-		return fmt.Errorf("the node cannot go on: %w", err)
+		return fmt.Errorf("fatal node error: %w", err)
 	case <-ctx.Done():
 	}
-	stopTelling()
+	stopNotifying()
 	o.Notify(notifyStopping)
 	s.log.Info("stopping: draining first", "node", s.node.NodeID(), "drain_delay", s.drain.String())
-	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.drain+stopPatience)
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.drain+shutdownTimeout)
 	defer cancel()
 	if err := s.Shutdown(stopping); err != nil {
 		return fmt.Errorf("stop the node: %w", err)
@@ -66,8 +66,8 @@ func Run(ctx context.Context, o Options) error {
 	return nil
 }
 
-// reopenOnHangup opens the audit file again on each SIGHUP, so that whatever rotates files can rename it. Without an
-// audit file the signal keeps its meaning: the terminal is gone, the process ends.
+// reopenOnHangup reopens the audit file on each SIGHUP, for log rotation. Without an audit file, SIGHUP keeps its
+// default effect and terminates the process.
 func (s *Server) reopenOnHangup() (stop func()) {
 	hangups, done := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(hangups, syscall.SIGHUP)
@@ -89,13 +89,13 @@ func (s *Server) reopenOnHangup() (stop func()) {
 	}
 }
 
-// ReopenAudit lets go of an audit file that was renamed, and says in the log how that went.
+// ReopenAudit reopens the audit file after rotation and logs the result.
 func (s *Server) ReopenAudit() {
-	ctx, cancel := context.WithTimeout(context.Background(), reopenPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), auditReopenTimeout)
 	defer cancel()
 	if err := s.node.ReopenAudit(ctx); err != nil {
 		s.log.Error(
-			"the audit file was not opened again; the old one stays in use",
+			"reopening the audit file failed; the old one stays in use",
 			"node",
 			s.node.NodeID(),
 			"error",
@@ -103,5 +103,5 @@ func (s *Server) ReopenAudit() {
 		)
 		return
 	}
-	s.log.Info("the audit file was opened again", "node", s.node.NodeID())
+	s.log.Info("audit file reopened", "node", s.node.NodeID())
 }

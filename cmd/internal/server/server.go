@@ -20,16 +20,16 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// Options of Start.
+// Options configure Start.
 type Options struct {
 	Config        config.Config
-	AdminPassword string // of the first admin, created when the cluster has none; "" = none is created
+	AdminPassword string // for the initial admin, created if the cluster has none; "" = do not create
 	Version       string // shown to operators
 	Logger        *slog.Logger
-	// Fatal is called at most once, from any goroutine, when the node cannot go on. Its data are safe on disk; the process
-	// must end, without Shutdown, which might wait for what hangs. It must not block. Required.
+	// Fatal is called at most once, from any goroutine, on an unrecoverable error. The node's data is safe on disk. The
+	// process must exit without calling Shutdown, which might hang. Fatal must not block. Required.
 	Fatal func(error)
-	// Notify tells the service manager how the node is, as sd_notify(3) does. Only Run calls it. nil = there is none.
+	// Notify reports the node's state to the service manager, like sd_notify(3). Only Run calls it. It may be nil.
 	Notify func(state string)
 }
 
@@ -37,7 +37,7 @@ type Options struct {
 type Server struct {
 	node     *node.Node
 	api      *api.Server
-	redis    *redis.Server // nil = this node does not speak the Redis protocol
+	redis    *redis.Server // nil if the Redis protocol is disabled
 	address  string
 	log      *slog.Logger
 	memory   nodeMemory
@@ -47,21 +47,21 @@ type Server struct {
 	serving  sync.WaitGroup
 	shutdown sync.Once
 	stopped  error
-	unwatch  context.CancelFunc // ends the comparison of policies
+	unwatch  context.CancelFunc // stops comparePolicies
 
-	redisAddress string // of the Redis protocol, with the real port; "" = off
+	redisAddress string // with the bound port; "" = disabled
 }
 
-// Start opens the API's listener, the operator socket and the node, and answers when requests are taken. The node may
-// still be waiting for its cluster then: /readyz tells. ctx bounds Start alone. When it fails nothing is left open.
+// Start opens the API listener, the operator socket and the node, and returns once requests are accepted. The node may
+// still be waiting for its cluster; see /readyz. ctx bounds only Start. On error, nothing is left open.
 func Start(ctx context.Context, o Options) (_ *Server, err error) {
-	o.Logger = o.Logger.With("name", o.Config.Cluster.Name) // the rooms below add the node's id
+	o.Logger = o.Logger.With("name", o.Config.Cluster.Name) // lower layers add the node ID
 	s := &Server{log: o.Logger, drain: o.Config.API.DrainDelay, fatal: o.Fatal}
 	s.memory = nodeMemory(o.Config.Memory())
 	for _, w := range o.Config.Warnings {
 		o.Logger.Warn(w.String())
 	}
-	// The listeners first: a busy port is the most common mistake and the cheapest to tell.
+	// Open the listeners first: a port in use is the most common error and the cheapest to detect.
 	public, err := listen(ctx, "api.listen", o.Config.API.Listen)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	}
 	defer func() {
 		if err != nil {
-			_ = s.node.Shutdown(cancelled()) // err is what the operator needs
+			_ = s.node.Shutdown(cancelled()) // err is the relevant error
 		}
 	}()
 	operator, err := api.ListenOperator(o.Config.Socket)
@@ -148,7 +148,7 @@ func (s *Server) nodeConfig(o Options, registry *prometheus.Registry) (node.Conf
 	c.Fatal = s.fail
 	s.memory.limitNode(&c)
 	var err error
-	c.Authenticators, err = directories(o.Config)
+	c.Authenticators, err = ldapAuthenticators(o.Config)
 	return c, err
 }
 
@@ -168,27 +168,28 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 		c.LoginPage, c.DevicePrefix = pages.LoginPath(o.Config.API.Pages.Prefix), o.Config.API.Pages.Prefix
 	}
 	s.memory.limitAPI(&c)
-	s.tellRedis(o, &c)
+	s.advertiseRedis(o, &c)
 	var err error
 	c.Protocols, err = s.protocols(o)
 	return c, err
 }
 
-// fail passes the first reason to end the process on.
+// fail reports the first fatal error.
 func (s *Server) fail(err error) {
 	if err != nil {
 		s.failed.Do(func() { s.fatal(err) })
 	}
 }
 
-// Address is where the API listens, with the real port.
+// Address returns the API's listen address, with the bound port.
 func (s *Server) Address() string { return s.address }
 
-// Ready tells whether a linearizable request would be served now.
+// Ready returns nil if the node can serve a linearizable request now.
 func (s *Server) Ready() error { return s.node.Ready(false) }
 
-// Shutdown drains: /readyz says no, the drain delay passes, requests are finished, leadership is handed over, and all
-// is closed. ctx bounds waiting; what does not end by then is cut off. Later calls answer as the first one.
+// Shutdown drains the server: /readyz fails, the drain delay elapses, in-flight requests finish, leadership is
+// transferred, and everything is closed. Work that is still running when ctx is done is aborted. Later calls return the
+// first call's result.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.shutdown.Do(func() {
 		s.unwatch()
@@ -200,7 +201,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return s.stopped
 }
 
-// stopServing drains all listeners at once: each waits for load balancers to see it.
+// stopServing drains all listeners concurrently, because each waits for the drain delay.
 func (s *Server) stopServing(ctx context.Context) error {
 	if s.redis == nil {
 		return s.api.Shutdown(ctx)
@@ -210,7 +211,7 @@ func (s *Server) stopServing(ctx context.Context) error {
 	return errors.Join(s.api.Shutdown(ctx), <-redis)
 }
 
-// listen opens a TCP listener and explains what is wrong with the address.
+// listen opens a TCP listener. Errors name the setting.
 func listen(ctx context.Context, setting, address string) (net.Listener, error) {
 	var settings net.ListenConfig
 	l, err := settings.Listen(ctx, "tcp", address)
@@ -220,8 +221,7 @@ func listen(ctx context.Context, setting, address string) (net.Listener, error) 
 	return l, nil
 }
 
-// probe says early, and by the setting's name, that an address cannot be had which is only listened on once the node
-// belongs to a cluster.
+// probe checks early that an address is available, for listeners that open only after the node has joined a cluster.
 func probe(ctx context.Context, setting, address string) error {
 	l, err := listen(ctx, setting, address)
 	if err != nil {
@@ -230,7 +230,7 @@ func probe(ctx context.Context, setting, address string) error {
 	return l.Close()
 }
 
-// cancelled is a context for stopping what never ran.
+// cancelled returns a cancelled context, to stop a node that never started.
 func cancelled() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

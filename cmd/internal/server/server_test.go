@@ -26,16 +26,16 @@ import (
 
 const adminPassword = "correct-horse"
 
-// settings are those of a cluster of one node on free ports.
+// settings returns the configuration of a single-node cluster on free ports.
 func settings(t *testing.T) config.Config {
 	t.Helper()
-	return settingsIn(t, folder(t), nil)
+	return settingsIn(t, newDataDir(t), nil)
 }
 
-// folder is a new data folder.
-func folder(t *testing.T) string {
+// newDataDir returns a new data directory.
+func newDataDir(t *testing.T) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "hs") // a Unix socket's path must be short
+	dir, err := os.MkdirTemp("", "hs") // socket paths must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func settingsIn(t *testing.T, dir string, more map[string]string) config.Config 
 	flags := map[string]string{
 		"node.data_dir": dir, "node.name": "alone", "api.listen": "127.0.0.1:0", "peer.listen": "127.0.0.1:0",
 		"gossip.listen": "127.0.0.1:0",
-		// passwords cost what they cost, on a machine that does much else
+		// password hashing is slow on a busy machine
 		"api.drain_delay": "100ms", "limits.request_timeout": "60s",
 	}
 	maps.Copy(flags, more)
@@ -56,28 +56,28 @@ func settingsIn(t *testing.T, dir string, more map[string]string) config.Config 
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Cluster.GossipKeys = [][]byte{[]byte("the key of tests")} // for those that start a second node
+	c.Cluster.GossipKeys = [][]byte{[]byte("the key of tests")} // for tests that start a second node
 	return c
 }
 
-// fatal fails the test when a node cannot go on.
+// fatal fails the test on a fatal node error.
 func fatal(t *testing.T) func(error) {
 	return func(err error) { t.Errorf("the node cannot go on: %v", err) }
 }
 
-// journal is a log that a test reads.
-type journal struct {
+// logBuffer captures log output for a test.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (j *journal) Write(p []byte) (int, error) {
+func (j *logBuffer) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.text.Write(p)
 }
 
-func (j *journal) String() string {
+func (j *logBuffer) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.text.String()
@@ -101,20 +101,20 @@ func do(t *testing.T, method, url, body string) (int, map[string]any) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var answer map[string]any
+	var reply map[string]any
 	if strings.Contains(response.Header.Get("Content-Type"), "json") {
-		if err := json.Unmarshal(text, &answer); err != nil {
+		if err := json.Unmarshal(text, &reply); err != nil {
 			t.Fatalf("%s %s: %v in %s", method, url, err, text)
 		}
 	} else {
-		answer = map[string]any{"text": string(text)}
+		reply = map[string]any{"text": string(text)}
 	}
-	return response.StatusCode, answer
+	return response.StatusCode, reply
 }
 
-func TestOneNodeServesAndStops(t *testing.T) {
+func TestServer_ServesAndStops(t *testing.T) {
 	t.Parallel()
-	var log journal
+	var log logBuffer
 	c := settings(t)
 	c.Log.Requests = true
 	s, err := server.Start(
@@ -132,12 +132,12 @@ func TestOneNodeServesAndStops(t *testing.T) {
 	}
 	base := "http://" + s.Address()
 	testutil.Eventually(t, "ready", func() bool { return s.Ready() == nil })
-	testutil.Eventually(t, "the first admin's log-in", func() bool {
+	testutil.Eventually(t, "the initial admin's login", func() bool {
 		status, _ := do(t, "POST", base+"/v1/sessions", `{"user":"admin","password":"`+adminPassword+`"}`)
 		return status == http.StatusCreated
 	})
-	if _, answer := do(t, "GET", base+"/metrics", ""); !strings.Contains(answer["text"].(string), "go_goroutines") ||
-		!strings.Contains(answer["text"].(string), "hydrastore_") {
+	if _, reply := do(t, "GET", base+"/metrics", ""); !strings.Contains(reply["text"].(string), "go_goroutines") ||
+		!strings.Contains(reply["text"].(string), "hydrastore_") {
 		t.Error("/metrics lacks the process's or the node's figures")
 	}
 	socket, err := os.Stat(filepath.Join(c.Cluster.Dir, "operator.sock"))
@@ -164,11 +164,11 @@ func TestOneNodeServesAndStops(t *testing.T) {
 	}
 }
 
-// TestStopDrainsFirst: the balancer hears no while requests are still served.
-func TestStopDrainsFirst(t *testing.T) {
+// /readyz fails while requests are still served.
+func TestShutdown_DrainsFirst(t *testing.T) {
 	t.Parallel()
 	c := settings(t)
-	c.API.DrainDelay = time.Hour // until the test has looked
+	c.API.DrainDelay = time.Hour // until the test has checked
 	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: slog.New(slog.DiscardHandler), Fatal: fatal(t)})
 	if err != nil {
 		t.Fatal(err)
@@ -185,8 +185,8 @@ func TestStopDrainsFirst(t *testing.T) {
 	if status, _ := do(t, "GET", base+"/livez", ""); status != http.StatusOK {
 		t.Errorf("while draining, livez: got %d, want 200", status)
 	}
-	if status, answer := do(t, "GET", base+"/v1/session", ""); status != http.StatusUnauthorized {
-		t.Errorf("while draining, a check: got %d %v, want it served", status, answer)
+	if status, reply := do(t, "GET", base+"/v1/session", ""); status != http.StatusUnauthorized {
+		t.Errorf("while draining, a check: got %d %v, want it served", status, reply)
 	}
 	goOn()
 	if err := <-stopped; err != nil && !errors.Is(err, context.Canceled) {
@@ -194,9 +194,9 @@ func TestStopDrainsFirst(t *testing.T) {
 	}
 }
 
-func TestRunEndsWithItsContext(t *testing.T) {
+func TestRun_StopsOnCancel(t *testing.T) {
 	t.Parallel()
-	var log journal
+	var log logBuffer
 	c := settings(t)
 	c.API.DrainDelay = 0
 	ctx, cancel := context.WithCancel(t.Context())
@@ -210,15 +210,14 @@ func TestRunEndsWithItsContext(t *testing.T) {
 		t.Errorf("got %v, want an end in good order", err)
 	}
 	if !strings.Contains(log.String(), `"msg":"stopped"`) {
-		t.Error("the log does not tell the end")
+		t.Error("the fatal error was not logged")
 	}
 }
 
-// TestRunEndsWhenTheNodeCannotGoOn takes the gossip port after the start has looked at it, which the node finds out
-// later.
-func TestRunEndsWhenTheNodeCannotGoOn(t *testing.T) {
+// The test takes the gossip port after Start has probed it, so the node fails later.
+func TestRun_StopsOnFatalError(t *testing.T) {
 	t.Parallel()
-	var log journal
+	var log logBuffer
 	c := settings(t)
 	c.Cluster.BootstrapExpect = 2 // so that gossip waits for a second node
 	first, second := c, settings(t)
@@ -228,11 +227,11 @@ func TestRunEndsWhenTheNodeCannotGoOn(t *testing.T) {
 	second.Cluster.PeerListen, second.Cluster.PeerAdvertise = free[1], free[1]
 	first.Cluster.GossipListen, first.Cluster.GossipAdvertise = free[2], free[2]
 	first.Cluster.Join, second.Cluster.Join = free[:2], free[:2]
-	told := make(chan error, 1)
+	reported := make(chan error, 1)
 	ended := make(chan error, 1)
 	go func() {
 		ended <- server.Run(t.Context(), server.Options{Config: first, Logger: server.NewLogger(&log, c.Log),
-			Fatal: func(err error) { told <- err }})
+			Fatal: func(err error) { reported <- err }})
 	}()
 	testutil.Eventually(t, "started", func() bool { return strings.Contains(log.String(), "node started") })
 	taken, err := net.Listen("tcp", free[2])
@@ -248,12 +247,12 @@ func TestRunEndsWhenTheNodeCannotGoOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = <-ended
-	if cause := <-told; !errors.Is(err, cause) || !strings.Contains(err.Error(), "the node cannot go on") ||
+	if cause := <-reported; !errors.Is(err, cause) || !strings.Contains(err.Error(), "fatal node error") ||
 		!strings.Contains(err.Error(), free[2]) {
-		t.Errorf("got %v, told %v; want that the node cannot go on and why", err, cause)
+		t.Errorf("got %v, Fatal got %v; want a fatal error with its cause", err, cause)
 	}
-	if !strings.Contains(log.String(), "its data are safe on disk") {
-		t.Error("the log does not tell the end")
+	if !strings.Contains(log.String(), "data is safe on disk") {
+		t.Error("the fatal error was not logged")
 	}
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Logf("the other node, alone: %v", err)
@@ -273,7 +272,7 @@ func freeAddresses(t *testing.T, n int) []string {
 	return all
 }
 
-func TestMistakesAtTheStart(t *testing.T) {
+func TestStart_Errors(t *testing.T) {
 	t.Parallel()
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -299,13 +298,13 @@ func TestMistakesAtTheStart(t *testing.T) {
 		},
 		"not our address": {
 			func(c *config.Config) { c.API.Listen = "192.0.2.1:8700" },
-			[]string{"192.0.2.1:8700 is no address of this machine", "api.listen"},
+			[]string{"192.0.2.1:8700 is not an address of this machine", "api.listen"},
 		},
-		"audit file in no folder": {
+		"audit directory missing": {
 			func(c *config.Config) { c.Audit.File = filepath.Join(c.Cluster.Dir, "no", "audit.log") },
 			[]string{"audit.file", "no such file"},
 		},
-		"folder that cannot be": {
+		"invalid data directory": {
 			func(c *config.Config) { c.Cluster.Dir = filepath.Join(os.DevNull, "x") },
 			[]string{os.DevNull, "change node.data_dir"},
 		},
@@ -328,10 +327,10 @@ func TestMistakesAtTheStart(t *testing.T) {
 					t.Errorf("got %v, want %q in it", err, want)
 				}
 			}
-			// Nothing is left open: the same folder can be used at once.
+			// Nothing is left open, so the same directory can be reused immediately.
 			again := settings(t)
 			again.Cluster.Dir = c.Cluster.Dir
-			if name == "folder that cannot be" {
+			if name == "invalid data directory" {
 				return
 			}
 			s, err = server.Start(
@@ -348,10 +347,10 @@ func TestMistakesAtTheStart(t *testing.T) {
 	}
 }
 
-// Values of 64 KiB need longer bodies than those of 4 KiB.
-func TestLongAttributesComeThroughTheAPI(t *testing.T) {
+// 64 KiB values need a larger body limit than 4 KiB values.
+func TestAPI_AcceptsLargeAttributes(t *testing.T) {
 	t.Parallel()
-	c := settingsIn(t, folder(t), map[string]string{"limits.attribute_kib": "64", "limits.attributes_kib": "128"})
+	c := settingsIn(t, newDataDir(t), map[string]string{"limits.attribute_kib": "64", "limits.attributes_kib": "128"})
 	s, err := server.Start(
 		t.Context(),
 		server.Options{Config: c, AdminPassword: adminPassword, Logger: slog.New(slog.DiscardHandler), Fatal: fatal(t)},
@@ -365,11 +364,11 @@ func TestLongAttributesComeThroughTheAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	var issued session.Issued
-	testutil.Eventually(t, "the first admin's log-in", func() bool {
+	testutil.Eventually(t, "the initial admin's login", func() bool {
 		issued, err = admin.Login(t.Context(), session.Login{User: "admin", Password: adminPassword})
 		return err == nil
 	})
-	token := json.RawMessage(`"` + strings.Repeat("\\u00e9", 32<<10-1) + `"`) // six bytes for two
+	token := json.RawMessage(`"` + strings.Repeat("\\u00e9", 32<<10-1) + `"`) // six bytes of JSON encode two
 	checked, err := admin.PatchAttributes(t.Context(), session.AttributePatch{"id_token": token}, client.As(issued.Key))
 	if err != nil || len(checked.Attributes["id_token"]) != 64<<10 {
 		t.Errorf("%d bytes came back, %v; want 64 KiB", len(checked.Attributes["id_token"]), err)

@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/requestlog"
 )
 
-// directories makes the authenticators outside.
-func directories(c config.Config) (all []auth.Authenticator, err error) {
+// ldapAuthenticators creates the authenticators for the configured LDAP directories.
+func ldapAuthenticators(c config.Config) (all []auth.Authenticator, err error) {
 	for _, d := range c.Directories {
 		directory, err := auth.NewDirectory(d)
 		if err != nil {
@@ -23,7 +23,7 @@ func directories(c config.Config) (all []auth.Authenticator, err error) {
 	return all, nil
 }
 
-// NewLogger logs to w as the settings say. Lines of requests in JSON are written together, a little later.
+// NewLogger returns a logger that writes to w as configured. JSON request logs are batched and slightly delayed.
 func NewLogger(w io.Writer, c config.Log) *slog.Logger {
 	options := &slog.HandlerOptions{Level: c.Level}
 	if c.Format == "text" {

@@ -24,9 +24,9 @@ func (s *Server) openNode(ctx context.Context, o Options, registry *prometheus.R
 	switch o.Config.Backend {
 	case config.BackendRaft:
 	case config.BackendLocal:
-		err = standAlone(&settings)
+		err = configureStandalone(&settings)
 	default:
-		err = followStore(ctx, &settings, o)
+		err = configureStore(ctx, &settings, o)
 	}
 	if err != nil {
 		return nil, err
@@ -38,8 +38,9 @@ func (s *Server) openNode(ctx context.Context, o Options, registry *prometheus.R
 	return n, nil
 }
 
-// standAlone makes a node the only member of its cluster. The operator socket may be outside its data directory.
-func standAlone(c *node.Config) error {
+// configureStandalone makes a node the only member of its cluster. The operator socket may be outside its data
+// directory.
+func configureStandalone(c *node.Config) error {
 	c.Cluster.Standalone = true
 	if err := os.MkdirAll(filepath.Dir(c.Socket), 0o700); err != nil {
 		return fmt.Errorf("create the directory of the operator socket (node.data_dir, api.socket): %w", err)
@@ -47,8 +48,8 @@ func standAlone(c *node.Config) error {
 	return nil
 }
 
-// followStore lets a node follow a log in the store that the configuration names.
-func followStore(ctx context.Context, c *node.Config, o Options) (err error) {
+// configureStore makes a node use the log in the configured external store.
+func configureStore(ctx context.Context, c *node.Config, o Options) (err error) {
 	log := o.Logger.With("store", o.Config.Backend)
 	switch o.Config.Backend {
 	case config.BackendRedis:
@@ -60,8 +61,8 @@ func followStore(ctx context.Context, c *node.Config, o Options) (err error) {
 		settings := o.Config.DynamoDB
 		settings.Logger = log
 		c.Store, err = dynamodb.Open(context.WithoutCancel(ctx), settings)
-		c.StoreClocks, c.StoreSweep = true, dynamodbSweep
-		log.Warn("DynamoDB tells nobody its time: sessions end by the clocks of the servers, which must agree (NTP)")
+		c.StoreClocks, c.StoreSweep = true, dynamodbScanInterval
+		log.Warn("DynamoDB has no server clock: sessions expire by the servers' clocks, which must be synchronized (NTP)")
 	}
 	if err != nil {
 		return fmt.Errorf("open the store of the sessions (storage.type %s): %w", o.Config.Backend, err)
@@ -69,5 +70,5 @@ func followStore(ctx context.Context, c *node.Config, o Options) (err error) {
 	return nil
 }
 
-// dynamodbSweep is how often a table is read from its beginning to its end, which is paid for.
-const dynamodbSweep = 24 * time.Hour
+// dynamodbScanInterval is the time between full table scans, which are billed.
+const dynamodbScanInterval = 24 * time.Hour

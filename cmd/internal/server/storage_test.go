@@ -88,12 +88,14 @@ func bearer(t *testing.T, method, url, key string) (int, string) {
 	return response.StatusCode, text.String()
 }
 
-// TestSessionsInAFolder: QueryCommander's settings start a server that keeps its sessions over restarts, without peers.
-func TestSessionsInAFolder(t *testing.T) {
+// TestLocalStorage_SurvivesRestart: QueryCommander's settings start a server that keeps its sessions over restarts,
+// without peers.
+func TestLocalStorage_SurvivesRestart(t *testing.T) {
 	t.Parallel()
-	c := localSettings(t, folder(t))
+	c := localSettings(t, newDataDir(t))
 	c.Audit.File = filepath.Join(t.TempDir(), "audit.log")
-	if c.Backend != config.BackendLocal || len(c.GivenPolicies()) != 1 || c.GivenPolicies()[0].IdleTimeout != 20*time.Minute {
+	if c.Backend != config.BackendLocal || len(c.GivenPolicies()) != 1 ||
+		c.GivenPolicies()[0].IdleTimeout != 20*time.Minute {
 		t.Fatalf("home %q, policies %+v", c.Backend, c.GivenPolicies())
 	}
 	s := startLocal(t, c)
@@ -117,42 +119,42 @@ func TestSessionsInAFolder(t *testing.T) {
 	) {
 		t.Errorf("metrics: %v", text)
 	}
-	if status, answer := bearer(t, "GET", base+"/v1/cluster", key); status != http.StatusOK ||
-		!strings.Contains(answer, `"healthy":true,"leader_id"`) ||
-		strings.Count(answer, `"role"`) != 1 {
-		t.Errorf("cluster: %d %s", status, answer)
+	if status, reply := bearer(t, "GET", base+"/v1/cluster", key); status != http.StatusOK ||
+		!strings.Contains(reply, `"healthy":true,"leader_id"`) ||
+		strings.Count(reply, `"role"`) != 1 {
+		t.Errorf("cluster: %d %s", status, reply)
 	}
 	_, err := server.Start(t.Context(), server.Options{Config: c, Logger: slog.New(slog.DiscardHandler), Fatal: fatal(t)})
-	if err == nil || !strings.Contains(err.Error(), "another process uses this data folder") {
+	if err == nil || !strings.Contains(err.Error(), "another process uses this data directory") {
 		t.Errorf("a second server: %v", err)
 	}
 	stop(t, s)
 	s = startLocal(t, c)
 	base = "http://" + s.Address()
-	if status, answer := bearer(t, "GET", base+"/v1/session", key); status != http.StatusOK ||
-		!strings.Contains(answer, `"attributes":{},"sealed_attributes":{"credentials":"scott/tiger"}`) {
-		t.Errorf("after a restart: %d %s", status, answer)
+	if status, reply := bearer(t, "GET", base+"/v1/session", key); status != http.StatusOK ||
+		!strings.Contains(reply, `"attributes":{},"sealed_attributes":{"credentials":"scott/tiger"}`) {
+		t.Errorf("after a restart: %d %s", status, reply)
 	}
-	if status, answer := bearer(t, "DELETE", base+"/v1/session", key); status != http.StatusNoContent {
-		t.Errorf("log out: %d %s", status, answer)
+	if status, reply := bearer(t, "DELETE", base+"/v1/session", key); status != http.StatusNoContent {
+		t.Errorf("log out: %d %s", status, reply)
 	}
 	stop(t, s)
 	s = startLocal(t, c)
-	if status, answer := bearer(t, "GET", "http://"+s.Address()+"/v1/session", key); status != http.StatusUnauthorized {
-		t.Errorf("after log-out and a restart: %d %s", status, answer)
+	if status, reply := bearer(t, "GET", "http://"+s.Address()+"/v1/session", key); status != http.StatusUnauthorized {
+		t.Errorf("after logout and restart: %d %s", status, reply)
 	}
 	stop(t, s)
-	if trail, err := os.ReadFile(c.Audit.File); err != nil || strings.Count(string(trail), `"event":"login"`) != 1 {
-		t.Errorf("audit trail: %v\n%s", err, trail)
+	if auditLog, err := os.ReadFile(c.Audit.File); err != nil || strings.Count(string(auditLog), `"event":"login"`) != 1 {
+		t.Errorf("audit log: %v\n%s", err, auditLog)
 	}
 }
 
-// TestSealCredentials: the setting reaches a node and a server before a store.
+// TestSealCredentials checks that the setting takes effect with Raft and with an external store.
 func TestSealCredentials(t *testing.T) {
 	t.Parallel()
-	inCluster := settingsIn(t, folder(t), map[string]string{"tokenizer.timeout": "20"})
-	own := settingsIn(t, folder(t), map[string]string{"tokenizer.timeout": "20", "storage.shared_sessions": "false"})
-	for name, c := range map[string]config.Config{"raft": inCluster, "local": localSettings(t, folder(t)),
+	inCluster := settingsIn(t, newDataDir(t), map[string]string{"tokenizer.timeout": "20"})
+	own := settingsIn(t, newDataDir(t), map[string]string{"tokenizer.timeout": "20", "storage.shared_sessions": "false"})
+	for name, c := range map[string]config.Config{"raft": inCluster, "local": localSettings(t, newDataDir(t)),
 		"a node's own": own} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -160,15 +162,15 @@ func TestSealCredentials(t *testing.T) {
 			for _, seal := range []bool{true, false} {
 				c.Sealing.PlainCredentials = !seal
 				s := startLocal(t, c)
-				status, answer := do(
+				status, reply := do(
 					t,
 					"POST",
 					"http://"+s.Address()+"/v1/sessions",
 					`{"user":"admin","password":"`+adminPassword+`","policy":"tokenizer","attributes":{"credentials":"scott/tiger"}}`,
 				)
-				if refused := status == http.StatusConflict && answer["field"] == "attributes"; refused != seal ||
-					!refused && status != http.StatusCreated {
-					t.Errorf("seal %v: %d %v", seal, status, answer)
+				if rejected := status == http.StatusConflict && reply["field"] == "attributes"; rejected != seal ||
+					!rejected && status != http.StatusCreated {
+					t.Errorf("seal %v: %d %v", seal, status, reply)
 				}
 				stop(t, s)
 			}
@@ -176,10 +178,10 @@ func TestSealCredentials(t *testing.T) {
 	}
 }
 
-// TestAnotherSafePassword: a server whose safe password does not fit what is sealed there does not serve.
-func TestAnotherSafePassword(t *testing.T) {
+// A server whose passphrase does not match the sealed data does not serve.
+func TestStart_WrongPassphrase(t *testing.T) {
 	t.Parallel()
-	c := localSettings(t, folder(t))
+	c := localSettings(t, newDataDir(t))
 	stop(t, startLocal(t, c))
 	c.Sealing.Password = "quite another one"
 	failed := make(chan error, 1)

@@ -7,45 +7,45 @@ import (
 )
 
 const (
-	// readyPatience bounds how long the service manager is kept waiting. The first node of a new cluster waits for the
-	// others, and a person may start them one after the other.
-	readyPatience = 30 * time.Second
-	readyPause    = 50 * time.Millisecond // between two looks
+	// readyNotifyTimeout bounds how long the service manager waits. The first node of a new cluster waits for the others,
+	// which an operator may start one at a time.
+	readyNotifyTimeout = 30 * time.Second
+	readyPollInterval  = 50 * time.Millisecond
 )
 
-// What service managers are told, in the words of sd_notify(3).
+// States for sd_notify(3).
 const (
 	notifyReady    = "READY=1"
 	notifyWaiting  = "READY=1\nSTATUS=Running, but not ready to serve: hydrastore cluster members shows who is missing."
 	notifyStopping = "STOPPING=1"
 )
 
-// notifyWhenReady tells the service manager when the node serves. So a restart of one node after the other waits for
-// each. Nothing is told after stop.
+// notifyWhenReady notifies the service manager once the node is ready, so a rolling restart waits for each node. It
+// sends nothing after stop returns.
 func (s *Server) notifyWhenReady(ctx context.Context, notify func(state string)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	var telling sync.WaitGroup
-	telling.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		if state := s.awaitReady(ctx); state != "" {
 			notify(state)
 		}
 	})
 	return func() {
 		cancel()
-		telling.Wait()
+		wg.Wait()
 	}
 }
 
-// awaitReady returns what to tell; "" when ctx has ended.
+// awaitReady returns the state to report, or "" if ctx is done.
 func (s *Server) awaitReady(ctx context.Context) string {
-	patience := time.NewTimer(readyPatience)
-	defer patience.Stop()
-	ticker := time.NewTicker(readyPause)
+	timeout := time.NewTimer(readyNotifyTimeout)
+	defer timeout.Stop()
+	ticker := time.NewTicker(readyPollInterval)
 	defer ticker.Stop()
 	for s.Ready() != nil {
 		select {
 		case <-ticker.C:
-		case <-patience.C:
+		case <-timeout.C:
 			return notifyWaiting
 		case <-ctx.Done():
 			return ""

@@ -24,7 +24,7 @@ const (
 	magic   = "HYDRAFSM"
 	version = 7
 
-	targetBytes = 256 << 10 // a block is written when it has grown to this
+	targetBytes = 256 << 10 // a block is flushed at this size
 	maxBytes    = 9 << 20   // fits a hash field and its value at their limits
 	headBytes   = 5
 	sumBytes    = 4

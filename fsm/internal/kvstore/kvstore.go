@@ -102,7 +102,7 @@ func (t *Table) NextToExpire(skip func(*Item) bool) (next *Item) {
 	return next
 }
 
-// Freeze returns All for the present content, in constant time. It must not run concurrently with Put; the result may.
+// Freeze returns All for the current content, in constant time. It must not run concurrently with Put; the result may.
 func (t *Table) Freeze() iter.Seq[*Item] {
 	frozen := Table{Len: t.Len}
 	if t.Len > 0 {

@@ -10,9 +10,9 @@ type Ref uint32
 
 const (
 	blobIndexBits  = 27
-	blobHeader     = 2 // how many bytes of the cell are left over: lengths would not fit
+	blobHeader     = 2 // holds the cell's unused bytes, because a length would not fit
 	deferredPage   = 1000
-	deferredEffort = 4096 // blobs freed late per entry: bounds the work after a snapshot's end
+	deferredEffort = 4096 // deferred blobs recycled per entry; bounds the work after a snapshot
 )
 
 // blobSizes are the sizes of a blob with its header. Larger blobs have largeClass.
@@ -55,22 +55,22 @@ type Arena struct {
 	young          []youngBlob
 }
 
-// youngBlob is a freed blob that the snapshots after born, up to freed, may read.
+// youngBlob is a freed blob that snapshots in the range (born, freed] may read.
 type youngBlob struct {
 	ref         Ref
 	born, freed uint64
 }
 
 type blobClass struct {
-	slabs  [][]byte // nil = without memory
-	cells  []freeCells
-	places places
+	slabs [][]byte // nil = released
+	cells []freeCells
+	slots slotAllocator
 }
 
-// freeCells are those of a slab: a list of freed ones, then all that were never used.
+// freeCells tracks a slab's free cells: a list of freed ones, then the never-used tail.
 type freeCells struct {
-	first uint16 // freed one + 1; each holds the next one's
-	next  uint16 // first one never used
+	first uint16 // first freed cell + 1; each freed cell links to the next
+	next  uint16 // first never-used cell
 }
 
 type deferredRefs struct {
@@ -136,7 +136,7 @@ func (a *Arena) putLarge(b []byte) Ref {
 
 func (a *Arena) take(class int) uint32 {
 	c, n := &a.classes[class], slabLen(class)
-	slab, fresh := c.places.take(uint16(n))
+	slab, fresh := c.slots.alloc(uint16(n))
 	if int(slab) == len(c.slabs) {
 		c.slabs, c.cells = append(c.slabs, nil), append(c.cells, freeCells{})
 	}
@@ -153,7 +153,7 @@ func (a *Arena) take(class int) uint32 {
 	if index := slab*n + uint32(free.next) - 1; index != 0 {
 		return index
 	}
-	return a.take(class) // index 0 of class 0 would be ref 0: it stays taken in each class
+	return a.take(class) // index 0 of class 0 would be ref 0, so every class reserves it
 }
 
 // Get returns a blob's bytes: valid until it is freed, never to be written.
@@ -212,7 +212,7 @@ func (a *Arena) recycle(ref Ref) {
 	slab, cell := ref.index()/n, ref.index()%n
 	binary.LittleEndian.PutUint16(a.cell(ref.class(), ref.index()), c.cells[slab].first)
 	c.cells[slab].first = uint16(cell) + 1
-	if c.places.give(slab, uint16(n)) {
+	if c.slots.free(slab, uint16(n)) {
 		c.slabs[slab] = nil
 	}
 }

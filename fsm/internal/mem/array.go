@@ -8,9 +8,9 @@ import (
 
 const (
 	chunkBits = 4
-	// chunkLen is a trade: a write to a chunk that a running snapshot shares copies the chunk, so that long chunks stall
-	// applies (1,000 touches copy up to 1,000 chunks, of 2 KiB where they hold sessions), while short ones lengthen the
-	// directory that a snapshot copies: 1 MB for a million sessions and their users.
+	// chunkLen is a trade-off. A write to a chunk shared with a running snapshot copies the chunk, so long chunks stall
+	// Apply (1,000 touches copy up to 1,000 session chunks of 2 KiB). Short chunks lengthen the directory that a snapshot
+	// copies: 1 MB for a million sessions and their users.
 	chunkLen = 1 << chunkBits
 )
 
@@ -21,7 +21,7 @@ const (
 type Array[T any] struct {
 	chunks []*[chunkLen]T
 	gens   []uint64 // per chunk: the newest snapshot that does not share it
-	Len    uint32   // indexes handed out, index 0 included
+	Len    uint32   // indexes allocated, including index 0
 }
 
 // At returns a place for reading. The pointer is valid until the next Mut.

@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-func TestTableFollowsAMap(t *testing.T) {
+func TestTable_MatchesMap(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	var table Table
-	// by hash: few of them in few shards, so that probes run into one another and around the end
+	// Few hashes in few shards, so that probes collide and wrap around.
 	want := map[uint64]uint32{}
 	hashes := make([]uint64, 3000)
 	for i := range hashes {
@@ -40,7 +40,7 @@ func TestTableFollowsAMap(t *testing.T) {
 	}
 }
 
-func TestSeqLogFollowsASortedList(t *testing.T) {
+func TestSeqLog_MatchesSortedList(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(3, 4))
 	var log SeqLog
@@ -62,7 +62,7 @@ func TestSeqLogFollowsASortedList(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Fatalf("%d in the log, want %d", len(got), len(want))
 		}
-		if most := len(want)/(seqRun/8) + 2 + jumps; len(log.runs) > most {
+		if limit := len(want)/(seqRun/8) + 2 + jumps; len(log.runs) > limit {
 			t.Fatalf("%d runs for %d sessions: they do not merge", len(log.runs), len(want))
 		}
 	}
@@ -79,7 +79,7 @@ func TestSeqLogFollowsASortedList(t *testing.T) {
 		for n := random.IntN(len(want) + 1); n > 0; n-- {
 			i := random.IntN(len(want))
 			if round%3 == 0 {
-				i = min(i, 5) // rather the oldest
+				i = min(i, 5) // prefer the oldest
 			}
 			log.Remove(want[i])
 			want = slices.Delete(want, i, i+1)
@@ -96,7 +96,7 @@ func TestSeqLogFollowsASortedList(t *testing.T) {
 	}
 }
 
-func TestArenaKeepsBlobsWhileASnapshotMayReadThem(t *testing.T) {
+func TestArena_KeepsBlobsForSnapshots(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(5, 6))
 	type snapshot struct {
@@ -163,8 +163,8 @@ func TestArenaKeepsBlobsWhileASnapshotMayReadThem(t *testing.T) {
 	}
 }
 
-// TestRecordsFollowAMap: places are never given out twice, snapshots keep what they saw, and empty chunks go.
-func TestRecordsFollowAMap(t *testing.T) {
+// Slots are never allocated twice, snapshots are stable, and empty chunks are released.
+func TestRecords_MatchesMap(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(7, 8))
 	var r Pool[uint64]
@@ -221,9 +221,8 @@ func TestRecordsFollowAMap(t *testing.T) {
 	}
 }
 
-// TestABlobThatComesAndGoesCostsNoMemoryEachTime: an application writes one large value again and again.
-// It runs alone, because it counts allocations.
-func TestABlobThatComesAndGoesCostsNoMemoryEachTime(t *testing.T) {
+// An application rewrites one large value repeatedly. The test is not parallel, because it counts allocations.
+func TestArena_RewriteDoesNotAllocate(t *testing.T) {
 	var a Arena
 	large := make([]byte, blobSizes[largeClass-1]-blobHeader)
 	var kept []Ref
@@ -250,7 +249,7 @@ func TestABlobThatComesAndGoesCostsNoMemoryEachTime(t *testing.T) {
 	}
 }
 
-func TestATableShrinks(t *testing.T) {
+func TestTable_Shrinks(t *testing.T) {
 	t.Parallel()
 	var table Table
 	random := rand.New(rand.NewPCG(3, 3))
@@ -267,8 +266,8 @@ func TestATableShrinks(t *testing.T) {
 	for _, shard := range table.shards {
 		size += len(shard.entries)
 	}
-	if most := tableShards*tableMinSize + rest*tableSparse; size > most {
-		t.Errorf("%d places for %d entries, want %d at most", size, rest, most)
+	if limit := tableShards*tableMinSize + rest*tableSparse; size > limit {
+		t.Errorf("%d places for %d entries, want %d at most", size, rest, limit)
 	}
 	if !slices.ContainsFunc(hashes[:rest], func(hash uint64) bool {
 		return table.Find(hash, func(uint32) bool { return true }) == 0

@@ -5,19 +5,19 @@ import "math/bits"
 // Pool is a chunked array whose places are used again. Chunks without a record give their memory back.
 type Pool[T any] struct {
 	Array[T]
-	places places
-	taken  []uint16     // a bit for each place of a chunk
-	none   *[chunkLen]T // stands for all chunks without memory: free places are zero, also to a snapshot
+	places slotAllocator
+	taken  []uint16     // bitmap of used slots per chunk
+	none   *[chunkLen]T // shared by all released chunks, so free slots read as zero, also in snapshots
 }
 
 // Take hands out a free place, whose record is zero.
 func (r *Pool[T]) Take(shared uint64) uint32 {
 	if len(r.chunks) == 0 {
-		r.places.take(chunkLen) // of index 0, for ever
+		r.places.alloc(chunkLen) // reserve index 0
 		r.none = new([chunkLen]T)
 		r.chunks, r.gens, r.taken = append(r.chunks, new([chunkLen]T)), append(r.gens, shared), append(r.taken, 1)
 	}
-	chunk, fresh := r.places.take(chunkLen)
+	chunk, fresh := r.places.alloc(chunkLen)
 	switch {
 	case int(chunk) == len(r.chunks):
 		r.chunks, r.gens, r.taken = append(r.chunks, new([chunkLen]T)), append(r.gens, shared), append(r.taken, 0)
@@ -35,7 +35,7 @@ func (r *Pool[T]) Take(shared uint64) uint32 {
 func (r *Pool[T]) Release(i uint32) (gone bool) {
 	chunk := i >> chunkBits
 	r.taken[chunk] &^= 1 << (i % chunkLen)
-	if gone = r.places.give(chunk, chunkLen); gone {
+	if gone = r.places.free(chunk, chunkLen); gone {
 		r.chunks[chunk] = r.none
 	}
 	return gone

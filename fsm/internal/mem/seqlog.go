@@ -15,7 +15,7 @@ type SeqLog struct {
 }
 
 type seqRange struct {
-	base uint64 // sequence number of the run's deltas' zero
+	base uint64 // the run's deltas are relative to this sequence number
 	run  *seqRunData
 }
 
@@ -112,7 +112,7 @@ func (l *SeqLog) Remove(seq uint64) {
 	}
 }
 
-// mergeNext moves the next run into run i when both fit with room to spare.
+// mergeNext merges the next run into run i if the result is at most three quarters full.
 func (l *SeqLog) mergeNext(i int) {
 	if i+1 >= len(l.runs) {
 		return

@@ -24,8 +24,10 @@ type tableShard struct {
 
 func (t *Table) shard(hash uint64) *tableShard { return &t.shards[hash>>56] }
 
-// home spreads the low half of the hash over a size that is no power of two.
-func (s *tableShard) home(tag uint32) int { return int(uint64(tag) * uint64(len(s.entries)) >> 32) }
+// idealIndex maps the low half of the hash to the start of its probe sequence. The size need not be a power of two.
+func (s *tableShard) idealIndex(tag uint32) int {
+	return int(uint64(tag) * uint64(len(s.entries)) >> 32)
+}
 
 // Find returns the first slot under hash that match accepts, or 0.
 func (t *Table) Find(hash uint64, match func(slot uint32) bool) uint32 {
@@ -34,7 +36,7 @@ func (t *Table) Find(hash uint64, match func(slot uint32) bool) uint32 {
 		return 0
 	}
 	tag := uint32(hash)
-	for i := s.home(tag); ; {
+	for i := s.idealIndex(tag); ; {
 		e := s.entries[i]
 		if e == 0 {
 			return 0
@@ -54,13 +56,13 @@ func (t *Table) Insert(hash uint64, slot uint32) {
 	if (s.n+1)*tableLoadDen > len(s.entries)*tableLoadNum {
 		s.grow()
 	}
-	s.place(uint64(uint32(hash))<<32 | uint64(slot))
+	s.insert(uint64(uint32(hash))<<32 | uint64(slot))
 	s.n++
 	t.Len++
 }
 
-func (s *tableShard) place(entry uint64) {
-	i := s.home(uint32(entry >> 32))
+func (s *tableShard) insert(entry uint64) {
+	i := s.idealIndex(uint32(entry >> 32))
 	for s.entries[i] != 0 {
 		if i++; i == len(s.entries) {
 			i = 0
@@ -76,15 +78,15 @@ func (s *tableShard) resize(size int) {
 	s.entries = make([]uint64, max(tableMinSize, size))
 	for _, e := range old {
 		if e != 0 {
-			s.place(e)
+			s.insert(e)
 		}
 	}
 }
 
-// locate returns the position of a slot that is there.
+// locate returns the position of a slot, which must be present.
 func (s *tableShard) locate(hash uint64, slot uint32) int {
 	entry := uint64(uint32(hash))<<32 | uint64(slot)
-	i := s.home(uint32(hash))
+	i := s.idealIndex(uint32(hash))
 	for s.entries[i] != entry {
 		if i++; i == len(s.entries) {
 			i = 0
@@ -112,8 +114,8 @@ func (t *Table) Remove(hash uint64, slot uint32) {
 		if e == 0 {
 			break
 		}
-		// e may fill the gap unless its home lies behind the gap, on the way to i.
-		home := s.home(uint32(e >> 32))
+		// e may fill the gap unless its ideal index lies between the gap and i.
+		home := s.idealIndex(uint32(e >> 32))
 		if (i-home+size)%size >= (i-gap+size)%size {
 			s.entries[gap] = e
 			gap = i

@@ -147,9 +147,9 @@ func (m *Map[V]) before(a, b uint32) bool {
 
 // sift moves a hole in the heap up or down to where slot belongs, and stores slot there.
 func (m *Map[V]) sift(hole int, slot uint32) {
-	place := func(slot uint32) { m.heap[hole], *m.positions.At(slot) = slot, uint32(hole) }
+	index := func(slot uint32) { m.heap[hole], *m.positions.At(slot) = slot, uint32(hole) }
 	for ; hole > 0 && m.before(slot, m.heap[(hole-1)/2]); hole = (hole - 1) / 2 {
-		place(m.heap[(hole-1)/2])
+		index(m.heap[(hole-1)/2])
 	}
 	for child := 2*hole + 1; child < len(m.heap); hole, child = child, 2*child+1 {
 		if child+1 < len(m.heap) && m.before(m.heap[child+1], m.heap[child]) {
@@ -158,7 +158,7 @@ func (m *Map[V]) sift(hole int, slot uint32) {
 		if !m.before(m.heap[child], slot) {
 			break
 		}
-		place(m.heap[child])
+		index(m.heap[child])
 	}
-	place(slot)
+	index(slot)
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// configuration is slapd's, in the form that one file holds.
+// configuration returns the content of slapd.conf.
 func (s *Server) configuration() string {
 	schemas, modules := "/etc/ldap/schema", "/usr/lib/ldap"
 	if _, err := os.Stat(schemas); err != nil {
@@ -69,7 +69,7 @@ func content() string {
 		BaseDN,
 		Password,
 	)
-	// frank's entry has the account name of nobody else; that of another entry is frank.
+	// frank's entry has the account name grace, and another entry has the account name frank.
 	fmt.Fprintf(
 		&out,
 		"dn: cn=frank,ou=accounts,%s\nobjectClass: person\nobjectClass: extensibleObject\ncn: frank\nsn: "+

@@ -1,4 +1,4 @@
-// Package slapdtest runs OpenLDAP's real server for tests, with two departments of users, on ports of its own.
+// Package slapdtest runs a real OpenLDAP server for tests, on free ports, with two organizational units of users.
 package slapdtest
 
 import (
@@ -19,22 +19,22 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// What the directory holds.
+// The directory's content.
 const (
 	BaseDN = "dc=example,dc=org"
 	// UserPattern names the entries of ada and bob, who have the groups staff (both) and ops (ada). Their uid is their
 	// name.
 	UserPattern = "uid={user},ou=people," + BaseDN
-	// AccountPattern names the entry of eve in the way of Active Directory: sAMAccountName and memberOf, group staff.
+	// AccountPattern names eve's entry, which has Active Directory's sAMAccountName and memberOf (group staff).
 	AccountPattern = "cn={user},ou=accounts," + BaseDN
-	// Password of every user is their name followed by this.
+	// Password is appended to a user's name to form that user's password.
 	Password = "-has-a-password"
 
 	rootDN       = "cn=root," + BaseDN
 	rootPassword = "root-of-the-directory"
 )
 
-// Server is one slapd. Its data stay when it is stopped.
+// Server is one slapd process. Its data survives Stop.
 type Server struct {
 	dir        string
 	plain, tls string // host:port
@@ -45,7 +45,7 @@ type Server struct {
 	ended      chan struct{}
 }
 
-// Path finds slapd; an error says how to get it.
+// Path returns the path of slapd, or an error that explains how to install it.
 func Path() (string, error) {
 	for _, name := range []string{"slapd", "/usr/sbin/slapd", "/usr/libexec/slapd"} {
 		if path, err := exec.LookPath(name); err == nil {
@@ -55,7 +55,7 @@ func Path() (string, error) {
 	return "", errors.New("slapd is not installed, so this test cannot run: scripts/ci-deps installs it")
 }
 
-// Start fills a directory in the folder dir and serves it. Call Stop at the end.
+// Start creates an LDAP directory under the path dir and serves it. The caller must call Stop.
 func Start(ctx context.Context, dir string) (*Server, error) {
 	s := &Server{dir: dir}
 	var err error
@@ -68,11 +68,11 @@ func Start(ctx context.Context, dir string) (*Server, error) {
 	if err := os.WriteFile(s.path("slapd.conf"), []byte(s.configuration()), 0o600); err != nil {
 		return nil, err
 	}
-	if err := s.fill(ctx); err != nil {
+	if err := s.populate(ctx); err != nil {
 		return nil, err
 	}
 	const attempts = 5
-	for range attempts { // another program may be faster to take a port that was free a moment ago
+	for range attempts { // another process may take a free port first
 		if s.plain, s.tls, err = freeAddresses(); err != nil {
 			return nil, err
 		}
@@ -83,16 +83,16 @@ func Start(ctx context.Context, dir string) (*Server, error) {
 	return nil, err
 }
 
-// URL of the server without TLS; StartTLS works.
+// URL returns the server's ldap:// URL, which supports StartTLS.
 func (s *Server) URL() string { return "ldap://" + s.plain }
 
-// URLTLS of the server with TLS.
+// URLTLS returns the server's ldaps:// URL.
 func (s *Server) URLTLS() string { return "ldaps://" + s.tls }
 
-// CAFile has the PEM certificate of the authority that signed the server's.
+// CAFile returns the path of the PEM certificate of the CA that signed the server's certificate.
 func (s *Server) CAFile() string { return s.certs.CA }
 
-// Process is the running process, nil when none runs.
+// Process returns the running process, or nil.
 func (s *Server) Process() *os.Process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,7 +110,8 @@ func (s *Server) Resume(ctx context.Context) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := os.Remove(s.path("slapd.pid")); err != nil && !errors.Is(err, fs.ErrNotExist) { // of the process before
+	if err := os.Remove(s.path("slapd.pid")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// left by the previous process
 		return err
 	}
 	s.process = exec.CommandContext(
@@ -134,21 +135,21 @@ func (s *Server) Resume(ctx context.Context) error {
 	return s.await(ctx, ended)
 }
 
-// await waits until slapd answers. An answer alone may be another program's that has the address: slapd writes its
-// process id once it has them all.
+// await waits until slapd accepts connections. Another process could hold the address, so it also waits for the pid
+// file, which slapd writes after binding all its addresses.
 func (s *Server) await(ctx context.Context, ended chan struct{}) error {
-	const patience = 20 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	const timeout = 20 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	every := time.NewTicker(20 * time.Millisecond)
 	defer every.Stop()
 	for {
-		if _, err := os.Stat(s.path("slapd.pid")); err == nil && answers(ctx, s.plain) && answers(ctx, s.tls) {
+		if _, err := os.Stat(s.path("slapd.pid")); err == nil && accepts(ctx, s.plain) && accepts(ctx, s.tls) {
 			return nil
 		}
 		select {
 		case <-ended:
-			return fmt.Errorf("slapd ended: %s", s.output.String())
+			return fmt.Errorf("slapd exited: %s", s.output.String())
 		case <-ctx.Done():
 			return fmt.Errorf("wait for slapd: %w", ctx.Err())
 		case <-every.C:
@@ -156,7 +157,7 @@ func (s *Server) await(ctx context.Context, ended chan struct{}) error {
 	}
 }
 
-func answers(ctx context.Context, address string) bool {
+func accepts(ctx context.Context, address string) bool {
 	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	if err == nil {
 		c.Close()
@@ -164,24 +165,24 @@ func answers(ctx context.Context, address string) bool {
 	return err == nil
 }
 
-// Stop kills slapd and waits for its end.
+// Stop kills slapd and waits for it to exit.
 func (s *Server) Stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.process == nil {
 		return
 	}
-	_ = s.process.Process.Kill() // it may have ended
+	_ = s.process.Process.Kill() // it may have exited already
 	<-s.ended
 	s.process = nil
 }
 
-// AddToGroup and RemoveFromGroup change who belongs to the group of this name.
+// AddToGroup adds user to the named group.
 func (s *Server) AddToGroup(group, user string) error {
 	return s.modify(group, func(r *ldap.ModifyRequest) { r.Add("memberUid", []string{user}) })
 }
 
-// RemoveFromGroup is AddToGroup undone.
+// RemoveFromGroup removes user from the named group.
 func (s *Server) RemoveFromGroup(group, user string) error {
 	return s.modify(group, func(r *ldap.ModifyRequest) { r.Delete("memberUid", []string{user}) })
 }
@@ -202,8 +203,8 @@ func (s *Server) modify(group string, change func(*ldap.ModifyRequest)) error {
 
 func (s *Server) path(name string) string { return filepath.Join(s.dir, name) }
 
-// fill writes the directory's content without a server.
-func (s *Server) fill(ctx context.Context) error {
+// populate loads the directory's content with slapadd.
+func (s *Server) populate(ctx context.Context) error {
 	slapd, err := Path()
 	if err != nil {
 		return err
@@ -211,7 +212,7 @@ func (s *Server) fill(ctx context.Context) error {
 	add := exec.CommandContext(ctx, filepath.Join(filepath.Dir(slapd), "slapadd"), "-f", s.path("slapd.conf"))
 	add.Stdin = bytes.NewReader([]byte(content()))
 	if text, err := add.CombinedOutput(); err != nil {
-		return fmt.Errorf("fill the directory: %w\n%s", err, text)
+		return fmt.Errorf("populate the directory: %w\n%s", err, text)
 	}
 	return nil
 }

@@ -28,14 +28,14 @@ type Core struct {
 	log    Log
 
 	largeCommands fairLock
-	touches       *touches
+	touches       *asyncTouches
 	historyName   atomic.Pointer[historyName]
 	lastToken     atomic.Pointer[indexToken]
 }
 
 // New returns a Core for a state machine and the log that it applies.
 func New(c Config, m *fsm.Machine, l Log) *Core {
-	return &Core{config: c, fsm: m, log: l, touches: newTouches()}
+	return &Core{config: c, fsm: m, log: l, touches: newAsyncTouches()}
 }
 
 // Collectors returns the metrics of touches.
@@ -51,8 +51,8 @@ func (c *Core) CheckOpen() error {
 	if c.fsm.Phase() == fsm.PhaseOpen {
 		return nil
 	}
-	if m := c.fsm.Moving(); m.Phase != fsm.PhaseOpen {
-		return m.Refusal()
+	if m := c.fsm.MigrationStatus(); m.Phase != fsm.PhaseOpen {
+		return m.UnavailableError()
 	}
 	return nil
 }

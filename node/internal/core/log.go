@@ -9,34 +9,35 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Log is the one order of commands that every server of a cluster applies to its state machine. Its methods are safe
-// for concurrent use.
+// Log is the totally ordered sequence of commands that every server of a cluster applies to its state machine. Its
+// methods are safe for concurrent use.
 type Log interface {
-	// Submit sends one command through the log and waits for its result. It also returns the index of the command's
-	// entry. Errors: CodeOverloaded, CodeNoQuorum, CodeUnavailable and CodeTooLarge mean that the command was certainly
-	// not done, CodeOutcomeUnknown that it may have been done.
+	// Submit appends a command and waits for its result. It also returns the index of the command's entry. After
+	// CodeOverloaded, CodeNoQuorum, CodeUnavailable or CodeTooLarge the command was definitely not applied; after
+	// CodeOutcomeUnknown it may have been.
 	Submit(context.Context, *fsmpb.Command) (r *fsmpb.Result, index uint64, err error)
-	// Confirm returns when the machine has applied everything that was acknowledged at any server before the call. It
-	// returns the index of that, and the log's time.
+	// Confirm waits for a read index: it returns once the state machine has applied everything acknowledged on any server
+	// before the call. It returns that index and the log's time.
 	Confirm(context.Context) (index uint64, timeMS int64, err error)
-	// Between runs f between two entries, when the machine has applied everything that was acknowledged at any server
-	// before the call. No entry is applied while f runs, so f must be quick. After an error f has not run and will not.
-	Between(ctx context.Context, f func()) error
-	// Age returns how old the machine's state is at most; false if that is not known since the start.
+	// AtBarrier runs f between two entries, once the state machine has applied everything acknowledged on any server
+	// before the call. No entry is applied while f runs, so f must be fast. After an error f has not run and never will.
+	AtBarrier(ctx context.Context, f func()) error
+	// Age returns an upper bound on the staleness of the state machine. known is false until the first contact after
+	// startup.
 	Age() (age time.Duration, known bool)
 
-	// Applied returns the index of the last entry that the machine has applied. WaitApplied waits for an index.
+	// Applied returns the index of the last applied entry. WaitApplied waits until an index is applied.
 	Applied() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 
-	// NowMS is the log's time, Unix milliseconds, which goes on between entries; 0 when this server has not heard of it
-	// since its start.
+	// NowMS returns the log's time in Unix milliseconds, which also advances between entries. It is 0 until this server
+	// has learned the time.
 	NowMS() int64
-	// ID names the log, whatever its servers are; "" before there is one. Indexes of logs with different ids have
-	// nothing in common. A log that has lost acknowledged entries gets another id.
+	// ID identifies the log independently of its servers; "" until the log exists. Indexes of different logs are not
+	// comparable. A log that has lost acknowledged entries gets a new id.
 	ID() string
-	// WaitsFor says what this server waits for while ID is "", in words for operators; "" = nothing is known.
-	WaitsFor() string
+	// WaitReason describes, for operators, what this server is waiting for while ID is ""; "" if unknown.
+	WaitReason() string
 }
 
 // CheckLog returns an error that says what this server waits for while it has no log.
@@ -45,7 +46,7 @@ func (c *Core) CheckLog() error {
 		return nil
 	}
 	why := "it does not belong to a cluster yet"
-	if reason := c.log.WaitsFor(); reason != "" {
+	if reason := c.log.WaitReason(); reason != "" {
 		why += ": " + reason
 	}
 	return session.ErrStarting(why)
@@ -63,7 +64,7 @@ func (c *Core) Submit(ctx context.Context, command *fsmpb.Command) (*fsmpb.Resul
 func (c *Core) submitDirect(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	result, index, err := c.log.Submit(ctx, command)
 	if err == nil {
-		err = fsm.Refused(result)
+		err = fsm.ResultError(result)
 	}
 	return result, index, err
 }

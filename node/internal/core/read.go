@@ -48,7 +48,7 @@ func (c *Core) ReadDuringMigration(ctx context.Context, call session.Call) (Read
 // ReadPoint is what a read may rely on.
 type ReadPoint struct {
 	Index  uint64        // applied by this node
-	TimeMS int64         // the log's time, for the touch economy; 0 for reads that do not ask for it
+	TimeMS int64         // the log's time, for touch decisions; 0 unless the read is linearizable
 	Age    time.Duration // staleness; 0 for a linearizable read
 }
 
@@ -63,9 +63,9 @@ func (c *Core) ReadLocal() (ReadPoint, error) {
 	age, known := c.log.Age()
 	if !known || age > c.config.MaxStale {
 		return ReadPoint{}, &session.Error{
-			Code: session.CodeTooStale, RetryAfter: session.ElectionPause,
+			Code: session.CodeTooStale, RetryAfter: session.ElectionRetryAfter,
 			Message: fmt.Sprintf(
-				"this node has not heard of a leader with a majority for longer than max_stale (%v)",
+				"no contact with a leader that has a quorum for longer than max_stale (%v)",
 				c.config.MaxStale,
 			),
 		}
@@ -73,7 +73,7 @@ func (c *Core) ReadLocal() (ReadPoint, error) {
 	return ReadPoint{Index: c.log.Applied(), Age: age}, nil
 }
 
-// readFrom waits for an index of this history, and then until the node's data is fresh.
+// readMinIndex waits until an index of this history is applied and the node's data is fresh.
 func (c *Core) readFrom(ctx context.Context, token session.IndexToken) (ReadPoint, error) {
 	index, err := c.parseToken(token)
 	if err != nil {
@@ -94,21 +94,21 @@ func (c *Core) readFrom(ctx context.Context, token session.IndexToken) (ReadPoin
 	}
 }
 
-// clockIsLate reports whether this node may show sessions that should have ended a while ago. Its data can be fresh all
-// the same: a leader whose majority answers, but writes no entry for a slow disk, brings no time into the log either.
+// expiryLags reports whether this node may still hold sessions that are well past their deadline. That can happen with
+// fresh data: a leader that has a quorum but cannot write because of a slow disk does not advance the replicated clock.
 func (c *Core) clockIsLate() bool {
 	limit := c.log.NowMS() - MinIndexFreshness.Milliseconds()
 	if c.fsm.ClockMS() >= limit {
 		return false
 	}
-	deadline, some := c.fsm.NextDeadlineMS()
-	return some && deadline <= limit
+	deadline, found := c.fsm.NextDeadlineMS()
+	return found && deadline <= limit
 }
 
 func errIndexTimeout() *session.Error {
 	return &session.Error{
-		Code: session.CodeIndexTimeout, Field: "min_index", RetryAfter: session.ElectionPause,
-		Message: "this node did not reach that index within the request timeout; ask another node or leave min_index out",
+		Code: session.CodeIndexTimeout, Field: "min_index", RetryAfter: session.ElectionRetryAfter,
+		Message: "this node did not reach that index within the request timeout; retry on another node or omit min_index",
 	}
 }
 
@@ -126,14 +126,15 @@ func (c *Core) History() string {
 	return name
 }
 
-// historyName is the name of a history, made once: every answer carries it.
+// historyName caches the name of a history, which every response carries.
 type historyName struct {
 	number uint64
-	log    string // its id
+	log    string // the log's id
 	name   string
 }
 
-// token names an index of the present history. The last one is kept: between two writes, all answers have the same.
+// token returns the token for an index of the current history. It caches the last one, because all responses between
+// two writes share it.
 func (c *Core) token(index uint64) session.IndexToken {
 	history := c.History()
 	if last := c.lastToken.Load(); last != nil && last.index == index && last.history == history {
@@ -159,7 +160,7 @@ func (c *Core) parseToken(token session.IndexToken) (uint64, error) {
 	if history != c.History() {
 		return 0, &session.Error{
 			Code: session.CodeHistoryMismatch, Field: "min_index",
-			Message: "that index belongs to another cluster, or to the time before a restore",
+			Message: "that index belongs to another cluster or predates a restore",
 		}
 	}
 	return index, nil

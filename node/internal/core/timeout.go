@@ -6,40 +6,41 @@ import (
 	"time"
 )
 
-// timeout is context.WithTimeout, but its timer starts when somebody waits for it. Most requests never do.
-type timeout struct {
+// lazyTimeoutCtx is like context.WithTimeout, but starts its timer only when Done is called. Most requests never call
+// it.
+type lazyTimeoutCtx struct {
 	context.Context
-	end time.Time
+	deadline time.Time
 
-	mu     sync.Mutex
-	timed  context.Context // with the timer; nil = nobody has waited
-	cancel context.CancelFunc
-	over   bool
+	mu       sync.Mutex
+	timed    context.Context // has the timer; nil until Done is called
+	cancel   context.CancelFunc
+	canceled bool
 }
 
 // LazyTimeout is context.WithTimeout, but starts its timer only when the first caller waits on Done.
-func LazyTimeout(ctx context.Context, most time.Duration) (context.Context, context.CancelFunc) {
-	t := &timeout{Context: ctx, end: time.Now().Add(most)}
+func LazyTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	t := &lazyTimeoutCtx{Context: ctx, deadline: time.Now().Add(limit)}
 	return t, t.finish
 }
 
 // finish is the context's CancelFunc.
-func (t *timeout) finish() {
+func (t *lazyTimeoutCtx) finish() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.over = true
+	t.canceled = true
 	if t.cancel != nil {
 		t.cancel()
 	}
 }
 
 // started returns the context with the timer.
-func (t *timeout) started() context.Context {
+func (t *lazyTimeoutCtx) started() context.Context {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.timed == nil {
-		t.timed, t.cancel = context.WithDeadline(t.Context, t.end)
-		if t.over {
+		t.timed, t.cancel = context.WithDeadline(t.Context, t.deadline)
+		if t.canceled {
 			t.cancel()
 		}
 	}
@@ -47,32 +48,34 @@ func (t *timeout) started() context.Context {
 }
 
 // Deadline implements context.Context.
-func (t *timeout) Deadline() (time.Time, bool) {
-	if end, ok := t.Context.Deadline(); ok && end.Before(t.end) {
+func (t *lazyTimeoutCtx) Deadline() (time.Time, bool) {
+	if end, ok := t.Context.Deadline(); ok && end.Before(t.deadline) {
 		return end, true
 	}
-	return t.end, true
+	return t.deadline, true
 }
 
 // Done implements context.Context.
-func (t *timeout) Done() <-chan struct{} { return t.started().Done() }
+func (t *lazyTimeoutCtx) Done() <-chan struct{} { return t.started().Done() }
 
-// Err implements context.Context. To ask is not to wait: it needs no timer.
-func (t *timeout) Err() error {
+// Err implements context.Context without starting the timer.
+func (t *lazyTimeoutCtx) Err() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
 	case t.timed != nil:
 		return t.timed.Err()
-	case t.over:
+	case t.canceled:
 		return context.Canceled
 	case t.Context.Err() != nil:
 		return t.Context.Err()
-	case !time.Now().Before(t.end):
+	case !time.Now().Before(t.deadline):
 		return context.DeadlineExceeded
 	}
 	return nil
 }
 
-// AfterFunc spares contexts that are made of this one a goroutine.
-func (t *timeout) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(t.started(), f) }
+// AfterFunc saves derived contexts a goroutine.
+func (t *lazyTimeoutCtx) AfterFunc(f func()) (stop func() bool) {
+	return context.AfterFunc(t.started(), f)
+}

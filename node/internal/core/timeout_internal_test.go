@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// TestTimeoutsAreThoseOfContext holds LazyTimeout to context.WithTimeout, whenever somebody begins to wait.
-func TestTimeoutsAreThoseOfContext(t *testing.T) {
+// TestLazyTimeout_MatchesContextWithTimeout holds LazyTimeout to context.WithTimeout, whenever somebody begins to wait.
+func TestLazyTimeout_MatchesContextWithTimeout(t *testing.T) {
 	t.Parallel()
-	const most = time.Second
+	const limit = time.Second
 	for name, test := range map[string]struct {
-		parent, late time.Duration // when the parent ends, and when somebody looks; 0 = never, and at once
+		parent, late time.Duration // when the parent is canceled (0 = never) and when Done is called (0 = at once)
 		finish       bool
 		after        time.Duration
 		want         error
 	}{
-		"in time":              {after: most, want: context.DeadlineExceeded},
-		"looked at later":      {late: most / 2, after: most / 2, want: context.DeadlineExceeded},
-		"looked at too late":   {late: 2 * most, want: context.DeadlineExceeded},
+		"in time":              {after: limit, want: context.DeadlineExceeded},
+		"looked at later":      {late: limit / 2, after: limit / 2, want: context.DeadlineExceeded},
+		"looked at too late":   {late: 2 * limit, want: context.DeadlineExceeded},
 		"finished before":      {finish: true, want: context.Canceled},
-		"the parent is sooner": {parent: most / 4, after: most / 4, want: context.Canceled},
+		"the parent is sooner": {parent: limit / 4, after: limit / 4, want: context.Canceled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -32,16 +32,16 @@ func TestTimeoutsAreThoseOfContext(t *testing.T) {
 				if test.parent != 0 {
 					time.AfterFunc(test.parent, cancel)
 				}
-				ctx, finish := LazyTimeout(parent, most)
+				ctx, finish := LazyTimeout(parent, limit)
 				defer finish()
 				child, stop := context.WithCancel(ctx)
 				defer stop()
 				if test.late != 0 {
-					ctx, finish = LazyTimeout(parent, most) // one that no child looks at
+					ctx, finish = LazyTimeout(parent, limit) // one without a child
 					defer finish()
 					time.Sleep(test.late)
-					if err := ctx.Err(); (err != nil) != (test.late >= most) {
-						t.Errorf("after %v, before anybody waits: %v", test.late, err)
+					if err := ctx.Err(); (err != nil) != (test.late >= limit) {
+						t.Errorf("after %v, before Done is called: %v", test.late, err)
 					}
 				} else if err := ctx.Err(); err != nil {
 					t.Errorf("before its end: %v", err)
@@ -62,14 +62,14 @@ func TestTimeoutsAreThoseOfContext(t *testing.T) {
 	}
 }
 
-// TestAskingATimeoutNeedsNoTimer, because every request asks.
-func TestAskingATimeoutNeedsNoTimer(t *testing.T) {
+// Every request calls Err, so it must not start the timer.
+func TestLazyTimeout_ErrStartsNoTimer(t *testing.T) {
 	ctx, finish := LazyTimeout(t.Context(), time.Hour)
 	defer finish()
 	if allocated := testing.AllocsPerRun(100, func() { _ = ctx.Err() }); allocated != 0 {
 		t.Errorf("%v allocations", allocated)
 	}
-	if ctx.(*timeout).timed != nil {
-		t.Error("the timer runs although nobody waits")
+	if ctx.(*lazyTimeoutCtx).timed != nil {
+		t.Error("the timer runs although Done was not called")
 	}
 }

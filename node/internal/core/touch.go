@@ -18,9 +18,9 @@ type TouchMode int
 
 // The touch modes.
 const (
-	TouchNone  TouchMode = iota // the recorded use is young enough: the deadline holds without a write
-	TouchAsync                  // past half the window: written without waiting, so that later uses need not wait
-	TouchSync                   // past the window: written before the answer
+	TouchNone  TouchMode = iota // the recorded use is recent enough; no write
+	TouchAsync                  // past half the window: written in the background, so that later uses need not wait
+	TouchSync                   // past the window: written before the response
 )
 
 // LastSeenWindow is how exact the last use of a session is recorded whose timers no use moves.
@@ -42,7 +42,7 @@ func TouchModeOf(r fsm.Record, nowMS int64, tickle bool) TouchMode {
 	since := nowMS - recorded
 	switch {
 	case !timed && since > max(r.WindowMS, LastSeenWindow.Milliseconds()):
-		return TouchAsync // no promise hangs on it
+		return TouchAsync // no guarantee depends on it
 	case !timed:
 		return TouchNone
 	case nowMS == 0 || r.WindowMS == 0 || since > r.WindowMS:
@@ -54,8 +54,8 @@ func TouchModeOf(r fsm.Record, nowMS int64, tickle bool) TouchMode {
 	}
 }
 
-// touches tracks the asynchronous touches in flight, and counts all touches.
-type touches struct {
+// asyncTouches tracks the asynchronous touches in flight, and counts all touches.
+type asyncTouches struct {
 	metrics metric.Set
 	byMode  [TouchSync + 1]prometheus.Counter // cached because nearly every request counts
 
@@ -63,10 +63,10 @@ type touches struct {
 	inFlight map[session.ID]struct{}
 }
 
-func newTouches() *touches {
-	t := &touches{inFlight: map[session.ID]struct{}{}}
+func newAsyncTouches() *asyncTouches {
+	t := &asyncTouches{inFlight: map[session.ID]struct{}{}}
 	total := t.metrics.CounterVec("touches_total",
-		"Uses of sessions by what became of them: none (within the window), async, sync.", "touch")
+		"Session touches by mode: none (within the window), async, sync.", "touch")
 	for mode, label := range [...]string{TouchNone: "none", TouchAsync: "async", TouchSync: "sync"} {
 		t.byMode[mode] = total.WithLabelValues(label)
 	}
@@ -100,7 +100,7 @@ func (c *Core) SubmitTouch(id session.ID, command *fsmpb.Command) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), c.config.RequestTimeout)
 		defer cancel()
-		// A failure needs no care: nothing was promised, and the deadline covers the uses so far.
+		// A failure is harmless: the recorded deadline covers the uses so far.
 		_, _, _ = c.Submit(ctx, command)
 		t.mu.Lock()
 		delete(t.inFlight, id)

@@ -50,7 +50,7 @@ func TestTouchModeOf(t *testing.T) {
 		{"inactivity timeout turned off: the activity is kept for later", off, 5000, false, core.TouchSync},
 	} {
 		if got := core.TouchModeOf(c.r, c.now, c.tickle); any(got) != c.want {
-			t.Errorf("%s: judge = %v, want %v", c.name, got, c.want)
+			t.Errorf("%s: decideTouch = %v, want %v", c.name, got, c.want)
 		}
 	}
 }

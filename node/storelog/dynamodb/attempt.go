@@ -19,28 +19,28 @@ import (
 )
 
 const (
-	mostAttempts = 6
-	firstPause   = 25 * time.Millisecond // before the second attempt, at most; twice as long before each further one
+	maxAttempts    = 6
+	initialBackoff = 25 * time.Millisecond // maximum before the second attempt; doubles each time
 )
 
-// attempts says how often DynamoDB is asked. A pause is a random part of a time that doubles, so that many that were
-// throttled together do not come back together.
+// attempts returns the retry policy: exponential backoff with full jitter, so that throttled callers do not retry
+// together.
 func attempts() attempt.Attempts {
 	return attempt.Attempts{
-		Store: "DynamoDB",
-		Most:  mostAttempts,
-		Pause: func(n int) time.Duration { return rand.N(firstPause << (n - 1)) },
+		Store:   "DynamoDB",
+		Max:     maxAttempts,
+		Backoff: func(n int) time.Duration { return rand.N(initialBackoff << (n - 1)) },
 	}
 }
 
-// write sends a conditional write, again when it may not have been done. done asks the item whether an earlier try was,
-// when the condition fails after an answer was lost.
+// write sends a conditional write with retries. If the condition fails after a lost response, done checks whether an
+// earlier attempt succeeded.
 func (s *Store) write(
 	ctx context.Context,
 	try func(context.Context) error,
 	done func(context.Context) (bool, error),
 ) error {
-	if err := s.usable(ctx); err != nil {
+	if err := s.checkUsable(ctx); err != nil {
 		return err
 	}
 	return attempts().Write(ctx, func() error {
@@ -52,60 +52,60 @@ func (s *Store) write(
 		case errors.As(err, &failed):
 			return storelog.ErrChanged
 		}
-		return judge(err, sent)
+		return classify(err, sent)
 	}, func() (bool, error) { return done(ctx) })
 }
 
-// read asks, again where that may help.
-func (s *Store) read(ctx context.Context, ask func(context.Context) error) error {
+// read sends a read with retries.
+func (s *Store) read(ctx context.Context, request func(context.Context) error) error {
 	return attempts().Read(ctx, func() error {
-		sent, err := s.attempt(ctx, ask)
+		sent, err := s.attempt(ctx, request)
 		if err == nil {
 			return nil
 		}
-		return judge(err, sent)
+		return classify(err, sent)
 	})
 }
 
-// attempt makes one request and tells whether anything of it has left this machine.
-func (s *Store) attempt(ctx context.Context, ask func(context.Context) error) (sent bool, err error) {
+// attempt makes one request and reports whether any of it was sent.
+func (s *Store) attempt(ctx context.Context, request func(context.Context) error) (sent bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	var left atomic.Bool // the transport may still be writing when the request is given up
+	var wrote atomic.Bool // the transport may still be writing after the request is canceled
 	ctx = httptrace.WithClientTrace(
 		ctx,
-		&httptrace.ClientTrace{WroteHeaderField: func(string, []string) { left.Store(true) }},
+		&httptrace.ClientTrace{WroteHeaderField: func(string, []string) { wrote.Store(true) }},
 	)
-	err = ask(ctx)
-	return left.Load(), err
+	err = request(ctx)
+	return wrote.Load(), err
 }
 
-// judge reads an error of a request of which something was sent or not.
-func judge(err error, sent bool) *attempt.Fault {
-	var own *session.Error
-	if errors.As(err, &own) {
-		return &attempt.Fault{Code: own.Code, Message: own.Message, Cause: own.Err}
+// classify converts the error of a request to a Fault.
+func classify(err error, sent bool) *attempt.Fault {
+	var coded *session.Error
+	if errors.As(err, &coded) {
+		return &attempt.Fault{Code: coded.Code, Message: coded.Message, Cause: coded.Err}
 	}
 	var api smithy.APIError
 	if errors.As(err, &api) {
-		var answer *smithyhttp.ResponseError
-		return judgeAnswer(api, errors.As(err, &answer) && answer.HTTPStatusCode() < http.StatusInternalServerError)
+		var response *smithyhttp.ResponseError
+		return classifyAPIError(api, errors.As(err, &response) && response.HTTPStatusCode() < http.StatusInternalServerError)
 	}
 	f := &attempt.Fault{
-		Code:    session.CodeUnavailable,
-		Message: "DynamoDB cannot be reached",
-		NotDone: !sent,
-		Again:   true,
-		Cause:   err,
+		Code:      session.CodeUnavailable,
+		Message:   "DynamoDB cannot be reached",
+		NotDone:   !sent,
+		Retryable: true,
+		Cause:     err,
 	}
 	if errors.Is(err, context.Canceled) {
-		f.Message, f.Again = "DynamoDB did not answer in time", false
+		f.Message, f.Retryable = "DynamoDB did not respond in time", false
 	}
 	return f
 }
 
-// judgeAnswer is about errors that DynamoDB itself gives; refused = it took the request for wrong.
-func judgeAnswer(api smithy.APIError, refused bool) *attempt.Fault {
+// classifyAPIError classifies an error response. clientError means that its HTTP status is below 500.
+func classifyAPIError(api smithy.APIError, clientError bool) *attempt.Fault {
 	f := &attempt.Fault{Code: session.CodeUnavailable, NotDone: true, Cause: api}
 	switch api.ErrorCode() {
 	case "ProvisionedThroughputExceededException",
@@ -113,9 +113,9 @@ func judgeAnswer(api smithy.APIError, refused bool) *attempt.Fault {
 		"Throttling",
 		"RequestLimitExceeded",
 		"LimitExceededException":
-		f.Code, f.Message, f.Again = session.CodeOverloaded, "DynamoDB throttles this table: it needs more capacity", true
+		f.Code, f.Message, f.Retryable = session.CodeOverloaded, "DynamoDB throttles this table: it needs more capacity", true
 	case "ResourceNotFoundException":
-		f.Message = "DynamoDB has no such table, or it is being made: hydrastore backend create-table makes it"
+		f.Message = "the DynamoDB table does not exist or is being created: create it with hydrastore backend create-table"
 	case "AccessDeniedException",
 		"UnrecognizedClientException",
 		"InvalidSignatureException",
@@ -123,16 +123,16 @@ func judgeAnswer(api smithy.APIError, refused bool) *attempt.Fault {
 		"MissingAuthenticationTokenException",
 		"IncompleteSignatureException",
 		"KMSAccessDeniedException":
-		f.Message = "DynamoDB refuses this node (" + api.ErrorCode() + "): its credentials or permissions are not right"
+		f.Message = "DynamoDB rejects this node (" + api.ErrorCode() + "): check its credentials and permissions"
 	case "ItemCollectionSizeLimitExceededException":
-		f.Code, f.Message = session.CodeTooLarge, "the record is larger than DynamoDB takes"
+		f.Code, f.Message = session.CodeTooLarge, "the record is too large for DynamoDB"
 	case "ValidationException":
-		f.Code, f.Message = session.CodeInternal, "DynamoDB does not take the request: is the table's only key a "+
-			"partition key named "+keyAttribute+" of type string?"
+		f.Code, f.Message = session.CodeInternal, "DynamoDB rejects the request: is the table's only key a partition key "+
+			"named "+keyAttribute+" of type string?"
 	case "InternalServerError", "ServiceUnavailable", "InternalFailure", "TransactionInProgressException":
-		f.Message, f.NotDone, f.Again = "DynamoDB does not serve at the moment", false, true
+		f.Message, f.NotDone, f.Retryable = "DynamoDB is temporarily unavailable", false, true
 	default:
-		f.Code, f.Message, f.NotDone = session.CodeInternal, "DynamoDB gave an error that is not expected", refused
+		f.Code, f.Message, f.NotDone = session.CodeInternal, "DynamoDB returned an unexpected error", clientError
 	}
 	return f
 }

@@ -6,30 +6,30 @@ import (
 	"time"
 )
 
-// MaxSkew is how far this machine's clock may be off DynamoDB's. Beyond it the node serves nothing: it would end
-// sessions early, or late.
+// MaxSkew is how far the local clock may differ from DynamoDB's. Beyond that the node rejects requests, because it
+// would expire sessions early or late.
 const MaxSkew = 2 * time.Second
 
-// clock compares this machine's clock with what answers say. They say whole seconds.
-type clock struct{ off atomic.Int64 }
+// skewMonitor compares the local clock with the Date header of responses, which has a resolution of one second.
+type skewMonitor struct{ offset atomic.Int64 }
 
-// note takes the date of an answer to a request that was sent and answered then, by this machine's clock.
-func (c *clock) note(sent, answered time.Time, date string) {
+// observe records the Date of a response, given the local times of the request and the response.
+func (c *skewMonitor) observe(sent, received time.Time, date string) {
 	at, err := http.ParseTime(date)
 	if err != nil {
 		return
 	}
-	// It was a moment of [at, at+1s) there while it was one of [sent, answered] here.
-	least, most := at.Sub(answered.Round(0)), at.Add(time.Second).Sub(sent.Round(0))
+	// At some moment, the server's time was in [at, at+1s) and the local time in [sent, received].
+	lower, upper := at.Sub(received.Round(0)), at.Add(time.Second).Sub(sent.Round(0))
 	switch {
-	case least > MaxSkew:
-		c.off.Store(int64(least))
-	case most < -MaxSkew:
-		c.off.Store(int64(most))
+	case lower > MaxSkew:
+		c.offset.Store(int64(lower))
+	case upper < -MaxSkew:
+		c.offset.Store(int64(upper))
 	default:
-		c.off.Store(0)
+		c.offset.Store(0)
 	}
 }
 
-// skew is how far DynamoDB's clock is ahead of this machine's at least; 0 = not too far for all that is known.
-func (c *clock) skew() time.Duration { return time.Duration(c.off.Load()) }
+// skew returns the minimum by which DynamoDB's clock is ahead (negative: behind), or 0 if it may be within MaxSkew.
+func (c *skewMonitor) skew() time.Duration { return time.Duration(c.offset.Load()) }

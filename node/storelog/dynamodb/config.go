@@ -21,30 +21,30 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Permissions is what the node's role must allow on the table. TablePermissions is what CreateTable needs besides.
+// Permissions are the IAM actions that the node needs on the table. CreateTable also needs TablePermissions.
 const (
 	Permissions      = "dynamodb:GetItem dynamodb:PutItem dynamodb:DeleteItem dynamodb:Scan"
 	TablePermissions = "dynamodb:CreateTable dynamodb:DescribeTable"
 )
 
-// Config says where the table is. What it leaves out, the places tell that all of AWS's tools look at: the environment
-// (AWS_REGION, AWS_PROFILE, …), the shared files, and the role of the machine or container.
+// Config identifies the table. Unset fields come from the standard AWS sources: the environment (AWS_REGION,
+// AWS_PROFILE, …), the shared files, and the instance or container role.
 type Config struct {
 	Table   string
-	Region  string // "" = as the environment or the profile says
+	Region  string // "" = from the environment or the profile
 	Profile string // of the shared files; "" = the default
-	// AccessKey and SecretKey, both or none. The second is a secret.
+	// AccessKey and SecretKey must be set together. SecretKey is a secret.
 	AccessKey, SecretKey string
-	// Endpoint is the URL of another server that speaks DynamoDB's protocol; "" = the region's own.
+	// Endpoint is the URL of a DynamoDB-compatible server; "" = the region's endpoint.
 	Endpoint string
 
 	// Timeout bounds one request. Default: 1s.
 	Timeout time.Duration
-	// MaxConnections at once. Default: 64.
+	// MaxConnections bounds the open connections. Default: 64.
 	MaxConnections int
-	// HealthInterval is how often this process asks whether the table serves, when nothing else does. Default: 5s.
+	// HealthInterval is the time between health checks. Default: 5s.
 	HealthInterval time.Duration
-	// Logger of what operators must know; nil = none.
+	// Logger receives messages for operators; nil = none.
 	Logger *slog.Logger
 }
 
@@ -60,8 +60,8 @@ func (c Config) withDefaults() Config {
 
 var tableName = regexp.MustCompile(`^[A-Za-z0-9_.-]{3,255}$`)
 
-// Validate says what does not fit together: a *session.Error with the field as operators know it. It connects to
-// nothing.
+// Validate checks the settings without connecting. It returns a *session.Error with the name of the setting as its
+// field.
 func (c Config) Validate() error {
 	switch {
 	case !tableName.MatchString(c.Table):
@@ -81,11 +81,11 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// client makes a client that connects when it is used. Nothing is sent twice by it: attempt.go knows what may be. Call
-// idle when no more is asked.
-func (c Config) client(ctx context.Context, clock *clock) (client *dynamodb.Client, idle func(), err error) {
+// client returns a client that connects lazily. It never retries; attempt.go decides what is safe to retry. Call
+// closeIdle when done.
+func (c Config) client(ctx context.Context, clock *skewMonitor) (client *dynamodb.Client, closeIdle func(), err error) {
 	options := []func(*awsconfig.LoadOptions) error{
-		// The SDK puts its settings into this one (AWS_CA_BUNDLE).
+		// The SDK applies its own settings (AWS_CA_BUNDLE) to this client.
 		awsconfig.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
 			t.MaxConnsPerHost, t.MaxIdleConnsPerHost, t.MaxIdleConns = c.MaxConnections, c.MaxConnections, c.MaxConnections
 		})),
@@ -115,7 +115,7 @@ func (c Config) client(ctx context.Context, clock *clock) (client *dynamodb.Clie
 	if built, ok := loaded.HTTPClient.(*awshttp.BuildableClient); ok {
 		transport = built.GetTransport()
 	}
-	watched := watchedClient{clock: clock, client: &http.Client{
+	watched := dateCheckingClient{clock: clock, client: &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
@@ -127,26 +127,26 @@ func (c Config) client(ctx context.Context, clock *clock) (client *dynamodb.Clie
 	}), transport.CloseIdleConnections, nil
 }
 
-// watchedClient looks at the time that every answer names.
-type watchedClient struct {
+// dateCheckingClient passes the Date header of every response to the skewMonitor.
+type dateCheckingClient struct {
 	client *http.Client
-	clock  *clock
+	clock  *skewMonitor
 }
 
-// Do is what the SDK calls.
-func (w watchedClient) Do(r *http.Request) (*http.Response, error) {
+// Do implements the SDK's HTTP client.
+func (w dateCheckingClient) Do(r *http.Request) (*http.Response, error) {
 	sent := time.Now()
-	answer, err := w.client.Do(r)
+	response, err := w.client.Do(r)
 	if err == nil {
-		w.clock.note(sent, time.Now(), answer.Header.Get("Date"))
+		w.clock.observe(sent, time.Now(), response.Header.Get("Date"))
 	}
-	return answer, err
+	return response, err
 }
 
-// clientLog takes what the SDK itself has to say, at level debug: what operators must know the store logs by itself.
+// clientLog logs the SDK's messages at level debug; the store logs what operators need itself.
 type clientLog struct{ to *slog.Logger }
 
-// Logf is what the SDK calls.
+// Logf implements the SDK's logger.
 func (l clientLog) Logf(_ logging.Classification, format string, v ...any) {
 	if l.to.Enabled(context.Background(), slog.LevelDebug) {
 		l.to.Debug("DynamoDB client: " + fmt.Sprintf(format, v...))

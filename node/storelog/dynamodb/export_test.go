@@ -2,5 +2,5 @@ package dynamodb
 
 import "context"
 
-// CheckHealth asks the table now.
+// CheckHealth runs a health check now.
 func (s *Store) CheckHealth(ctx context.Context) { s.checkHealth(ctx) }

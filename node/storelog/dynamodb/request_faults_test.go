@@ -10,49 +10,49 @@ import (
 	"testing"
 )
 
-// outcome of one request on its way.
+// outcome handles one proxied request.
 type outcome func(w http.ResponseWriter, r *http.Request, forward func() *http.Response)
 
-// way stands between a Store and its server. The first outcomes meet the first requests of their operation; then all
-// pass.
-type way struct {
+// faultProxy is a proxy between a Store and its server. It applies the injected outcomes to the first requests of an
+// operation and forwards the rest.
+type faultProxy struct {
 	*httptest.Server
 	server string
 
 	mu       sync.Mutex
 	outcomes map[string][]outcome // by operation: "PutItem"
 	seen     map[string]int
-	date     string // of all answers; "" = the server's
+	date     string // of all responses; "" = the server's
 }
 
-func startWay(t *testing.T, server string) *way {
+func startProxy(t *testing.T, server string) *faultProxy {
 	t.Helper()
-	w := &way{server: server, outcomes: map[string][]outcome{}, seen: map[string]int{}}
+	w := &faultProxy{server: server, outcomes: map[string][]outcome{}, seen: map[string]int{}}
 	w.Server = httptest.NewServer(w)
 	t.Cleanup(w.Close)
 	return w
 }
 
-func (y *way) meet(operation string, outcomes ...outcome) {
+func (y *faultProxy) inject(operation string, outcomes ...outcome) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.outcomes[operation], y.seen[operation] = outcomes, 0
 }
 
-func (y *way) count(operation string) int {
+func (y *faultProxy) count(operation string) int {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	return y.seen[operation]
 }
 
-func (y *way) setDate(date string) {
+func (y *faultProxy) setDate(date string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.date = date
 }
 
-// ServeHTTP forwards, or does what the next outcome says.
-func (y *way) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP applies the next outcome, or forwards the request.
+func (y *faultProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, operation, _ := strings.Cut(r.Header.Get("X-Amz-Target"), ".")
 	y.mu.Lock()
 	y.seen[operation]++
@@ -75,11 +75,11 @@ func (y *way) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			panic(http.ErrAbortHandler)
 		}
 		on.Header = r.Header.Clone()
-		answer, err := http.DefaultTransport.RoundTrip(on)
+		response, err := http.DefaultTransport.RoundTrip(on)
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}
-		return answer
+		return response
 	}
 	if met == nil {
 		met = pass
@@ -88,25 +88,25 @@ func (y *way) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func pass(w http.ResponseWriter, _ *http.Request, forward func() *http.Response) {
-	answer := forward()
-	defer answer.Body.Close()
-	for name, values := range answer.Header {
+	response := forward()
+	defer response.Body.Close()
+	for name, values := range response.Header {
 		if w.Header().Get(name) == "" {
 			w.Header()[name] = values
 		}
 	}
-	w.WriteHeader(answer.StatusCode)
-	_, _ = io.Copy(w, answer.Body)
+	w.WriteHeader(response.StatusCode)
+	_, _ = io.Copy(w, response.Body)
 }
 
-// loseAnswer does what was asked and closes the connection.
-func loseAnswer(_ http.ResponseWriter, _ *http.Request, forward func() *http.Response) {
+// dropResponse forwards the request and closes the connection.
+func dropResponse(_ http.ResponseWriter, _ *http.Request, forward func() *http.Response) {
 	forward().Body.Close()
 	panic(http.ErrAbortHandler)
 }
 
-// loseAnswerAnd does something more before the connection ends.
-func loseAnswerAnd(then func()) outcome {
+// dropResponseAnd also calls then before it closes the connection.
+func dropResponseAnd(then func()) outcome {
 	return func(_ http.ResponseWriter, _ *http.Request, forward func() *http.Response) {
 		forward().Body.Close()
 		then()
@@ -114,8 +114,8 @@ func loseAnswerAnd(then func()) outcome {
 	}
 }
 
-// refuse answers an error and does nothing.
-func refuse(status int, code string) outcome {
+// reject responds with an error without forwarding.
+func reject(status int, code string) outcome {
 	return func(w http.ResponseWriter, _ *http.Request, _ func() *http.Response) {
 		w.Header().Set("Content-Type", "application/x-amz-json-1.0")
 		w.WriteHeader(status)
@@ -123,8 +123,8 @@ func refuse(status int, code string) outcome {
 	}
 }
 
-// silent never answers.
-func silent(_ http.ResponseWriter, r *http.Request, _ func() *http.Response) { <-r.Context().Done() }
+// hang never responds.
+func hang(_ http.ResponseWriter, r *http.Request, _ func() *http.Response) { <-r.Context().Done() }
 
 func times(n int, f outcome) []outcome {
 	list := make([]outcome, n)

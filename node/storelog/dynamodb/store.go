@@ -26,11 +26,11 @@ const (
 	dataAttribute    = "data"
 )
 
-// keyPrefix begins the keys of all items of the log.
+// keyPrefix starts the keys of all items of the log.
 const keyPrefix = "log#"
 
-// atOnce is how many items of one Get are asked for at the same time.
-const atOnce = 16
+// maxConcurrentGets bounds the concurrent requests of one Get.
+const maxConcurrentGets = 16
 
 type item = map[string]types.AttributeValue
 
@@ -38,8 +38,8 @@ type item = map[string]types.AttributeValue
 type Store struct {
 	config     Config
 	client     *dynamodb.Client
-	idle       func() // closes connections that nobody uses
-	clock      clock
+	closeIdle  func() // closes idle connections
+	clock      skewMonitor
 	health     health
 	stop       context.CancelFunc
 	background sync.WaitGroup
@@ -48,37 +48,37 @@ type Store struct {
 
 var _ storelog.Store = (*Store)(nil)
 
-// Open makes a Store. It asks the table once, and succeeds when DynamoDB is away or the table is missing: Ready then
-// says so until it is there.
+// Open returns a Store. It checks the table once and succeeds even if DynamoDB is down or the table is missing; Ready
+// then fails until it is available.
 func Open(ctx context.Context, c Config) (*Store, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("open DynamoDB: %w", err)
 	}
 	s := &Store{config: c.withDefaults()}
 	var err error
-	if s.client, s.idle, err = s.config.client(ctx, &s.clock); err != nil {
+	if s.client, s.closeIdle, err = s.config.client(ctx, &s.clock); err != nil {
 		return nil, fmt.Errorf("open DynamoDB: %w", err)
 	}
 	s.checkHealth(ctx)
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s.stop = stop
-	s.background.Go(func() { s.watchHealth(life) })
+	s.background.Go(func() { s.watchHealth(background) })
 	return s, nil
 }
 
-// Close gives the connections up. Calls under way may fail.
+// Close closes the connections. Calls in flight may fail.
 func (s *Store) Close() error {
 	s.closing.Do(func() {
 		s.stop()
 		s.background.Wait()
-		s.idle()
+		s.closeIdle()
 	})
 	return nil
 }
 
-func keyOf(name string) item { return item{keyAttribute: text(keyPrefix + name)} }
+func keyOf(name string) item { return item{keyAttribute: stringValue(keyPrefix + name)} }
 
-func text(s string) types.AttributeValue { return &types.AttributeValueMemberS{Value: s} }
+func stringValue(s string) types.AttributeValue { return &types.AttributeValueMemberS{Value: s} }
 
 func newVersion() string {
 	var raw [16]byte
@@ -86,14 +86,14 @@ func newVersion() string {
 	return base64.RawURLEncoding.EncodeToString(raw[:])
 }
 
-// Get implements storelog.Store. DynamoDB does not tell its clock, so the time is this machine's while that is right
-// (MaxSkew).
+// Get implements storelog.Store. DynamoDB has no precise clock to read, so it returns the local time, provided that is
+// within MaxSkew.
 func (s *Store) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
-	if err := s.usable(ctx); err != nil {
+	if err := s.checkUsable(ctx); err != nil {
 		return nil, time.Time{}, err
 	}
 	records, errs := make([]storelog.Record, len(names)), make([]error, len(names))
-	slots := make(chan struct{}, atOnce)
+	slots := make(chan struct{}, maxConcurrentGets)
 	var work sync.WaitGroup
 	for i, name := range names {
 		slots <- struct{}{}
@@ -108,7 +108,7 @@ func (s *Store) Get(ctx context.Context, names ...string) ([]storelog.Record, ti
 			return nil, time.Time{}, err
 		}
 	}
-	return records, time.Now(), s.usable(ctx)
+	return records, time.Now(), s.checkUsable(ctx)
 }
 
 func (s *Store) getOne(ctx context.Context, name string) (storelog.Record, error) {
@@ -134,29 +134,29 @@ func record(from item) (storelog.Record, error) {
 	if !hasKey || !hasVersion || !hasData {
 		return storelog.Record{}, session.Errorf(
 			session.CodeInternal,
-			"DynamoDB holds something else where a record should be",
+			"an item in DynamoDB is not a valid record",
 		)
 	}
 	return storelog.Record{Name: strings.TrimPrefix(key.Value, keyPrefix), Version: version.Value, Value: data.Value}, nil
 }
 
 // Put implements storelog.Store.
-func (s *Store) Put(ctx context.Context, name string, value []byte, was string) (string, error) {
+func (s *Store) Put(ctx context.Context, name string, value []byte, expected string) (string, error) {
 	if len(value) > storelog.MaxValueBytes {
 		return "", session.Errorf(
 			session.CodeTooLarge,
-			"a record has %d bytes, at most %d can be kept",
+			"a record has %d bytes, at most %d are allowed",
 			len(value),
 			storelog.MaxValueBytes,
 		)
 	}
 	version := newVersion()
 	put := &dynamodb.PutItemInput{TableName: &s.config.Table, Item: keyOf(name)}
-	put.Item[versionAttribute], put.Item[dataAttribute] = text(version), &types.AttributeValueMemberB{Value: value}
-	if was == "" {
+	put.Item[versionAttribute], put.Item[dataAttribute] = stringValue(version), &types.AttributeValueMemberB{Value: value}
+	if expected == "" {
 		put.ConditionExpression = aws.String("attribute_not_exists(" + keyAttribute + ")")
 	} else {
-		put.ConditionExpression, put.ExpressionAttributeNames, put.ExpressionAttributeValues = underVersion(was)
+		put.ConditionExpression, put.ExpressionAttributeNames, put.ExpressionAttributeValues = versionCondition(expected)
 	}
 	err := s.write(ctx, func(ctx context.Context) error {
 		_, err := s.client.PutItem(ctx, put)
@@ -171,33 +171,35 @@ func (s *Store) Put(ctx context.Context, name string, value []byte, was string) 
 	return version, nil
 }
 
-func underVersion(was string) (condition *string, names map[string]string, values item) {
-	return aws.String("#version = :was"), map[string]string{"#version": versionAttribute}, item{":was": text(was)}
+func versionCondition(expected string) (condition *string, names map[string]string, values item) {
+	return aws.String("#version = :was"), map[string]string{
+		"#version": versionAttribute,
+	}, item{":was": stringValue(expected)}
 }
 
 // Delete implements storelog.Store.
-func (s *Store) Delete(ctx context.Context, name, was string) error {
+func (s *Store) Delete(ctx context.Context, name, expected string) error {
 	del := &dynamodb.DeleteItemInput{TableName: &s.config.Table, Key: keyOf(name)}
-	del.ConditionExpression, del.ExpressionAttributeNames, del.ExpressionAttributeValues = underVersion(was)
+	del.ConditionExpression, del.ExpressionAttributeNames, del.ExpressionAttributeValues = versionCondition(expected)
 	return s.write(ctx, func(ctx context.Context) error {
 		_, err := s.client.DeleteItem(ctx, del)
 		return err
-	}, func(context.Context) (bool, error) { return false, errors.New("who has deleted it cannot be told") })
+	}, func(context.Context) (bool, error) { return false, errors.New("cannot tell which writer deleted it") })
 }
 
-// Scan implements storelog.Store. It reads limit items of the table, whatever they are: a page may have fewer records.
+// Scan implements storelog.Store. It reads limit items of any kind, so a page may have fewer records.
 func (s *Store) Scan(ctx context.Context, after string, limit int) (page []storelog.Record, next string, err error) {
-	if err := s.usable(ctx); err != nil {
+	if err := s.checkUsable(ctx); err != nil {
 		return nil, "", err
 	}
 	in := &dynamodb.ScanInput{
 		TableName: &s.config.Table, ConsistentRead: aws.Bool(true),
 		Limit:                     aws.Int32(int32(limit)), //nolint:gosec // the log's own
 		FilterExpression:          aws.String("begins_with(" + keyAttribute + ", :prefix)"),
-		ExpressionAttributeValues: item{":prefix": text(keyPrefix)},
+		ExpressionAttributeValues: item{":prefix": stringValue(keyPrefix)},
 	}
 	if after != "" {
-		in.ExclusiveStartKey = item{keyAttribute: text(after)}
+		in.ExclusiveStartKey = item{keyAttribute: stringValue(after)}
 	}
 	err = s.read(ctx, func(ctx context.Context) error {
 		got, err := s.client.Scan(ctx, in)
@@ -220,15 +222,15 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 	return page, next, err
 }
 
-// usable says why nothing should be sent: ctx has ended, or this machine's clock is wrong.
-func (s *Store) usable(ctx context.Context) error {
+// checkUsable returns an error if ctx is done or the local clock is skewed.
+func (s *Store) checkUsable(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
-		return (&attempt.Fault{Code: session.CodeUnavailable, Message: "the request has ended", Cause: err}).Refusal()
+		return (&attempt.Fault{Code: session.CodeUnavailable, Message: "the request has ended", Cause: err}).DefiniteError()
 	}
 	if off := s.clock.skew(); off != 0 {
 		return (&attempt.Fault{Code: session.CodeUnavailable,
-			Message: fmt.Sprintf("this node's clock is %v off DynamoDB's: set it right (NTP)",
-				off.Round(time.Second))}).Refusal()
+			Message: fmt.Sprintf("this node's clock differs from DynamoDB's by %v: synchronize it (NTP)",
+				off.Round(time.Second))}).DefiniteError()
 	}
 	return nil
 }

@@ -22,12 +22,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
-// at waits for answers longer than the default: the server runs on a machine that has much else to do.
-func at(s *dynamodbtest.Server) dynamodb.Config {
+// configFor returns a configuration with a long timeout, because the test machine may be busy.
+func configFor(s *dynamodbtest.Server) dynamodb.Config {
 	return dynamodb.Config{
-		Timeout: patience, Table: "tokens", Region: "eu-west-1", AccessKey: "test", SecretKey: "test-secret-key",
+		Timeout: waitTimeout, Table: "tokens", Region: "eu-west-1", AccessKey: "test", SecretKey: "test-secret-key",
 		Endpoint: s.Endpoint,
 	}
 }
@@ -49,8 +49,8 @@ func open(t *testing.T, c dynamodb.Config) *dynamodb.Store {
 	return s
 }
 
-// raw is a client that sees what is really in the table.
-func raw(endpoint string) *sdk.Client {
+// rawClient returns a client that bypasses the store.
+func rawClient(endpoint string) *sdk.Client {
 	return sdk.New(
 		sdk.Options{
 			BaseEndpoint: &endpoint,
@@ -61,21 +61,21 @@ func raw(endpoint string) *sdk.Client {
 	)
 }
 
-// throughWay opens one store whose requests can be met on their way, and another beside it.
-func throughWay(t *testing.T) (*way, *dynamodb.Store, *dynamodb.Store) {
+// openWithProxy opens one store behind a fault-injecting proxy and another with a direct connection.
+func openWithProxy(t *testing.T) (*faultProxy, *dynamodb.Store, *dynamodb.Store) {
 	t.Helper()
 	server := dynamodbtest.Start(t)
-	y := startWay(t, server.Endpoint)
-	c := at(server)
+	y := startProxy(t, server.Endpoint)
+	c := configFor(server)
 	createTable(t, c)
 	other := open(t, c)
 	c.Endpoint = y.URL
 	return y, open(t, c), other
 }
 
-func put(t *testing.T, s *dynamodb.Store, id, value string, was string) string {
+func put(t *testing.T, s *dynamodb.Store, id, value string, expected string) string {
 	t.Helper()
-	version, err := s.Put(t.Context(), id, []byte(value), was)
+	version, err := s.Put(t.Context(), id, []byte(value), expected)
 	if err != nil {
 		t.Fatalf("put %s: %v", id, err)
 	}
@@ -97,67 +97,66 @@ func wantCode(t *testing.T, what string, err error, code session.Code) {
 	if !errors.As(err, &e) || e.Code != code {
 		t.Errorf("%s: got %v, want %s", what, err, code)
 	} else if e.RetryAfter <= 0 && code != session.CodeTooLarge && code != session.CodeInternal {
-		t.Errorf("%s: %v does not say when to come again", what, err)
+		t.Errorf("%s: %v has no RetryAfter", what, err)
 	}
 }
 
-// TestLostAnswers: a write whose answer is lost is sent again and recognises itself; what others have changed since
-// cannot be told.
-func TestLostAnswers(t *testing.T) {
+// A write whose response is lost is retried and recognizes its first attempt. If another writer intervened, the outcome
+// is unknown.
+func TestWrite_LostResponses(t *testing.T) {
 	t.Parallel()
-	y, s, other := throughWay(t)
-	y.meet("PutItem", times(3, loseAnswer)...)
+	y, s, other := openWithProxy(t)
+	y.inject("PutItem", times(3, dropResponse)...)
 	first := put(t, s, "ada", "one", "")
 	if r := get(t, other, "ada"); r.Version != first || string(r.Value) != "one" {
-		t.Errorf("after lost answers: got %+v, want version %q", r, first)
+		t.Errorf("after lost responses: got %+v, want version %q", r, first)
 	}
 	if n := y.count("PutItem"); n != 4 {
 		t.Errorf("sent %d times, want 4", n)
 	}
 
-	y.meet("PutItem", times(100, loseAnswer)...)
+	y.inject("PutItem", times(100, dropResponse)...)
 	_, err := s.Put(t.Context(), "ada", []byte("two"), first)
-	wantCode(t, "all answers lost", err, session.CodeOutcomeUnknown)
+	wantCode(t, "all responses lost", err, session.CodeOutcomeUnknown)
 	second := get(t, other, "ada").Version
-	y.meet("PutItem", loseAnswerAnd(func() { put(t, other, "ada", "another's", get(t, other, "ada").Version) }))
+	y.inject("PutItem", dropResponseAnd(func() { put(t, other, "ada", "another's", get(t, other, "ada").Version) }))
 	_, err = s.Put(t.Context(), "ada", []byte("three"), second)
-	wantCode(t, "changed by another after the answer was lost", err, session.CodeOutcomeUnknown)
+	wantCode(t, "changed by another writer after the response was lost", err, session.CodeOutcomeUnknown)
 	last := get(t, other, "ada")
 	if string(last.Value) != "another's" {
 		t.Errorf("the repeated write has undone another's: %q", last.Value)
 	}
-	y.meet("DeleteItem", loseAnswer)
+	y.inject("DeleteItem", dropResponse)
 	wantCode(t, "delete", s.Delete(t.Context(), "ada", last.Version), session.CodeOutcomeUnknown)
 	if r := get(t, other, "ada"); r.Version != "" {
 		t.Errorf("after delete: %+v", r)
 	}
-	y.meet("GetItem", times(3, loseAnswer)...)
+	y.inject("GetItem", times(3, dropResponse)...)
 	if r := get(t, s, "ada"); r.Version != "" {
-		t.Errorf("a read whose answers were lost: %+v", r)
+		t.Errorf("a read whose responses were lost: %+v", r)
 	}
 }
 
-// TestRefusals: what DynamoDB says is judged: what helps is tried again, what was not done is said so, and secrets stay
-// out of errors.
-func TestRefusals(t *testing.T) {
+// Transient errors are retried, definite failures are reported as such, and errors contain no secrets.
+func TestStore_ClassifiesErrors(t *testing.T) {
 	t.Parallel()
-	y, s, other := throughWay(t)
+	y, s, other := openWithProxy(t)
 	for _, c := range []struct {
 		what     string
 		outcomes []outcome
-		code     session.Code // "" = it succeeds in the end
+		code     session.Code // "" = it eventually succeeds
 		sent     int          // requests; 0 = any number
 	}{
-		{"throttled twice", times(2, refuse(400, "ProvisionedThroughputExceededException")), "", 3},
-		{"throttled for good", times(100, refuse(400, "ThrottlingException")), session.CodeOverloaded, 6},
-		{"a server's fault", times(2, refuse(500, "InternalServerError")), "", 3},
-		{"a server's fault for good", times(100, refuse(500, "InternalServerError")), session.CodeOutcomeUnknown, 6},
-		{"no permission", times(1, refuse(400, "AccessDeniedException")), session.CodeUnavailable, 1},
-		{"no table", times(1, refuse(400, "ResourceNotFoundException")), session.CodeUnavailable, 1},
-		{"another key", times(1, refuse(400, "ValidationException")), session.CodeInternal, 1},
-		{"something new", times(1, refuse(400, "SomethingNewException")), session.CodeInternal, 1},
+		{"throttled twice", times(2, reject(400, "ProvisionedThroughputExceededException")), "", 3},
+		{"throttled for good", times(100, reject(400, "ThrottlingException")), session.CodeOverloaded, 6},
+		{"a server's fault", times(2, reject(500, "InternalServerError")), "", 3},
+		{"a server's fault for good", times(100, reject(500, "InternalServerError")), session.CodeOutcomeUnknown, 6},
+		{"no permission", times(1, reject(400, "AccessDeniedException")), session.CodeUnavailable, 1},
+		{"no table", times(1, reject(400, "ResourceNotFoundException")), session.CodeUnavailable, 1},
+		{"another key", times(1, reject(400, "ValidationException")), session.CodeInternal, 1},
+		{"something new", times(1, reject(400, "SomethingNewException")), session.CodeInternal, 1},
 	} {
-		y.meet("PutItem", c.outcomes...)
+		y.inject("PutItem", c.outcomes...)
 		_, err := s.Put(t.Context(), c.what, []byte("v"), "")
 		if c.code == "" && err != nil {
 			t.Errorf("%s: %v", c.what, err)
@@ -171,15 +170,15 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%s: done: %v", c.what, done)
 		}
 		if strings.Contains(fmt.Sprint(err), "test-secret-key") {
-			t.Errorf("%s: the error tells the secret key", c.what)
+			t.Errorf("%s: the error contains the secret key", c.what)
 		}
-		y.meet("PutItem")
+		y.inject("PutItem")
 	}
-	c := at(dynamodbtest.Start(t))
+	c := configFor(dynamodbtest.Start(t))
 	createTable(t, c)
-	away := startWay(t, c.Endpoint)
+	away := startProxy(t, c.Endpoint)
 	c.Endpoint, c.Timeout = away.URL, 2*time.Second
-	away.meet("PutItem", silent)
+	away.inject("PutItem", hang)
 	put(t, open(t, c), "silence", "v", "")
 	if n := away.count("PutItem"); n < 2 {
 		t.Errorf("silence: sent %d times, want it again", n)
@@ -188,14 +187,14 @@ func TestRefusals(t *testing.T) {
 	wantCode(t, "too large", err, session.CodeTooLarge)
 }
 
-// TestAway: while DynamoDB is gone every call ends soon, says that nothing was done, and Ready says so; then all goes
-// on.
-func TestAway(t *testing.T) {
+// While DynamoDB is down, every call fails quickly with a definite error and Ready fails. The store recovers
+// afterwards.
+func TestStore_DynamoDBDown(t *testing.T) {
 	t.Parallel()
 	server := dynamodbtest.Start(t)
-	c := at(server)
+	c := configFor(server)
 	createTable(t, c)
-	y := startWay(t, server.Endpoint)
+	y := startProxy(t, server.Endpoint)
 	c.Endpoint, c.HealthInterval = y.URL, 20*time.Millisecond
 	s := open(t, c)
 	if err := s.Ready(); err != nil {
@@ -205,35 +204,34 @@ func TestAway(t *testing.T) {
 	y.CloseClientConnections()
 	y.Close()
 	begin := time.Now()
-	_, _, err := s.Get(t.Context(), "ada") // which finds out that connections are dead
+	_, _, err := s.Get(t.Context(), "ada") // detects the dead connections
 	wantCode(t, "get", err, session.CodeUnavailable)
 	_, err = s.Put(t.Context(), "ada", []byte("v"), "")
 	wantCode(t, "put", err, session.CodeUnavailable)
 	_, _, err = s.Scan(t.Context(), "", 1)
 	wantCode(t, "scan", err, session.CodeUnavailable)
-	if took := time.Since(begin); took > patience/2 {
+	if took := time.Since(begin); took > waitTimeout/2 {
 		t.Errorf("three calls took %v", took)
 	}
 	testutil.Eventually(t, "not ready", func() bool { return s.Ready() != nil })
-	late := open(t, c) // a node that starts while it is away
+	late := open(t, c) // a node that starts while DynamoDB is down
 	wantCode(t, "ready", late.Ready(), session.CodeUnavailable)
 
-	back := restartWay(t, y, address)
+	back := restartProxy(t, y, address)
 	defer back()
 	testutil.Eventually(t, "ready again", func() bool { return s.Ready() == nil && late.Ready() == nil })
 	put(t, s, "ada", "v", "")
 }
 
-// TestClockThatIsOff: a node whose clock is far off serves nothing, and says why; it serves again when the clock is
-// right.
-func TestClockThatIsOff(t *testing.T) {
+// A node with a skewed clock rejects requests and gives the reason, until the clock is corrected.
+func TestStore_ClockSkew(t *testing.T) {
 	t.Parallel()
-	y, s, _ := throughWay(t)
+	y, s, _ := openWithProxy(t)
 	put(t, s, "ada", "v", "")
 	for _, off := range []time.Duration{-time.Minute, time.Minute} {
 		y.setDate(time.Now().Add(off).UTC().Format(http.TimeFormat))
 		_, _, err := s.Get(t.Context(), "ada")
-		wantCode(t, "the answer that tells it", err, session.CodeUnavailable)
+		wantCode(t, "the response that reveals it", err, session.CodeUnavailable)
 		_, err = s.Put(t.Context(), "bob", []byte("v"), "")
 		wantCode(t, "put", err, session.CodeUnavailable)
 		wantCode(t, "ready", s.Ready(), session.CodeUnavailable)
@@ -246,17 +244,17 @@ func TestClockThatIsOff(t *testing.T) {
 			t.Errorf("the clock is right again: %v", err)
 		}
 	}
-	y.setDate(time.Now().Add(-time.Second).UTC().Format(http.TimeFormat)) // may be right: dates are whole seconds
+	y.setDate(time.Now().Add(-time.Second).UTC().Format(http.TimeFormat)) // within tolerance: dates are whole seconds
 	get(t, s, "ada")
 }
 
-// TestItem: what is in the table is as the documentation says, and what others have put there is left alone.
-func TestItem(t *testing.T) {
+// Items have the documented layout, and foreign items are left alone.
+func TestStore_ItemLayout(t *testing.T) {
 	t.Parallel()
 	server := dynamodbtest.Start(t)
-	c := at(server)
+	c := configFor(server)
 	createTable(t, c)
-	s, table := open(t, c), raw(server.Endpoint)
+	s, table := open(t, c), rawClient(server.Endpoint)
 	version := put(t, s, "head", "v", "")
 	key := map[string]types.AttributeValue{"username": &types.AttributeValueMemberS{Value: "log#head"}}
 	got, err := table.GetItem(t.Context(), &sdk.GetItemInput{TableName: aws.String("tokens"), Key: key})
@@ -276,10 +274,10 @@ func TestItem(t *testing.T) {
 	}
 }
 
-// TestMissingTable: Ready and errors say which command makes it.
-func TestMissingTable(t *testing.T) {
+// Ready and errors name the command that creates the table.
+func TestStore_MissingTable(t *testing.T) {
 	t.Parallel()
-	c := at(dynamodbtest.Start(t))
+	c := configFor(dynamodbtest.Start(t))
 	s := open(t, c)
 	wantCode(t, "ready", s.Ready(), session.CodeUnavailable)
 	_, err := s.Put(t.Context(), "ada", []byte("v"), "")
@@ -289,20 +287,21 @@ func TestMissingTable(t *testing.T) {
 	}
 }
 
-// TestCreateTable: making a table tells of its progress, may be repeated, and refuses a table with another key.
+// CreateTable reports progress, is idempotent and rejects a table with another key.
 func TestCreateTable(t *testing.T) {
 	t.Parallel()
 	server := dynamodbtest.Start(t)
-	c := at(server)
-	var said []string
-	say := func(format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) }
-	if err := dynamodb.CreateTable(t.Context(), c, say); err != nil {
+	c := configFor(server)
+	var logged []string
+	logf := func(format string, args ...any) { logged = append(logged, fmt.Sprintf(format, args...)) }
+	if err := dynamodb.CreateTable(t.Context(), c, logf); err != nil {
 		t.Fatal(err)
 	}
-	if text := strings.Join(said, "\n"); !strings.Contains(text, "is being made") || !strings.Contains(text, "serves") {
-		t.Errorf("said: %s", text)
+	if text := strings.Join(logged, "\n"); !strings.Contains(text, "is being created") || !strings.Contains(text,
+		"serves") {
+		t.Errorf("logged: %s", text)
 	}
-	if err := dynamodb.CreateTable(t.Context(), c, say); err != nil {
+	if err := dynamodb.CreateTable(t.Context(), c, logf); err != nil {
 		t.Errorf("again: %v", err)
 	}
 	if err := open(t, c).Ready(); err != nil {
@@ -311,7 +310,7 @@ func TestCreateTable(t *testing.T) {
 
 	other := c
 	other.Table = "others"
-	_, err := raw(
+	_, err := rawClient(
 		server.Endpoint,
 	).CreateTable(t.Context(), &sdk.CreateTableInput{TableName: &other.Table, BillingMode: types.BillingModePayPerRequest,
 		AttributeDefinitions: []types.AttributeDefinition{
@@ -321,17 +320,17 @@ func TestCreateTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := dynamodb.CreateTable(t.Context(), other, say); err == nil || !strings.Contains(err.Error(), "another key") {
+	if err := dynamodb.CreateTable(t.Context(), other, logf); err == nil || !strings.Contains(err.Error(), "another key") {
 		t.Errorf("a table with another key: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := dynamodb.CreateTable(ctx, c, say); err == nil {
+	if err := dynamodb.CreateTable(ctx, c, logf); err == nil {
 		t.Error("an ended context made a table")
 	}
 }
 
-// TestValidate: what does not fit together is said before anything is connected.
+// Invalid settings are reported without connecting.
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	for what, c := range map[string]dynamodb.Config{
@@ -353,10 +352,10 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// restartWay serves at the address again.
-func restartWay(t *testing.T, y *way, address string) func() {
+// restartProxy serves at the address again.
+func restartProxy(t *testing.T, y *faultProxy, address string) func() {
 	t.Helper()
-	server := &http.Server{Addr: address, Handler: y, ReadHeaderTimeout: patience}
+	server := &http.Server{Addr: address, Handler: y, ReadHeaderTimeout: waitTimeout}
 	listening := make(chan error, 1)
 	go func() { listening <- server.ListenAndServe() }()
 	return func() {
@@ -365,8 +364,8 @@ func restartWay(t *testing.T, y *way, address string) func() {
 	}
 }
 
-// TestPageTellsThePermissions that the code names.
-func TestPageTellsThePermissions(t *testing.T) {
+// The documentation lists the permissions in the code.
+func TestDocs_ListPermissions(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../docs/backends.md")
 	if err != nil {

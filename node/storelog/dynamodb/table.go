@@ -11,27 +11,27 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 )
 
-const tablePause = 500 * time.Millisecond // between looks at a table that is being made
+const tablePollInterval = 500 * time.Millisecond // while the table is being created
 
-// CreateTable makes the table and waits until it serves. It checks a table that is there already, and leaves it as it
-// is. say is told what happens.
-func CreateTable(ctx context.Context, c Config, say func(format string, args ...any)) error {
+// CreateTable creates the table and waits until it is active. An existing table is only checked. logf receives progress
+// messages.
+func CreateTable(ctx context.Context, c Config, logf func(format string, args ...any)) error {
 	if err := c.Validate(); err != nil {
 		return fmt.Errorf("create table: %w", err)
 	}
 	c = c.withDefaults()
-	client, idle, err := c.client(ctx, &clock{})
+	client, closeIdle, err := c.client(ctx, &skewMonitor{})
 	if err != nil {
 		return fmt.Errorf("create table: %w", err)
 	}
-	defer idle()
-	if err := create(ctx, client, c.Table, say); err != nil {
+	defer closeIdle()
+	if err := create(ctx, client, c.Table, logf); err != nil {
 		return fmt.Errorf("create table %s: %w", c.Table, err)
 	}
 	return nil
 }
 
-func create(ctx context.Context, client *dynamodb.Client, table string, say func(string, ...any)) error {
+func create(ctx context.Context, client *dynamodb.Client, table string, logf func(string, ...any)) error {
 	_, err := client.CreateTable(ctx, &dynamodb.CreateTableInput{
 		TableName: &table,
 		AttributeDefinitions: []types.AttributeDefinition{
@@ -40,37 +40,37 @@ func create(ctx context.Context, client *dynamodb.Client, table string, say func
 		KeySchema:   []types.KeySchemaElement{{AttributeName: aws.String(keyAttribute), KeyType: types.KeyTypeHash}},
 		BillingMode: types.BillingModePayPerRequest,
 	})
-	var there *types.ResourceInUseException
+	var exists *types.ResourceInUseException
 	switch {
-	case errors.As(err, &there):
-		say("the table %s is there", table)
+	case errors.As(err, &exists):
+		logf("the table %s is there", table)
 	case err != nil:
 		return err
 	default:
-		say("the table %s is being made", table)
+		logf("the table %s is being created", table)
 	}
 	for begin := time.Now(); ; {
 		got, err := client.DescribeTable(ctx, &dynamodb.DescribeTableInput{TableName: &table})
 		var notYet *types.ResourceNotFoundException
 		switch {
-		case errors.As(err, &notYet): // the answer comes from elsewhere than the order went to
+		case errors.As(err, &notYet): // DescribeTable is eventually consistent
 		case err != nil:
 			return err
 		case got.Table.TableStatus == types.TableStatusActive || got.Table.TableStatus == types.TableStatusUpdating:
-			say("the table %s serves", table)
-			return rightKey(got.Table)
+			logf("the table %s serves", table)
+			return checkKeySchema(got.Table)
 		default:
-			say("the table %s is %s, for %v", table, got.Table.TableStatus, time.Since(begin).Round(tablePause))
+			logf("the table %s is %s, for %v", table, got.Table.TableStatus, time.Since(begin).Round(tablePollInterval))
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("wait until it serves: %w", context.Cause(ctx))
-		case <-time.After(tablePause):
+			return fmt.Errorf("wait until it is active: %w", context.Cause(ctx))
+		case <-time.After(tablePollInterval):
 		}
 	}
 }
 
-func rightKey(t *types.TableDescription) error {
+func checkKeySchema(t *types.TableDescription) error {
 	if len(t.KeySchema) == 1 && aws.ToString(t.KeySchema[0].AttributeName) == keyAttribute {
 		for _, a := range t.AttributeDefinitions {
 			if aws.ToString(a.AttributeName) == keyAttribute && a.AttributeType == types.ScalarAttributeTypeS {

@@ -1,4 +1,4 @@
-// Package memory is a storelog.Store in memory, for tests.
+// Package memory is an in-memory storelog.Store for tests.
 package memory
 
 import (
@@ -23,12 +23,12 @@ type Store struct {
 	records State
 }
 
-// State is what a Store holds, by name.
+// State is the content of a Store, by record name.
 type State map[string]storelog.Record
 
 var _ storelog.Store = (*Store)(nil)
 
-// New makes an empty Store with that clock; nil = time.Now.
+// New returns an empty Store with the given clock; nil = time.Now.
 func New(now func() time.Time) *Store {
 	if now == nil {
 		now = time.Now
@@ -36,15 +36,15 @@ func New(now func() time.Time) *Store {
 	return &Store{now: now, records: State{}}
 }
 
-// Save returns what the store holds. Restore takes the store back to that, as a failover does to a replica that lacks
-// the newest writes.
+// Save returns the store's content. Passing it to Restore later simulates a failover to a replica that lacks the newest
+// writes.
 func (s *Store) Save() State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.records)
 }
 
-// Restore is the opposite of Save. State{} is an empty store.
+// Restore replaces the store's content. State{} empties it.
 func (s *Store) Restore(to State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,11 +59,11 @@ func (s *Store) Get(ctx context.Context, names ...string) ([]storelog.Record, ti
 	for i, name := range names {
 		all[i] = storelog.Record{Name: name, Version: s.records[name].Version, Value: bytes.Clone(s.records[name].Value)}
 	}
-	return all, s.now(), ended(ctx)
+	return all, s.now(), contextError(ctx)
 }
 
-// ended refuses what nobody waits for any more.
-func ended(ctx context.Context) error {
+// contextError returns CodeUnavailable if ctx is done.
+func contextError(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return &session.Error{Code: session.CodeUnavailable, Message: "the request has ended", Err: ctx.Err()}
 	}
@@ -71,13 +71,13 @@ func ended(ctx context.Context) error {
 }
 
 // Put implements storelog.Store.
-func (s *Store) Put(ctx context.Context, name string, value []byte, was string) (string, error) {
+func (s *Store) Put(ctx context.Context, name string, value []byte, expected string) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := ended(ctx); err != nil {
+	if err := contextError(ctx); err != nil {
 		return "", err
 	}
-	if s.records[name].Version != was {
+	if s.records[name].Version != expected {
 		return "", storelog.ErrChanged
 	}
 	s.last++
@@ -87,20 +87,20 @@ func (s *Store) Put(ctx context.Context, name string, value []byte, was string) 
 }
 
 // Delete implements storelog.Store.
-func (s *Store) Delete(ctx context.Context, name, was string) error {
+func (s *Store) Delete(ctx context.Context, name, expected string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := ended(ctx); err != nil {
+	if err := contextError(ctx); err != nil {
 		return err
 	}
-	if r, found := s.records[name]; !found || r.Version != was {
+	if r, found := s.records[name]; !found || r.Version != expected {
 		return storelog.ErrChanged
 	}
 	delete(s.records, name)
 	return nil
 }
 
-// Scan implements storelog.Store, in the order of the names.
+// Scan implements storelog.Store, in name order.
 func (s *Store) Scan(ctx context.Context, after string, limit int) (page []storelog.Record, next string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,14 +108,14 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 		switch {
 		case name <= after:
 		case len(page) == limit:
-			return page, page[limit-1].Name, ended(ctx)
+			return page, page[limit-1].Name, contextError(ctx)
 		default:
 			r := s.records[name]
 			r.Value = bytes.Clone(r.Value)
 			page = append(page, r)
 		}
 	}
-	return page, "", ended(ctx)
+	return page, "", contextError(ctx)
 }
 
 // Ready implements storelog.Store.

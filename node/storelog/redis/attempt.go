@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	mostAttempts = 3
-	firstPause   = 20 * time.Millisecond // before the second attempt; four times as long before each further one
-	retryAfter   = time.Second           // what clients are told
+	maxAttempts    = 3
+	initialBackoff = 20 * time.Millisecond // before the second attempt; quadruples each time
+	retryAfter     = time.Second           // for the returned errors
 )
 
-// attempts says how often Redis is asked.
+// attempts returns the retry policy.
 func attempts() attempt.Attempts {
 	return attempt.Attempts{
-		Store: "Redis",
-		Most:  mostAttempts,
-		Pause: func(n int) time.Duration { return firstPause << (2 * (n - 1)) },
+		Store:   "Redis",
+		Max:     maxAttempts,
+		Backoff: func(n int) time.Duration { return initialBackoff << (2 * (n - 1)) },
 	}
 }
 
-// write runs a script that answers answerDone or answerChanged, after what before adds to the pipeline. It runs the
-// script again when it is unknown whether that has run: scripts recognise what they have done.
+// write runs a script that returns replyDone or replyChanged, after the commands that before queues. It retries if the
+// outcome is unknown; the scripts recognize their own earlier writes.
 func (s *Store) write(
 	ctx context.Context,
 	program script,
@@ -38,22 +38,22 @@ func (s *Store) write(
 	before func(goredis.Pipeliner),
 	args ...any,
 ) error {
-	if err := s.usable(ctx); err != nil {
+	if err := s.checkUsable(ctx); err != nil {
 		return err
 	}
 	return attempts().Write(ctx, func() error {
-		answer, err := s.run(ctx, program, keys, before, args)
+		reply, err := s.run(ctx, program, keys, before, args)
 		switch {
 		case err != nil:
-			return judge(err)
-		case answer != answerDone:
+			return classify(err)
+		case reply != replyDone:
 			return storelog.ErrChanged
 		}
 		return nil
 	}, nil)
 }
 
-// run sends a script by its hash, and whole to a server that does not know it.
+// run sends a script by its hash, falling back to its source after NOSCRIPT.
 func (s *Store) run(
 	ctx context.Context,
 	program script,
@@ -61,61 +61,61 @@ func (s *Store) run(
 	before func(goredis.Pipeliner),
 	args []any,
 ) (int64, error) {
-	answer, err := s.send(
+	reply, err := s.send(
 		ctx,
 		before,
 		func(pipe goredis.Pipeliner) *goredis.Cmd { return pipe.EvalSha(ctx, program.hash, keys, args...) },
 	)
 	if goredis.HasErrorPrefix(err, "NOSCRIPT") {
-		answer, err = s.send(
+		reply, err = s.send(
 			ctx,
 			before,
 			func(pipe goredis.Pipeliner) *goredis.Cmd { return pipe.Eval(ctx, program.text, keys, args...) },
 		)
 	}
-	return answer, err
+	return reply, err
 }
 
-// send waits for the replicas after all answers: that a record has changed, too, makes its caller look and conclude.
+// send waits for the replicas after any reply, because the caller also acts on replyChanged.
 func (s *Store) send(
 	ctx context.Context,
 	before func(goredis.Pipeliner),
 	eval func(goredis.Pipeliner) *goredis.Cmd,
 ) (int64, error) {
 	var cmd *goredis.Cmd
-	waited := s.ask(ctx, func(pipe goredis.Pipeliner) {
+	waited := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
 		before(pipe)
 		cmd = eval(pipe)
 	})
 	if cmd == nil {
 		return 0, waited // no server was found
 	}
-	answer, err := cmd.Int64()
+	reply, err := cmd.Int64()
 	if err == nil && waited != nil {
-		return 0, &waitError{cause: waited, did: answer != answerChanged}
+		return 0, &waitError{cause: waited, changed: reply != replyChanged}
 	}
-	return answer, err
+	return reply, err
 }
 
-// judge says what an error of Redis, or of the way to it, means.
-func judge(err error) *attempt.Fault {
+// classify converts a Redis or network error to a Fault.
+func classify(err error) *attempt.Fault {
 	var dial *dialError
 	var reply goredis.Error
-	var own *session.Error
+	var coded *session.Error
 	var lag *lagError
 	var wait *waitError
 	unavailable := &attempt.Fault{
-		Code:    session.CodeUnavailable,
-		Message: "Redis cannot be reached",
-		Cause:   err,
-		Again:   true,
+		Code:      session.CodeUnavailable,
+		Message:   "Redis cannot be reached",
+		Cause:     err,
+		Retryable: true,
 	}
 	switch {
-	case errors.As(err, &own):
-		return &attempt.Fault{Code: own.Code, Message: own.Message, Cause: own.Err}
+	case errors.As(err, &coded):
+		return &attempt.Fault{Code: coded.Code, Message: coded.Message, Cause: coded.Err}
 	case errors.As(err, &wait):
-		f := judge(wait.cause)
-		f.NotDone, f.Unknown = !wait.did, "the change was made in Redis, and its replicas are not known to have it: it "+
+		f := classify(wait.cause)
+		f.NotDone, f.Unknown = !wait.changed, "the change was made in Redis, but its replicas are not known to have it: it "+
 			"may be undone"
 		return f
 	case errors.As(err, &lag):
@@ -139,16 +139,16 @@ func judge(err error) *attempt.Fault {
 	case errors.Is(err, goredis.ErrClosed):
 		return &attempt.Fault{Code: session.CodeUnavailable, Message: "the node is stopping", NotDone: true, Cause: err}
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		unavailable.Message, unavailable.Again = "Redis did not answer in time", false
+		unavailable.Message, unavailable.Retryable = "Redis did not respond in time", false
 		return unavailable
 	case errors.As(err, &reply):
-		return judgeReply(reply)
+		return classifyReply(reply)
 	}
-	return unavailable // the connection was lost or stayed silent
+	return unavailable // the connection was lost or timed out
 }
 
-// judgeReply is about errors that Redis itself gives: their first word is their code. Nothing was done then.
-func judgeReply(reply goredis.Error) *attempt.Fault {
+// classifyReply classifies an error reply by its first word. Such a command had no effect.
+func classifyReply(reply goredis.Error) *attempt.Fault {
 	word, _, _ := strings.Cut(strings.TrimPrefix(reply.Error(), "-"), " ")
 	f := &attempt.Fault{Code: session.CodeUnavailable, NotDone: true, Cause: reply}
 	switch word {
@@ -165,11 +165,11 @@ func judgeReply(reply goredis.Error) *attempt.Fault {
 		"MOVED",
 		"ASK",
 		"UNBLOCKED":
-		f.Message, f.Again = "Redis does not serve at the moment ("+word+")", true
+		f.Message, f.Retryable = "Redis is temporarily unavailable ("+word+")", true
 	case "NOAUTH", "WRONGPASS", "NOPERM":
-		f.Message = "Redis refuses this node (" + word + "): its user, password or permissions are not right"
+		f.Message = "Redis rejects this node (" + word + "): check its user, password and permissions"
 	default:
-		f.Code, f.Message = session.CodeInternal, "Redis gave an error that is not expected"
+		f.Code, f.Message = session.CodeInternal, "Redis returned an unexpected error"
 	}
 	return f
 }

@@ -12,33 +12,34 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// client is what the store needs of go-redis, whichever kind of server stands behind it.
+// client is the part of go-redis that the store uses, for any kind of deployment.
 type client interface {
 	goredis.Cmdable
 	Process(ctx context.Context, cmd goredis.Cmder) error
 	Close() error
 }
 
-// newClient makes a client that connects when it is used. Nothing is sent twice by it: attempt.go knows what may be.
-// Pipelines have no connections of their own, which MaxConnections would not count.
+// newClient returns a client that connects lazily. It never retries; attempt.go decides what is safe to retry.
+// Pipelines share the pool, so that MaxConnections counts their connections.
 func newClient(c Config) client {
 	switch {
 	case len(c.Cluster) > 0:
 		return goredis.NewClusterClient(&goredis.ClusterOptions{
-			Addrs:    slices.Clone(c.Cluster), // the library appends to it, also beside another client of the same list
+			Addrs:    slices.Clone(c.Cluster), // the library appends to the slice, which other clients may share
 			Username: c.User, Password: c.Password,
-			Dialer: c.dial, DialTimeout: c.DialTimeout, DialerRetries: 1, ReadTimeout: c.answerTimeout(),
+			Dialer: c.dial, DialTimeout: c.DialTimeout, DialerRetries: 1, ReadTimeout: c.readTimeout(),
 			WriteTimeout:          c.Timeout,
 			ContextTimeoutEnabled: true, PoolSize: c.MaxConnections, MaxActiveConns: c.MaxConnections, PipelinePoolSize: -1,
 			PoolTimeout: c.Timeout,
-			MaxRetries:  -1, DisableRoutingPolicies: true, DisableIdentity: true, MaintNotificationsConfig: quiet(),
+			MaxRetries:  -1, DisableRoutingPolicies: true, DisableIdentity: true,
+			MaintNotificationsConfig: noMaintNotifications(),
 		})
 	case c.Sentinel.Master != "":
 		return goredis.NewFailoverClient(&goredis.FailoverOptions{
 			MasterName: c.Sentinel.Master, SentinelAddrs: c.Sentinel.Addresses, SentinelUsername: c.Sentinel.User,
 			SentinelPassword: c.Sentinel.Password,
 			Username:         c.User, Password: c.Password, DB: c.Database,
-			Dialer: c.dial, DialTimeout: c.DialTimeout, DialerRetries: 1, ReadTimeout: c.answerTimeout(),
+			Dialer: c.dial, DialTimeout: c.DialTimeout, DialerRetries: 1, ReadTimeout: c.readTimeout(),
 			WriteTimeout:          c.Timeout,
 			ContextTimeoutEnabled: true, PoolSize: c.MaxConnections, MaxActiveConns: c.MaxConnections, PipelinePoolSize: -1,
 			PoolTimeout: c.Timeout,
@@ -47,27 +48,27 @@ func newClient(c Config) client {
 	}
 	return goredis.NewClient(&goredis.Options{
 		Addr: c.Address, Username: c.User, Password: c.Password, DB: c.Database,
-		Dialer: c.dial, DialTimeout: c.DialTimeout, DialerRetries: 1, ReadTimeout: c.answerTimeout(), WriteTimeout: c.Timeout,
+		Dialer: c.dial, DialTimeout: c.DialTimeout, DialerRetries: 1, ReadTimeout: c.readTimeout(), WriteTimeout: c.Timeout,
 		ContextTimeoutEnabled: true, PoolSize: c.MaxConnections, MaxActiveConns: c.MaxConnections, PipelinePoolSize: -1,
 		PoolTimeout: c.Timeout,
-		MaxRetries:  -1, DisableIdentity: true, MaintNotificationsConfig: quiet(),
+		MaxRetries:  -1, DisableIdentity: true, MaintNotificationsConfig: noMaintNotifications(),
 	})
 }
 
-// answerTimeout bounds the wait for an answer: WAIT itself takes up to Timeout.
-func (c Config) answerTimeout() time.Duration {
+// readTimeout bounds the wait for a reply. WAIT alone takes up to Timeout.
+func (c Config) readTimeout() time.Duration {
 	if c.WaitReplicas > 0 {
 		return 2 * c.Timeout
 	}
 	return c.Timeout
 }
 
-// quiet keeps the client from asking servers for notices that only one vendor's have.
-func quiet() *maintnotifications.Config {
+// noMaintNotifications disables a vendor-specific handshake.
+func noMaintNotifications() *maintnotifications.Config {
 	return &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 }
 
-// dialError is of a connection that never was: nothing was sent.
+// dialError means that no connection was established, so nothing was sent.
 type dialError struct{ cause error }
 
 func (e *dialError) Error() string { return fmt.Sprintf("connect to Redis: %v", e.cause) }

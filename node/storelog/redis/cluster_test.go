@@ -16,17 +16,16 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestClusterMemberAway: without one of its members a cluster serves nothing for certain, says so, and goes on when the
-// member is back.
-func TestClusterMemberAway(t *testing.T) {
+// While a member is down, calls fail with a definite error. They succeed again when it is back.
+func TestCluster_MemberDown(t *testing.T) {
 	t.Parallel()
-	need(t)
+	requireRedis(t)
 	c, err := redistest.StartCluster(t.Context(), filepath.Join(t.TempDir(), "cluster"), 3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Stop)
-	s := open(t, quick(redis.Config{Cluster: c.Addresses()[:1], Timeout: 5 * time.Second}))
+	s := open(t, withFastHealthChecks(redis.Config{Cluster: c.Addresses()[:1], Timeout: 5 * time.Second}))
 	awaitReady(t, s)
 	versions := map[string]string{}
 	for i := range 100 {
@@ -49,7 +48,7 @@ func TestClusterMemberAway(t *testing.T) {
 	}
 }
 
-// logMaster finds the member that has the log.
+// logMaster finds the member that holds the log.
 func logMaster(t *testing.T, c *redistest.Cluster) *redistest.Server {
 	t.Helper()
 	for _, server := range c.Masters {
@@ -61,10 +60,10 @@ func logMaster(t *testing.T, c *redistest.Cluster) *redistest.Server {
 	return nil
 }
 
-// TestClusterUser: a user with the documented permissions can do everything in a cluster.
-func TestClusterUser(t *testing.T) {
+// The documented permissions are sufficient in a cluster.
+func TestCluster_DocumentedPermissions(t *testing.T) {
 	t.Parallel()
-	need(t)
+	requireRedis(t)
 	c, err := redistest.StartCluster(t.Context(), filepath.Join(t.TempDir(), "cluster"), 3)
 	if err != nil {
 		t.Fatal(err)
@@ -86,8 +85,8 @@ func TestClusterUser(t *testing.T) {
 	}
 }
 
-// TestPageTellsThePermissions that the tests run with.
-func TestPageTellsThePermissions(t *testing.T) {
+// The documentation lists the permissions that the tests run with.
+func TestDocs_ListPermissions(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../docs/backends.md")
 	if err != nil {
@@ -102,7 +101,7 @@ func TestPageTellsThePermissions(t *testing.T) {
 
 func startReplicated(t *testing.T) *redistest.Cluster {
 	t.Helper()
-	need(t)
+	requireRedis(t)
 	c, err := redistest.StartReplicated(t.Context(), filepath.Join(t.TempDir(), "cluster"), 3)
 	if err != nil {
 		t.Fatal(err)
@@ -111,9 +110,8 @@ func startReplicated(t *testing.T) *redistest.Cluster {
 	return c
 }
 
-// TestSlotMoves: when a slot has moved to another member, its records are found there at once, whether replicas are
-// waited for or not.
-func TestSlotMoves(t *testing.T) {
+// After a slot migration, records are found on the new member at once, with or without WaitReplicas.
+func TestCluster_SlotMigration(t *testing.T) {
 	t.Parallel()
 	c := startReplicated(t)
 	s := open(t, redis.Config{Cluster: c.Addresses()})
@@ -134,14 +132,14 @@ func TestSlotMoves(t *testing.T) {
 	}
 }
 
-// moveSlot moves the slot of the one key that fits a pattern to another master.
+// moveSlot migrates the slot of the one key that matches a pattern to another master.
 func moveSlot(t *testing.T, c *redistest.Cluster, pattern string) {
 	t.Helper()
 	var clients []*goredis.Client
 	from, to := -1, 0
 	var key string
 	for i, server := range c.Masters {
-		client := raw(t, &goredis.Options{Addr: server.Address()})
+		client := rawClient(t, &goredis.Options{Addr: server.Address()})
 		clients = append(clients, client)
 		keys, err := client.Keys(t.Context(), pattern).Result()
 		if err != nil {
@@ -156,11 +154,11 @@ func moveSlot(t *testing.T, c *redistest.Cluster, pattern string) {
 	}
 	do := func(i int, words ...any) any {
 		t.Helper()
-		answer, err := clients[i].Do(t.Context(), words...).Result()
+		reply, err := clients[i].Do(t.Context(), words...).Result()
 		if err != nil {
 			t.Fatalf("%v: %v", words, err)
 		}
-		return answer
+		return reply
 	}
 	slot, source, target := do(from, "cluster", "keyslot", key), do(from, "cluster", "myid"), do(to, "cluster", "myid")
 	do(to, "cluster", "setslot", slot, "importing", source)

@@ -15,62 +15,61 @@ import (
 
 const maxPrefixBytes = 64
 
-// MaxAddresses bounds the addresses of Sentinels or of a cluster's members that are named. Members find each other; not
-// all must be named.
+// MaxAddresses bounds the configured addresses of Sentinels or cluster members. The remaining members are discovered.
 const MaxAddresses = 64
 
-// Permissions is what the ACL of a Redis user must have, in the words of ACL SETUSER, beside ~PREFIX:* for the keys;
-// ClusterPermissions, what it must have besides in a cluster.
+// Permissions are the ACL SETUSER rules that the Redis user needs, in addition to ~PREFIX:* for the keys.
+// ClusterPermissions are also needed in a Redis Cluster.
 const (
 	Permissions        = "+@connection +eval +evalsha +get +getrange +set +del +zadd +zrem +zrangebylex +time +info"
 	ClusterPermissions = "+cluster|slots"
 )
 
-// WaitPermissions is what it must have besides with Config.WaitReplicas.
+// WaitPermissions are also needed with Config.WaitReplicas.
 const WaitPermissions = "+pexpire +wait"
 
 // MaxWaitReplicas bounds Config.WaitReplicas.
 const MaxWaitReplicas = 16
 
-// Config says where Redis is. Exactly one of Address, Sentinel and Cluster is set.
+// Config describes the connection to Redis. Exactly one of Address, Sentinel and Cluster must be set.
 type Config struct {
-	Address  string   // host:port of the one server
-	Sentinel Sentinel // a server that Sentinels guard
+	Address  string   // host:port of a standalone server
+	Sentinel Sentinel // a master monitored by Sentinels
 	Cluster  []string // host:port of some members of a cluster
 
 	User     string // "" = Redis's default user
 	Password string // "" = none; a secret
 	Database int    // 0 in a cluster
 
-	// TLS for all connections, Sentinels' too; nil = none. The name of the server is that of its address.
+	// TLS applies to all connections, including those to Sentinels; nil = none. The server name is taken from each
+	// address.
 	TLS *tls.Config
 
-	// WaitReplicas is how many replicas must have a write before it is acknowledged, and what a read shows before it is
-	// answered; in a cluster, of each master. More survive more failovers, and cost a journey to the slowest of them in
-	// each call; too few that are there mean that nothing is served. Default: 0, a failover may undo what was
-	// acknowledged.
+	// WaitReplicas is how many replicas (per master in a cluster) must have the data before a write is acknowledged or a
+	// read returns. More replicas survive more failovers, but every call costs a round trip to the slowest, and the store
+	// is unavailable if too few are connected. Default 0: a failover may undo acknowledged writes.
 	WaitReplicas int
-	// Prefix begins every key. Default: "hydrastore". Products that share a server need different ones.
+	// Prefix starts every key. Default: "hydrastore". Deployments that share a server need different ones.
 	Prefix string
-	// DialTimeout bounds the making of a connection, TLS and log-in included. Default: 1s.
+	// DialTimeout bounds connection setup, including TLS and authentication. Default: 1s.
 	DialTimeout time.Duration
-	// Timeout bounds one command, and with WaitReplicas as long again the wait for them. Longer waits for a slow
-	// server, and holds requests that long while a server is silent. Default: 1s.
+	// Timeout bounds one command and, separately, the wait for replicas. A longer one tolerates a slow server but delays
+	// failures when it is down. Default: 1s.
 	Timeout time.Duration
-	// MaxConnections to one server. Default: 64.
+	// MaxConnections bounds the connections per server. Default: 64.
 	MaxConnections int
-	// HealthInterval is how often this process asks whether Redis serves. Default: 500ms.
+	// HealthInterval is the time between health checks. Default: 500ms.
 	HealthInterval time.Duration
-	// Logger of what operators must know; nil = none.
+	// Logger receives messages for operators; nil = none.
 	Logger *slog.Logger
 }
 
-// Sentinel names a guarded server.
+// Sentinel identifies a master monitored by Redis Sentinel.
 type Sentinel struct {
-	Master    string // its name at the Sentinels; "" = no Sentinels
+	Master    string // the master's name; "" = no Sentinels
 	Addresses []string
-	User      string // at the Sentinels
-	Password  string // at the Sentinels; a secret
+	User      string // for the Sentinels
+	Password  string // for the Sentinels; a secret
 }
 
 func (c Config) withDefaults() Config {
@@ -85,7 +84,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// warn tells operators at each start what they have chosen.
+// warn logs risky settings at each start.
 func (c Config) warn() {
 	if c.WaitReplicas == 0 && (c.Sentinel.Master != "" || len(c.Cluster) > 0) {
 		c.Logger.Warn("a failover of Redis can undo log-ins and log-outs that were acknowledged: set storage.wait_replicas")
@@ -101,7 +100,7 @@ func (c Config) warn() {
 	}
 }
 
-// isLocal tells that all named servers are this machine.
+// isLocal reports whether all configured servers are on loopback addresses.
 func (c Config) isLocal() bool {
 	for _, address := range slices.Concat([]string{c.Address}, c.Cluster, c.Sentinel.Addresses) {
 		host, _, _ := net.SplitHostPort(address)
@@ -113,27 +112,27 @@ func (c Config) isLocal() bool {
 	return true
 }
 
-// Validate says what does not fit together: a *session.Error with the field as operators know it. It connects to
-// nothing.
+// Validate checks the settings without connecting. It returns a *session.Error with the name of the setting as its
+// field.
 func (c Config) Validate() error {
-	ways := 0
+	modes := 0
 	for _, set := range []bool{c.Address != "", c.Sentinel.Master != "" || len(c.Sentinel.Addresses) > 0,
 		len(c.Cluster) > 0} {
 		if set {
-			ways++
+			modes++
 		}
 	}
 	switch {
-	case ways != 1:
+	case modes != 1:
 		return session.Invalid("host", "one of a host, Sentinels and a cluster is needed")
 	case c.Sentinel.Master == "" && len(c.Sentinel.Addresses) > 0:
-		return session.Invalid("sentinel.master", "the Sentinels need the name of the master that they guard")
+		return session.Invalid("sentinel.master", "the Sentinels need the name of the master that they monitor")
 	case c.Sentinel.Master != "" && len(c.Sentinel.Addresses) == 0:
-		return session.Invalid("sentinel.addresses", "the master's name needs the addresses of the Sentinels that guard it")
+		return session.Invalid("sentinel.addresses", "the master's name needs the addresses of the Sentinels that monitor it")
 	case len(c.Sentinel.Addresses) > MaxAddresses:
 		return session.Invalid("sentinel.addresses", "at most %d addresses", MaxAddresses)
 	case len(c.Cluster) > MaxAddresses:
-		return session.Invalid("cluster", "at most %d addresses; not all members must be named", MaxAddresses)
+		return session.Invalid("cluster", "at most %d addresses; the other members are discovered", MaxAddresses)
 	case c.Database < 0 || len(c.Cluster) > 0 && c.Database != 0:
 		return session.Invalid("database", "a number from 0 is needed here, and 0 in a cluster")
 	case c.WaitReplicas < 0 || c.WaitReplicas > MaxWaitReplicas:

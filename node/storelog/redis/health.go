@@ -13,19 +13,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// lookAgain is how often settings of a server that serves are looked at again.
-const lookAgain = time.Minute
+// probeInterval is how often the settings of a healthy server are checked again.
+const probeInterval = time.Minute
 
-// health is what is known of Redis. Written by one goroutine, read by all.
+// health is the last known state of Redis. One goroutine writes it; any may read it.
 type health struct {
-	state  atomic.Pointer[session.Error] // nil = it serves
-	reason atomic.Pointer[session.Error] // not nil = it must not be used though it serves
-	looked time.Time                     // when its settings were seen last; zero = it has not served since
-	warned map[string]bool
+	state        atomic.Pointer[session.Error] // nil = available
+	unsafeReason atomic.Pointer[session.Error] // non-nil = available but unsafe to use
+	lastProbe    time.Time                     // zero after an outage
+	warned       map[string]bool
 }
 
-func (h *health) unfit() error {
-	if e := h.reason.Load(); e != nil {
+func (h *health) unsafeError() error {
+	if e := h.unsafeReason.Load(); e != nil {
 		return e
 	}
 	return nil
@@ -33,7 +33,7 @@ func (h *health) unfit() error {
 
 // Ready implements storelog.Store.
 func (s *Store) Ready() error {
-	if err := s.health.unfit(); err != nil {
+	if err := s.health.unsafeError(); err != nil {
 		return err
 	}
 	if e := s.health.state.Load(); e != nil {
@@ -43,61 +43,60 @@ func (s *Store) Ready() error {
 }
 
 func (s *Store) watchHealth(ctx context.Context) {
-	every := time.NewTicker(s.config.HealthInterval)
-	defer every.Stop()
+	ticker := time.NewTicker(s.config.HealthInterval)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-every.C:
+		case <-ticker.C:
 		}
-		check, cancel := context.WithTimeout(ctx, s.config.DialTimeout+s.config.answerTimeout())
+		check, cancel := context.WithTimeout(ctx, s.config.DialTimeout+s.config.readTimeout())
 		s.checkHealth(check)
 		cancel()
 	}
 }
 
-// checkHealth asks Redis something, and logs when the answer changes.
+// checkHealth pings Redis and logs changes of its state.
 func (s *Store) checkHealth(ctx context.Context) {
 	h := &s.health
 	err := s.ping(ctx)
-	// A server that must not be used is looked at each time: it may be mended and restarted between two checks.
-	if err == nil && (h.reason.Load() != nil || time.Since(h.looked) > lookAgain) {
-		if err = s.look(ctx); err != nil && judge(err).Code == session.CodeOverloaded {
-			s.config.Logger.Warn("Redis takes no new records at the moment", "err", err)
-			err = nil // it goes on knowing those that it has
+	// Probe an unsafe server every time: it may be fixed and restarted between two checks.
+	if err == nil && (h.unsafeReason.Load() != nil || time.Since(h.lastProbe) > probeInterval) {
+		if err = s.probe(ctx); err != nil && classify(err).Code == session.CodeOverloaded {
+			s.config.Logger.Warn("Redis is not accepting new records", "err", err)
+			err = nil // existing records are still readable
 		}
 		if err == nil {
-			h.looked = time.Now()
+			h.lastProbe = time.Now()
 		}
 	}
 	before := h.state.Load()
 	if err == nil {
 		if h.state.Store(nil); before != nil {
-			s.config.Logger.Info("Redis serves")
+			s.config.Logger.Info("Redis is available")
 		}
 		return
 	}
-	h.looked = time.Time{}
+	h.lastProbe = time.Time{}
 	var e *session.Error
-	if !errors.As(judge(err).Refusal(), &e) {
+	if !errors.As(classify(err).DefiniteError(), &e) {
 		return
 	}
 	if h.state.Store(e); before == nil || before.Message != e.Message {
-		s.config.Logger.Error("Redis does not serve", "reason", e.Message, "err", err)
+		s.config.Logger.Error("Redis is unavailable", "reason", e.Message, "err", err)
 	}
 }
 
-// ping finds out whether the log's server answers, and has the replicas that it needs.
+// ping checks that the log's server responds and has enough replicas.
 func (s *Store) ping(ctx context.Context) error {
-	return s.ask(ctx, func(pipe goredis.Pipeliner) { s.askClock(ctx, pipe) })
+	return s.runPipeline(ctx, func(pipe goredis.Pipeliner) { s.appendTime(ctx, pipe) })
 }
 
-// look finds out whether a server that has just come does what the store needs: scripts, writes, permissions; and
-// whether it would throw records away.
-func (s *Store) look(ctx context.Context) error {
-	err := s.ask(ctx, func(pipe goredis.Pipeliner) {
-		pipe.Eval(ctx, tryScript, []string{s.index() + "try"})
+// probe checks that a server supports the store's scripts, writes and permissions, and that it does not evict keys.
+func (s *Store) probe(ctx context.Context) error {
+	err := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
+		pipe.Eval(ctx, probeScript, []string{s.index() + "try"})
 	})
 	if err != nil {
 		return fmt.Errorf("try to write and delete: %w", err)
@@ -109,34 +108,34 @@ func (s *Store) look(ctx context.Context) error {
 		}
 	}
 	var reason *session.Error
-	var refused goredis.Error
+	var rejected goredis.Error
 	switch text, err := server.Info(ctx).Result(); {
-	case errors.As(err, &refused):
+	case errors.As(err, &rejected):
 		s.warnOnce(
-			"Redis does not let this node see its settings (INFO): look by hand that maxmemory-policy is noeviction and " +
-				"appendonly yes",
+			"Redis denies INFO to this node: check manually that maxmemory-policy is noeviction and appendonly yes",
 		)
 	case err != nil:
 		return err
 	default:
-		reason = s.judgeSettings(information(text))
+		reason = s.checkSettings(parseInfo(text))
 	}
-	before := s.health.reason.Load()
-	if s.health.reason.Store(reason); reason != nil && before == nil {
+	before := s.health.unsafeReason.Load()
+	if s.health.unsafeReason.Store(reason); reason != nil && before == nil {
 		s.config.Logger.Error("Redis must not be used", "reason", reason.Message)
 	}
 	return nil
 }
 
-// judgeSettings says why a server must not be used, nil when it may.
-func (s *Store) judgeSettings(info map[string]string) *session.Error {
+// checkSettings returns an error if the server is unsafe to use.
+func (s *Store) checkSettings(info map[string]string) *session.Error {
 	if info["aof_enabled"] == "0" {
-		s.warnOnce("Redis has appendonly off: when it ends, it forgets accounts and sessions since its last snapshot, or all")
+		s.warnOnce("Redis has appendonly off: a restart loses the accounts and sessions written since its last snapshot, " +
+			"or all of them")
 	}
 	if policy := info["maxmemory_policy"]; policy != "" && policy != "noeviction" {
 		return &session.Error{
 			Code: session.CodeUnavailable,
-			Message: "Redis throws records away when its memory is full (maxmemory-policy " + policy +
+			Message: "Redis evicts records when its memory is full (maxmemory-policy " + policy +
 				"): set it to noeviction", RetryAfter: retryAfter,
 		}
 	}
@@ -153,8 +152,8 @@ func (s *Store) warnOnce(text string) {
 	}
 }
 
-// information parses the answer to INFO.
-func information(text string) map[string]string {
+// parseInfo parses the reply to INFO.
+func parseInfo(text string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(text) {
 		if key, value, found := strings.Cut(strings.TrimSpace(line), ":"); found {

@@ -20,10 +20,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-const patience = 30 * time.Second // for what should happen soon, on a machine that has much else to do
+const waitTimeout = 30 * time.Second // generous, for a busy machine
 
-// need skips a test where there is no redis-server, unless all must run.
-func need(t testing.TB) {
+// requireRedis skips a test if redis-server is missing, unless all tests must run.
+func requireRedis(t testing.TB) {
 	t.Helper()
 	_, err := redistest.Path()
 	testutil.RequireExternal(t, err)
@@ -31,7 +31,7 @@ func need(t testing.TB) {
 
 func startServer(t testing.TB, o redistest.Options) *redistest.Server {
 	t.Helper()
-	need(t)
+	requireRedis(t)
 	s, err := redistest.Start(t.Context(), t.TempDir(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -40,22 +40,21 @@ func startServer(t testing.TB, o redistest.Options) *redistest.Server {
 	return s
 }
 
-// quick makes a Store notice things soon.
-func quick(c redis.Config) redis.Config {
+// withFastHealthChecks shortens the health check interval.
+func withFastHealthChecks(c redis.Config) redis.Config {
 	c.HealthInterval = 20 * time.Millisecond
 	return c
 }
 
-// patient waits for answers longer than the default, unless a test says how long: servers run on a machine that has
-// much else to do.
-func patient(c redis.Config) redis.Config {
-	c.Timeout, c.DialTimeout = cmp.Or(c.Timeout, patience), cmp.Or(c.DialTimeout, patience)
+// withLongTimeouts raises unset timeouts, because the test machine may be busy.
+func withLongTimeouts(c redis.Config) redis.Config {
+	c.Timeout, c.DialTimeout = cmp.Or(c.Timeout, waitTimeout), cmp.Or(c.DialTimeout, waitTimeout)
 	return c
 }
 
 func open(t *testing.T, c redis.Config) *redis.Store {
 	t.Helper()
-	s, err := redis.Open(t.Context(), patient(c))
+	s, err := redis.Open(t.Context(), withLongTimeouts(c))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,8 +62,8 @@ func open(t *testing.T, c redis.Config) *redis.Store {
 	return s
 }
 
-// raw is a client that sees what is really in the server.
-func raw(t testing.TB, o *goredis.Options) *goredis.Client {
+// rawClient returns a client that bypasses the store.
+func rawClient(t testing.TB, o *goredis.Options) *goredis.Client {
 	t.Helper()
 	c := goredis.NewClient(o)
 	t.Cleanup(func() { _ = c.Close() })
@@ -77,9 +76,9 @@ func awaitReady(t *testing.T, s *redis.Store) {
 	testutil.Eventually(t, "ready", func() bool { err = s.Ready(); return err == nil })
 }
 
-func put(t *testing.T, s *redis.Store, id, value string, was string) string {
+func put(t *testing.T, s *redis.Store, id, value string, expected string) string {
 	t.Helper()
-	version, err := s.Put(t.Context(), id, []byte(value), was)
+	version, err := s.Put(t.Context(), id, []byte(value), expected)
 	if err != nil {
 		t.Fatalf("put %s: %v", id, err)
 	}
@@ -95,7 +94,7 @@ func get(t *testing.T, s *redis.Store, id string) storelog.Record {
 	return got[0]
 }
 
-// wantCode wants an error of that code which says when to come again.
+// wantCode checks that err has one of the codes and a RetryAfter.
 func wantCode(t *testing.T, what string, err error, codes ...session.Code) {
 	t.Helper()
 	var e *session.Error
@@ -106,7 +105,7 @@ func wantCode(t *testing.T, what string, err error, codes ...session.Code) {
 	for _, code := range codes {
 		if e.Code == code {
 			if e.RetryAfter <= 0 {
-				t.Errorf("%s: %v does not say when to come again", what, err)
+				t.Errorf("%s: %v has no RetryAfter", what, err)
 			}
 			return
 		}
@@ -114,74 +113,74 @@ func wantCode(t *testing.T, what string, err error, codes ...session.Code) {
 	t.Errorf("%s: got %v, want %v", what, err, codes)
 }
 
-// lines is what a Store has logged.
-type lines struct {
+// logBuffer collects a Store's log output.
+type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
-func (l *lines) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
 // Write implements io.Writer.
-func (l *lines) Write(line []byte) (int, error) {
+func (l *logBuffer) Write(line []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(line)
 }
 
-// String is all of it.
-func (l *lines) String() string {
+// String returns the output so far.
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
 }
 
-// lossy stands between a Store and its server, and can lose answers.
-type lossy struct {
+// lossyProxy is a proxy between a Store and its server that can drop replies.
+type lossyProxy struct {
 	listener net.Listener
 	server   string
 	work     sync.WaitGroup
 
 	mu   sync.Mutex
-	lose int    // this many answers to come
-	word string // of requests that have it
-	then func() // is called when an answer is lost, before the connection ends
+	lose int    // the number of replies to drop
+	word string // only for requests that contain it
+	then func() // called after a reply is dropped, before the connection is closed
 }
 
-func startLossy(t *testing.T, server string) *lossy {
+func startLossyProxy(t *testing.T, server string) *lossyProxy {
 	t.Helper()
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &lossy{listener: l, server: server}
+	p := &lossyProxy{listener: l, server: server}
 	ctx, stop := context.WithCancel(context.Background())
 	p.work.Go(func() { p.accept(ctx) })
 	t.Cleanup(func() { stop(); _ = l.Close(); p.work.Wait() })
 	return p
 }
 
-func (p *lossy) address() string { return p.listener.Addr().String() }
+func (p *lossyProxy) address() string { return p.listener.Addr().String() }
 
-// loseAnswers makes the answers to the next n requests that contain word get lost together with their connections.
-func (p *lossy) loseAnswers(n int, word string, then func()) {
+// dropReplies drops the replies to the next n requests that contain word, and closes their connections.
+func (p *lossyProxy) dropReplies(n int, word string, then func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lose, p.word, p.then = n, word, then
 }
 
-func (p *lossy) accept(ctx context.Context) {
+func (p *lossyProxy) accept(ctx context.Context) {
 	for {
 		c, err := p.listener.Accept()
 		if err != nil {
 			return
 		}
-		p.work.Go(func() { p.carry(ctx, c) })
+		p.work.Go(func() { p.relay(ctx, c) })
 	}
 }
 
-// carry passes requests and answers on, one after the other: no client of this package's tests pipelines writes.
-func (p *lossy) carry(ctx context.Context, from net.Conn) {
+// relay forwards requests and replies alternately; no client in these tests pipelines writes.
+func (p *lossyProxy) relay(ctx context.Context, from net.Conn) {
 	defer from.Close()
 	to, err := (&net.Dialer{}).DialContext(ctx, "tcp", p.server)
 	if err != nil {

@@ -8,13 +8,13 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
-// LogTo takes what go-redis itself has to say, which has one logger for the whole process: at level debug, because what
-// operators must know each Store logs by itself. Call it before the first Open.
+// LogTo sends the process-wide go-redis log to l at level debug; each Store logs what operators need itself. Call it
+// before the first Open.
 func LogTo(l *slog.Logger) { goredis.SetLogger(clientLog{l}) }
 
 type clientLog struct{ to *slog.Logger }
 
-// Printf is what go-redis calls.
+// Printf implements the go-redis logger.
 func (c clientLog) Printf(ctx context.Context, format string, v ...any) {
 	if c.to.Enabled(ctx, slog.LevelDebug) {
 		c.to.DebugContext(ctx, "Redis client: "+fmt.Sprintf(format, v...))

@@ -21,7 +21,7 @@ func startPair(t testing.TB, o redistest.Options) (master, replica *redistest.Se
 	master = startServer(t, o)
 	o.Master = master
 	replica = startServer(t, o)
-	for end := time.Now().Add(patience); !replica.Says(t.Context(),
+	for end := time.Now().Add(waitTimeout); !replica.HasInfoLine(t.Context(),
 		"master_link_status:up"); <-time.After(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the replica does not follow")
@@ -30,7 +30,7 @@ func startPair(t testing.TB, o redistest.Options) (master, replica *redistest.Se
 	return master, replica
 }
 
-// getAt reads from one server and lets it go, for it may be paused later.
+// getAt reads from one server and disconnects, because it may be paused later.
 func getAt(t *testing.T, server *redistest.Server, id string) storelog.Record {
 	t.Helper()
 	s := open(t, redis.Config{Address: server.Address()})
@@ -38,12 +38,12 @@ func getAt(t *testing.T, server *redistest.Server, id string) storelog.Record {
 	return get(t, s, id)
 }
 
-// TestWaitReplicas: while the replica is silent nothing is acknowledged, and nothing that it may not have is shown;
-// when it is back, all goes on.
-func TestWaitReplicas(t *testing.T) {
+// While the replica is paused, no write is acknowledged and no unreplicated data is returned. The store recovers with
+// the replica.
+func TestWaitReplicas_PausedReplica(t *testing.T) {
 	t.Parallel()
 	master, replica := startPair(t, redistest.Options{})
-	c := quick(redis.Config{Address: master.Address(), WaitReplicas: 1, Timeout: 300 * time.Millisecond})
+	c := withFastHealthChecks(redis.Config{Address: master.Address(), WaitReplicas: 1, Timeout: 300 * time.Millisecond})
 	s := open(t, c)
 	eager := open(t, redis.Config{Address: master.Address()})
 	awaitReady(t, s)
@@ -62,15 +62,15 @@ func TestWaitReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := s.Put(t.Context(), "bob", []byte("two"), "")
-	wantSilent(t, "create", err)
+	wantUnreplicated(t, "create", err)
 	_, err = s.Put(t.Context(), "ada", []byte("two"), version)
-	wantSilent(t, "replace", err)
-	wantSilent(t, "delete", s.Delete(t.Context(), "doomed", doomed))
+	wantUnreplicated(t, "replace", err)
+	wantUnreplicated(t, "delete", s.Delete(t.Context(), "doomed", doomed))
 	if get(t, eager, "bob").Version == "" || get(t, eager, "ada").Version == version ||
 		get(t, eager, "doomed").Version != "" {
 		t.Error("the writes were not done at the master: this test tests nothing")
 	}
-	// Nobody concludes anything from what the replica may not have.
+	// No result depends on data that the replica may lack.
 	if err := s.Delete(t.Context(), "doomed", doomed); err == nil || errors.Is(err, storelog.ErrChanged) {
 		t.Errorf("delete again: %v", err)
 	}
@@ -102,29 +102,28 @@ func TestWaitReplicas(t *testing.T) {
 	}
 }
 
-// wantSilent wants what is said of a write that the replica may not have: a slow machine's reads may be slower than
-// they may be.
-func wantSilent(t *testing.T, what string, err error) {
+// wantUnreplicated checks the error of a write that the replica may lack. On a slow machine it may be a timeout
+// instead.
+func wantUnreplicated(t *testing.T, what string, err error) {
 	t.Helper()
 	wantCode(t, what, err, session.CodeOutcomeUnknown)
 	if err != nil && !strings.Contains(err.Error(), "its replicas are not known to have it") &&
-		!strings.Contains(err.Error(), "did not answer") {
+		!strings.Contains(err.Error(), "did not respond") {
 		t.Errorf("%s: %v", what, err)
 	}
 }
 
-// TestRepeatedWriteWaits: a write whose answer was lost recognises itself, and is acknowledged only when the replica
-// has it.
-func TestRepeatedWriteWaits(t *testing.T) {
+// A write whose reply was lost recognizes its first attempt, and is acknowledged only when the replica has it.
+func TestWaitReplicas_RetriedWriteWaits(t *testing.T) {
 	t.Parallel()
 	master, replica := startPair(t, redistest.Options{})
-	way := startLossy(t, master.Address())
+	way := startLossyProxy(t, master.Address())
 	s := open(t, redis.Config{Address: way.address(), WaitReplicas: 1, Timeout: time.Second})
 	eager := open(t, redis.Config{Address: master.Address()})
 	awaitReady(t, s)
 	var first string
-	testutil.Eventually(t, "a lost answer", func() bool {
-		way.loseAnswers(1, "precious", nil)
+	testutil.Eventually(t, "a lost reply", func() bool {
+		way.dropReplies(1, "precious", nil)
 		var err error
 		first, err = s.Put(t.Context(), "ada", []byte("precious"), get(t, eager, "ada").Version)
 		return err == nil
@@ -135,7 +134,7 @@ func TestRepeatedWriteWaits(t *testing.T) {
 	if err := replica.Pause(); err != nil {
 		t.Fatal(err)
 	}
-	way.loseAnswers(1, "precious", nil)
+	way.dropReplies(1, "precious", nil)
 	_, err := s.Put(t.Context(), "ada", []byte("precious too"), first)
 	wantCode(t, "repeated while the replica is silent", err, session.CodeOutcomeUnknown)
 	if r := get(t, eager, "ada"); string(r.Value) != "precious too" {
@@ -143,12 +142,11 @@ func TestRepeatedWriteWaits(t *testing.T) {
 	}
 }
 
-// TestTooFewReplicas: a master with fewer replicas than are asked for is not ready and acknowledges nothing, and the
-// reason says why.
-func TestTooFewReplicas(t *testing.T) {
+// A master with too few replicas is not ready and acknowledges nothing, and the error gives the reason.
+func TestWaitReplicas_TooFewReplicas(t *testing.T) {
 	t.Parallel()
 	master, _ := startPair(t, redistest.Options{})
-	c := quick(redis.Config{Address: master.Address(), WaitReplicas: 2, Timeout: 300 * time.Millisecond})
+	c := withFastHealthChecks(redis.Config{Address: master.Address(), WaitReplicas: 2, Timeout: 300 * time.Millisecond})
 	s := open(t, c)
 	testutil.Eventually(t, "the reason", func() bool {
 		err := s.Ready()
@@ -162,14 +160,14 @@ func TestTooFewReplicas(t *testing.T) {
 	awaitReady(t, s)
 }
 
-// TestFullRedisWithReplicas: what waits for replicas, too, goes on reading and deleting when Redis is full.
-func TestFullRedisWithReplicas(t *testing.T) {
+// With WaitReplicas, reads and deletions still work when Redis is full.
+func TestWaitReplicas_FullRedis(t *testing.T) {
 	t.Parallel()
 	master, _ := startPair(t, redistest.Options{})
 	s := open(t, redis.Config{Address: master.Address(), WaitReplicas: 1})
 	awaitReady(t, s)
 	version := put(t, s, "ada", "one", "")
-	if err := raw(t, &goredis.Options{Addr: master.Address()}).ConfigSet(t.Context(), "maxmemory",
+	if err := rawClient(t, &goredis.Options{Addr: master.Address()}).ConfigSet(t.Context(), "maxmemory",
 		"1mb").Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -185,9 +183,8 @@ func TestFullRedisWithReplicas(t *testing.T) {
 	}
 }
 
-// TestUserWhoWaits: a user with the documented permissions can do everything with replicas, and one without those for
-// waiting is told so.
-func TestUserWhoWaits(t *testing.T) {
+// The documented permissions are sufficient with replicas, and missing ones are reported.
+func TestWaitReplicas_Permissions(t *testing.T) {
 	t.Parallel()
 	for _, waits := range []bool{true, false} {
 		master, _ := startPair(t, redistest.Options{})
@@ -198,7 +195,7 @@ func TestUserWhoWaits(t *testing.T) {
 		rules := append(
 			[]string{"on", ">" + redistest.Password, "~hydrastore:*", "resetchannels"},
 			strings.Fields(permissions)...)
-		if err := raw(t, &goredis.Options{Addr: master.Address()}).ACLSetUser(t.Context(), redistest.User,
+		if err := rawClient(t, &goredis.Options{Addr: master.Address()}).ACLSetUser(t.Context(), redistest.User,
 			rules...).Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -226,16 +223,17 @@ func TestUserWhoWaits(t *testing.T) {
 	}
 }
 
-// TestACutOffMaster: a master that does not know that its replica was put in its place serves nothing to those who wait
-// for replicas, and everything to others.
-func TestACutOffMaster(t *testing.T) {
+// A master that does not know that its replica was promoted serves nothing with WaitReplicas, and everything without.
+func TestWaitReplicas_PartitionedMaster(t *testing.T) {
 	t.Parallel()
 	master, replica := startPair(t, redistest.Options{})
-	waiting := open(t, quick(redis.Config{Address: master.Address(), WaitReplicas: 1, Timeout: 300 * time.Millisecond}))
+	waiting := open(t,
+		withFastHealthChecks(redis.Config{Address: master.Address(), WaitReplicas: 1, Timeout: 300 * time.Millisecond}))
 	eager := open(t, redis.Config{Address: master.Address()})
 	awaitReady(t, waiting)
 	version := put(t, eager, "ada", "one", "")
-	if err := raw(t, &goredis.Options{Addr: replica.Address()}).ReplicaOf(t.Context(), "no", "one").Err(); err != nil {
+	if err := rawClient(t, &goredis.Options{Addr: replica.Address()}).ReplicaOf(t.Context(), "no",
+		"one").Err(); err != nil {
 		t.Fatal(err)
 	}
 	successor := open(t, redis.Config{Address: replica.Address()})
@@ -243,7 +241,7 @@ func TestACutOffMaster(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r := get(t, eager, "ada"); r.Version != version {
-		t.Errorf("who waits for nobody finds %+v: the master is not cut off", r)
+		t.Errorf("a store without WaitReplicas finds %+v: the master is not partitioned", r)
 	}
 	_, _, err := waiting.Get(t.Context(), "ada")
 	wantCode(t, "get", err, session.CodeUnavailable)

@@ -16,13 +16,13 @@ func newVersion() string {
 	return base64.RawURLEncoding.EncodeToString(raw[:])
 }
 
-// What the scripts that write a record answer.
+// Replies of the write scripts.
 const (
-	answerChanged = 0
-	answerDone    = 1
+	replyChanged = 0
+	replyDone    = 1
 )
 
-// putScript: KEYS a record; ARGV its present version or "", the new version, the value.
+// putScript: KEYS a record; ARGV its expected version or "", the new version, the value.
 const putScript = `
 local have = redis.call('GETRANGE', KEYS[1], 0, 21)
 if have == ARGV[2] then return 1 end
@@ -30,15 +30,15 @@ if have ~= ARGV[1] then return 0 end
 redis.call('SET', KEYS[1], ARGV[2] .. ARGV[3])
 return 1`
 
-// deleteScript: KEYS a record, the index; ARGV the record's present version, its name.
+// deleteScript: KEYS a record, the index; ARGV the record's expected version, its name.
 const deleteScript = `
 if redis.call('GETRANGE', KEYS[1], 0, 21) ~= ARGV[1] then return 0 end
 redis.call('DEL', KEYS[1])
 redis.call('ZREM', KEYS[2], ARGV[2])
 return 1`
 
-// tryScript does all that the store needs to do, and leaves nothing: KEYS a key that is not used otherwise.
-const tryScript = `
+// probeScript runs every command that the store needs and leaves no data: KEYS an otherwise unused key.
+const probeScript = `
 redis.call('SET', KEYS[1], '')
 redis.call('GETRANGE', KEYS[1], 0, 21)
 redis.call('DEL', KEYS[1])
@@ -47,17 +47,17 @@ redis.call('ZRANGEBYLEX', KEYS[1], '-', '+')
 redis.call('ZREM', KEYS[1], '')
 return 1`
 
-// waitScript: KEYS the wait key; ARGV its life in ms. It changes something each time, also in a full Redis if the key
-// is there. Only replicas are told: no append-only file of a master waits for it.
+// waitScript: KEYS the wait key; ARGV its TTL in ms. It always writes, even on a full Redis if the key exists. The
+// write goes only to replicas, so it does not wait for the master's append-only file.
 const waitScript = `
 redis.set_repl(redis.REPL_REPLICA)
 if redis.call('PEXPIRE', KEYS[1], ARGV[1]) == 0 then redis.call('SET', KEYS[1], '', 'PX', ARGV[1]) end
 return 1`
 
-// clockScript: KEYS the index. TIME alone has no key that leads it to the log's server in a cluster.
+// clockScript: KEYS the index. A bare TIME has no key to route it to the log's server in a cluster.
 const clockScript = `return redis.call('TIME')`
 
-// script is a program that Redis keeps by the hash of its text, and forgets when it is restarted.
+// script is a Lua script. Redis caches it by its hash until it restarts.
 type script struct{ text, hash string }
 
 func newScript(text string) script {

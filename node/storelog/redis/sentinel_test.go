@@ -15,10 +15,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func startGuarded(t *testing.T, o redistest.GuardedOptions) *redistest.Guarded {
+func startSentinelGroup(t *testing.T, o redistest.SentinelOptions) *redistest.SentinelGroup {
 	t.Helper()
-	need(t)
-	g, err := redistest.StartGuarded(t.Context(), filepath.Join(t.TempDir(), "guarded"), o)
+	requireRedis(t)
+	g, err := redistest.StartSentinelGroup(t.Context(), filepath.Join(t.TempDir(), "guarded"), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,8 +26,8 @@ func startGuarded(t *testing.T, o redistest.GuardedOptions) *redistest.Guarded {
 	return g
 }
 
-func guarded(g *redistest.Guarded) redis.Config {
-	return quick(
+func sentinelConfig(g *redistest.SentinelGroup) redis.Config {
+	return withFastHealthChecks(
 		redis.Config{
 			Sentinel:    redis.Sentinel{Master: redistest.MasterName, Addresses: g.Addresses()},
 			Timeout:     5 * time.Second,
@@ -36,12 +36,12 @@ func guarded(g *redistest.Guarded) redis.Config {
 	)
 }
 
-// TestSentinelFailover: when the master dies, the replica takes its place and the store goes on there with all that the
-// replica had. Here all speak TLS, and certificates are verified.
-func TestSentinelFailover(t *testing.T) {
+// When the master dies, the store continues on the promoted replica with all its data. All connections use verified
+// TLS.
+func TestSentinel_Failover(t *testing.T) {
 	t.Parallel()
-	g := startGuarded(t, redistest.GuardedOptions{TLS: true})
-	c := guarded(g)
+	g := startSentinelGroup(t, redistest.SentinelOptions{TLS: true})
+	c := sentinelConfig(g)
 	c.User, c.Password = redistest.User, redistest.Password
 	c.TLS = trusting(t, g.Master)
 	s := open(t, c)
@@ -75,11 +75,11 @@ func trusting(t *testing.T, s *redistest.Server) *tls.Config {
 	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 }
 
-// TestSentinelsAreVerified: neither Sentinels nor their master are believed without a certificate of the right
-// authority, and neither is spoken to in the clear.
-func TestSentinelsAreVerified(t *testing.T) {
+// Sentinels and their master need a certificate from the configured CA, and neither is contacted in plaintext.
+func TestSentinel_VerifiesCertificates(t *testing.T) {
 	t.Parallel()
-	right, other := startGuarded(t, redistest.GuardedOptions{TLS: true}), startServer(t, redistest.Options{TLS: true})
+	right, other := startSentinelGroup(t, redistest.SentinelOptions{TLS: true}), startServer(t,
+		redistest.Options{TLS: true})
 	plain := startServer(t, redistest.Options{})
 	for what, spoil := range map[string]func(*redis.Config){
 		"Sentinels of another authority": func(c *redis.Config) { c.TLS = trusting(t, other) },
@@ -90,7 +90,7 @@ func TestSentinelsAreVerified(t *testing.T) {
 				c.DialTimeout = []string{plain.Address()}, time.Second
 		},
 	} {
-		c := guarded(right)
+		c := sentinelConfig(right)
 		c.TLS = trusting(t, right.Master)
 		spoil(&c)
 		s := open(t, c)
@@ -99,8 +99,8 @@ func TestSentinelsAreVerified(t *testing.T) {
 		wantCode(t, what+", ready", s.Ready(), session.CodeUnavailable)
 	}
 
-	// Sentinels that are right name a master whose certificate is of another authority.
-	c := guarded(right)
+	// Trusted Sentinels name a master whose certificate is from another CA.
+	c := sentinelConfig(right)
 	c.TLS = trusting(t, right.Master)
 	awaitReady(t, open(t, c))
 	if err := right.Monitor(t.Context(), other); err != nil {
@@ -110,8 +110,8 @@ func TestSentinelsAreVerified(t *testing.T) {
 	wantCode(t, "at a master of another authority", err, session.CodeUnavailable)
 }
 
-// TestFailoverIsWarnedOf at each start, as long as nobody waits for replicas.
-func TestFailoverIsWarnedOf(t *testing.T) {
+// Each start warns about failovers unless WaitReplicas is set.
+func TestOpen_WarnsWithoutWaitReplicas(t *testing.T) {
 	t.Parallel()
 	for what, c := range map[string]redis.Config{
 		"Sentinels": {Sentinel: redis.Sentinel{Master: "m", Addresses: []string{"127.0.0.1:1"}}},
@@ -119,7 +119,7 @@ func TestFailoverIsWarnedOf(t *testing.T) {
 		"replicas":  {Cluster: []string{"127.0.0.1:1"}, WaitReplicas: 1},
 		"a server":  {Address: "127.0.0.1:1"},
 	} {
-		log := &lines{}
+		log := &logBuffer{}
 		c.Logger = log.logger()
 		open(t, c)
 		if got, want := strings.Contains(log.String(), "storage.wait_replicas"), what == "Sentinels" ||

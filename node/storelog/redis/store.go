@@ -28,8 +28,8 @@ type Store struct {
 
 var _ storelog.Store = (*Store)(nil)
 
-// Open makes a Store. It waits for Redis no longer than one connection may take, and succeeds when Redis is away: Ready
-// then says so until it is there.
+// Open returns a Store. It waits at most DialTimeout for Redis and succeeds even if Redis is down; Ready then fails
+// until it is up.
 func Open(ctx context.Context, c Config) (*Store, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("open Redis: %w", err)
@@ -40,13 +40,13 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	first, cancel := context.WithTimeout(ctx, c.DialTimeout)
 	s.checkHealth(first)
 	cancel()
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s.stop = stop
-	s.background.Go(func() { s.watchHealth(life) })
+	s.background.Go(func() { s.watchHealth(background) })
 	return s, nil
 }
 
-// Close gives the connections up. Calls under way may fail.
+// Close closes the connections. Calls in flight may fail.
 func (s *Store) Close() error {
 	s.closing.Do(func() {
 		s.stop()
@@ -56,19 +56,19 @@ func (s *Store) Close() error {
 	return s.closeErr
 }
 
-// index is the key of the names of all records. The keys of the records begin with it.
+// index returns the key of the set of record names. It is also the prefix of the records' keys.
 func (s *Store) index() string { return s.config.Prefix + ":{log}" }
 
 func (s *Store) key(name string) string { return s.index() + ":" + name }
 
 // Get implements storelog.Store.
 func (s *Store) Get(ctx context.Context, names ...string) (records []storelog.Record, now time.Time, err error) {
-	if err := s.usable(ctx); err != nil {
+	if err := s.checkUsable(ctx); err != nil {
 		return nil, time.Time{}, err
 	}
 	err = attempts().Read(ctx, func() error {
 		if records, now, err = s.get(ctx, names); err != nil {
-			return judge(err)
+			return classify(err)
 		}
 		return nil
 	})
@@ -78,8 +78,8 @@ func (s *Store) Get(ctx context.Context, names ...string) (records []storelog.Re
 func (s *Store) get(ctx context.Context, names []string) ([]storelog.Record, time.Time, error) {
 	var clock func() (time.Time, error)
 	values := make([]*goredis.StringCmd, len(names))
-	err := s.ask(ctx, func(pipe goredis.Pipeliner) {
-		clock = s.askClock(ctx, pipe)
+	err := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
+		clock = s.appendTime(ctx, pipe)
 		for i, name := range names {
 			values[i] = pipe.Get(ctx, s.key(name))
 		}
@@ -105,13 +105,13 @@ func record(name string, value *goredis.StringCmd) (storelog.Record, error) {
 	case err != nil:
 		return storelog.Record{}, err
 	case len(text) < versionBytes:
-		return storelog.Record{}, session.Errorf(session.CodeInternal, "Redis holds something else where a record should be")
+		return storelog.Record{}, session.Errorf(session.CodeInternal, "a key in Redis does not hold a valid record")
 	}
 	return storelog.Record{Name: name, Version: text[:versionBytes], Value: []byte(text[versionBytes:])}, nil
 }
 
-// askClock adds the question for the time to a pipeline. Call what it returns when the pipeline has run.
-func (s *Store) askClock(ctx context.Context, pipe goredis.Pipeliner) func() (time.Time, error) {
+// appendTime appends a request for the server's time. Call the returned function after the pipeline has run.
+func (s *Store) appendTime(ctx context.Context, pipe goredis.Pipeliner) func() (time.Time, error) {
 	if len(s.config.Cluster) == 0 {
 		return pipe.Time(ctx).Result
 	}
@@ -126,26 +126,26 @@ func (s *Store) askClock(ctx context.Context, pipe goredis.Pipeliner) func() (ti
 }
 
 // Put implements storelog.Store.
-func (s *Store) Put(ctx context.Context, name string, value []byte, was string) (string, error) {
+func (s *Store) Put(ctx context.Context, name string, value []byte, expected string) (string, error) {
 	version := newVersion()
 	add := func(goredis.Pipeliner) {}
-	if was == "" {
+	if expected == "" {
 		add = func(pipe goredis.Pipeliner) { pipe.ZAdd(ctx, s.index(), goredis.Z{Member: name}) }
 	}
-	if err := s.write(ctx, s.put, []string{s.key(name)}, add, was, version, value); err != nil {
+	if err := s.write(ctx, s.put, []string{s.key(name)}, add, expected, version, value); err != nil {
 		return "", err
 	}
 	return version, nil
 }
 
 // Delete implements storelog.Store.
-func (s *Store) Delete(ctx context.Context, name, was string) error {
-	return s.write(ctx, s.delete, []string{s.key(name), s.index()}, func(goredis.Pipeliner) {}, was, name)
+func (s *Store) Delete(ctx context.Context, name, expected string) error {
+	return s.write(ctx, s.delete, []string{s.key(name), s.index()}, func(goredis.Pipeliner) {}, expected, name)
 }
 
-// Scan implements storelog.Store, in the order of the names.
+// Scan implements storelog.Store, in name order.
 func (s *Store) Scan(ctx context.Context, after string, limit int) (page []storelog.Record, next string, err error) {
-	if err := s.usable(ctx); err != nil {
+	if err := s.checkUsable(ctx); err != nil {
 		return nil, "", err
 	}
 	from := "-"
@@ -155,11 +155,11 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 	var names []string
 	err = attempts().Read(ctx, func() error {
 		var found *goredis.StringSliceCmd
-		err := s.ask(ctx, func(pipe goredis.Pipeliner) {
+		err := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
 			found = pipe.ZRangeByLex(ctx, s.index(), &goredis.ZRangeBy{Min: from, Max: "+", Count: int64(limit)})
 		})
 		if names = found.Val(); err != nil {
-			return judge(err)
+			return classify(err)
 		}
 		return nil
 	})
@@ -181,16 +181,16 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 			page = append(page, r)
 		}
 	}
-	if len(gone) > 0 { // the next Scan tries again
-		_ = s.ask(ctx, func(pipe goredis.Pipeliner) { pipe.ZRem(ctx, s.index(), gone...) })
+	if len(gone) > 0 { // the next Scan retries
+		_ = s.runPipeline(ctx, func(pipe goredis.Pipeliner) { pipe.ZRem(ctx, s.index(), gone...) })
 	}
 	return page, next, nil
 }
 
-// usable says why nothing should be sent: ctx has ended, or Redis would lose what it is given.
-func (s *Store) usable(ctx context.Context) error {
+// checkUsable returns an error if ctx is done or Redis is unsafe to use.
+func (s *Store) checkUsable(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
-		return (&attempt.Fault{Code: session.CodeUnavailable, Message: "the request has ended", Cause: err}).Refusal()
+		return (&attempt.Fault{Code: session.CodeUnavailable, Message: "the request has ended", Cause: err}).DefiniteError()
 	}
-	return s.health.unfit()
+	return s.health.unsafeError()
 }

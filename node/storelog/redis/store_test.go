@@ -20,23 +20,22 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// TestMaxConnections: reads and writes have no more connections together than the setting says, and reads can have all
-// of them.
+// Reads and writes together stay within MaxConnections, and reads can use all of them.
 func TestMaxConnections(t *testing.T) {
 	t.Parallel()
-	const most, callers = 12, 40
+	const limit, callers = 12, 40
 	server := startServer(t, redistest.Options{})
-	s := open(t, redis.Config{Address: server.Address(), MaxConnections: most})
+	s := open(t, redis.Config{Address: server.Address(), MaxConnections: limit})
 	awaitReady(t, s)
-	client := raw(t, &goredis.Options{Addr: server.Address(), PoolSize: 1})
+	client := rawClient(t, &goredis.Options{Addr: server.Address(), PoolSize: 1})
 	connections := func() int {
 		list, err := client.ClientList(t.Context()).Result()
 		if err != nil {
 			t.Fatal(err)
 		}
-		return strings.Count(list, "id=") - 1 // its own
+		return strings.Count(list, "id=") - 1 // minus this client
 	}
-	// What is held up needs a connection of its own.
+	// Each blocked call needs its own connection.
 	if err := client.ClientPause(t.Context(), 2*time.Second).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -49,8 +48,8 @@ func TestMaxConnections(t *testing.T) {
 		})
 	}
 	work.Wait()
-	if got := connections(); got != most {
-		t.Errorf("%d reads at once had %d connections, want %d", callers, got, most)
+	if got := connections(); got != limit {
+		t.Errorf("%d reads at once had %d connections, want %d", callers, got, limit)
 	}
 	for i := range callers {
 		work.Go(func() {
@@ -60,14 +59,13 @@ func TestMaxConnections(t *testing.T) {
 		})
 	}
 	work.Wait()
-	if got := connections(); got > most {
-		t.Errorf("%d connections, want %d at most", got, most)
+	if got := connections(); got > limit {
+		t.Errorf("%d connections, want %d at most", got, limit)
 	}
 }
 
-// TestTLSAndUser: certificates are verified, a user with the documented permissions can do everything, and no other
-// can.
-func TestTLSAndUser(t *testing.T) {
+// Certificates are verified, and only a user with the documented permissions can use the store.
+func TestOpen_TLSAndACL(t *testing.T) {
 	t.Parallel()
 	server := startServer(t, redistest.Options{TLS: true, WithUser: true, AppendOnly: true})
 	pem, err := os.ReadFile(server.CAFile())
@@ -115,22 +113,22 @@ func TestTLSAndUser(t *testing.T) {
 		wantCode(t, what, err, session.CodeUnavailable)
 		wantCode(t, what+", ready", s.Ready(), session.CodeUnavailable)
 		if text := fmt.Sprint(err, s.Ready()); strings.Contains(text, c.Password) && c.Password != "" {
-			t.Errorf("%s: the error tells the password: %s", what, text)
+			t.Errorf("%s: the error contains the password: %s", what, text)
 		}
 	}
 }
 
-// TestScriptsAreSentAgain: Redis forgets scripts when it is restarted.
-func TestScriptsAreSentAgain(t *testing.T) {
+// Redis drops its script cache when it restarts.
+func TestScripts_ResentAfterRestart(t *testing.T) {
 	t.Parallel()
 	server := startServer(t, redistest.Options{})
 	s := open(t, redis.Config{Address: server.Address()})
 	version := put(t, s, "ada", "one", "")
-	if err := raw(t, &goredis.Options{Addr: server.Address()}).ScriptFlush(t.Context()).Err(); err != nil {
+	if err := rawClient(t, &goredis.Options{Addr: server.Address()}).ScriptFlush(t.Context()).Err(); err != nil {
 		t.Fatal(err)
 	}
 	version = put(t, s, "ada", "two", version)
-	if err := raw(t, &goredis.Options{Addr: server.Address()}).ScriptFlush(t.Context()).Err(); err != nil {
+	if err := rawClient(t, &goredis.Options{Addr: server.Address()}).ScriptFlush(t.Context()).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Delete(t.Context(), "ada", version); err != nil {
@@ -138,58 +136,57 @@ func TestScriptsAreSentAgain(t *testing.T) {
 	}
 }
 
-// TestLostAnswers: a write whose answer is lost is sent again and recognises itself; what others have changed since
-// cannot be told.
-func TestLostAnswers(t *testing.T) {
+// A write whose reply is lost is retried and recognizes its first attempt. If another writer intervened, the outcome is
+// unknown.
+func TestWrite_LostReplies(t *testing.T) {
 	t.Parallel()
 	server := startServer(t, redistest.Options{})
-	way := startLossy(t, server.Address())
+	way := startLossyProxy(t, server.Address())
 	s := open(t, redis.Config{Address: way.address()})
 	other := open(t, redis.Config{Address: server.Address()})
 	awaitReady(t, s)
 
-	way.loseAnswers(2, "precious", nil)
+	way.dropReplies(2, "precious", nil)
 	first := put(t, s, "ada", "precious", "")
 	if r := get(t, other, "ada"); r.Version != first || string(r.Value) != "precious" {
-		t.Errorf("after two lost answers: got %+v, want version %q", r, first)
+		t.Errorf("after two lost replies: got %+v, want version %q", r, first)
 	}
 
-	way.loseAnswers(3, "precious", nil)
+	way.dropReplies(3, "precious", nil)
 	_, err := s.Put(t.Context(), "ada", []byte("precious too"), first)
-	wantCode(t, "all answers lost", err, session.CodeOutcomeUnknown)
+	wantCode(t, "all replies lost", err, session.CodeOutcomeUnknown)
 	now := get(t, other, "ada")
 	if string(now.Value) != "precious too" {
 		t.Fatalf("got %q", now.Value)
 	}
 
-	way.loseAnswers(1, "precious", func() { put(t, other, "ada", "another's", get(t, other, "ada").Version) })
+	way.dropReplies(1, "precious", func() { put(t, other, "ada", "another's", get(t, other, "ada").Version) })
 	_, err = s.Put(t.Context(), "ada", []byte("precious again"), now.Version)
-	wantCode(t, "changed by another after the answer was lost", err, session.CodeOutcomeUnknown)
+	wantCode(t, "changed by another writer after the reply was lost", err, session.CodeOutcomeUnknown)
 	if r := get(t, other, "ada"); string(r.Value) != "another's" {
 		t.Errorf("the repeated write has undone another's: %q", r.Value)
 	}
 
-	if err := s.Delete(t.Context(), "bob", put(t, s, "bob", "v", "")); err != nil { // Redis knows the script from here on
+	if err := s.Delete(t.Context(), "bob", put(t, s, "bob", "v", "")); err != nil { // this loads the script
 		t.Fatal(err)
 	}
 	version := get(t, other, "ada").Version
-	way.loseAnswers(1, version, nil)
+	way.dropReplies(1, version, nil)
 	wantCode(t, "delete", s.Delete(t.Context(), "ada", version), session.CodeOutcomeUnknown)
 	if r := get(t, other, "ada"); r.Version != "" {
 		t.Errorf("after delete: %+v", r)
 	}
-	way.loseAnswers(2, "get", nil)
+	way.dropReplies(2, "get", nil)
 	if r := get(t, s, "ada"); r.Version != "" {
-		t.Errorf("a read whose answers were lost: %+v", r)
+		t.Errorf("a read whose replies were lost: %+v", r)
 	}
 }
 
-// TestRedisAway: while it is gone or silent every call ends soon with a code that says what was done, and when it is
-// back all goes on.
-func TestRedisAway(t *testing.T) {
+// While Redis is down or paused, every call fails quickly with an accurate code. The store recovers afterwards.
+func TestStore_RedisDown(t *testing.T) {
 	t.Parallel()
 	server := startServer(t, redistest.Options{AppendOnly: true})
-	c := quick(
+	c := withFastHealthChecks(
 		redis.Config{Address: server.Address(), Timeout: 200 * time.Millisecond, DialTimeout: 200 * time.Millisecond},
 	)
 	s, steady := open(t, c), open(t, redis.Config{Address: server.Address()})
@@ -205,7 +202,7 @@ func TestRedisAway(t *testing.T) {
 		_, err = s.Put(t.Context(), "bob", []byte("two"), "")
 		wantCode(t, what+": put", err, codes...)
 		wantCode(t, what+": delete", s.Delete(t.Context(), "ada", "0123456789012345678901"), codes...)
-		if took := time.Since(begin); took > patience/2 {
+		if took := time.Since(begin); took > waitTimeout/2 {
 			t.Errorf("%s: four calls took %v", what, took)
 		}
 		testutil.Eventually(t, what+": not ready", func() bool { return s.Ready() != nil })
@@ -221,9 +218,10 @@ func TestRedisAway(t *testing.T) {
 	awaitReady(t, s)
 
 	server.Stop()
-	testutil.Eventually(t, "not ready", func() bool { return s.Ready() != nil }) // pooled connections are found dead before that
+	// dead pooled connections are detected before that
+	testutil.Eventually(t, "not ready", func() bool { return s.Ready() != nil })
 	calls("gone", session.CodeUnavailable)
-	late := open(t, c) // a node that starts while Redis is away
+	late := open(t, c) // a node that starts while Redis is down
 	wantCode(t, "opened while Redis is away", late.Ready(), session.CodeUnavailable)
 	if err := server.Resume(t.Context()); err != nil {
 		t.Fatal(err)
@@ -233,7 +231,7 @@ func TestRedisAway(t *testing.T) {
 	if r := get(t, steady, "ada"); string(r.Value) != "one" || r.Version != version {
 		t.Errorf("after the restart: %+v", r)
 	}
-	// in as little time as before
+	// as quickly as before
 	for what, back := range map[string]*redis.Store{"the one that saw it go": s, "the late one": late} {
 		testutil.Eventually(t, what+" writes again", func() bool {
 			_, err := back.Put(t.Context(), "ada", []byte("three"), get(t, steady, "ada").Version)
@@ -242,8 +240,8 @@ func TestRedisAway(t *testing.T) {
 	}
 }
 
-// TestEvictionIsRefused: a server that throws records away when it is full would throw away accounts and sessions.
-func TestEvictionIsRefused(t *testing.T) {
+// A server that evicts keys would lose accounts and sessions.
+func TestProbe_RejectsEvictionPolicy(t *testing.T) {
 	t.Parallel()
 	server := startServer(t, redistest.Options{Lines: []string{"maxmemory 100mb", "maxmemory-policy allkeys-lru"}})
 	s := open(t, redis.Config{Address: server.Address()})
@@ -255,17 +253,19 @@ func TestEvictionIsRefused(t *testing.T) {
 	if !strings.Contains(err.Error(), "noeviction") {
 		t.Errorf("the error does not say what to do: %v", err)
 	}
-	if n, err := raw(t, &goredis.Options{Addr: server.Address()}).DBSize(t.Context()).Result(); err != nil || n != 0 {
+	if n, err := rawClient(t, &goredis.Options{Addr: server.Address()}).DBSize(t.Context()).Result(); err != nil ||
+		n != 0 {
 		t.Errorf("%d keys were written, %v", n, err)
 	}
 }
 
-// TestTransactionsLeftOut: a Redis whose default user lacks permissions leaves out transactions when it is started, and
-// says nothing. All records are there: none is written by one.
-func TestTransactionsLeftOut(t *testing.T) {
+// A Redis whose default user lacks permissions silently skips transactions at startup. No record is lost, because none
+// is written in a transaction.
+func TestStore_SurvivesSkippedTransactions(t *testing.T) {
 	t.Parallel()
 	server := startServer(t, redistest.Options{AppendOnly: true, WithUser: true, Lines: []string{"user default off"}})
-	s := open(t, quick(redis.Config{Address: server.Address(), User: redistest.User, Password: redistest.Password}))
+	s := open(t,
+		withFastHealthChecks(redis.Config{Address: server.Address(), User: redistest.User, Password: redistest.Password}))
 	awaitReady(t, s)
 	head, last := put(t, s, "head", "one", ""), put(t, s, "entry/1", "one", "")
 	head = put(t, s, "head", "two", head)
@@ -283,13 +283,13 @@ func TestTransactionsLeftOut(t *testing.T) {
 	}
 }
 
-// TestFullRedis: a full server refuses writes whole, and goes on reading.
-func TestFullRedis(t *testing.T) {
+// A full server rejects writes atomically and still serves reads.
+func TestStore_FullRedis(t *testing.T) {
 	t.Parallel()
 	server := startServer(t, redistest.Options{})
 	s := open(t, redis.Config{Address: server.Address()})
 	version := put(t, s, "ada", "one", "")
-	client := raw(t, &goredis.Options{Addr: server.Address()})
+	client := rawClient(t, &goredis.Options{Addr: server.Address()})
 	if err := client.ConfigSet(t.Context(), "maxmemory", "1mb").Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -315,8 +315,8 @@ func TestFullRedis(t *testing.T) {
 	}
 }
 
-// TestReadOnlyReplica: writes that reach a replica are refused for certain.
-func TestReadOnlyReplica(t *testing.T) {
+// A write to a replica fails with a definite error.
+func TestStore_ReadOnlyReplica(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, redistest.Options{})
 	replica := startServer(t, redistest.Options{Lines: []string{"replicaof 127.0.0.1 " + master.Port()}})
@@ -326,13 +326,13 @@ func TestReadOnlyReplica(t *testing.T) {
 	wantCode(t, "ready", s.Ready(), session.CodeUnavailable)
 }
 
-// TestForeignValue: what somebody else has put where a record should be is neither read nor replaced.
-func TestForeignValue(t *testing.T) {
+// A foreign value under a record's key is neither returned nor replaced.
+func TestStore_ForeignValue(t *testing.T) {
 	t.Parallel()
 	server := startServer(t, redistest.Options{})
 	s := open(t, redis.Config{Address: server.Address()})
 	put(t, s, "ada", "v", "")
-	client := raw(t, &goredis.Options{Addr: server.Address()})
+	client := rawClient(t, &goredis.Options{Addr: server.Address()})
 	keys, err := client.Keys(t.Context(), "hydrastore:{log}:ada").Result()
 	if err != nil || len(keys) != 1 {
 		t.Fatalf("keys: %q, %v", keys, err)
@@ -348,7 +348,7 @@ func TestForeignValue(t *testing.T) {
 	}
 }
 
-// TestValidate: what does not fit together is said before anything is connected.
+// Invalid settings are reported without connecting.
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	for what, c := range map[string]redis.Config{

@@ -17,26 +17,26 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog"
 )
 
-// opener opens the store of one case, which is empty at first. Each call is another server's.
+// opener opens the initially empty store of one case. Each call acts as another server.
 type opener func(t *testing.T) storelog.Store
 
 func contract() map[string]func(*testing.T, opener) {
 	return map[string]func(*testing.T, opener){
 		"an absent record is absent":                       absentRecord,
-		"a record is changed under its present version":    changedUnderItsVersion,
-		"a record is deleted under its present version":    deletedUnderItsVersion,
-		"a version never comes twice":                      versionsNeverComeTwice,
+		"a record is changed under its present version":    conditionalPut,
+		"a record is deleted under its present version":    conditionalDelete,
+		"a version never comes twice":                      versionsAreUnique,
 		"values are exact":                                 valuesAreExact,
-		"what was read is the reader's own":                readersOwnCopy,
-		"many records are read at once":                    manyAtOnce,
+		"what was read is the reader's own":                getReturnsCopies,
+		"many records are read at once":                    multiGet,
 		"one of many creators wins":                        oneCreatorWins,
 		"no increment is lost":                             noIncrementIsLost,
-		"a scan shows each record once":                    scanShowsEachOnce,
+		"a scan shows each record once":                    scanReturnsEachOnce,
 		"a scan goes on while records come and go":         scanWhileChanging,
-		"a scan's place outlives its record":               scanPlaceOutlivesRecord,
-		"a call whose context has ended is certainly over": endedContext,
-		"data are there after reopening":                   dataStay,
-		"the clock goes on":                                clockGoesOn,
+		"a scan's place outlives its record":               scanCursorOutlivesRecord,
+		"a call whose context has ended is certainly over": canceledContext,
+		"data are there after reopening":                   dataPersists,
+		"the clock goes on":                                clockAdvances,
 	}
 }
 
@@ -49,11 +49,11 @@ func get(t *testing.T, s storelog.Store, name string) storelog.Record {
 	return records[0]
 }
 
-func put(t *testing.T, s storelog.Store, name, value, was string) string {
+func put(t *testing.T, s storelog.Store, name, value, expected string) string {
 	t.Helper()
-	version, err := s.Put(t.Context(), name, []byte(value), was)
-	if err != nil || version == "" || version == was {
-		t.Fatalf("put %s after version %q: version %q, %v", name, was, version, err)
+	version, err := s.Put(t.Context(), name, []byte(value), expected)
+	if err != nil || version == "" || version == expected {
+		t.Fatalf("put %s after version %q: version %q, %v", name, expected, version, err)
 	}
 	return version
 }
@@ -83,7 +83,7 @@ func absentRecord(t *testing.T, open opener) {
 	}
 }
 
-func changedUnderItsVersion(t *testing.T, open opener) {
+func conditionalPut(t *testing.T, open opener) {
 	a, b := open(t), open(t)
 	first := put(t, a, "head", "one", "")
 	wantRecord(t, b, "head", "one", first)
@@ -93,10 +93,10 @@ func changedUnderItsVersion(t *testing.T, open opener) {
 	_, err = a.Put(t.Context(), "head", []byte("three"), first)
 	wantChanged(t, "replace under an old version", err)
 	wantRecord(t, a, "head", "two", second)
-	put(t, a, "head", "two", second) // which gives a version of its own
+	put(t, a, "head", "two", second) // this creates a new version
 }
 
-func deletedUnderItsVersion(t *testing.T, open opener) {
+func conditionalDelete(t *testing.T, open opener) {
 	s := open(t)
 	first := put(t, s, "head", "one", "")
 	second := put(t, s, "head", "two", first)
@@ -112,7 +112,7 @@ func deletedUnderItsVersion(t *testing.T, open opener) {
 	wantRecord(t, s, "head", "", "")
 }
 
-func versionsNeverComeTwice(t *testing.T, open opener) {
+func versionsAreUnique(t *testing.T, open opener) {
 	s, seen := open(t), map[string]bool{}
 	for range 20 {
 		version := put(t, s, "head", "same", "")
@@ -140,7 +140,7 @@ func valuesAreExact(t *testing.T, open opener) {
 	}
 }
 
-func readersOwnCopy(t *testing.T, open opener) {
+func getReturnsCopies(t *testing.T, open opener) {
 	s, value := open(t), []byte("one")
 	version, err := s.Put(t.Context(), "head", value, "")
 	if err != nil {
@@ -156,12 +156,12 @@ func readersOwnCopy(t *testing.T, open opener) {
 	wantRecord(t, s, "head", "one", version)
 }
 
-func manyAtOnce(t *testing.T, open opener) {
+func multiGet(t *testing.T, open opener) {
 	s, names := open(t), numbered(20)
 	for i := 0; i < len(names); i += 3 {
 		put(t, s, names[i], names[i], "")
 	}
-	names[1] = names[0] // one may be asked for twice
+	names[1] = names[0] // a name may be requested twice
 	records, _, err := s.Get(t.Context(), names...)
 	if err != nil || len(records) != len(names) {
 		t.Fatalf("got %d records, %v", len(records), err)
@@ -240,7 +240,7 @@ func numbered(n int) []string {
 	return names
 }
 
-// scan goes through all records from a place on, and counts their names.
+// scan reads all records after a cursor and counts their names.
 func scan(t *testing.T, s storelog.Store, after string, limit int) map[string]int {
 	t.Helper()
 	seen := map[string]int{}
@@ -269,7 +269,7 @@ func once(names []string) map[string]int {
 	return all
 }
 
-func scanShowsEachOnce(t *testing.T, open opener) {
+func scanReturnsEachOnce(t *testing.T, open opener) {
 	s, names := open(t), numbered(37)
 	for _, name := range names {
 		put(t, s, name, "v", "")
@@ -308,7 +308,7 @@ func scanWhileChanging(t *testing.T, open opener) {
 	work.Wait()
 }
 
-func scanPlaceOutlivesRecord(t *testing.T, open opener) {
+func scanCursorOutlivesRecord(t *testing.T, open opener) {
 	s, names := open(t), numbered(20)
 	for _, name := range names {
 		put(t, s, name, "v", "")
@@ -333,7 +333,7 @@ func scanPlaceOutlivesRecord(t *testing.T, open opener) {
 	}
 }
 
-func endedContext(t *testing.T, open opener) {
+func canceledContext(t *testing.T, open opener) {
 	s := open(t)
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
@@ -346,7 +346,7 @@ func endedContext(t *testing.T, open opener) {
 	wantRecord(t, s, "head", "", "")
 }
 
-func dataStay(t *testing.T, open opener) {
+func dataPersists(t *testing.T, open opener) {
 	s, versions := open(t), map[string]string{}
 	for _, name := range numbered(10) {
 		versions[name] = put(t, s, name, "value of "+name, "")
@@ -363,7 +363,7 @@ func dataStay(t *testing.T, open opener) {
 	}
 }
 
-func clockGoesOn(t *testing.T, open opener) {
+func clockAdvances(t *testing.T, open opener) {
 	stores := []storelog.Store{open(t), open(t)}
 	last := time.Time{}
 	for i := range 20 {

@@ -17,11 +17,11 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
-// patience is longer than the settings' defaults: the servers run on a machine that has much else to do.
-const patience = 30 * time.Second
+// storeTimeout is longer than the defaults, because the test machine may be busy.
+const storeTimeout = 30 * time.Second
 
-// hold runs the contract. empty makes an empty store for a case.
-func hold(t *testing.T, empty func(t *testing.T) opener) {
+// runContract runs all cases. empty creates an empty store for each.
+func runContract(t *testing.T, empty func(t *testing.T) opener) {
 	for name, run := range contract() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -32,7 +32,7 @@ func hold(t *testing.T, empty func(t *testing.T) opener) {
 
 func TestMemory(t *testing.T) {
 	t.Parallel()
-	hold(t, func(*testing.T) opener {
+	runContract(t, func(*testing.T) opener {
 		s := memory.New(nil)
 		return func(*testing.T) storelog.Store { return s }
 	})
@@ -40,22 +40,22 @@ func TestMemory(t *testing.T) {
 
 func TestRedis(t *testing.T) {
 	t.Parallel()
-	need(t, func() error { _, err := redistest.Path(); return err })
+	requireInstalled(t, func() error { _, err := redistest.Path(); return err })
 	one := started(t)(redistest.Start(t.Context(), t.TempDir(), redistest.Options{AppendOnly: true}))
-	holdRedis(t, redis.Config{Address: one.Address()})
+	runRedisContract(t, redis.Config{Address: one.Address()})
 }
 
-func TestRedisWithAReplica(t *testing.T) {
+func TestRedis_WithReplica(t *testing.T) {
 	t.Parallel()
-	need(t, func() error { _, err := redistest.Path(); return err })
+	requireInstalled(t, func() error { _, err := redistest.Path(); return err })
 	master := started(t)(redistest.Start(t.Context(), t.TempDir(), redistest.Options{}))
 	started(t)(redistest.Start(t.Context(), t.TempDir(), redistest.Options{Master: master}))
-	holdRedis(t, redis.Config{Address: master.Address(), WaitReplicas: 1})
+	runRedisContract(t, redis.Config{Address: master.Address(), WaitReplicas: 1})
 }
 
-func TestRedisCluster(t *testing.T) {
+func TestRedis_Cluster(t *testing.T) {
 	t.Parallel()
-	need(t, func() error { _, err := redistest.Path(); return err })
+	requireInstalled(t, func() error { _, err := redistest.Path(); return err })
 	cluster, err := redistest.StartReplicated(t.Context(), filepath.Join(t.TempDir(), "cluster"), 3)
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func TestRedisCluster(t *testing.T) {
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprint("wait_replicas=", replicas), func(t *testing.T) {
 			t.Parallel()
-			holdRedis(t, redis.Config{Cluster: cluster.Addresses(), WaitReplicas: replicas})
+			runRedisContract(t, redis.Config{Cluster: cluster.Addresses(), WaitReplicas: replicas})
 		})
 	}
 }
@@ -80,22 +80,22 @@ func started(t *testing.T) func(*redistest.Server, error) *redistest.Server {
 	}
 }
 
-// holdRedis gives each case a prefix of its own.
-func holdRedis(t *testing.T, c redis.Config) {
-	c.Timeout, c.DialTimeout = patience, patience
+// runRedisContract gives each case its own prefix.
+func runRedisContract(t *testing.T, c redis.Config) {
+	c.Timeout, c.DialTimeout = storeTimeout, storeTimeout
 	var prefixes atomic.Int64
-	hold(t, func(*testing.T) opener {
+	runContract(t, func(*testing.T) opener {
 		c := c
 		c.Prefix = fmt.Sprint("case", c.WaitReplicas, "-", prefixes.Add(1))
 		return func(t *testing.T) storelog.Store {
 			t.Helper()
-			return closed(t)(redis.Open(context.WithoutCancel(t.Context()), c))
+			return closeOnCleanup(t)(redis.Open(context.WithoutCancel(t.Context()), c))
 		}
 	})
 }
 
-// closed closes a store with the test.
-func closed(t *testing.T) func(storelog.Store, error) storelog.Store {
+// closeOnCleanup closes a store when the test ends.
+func closeOnCleanup(t *testing.T) func(storelog.Store, error) storelog.Store {
 	return func(s storelog.Store, err error) storelog.Store {
 		t.Helper()
 		if err != nil {
@@ -106,21 +106,21 @@ func closed(t *testing.T) func(storelog.Store, error) storelog.Store {
 	}
 }
 
-// TestDynamoDB gives each case a table of its own.
+// Each case has its own table.
 func TestDynamoDB(t *testing.T) {
 	t.Parallel()
 	server := dynamodbtest.Start(t)
-	hold(t, func(t *testing.T) opener {
+	runContract(t, func(t *testing.T) opener {
 		c := server.Table(t)
 		return func(t *testing.T) storelog.Store {
 			t.Helper()
-			return closed(t)(dynamodbtest.Open(t, c), nil)
+			return closeOnCleanup(t)(dynamodbtest.Open(t, c), nil)
 		}
 	})
 }
 
-// need skips a test where a program is not installed, unless all must run.
-func need(t *testing.T, installed func() error) {
+// requireInstalled skips a test if a program is missing, unless all tests must run.
+func requireInstalled(t *testing.T, installed func() error) {
 	t.Helper()
 	testutil.RequireExternal(t, installed())
 }

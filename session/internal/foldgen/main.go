@@ -1,6 +1,6 @@
-// Command foldgen writes the pinned tables of user names (fold_table.go): which characters there are, and how they
-// fold. Run it again only together with a new format level: nodes with different tables would take one name for two
-// users.
+// Command foldgen generates the pinned tables for user names (fold_table.go): the assigned characters and their case
+// folding. Rerun it only together with a new format level, because nodes with different tables would map one name to
+// two users.
 package main
 
 import (
@@ -30,7 +30,7 @@ func main() {
 	}
 }
 
-// assigned reports whether Unicode says what r is. Halves of UTF-16 pairs are no characters.
+// assigned reports whether r is an assigned Unicode character. Surrogates are not.
 func assigned(r rune) bool {
 	return unicode.In(
 		r, unicode.Cc, unicode.Cf, unicode.Co, unicode.L, unicode.M, unicode.N, unicode.P, unicode.S, unicode.Z,
@@ -76,15 +76,15 @@ func writeFolding(out *bytes.Buffer) {
 	fmt.Fprint(out, "}\n")
 }
 
-// smallest is the smallest rune that r folds with. Letters go first: the Greek iota folds with a mark (U+0345), which
-// would join the letter before it.
+// smallest returns the smallest rune that folds with r, preferring letters: the Greek iota folds with a mark (U+0345),
+// which would combine with the preceding letter.
 func smallest(r rune) rune {
-	least := r
+	lowest := r
 	for f := unicode.SimpleFold(r); f != r; f = unicode.SimpleFold(f) {
-		if letter := unicode.IsLetter(f); letter == unicode.IsLetter(least) && f < least ||
-			letter && !unicode.IsLetter(least) {
-			least = f
+		if letter := unicode.IsLetter(f); letter == unicode.IsLetter(lowest) && f < lowest ||
+			letter && !unicode.IsLetter(lowest) {
+			lowest = f
 		}
 	}
-	return least
+	return lowest
 }

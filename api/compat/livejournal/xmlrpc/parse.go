@@ -1,6 +1,6 @@
-// Package xmlrpc reads calls of XML-RPC and writes the answers: as much of it as LiveJournal's protocol needs, and
-// strictly. There are no document types, entities beside XML's own five, namespaces or attributes, and what is read is
-// bounded in bytes (by the caller), depth and number of values.
+// Package xmlrpc strictly parses XML-RPC calls and writes responses, as far as LiveJournal's protocol needs. It rejects
+// document types, entities other than XML's five, namespaces and attributes. Input is limited in depth and number of
+// values; the caller limits its size.
 package xmlrpc
 
 import (
@@ -15,10 +15,10 @@ import (
 	"unicode/utf8"
 )
 
-// maxDepth is how deep elements stand in one another: methodCall, params, param, value, and values within them.
+// maxDepth limits element nesting: methodCall, params, param, value and nested values.
 const maxDepth = 24
 
-// Kind of a Value.
+// Kind is the type of a Value.
 type Kind int
 
 const (
@@ -27,7 +27,7 @@ const (
 	Struct
 )
 
-// Value is one that was sent. Scalars of every type are their text: booleans "0" or "1", base64 what it encodes.
+// Value is a parsed value. Scalars of every type are held as text: booleans as "0" or "1", base64 decoded.
 type Value struct {
 	Kind    Kind
 	Text    string
@@ -35,20 +35,20 @@ type Value struct {
 	Members map[string]Value
 }
 
-// Call is one that was sent.
+// Call is a parsed method call.
 type Call struct {
 	Method string
 	Params []Value
 }
 
-// Limits of a call beside the bytes of its body.
+// Limits restricts a call, in addition to the caller's limit on body size.
 type Limits struct {
-	Values int // in all, those within others among them
+	Values int // total, including nested values
 }
 
-// Parse reads a call. Its errors are for the client, and quote nothing of the body.
+// Parse parses a call. Its errors are safe to return to the client: they never quote the body.
 func Parse(body []byte, l Limits) (Call, error) {
-	p := &parser{d: xml.NewDecoder(bytes.NewReader(body)), left: l.Values}
+	p := &parser{d: xml.NewDecoder(bytes.NewReader(body)), remaining: l.Values}
 	p.d.CharsetReader = p.charset
 	c, err := p.call()
 	if err != nil {
@@ -57,21 +57,21 @@ func Parse(body []byte, l Limits) (Call, error) {
 	return c, nil
 }
 
-// charset reads what old clients declare. UTF-8 is read by the decoder itself, which asks here for every declaration,
-// wherever it stands: one behind another would make two bytes of each that the other has made.
+// charset decodes the encodings that old clients declare; the decoder handles UTF-8 itself. The decoder calls it for
+// every declaration, so only one is allowed: each further one could double the size of the input.
 func (p *parser) charset(label string, in io.Reader) (io.Reader, error) {
 	if p.declared || p.depth > 0 {
 		return nil, errCharset
 	}
 	p.declared = true
-	data, err := io.ReadAll(in) // of a body that is in memory already
+	data, err := io.ReadAll(in) // the body is already in memory
 	if err != nil {
 		return nil, err
 	}
 	switch strings.ToLower(label) {
 	case "us-ascii", "ascii":
 		if bytes.ContainsFunc(data, func(r rune) bool { return r >= utf8.RuneSelf }) {
-			return nil, errors.New("it says that it is ASCII, and is not")
+			return nil, errors.New("it declares ASCII but contains other bytes")
 		}
 	case "iso-8859-1", "latin1":
 		runes := make([]rune, len(data))
@@ -87,31 +87,31 @@ func (p *parser) charset(label string, in io.Reader) (io.Reader, error) {
 
 var (
 	errCharset = errors.New("its encoding must be UTF-8, US-ASCII or ISO-8859-1")
-	errDeep    = fmt.Errorf("elements stand more than %d deep", maxDepth)
+	errDeep    = fmt.Errorf("elements are nested more than %d deep", maxDepth)
 )
 
 // parser reads one call.
 type parser struct {
-	d        *xml.Decoder
-	depth    int
-	left     int  // values that may still come
-	declared bool // an encoding that is not the decoder's own
+	d         *xml.Decoder
+	depth     int
+	remaining int  // values still allowed
+	declared  bool // a non-UTF-8 encoding was declared
 }
 
-// explain tells what is wrong, and where, without quoting what was sent: it may be a password.
+// explain adds the position to an error and avoids quoting the input, which may contain a password.
 func (p *parser) explain(err error) error {
 	line, column := p.d.InputPos()
 	var syntax *xml.SyntaxError
 	switch {
 	case errors.As(err, &syntax), errors.Is(err, io.EOF):
 		return fmt.Errorf("line %d, column %d: this is not well-formed XML", line, column)
-	case strings.HasPrefix(err.Error(), "xml:"): // of the decoder, which quotes the encoding
+	case strings.HasPrefix(err.Error(), "xml:"): // the decoder's message quotes the encoding
 		return fmt.Errorf("line %d, column %d: %w", line, column, errCharset)
 	}
 	return fmt.Errorf("line %d, column %d: %w", line, column, err)
 }
 
-// next returns the next beginning or end of an element, or text that is not blank; nothing else may be there.
+// next returns the next start or end element. It skips comments and blank text, and rejects anything else.
 func (p *parser) next() (xml.Token, error) {
 	for {
 		token, err := p.d.Token()
@@ -126,10 +126,10 @@ func (p *parser) next() (xml.Token, error) {
 			}
 		case xml.ProcInst:
 			if t.Target != "xml" || p.depth > 0 {
-				return nil, errors.New("processing instructions are not taken")
+				return nil, errors.New("processing instructions are not supported")
 			}
 		case xml.Directive:
-			return nil, errors.New("document types and other directives are not taken")
+			return nil, errors.New("document types and other directives are not supported")
 		case xml.StartElement:
 			return t, p.enter(t)
 		case xml.EndElement:
@@ -144,12 +144,12 @@ func (p *parser) enter(e xml.StartElement) error {
 		return errDeep
 	}
 	if e.Name.Space != "" || len(e.Attr) > 0 {
-		return errors.New("namespaces and attributes are not taken")
+		return errors.New("namespaces and attributes are not supported")
 	}
 	return nil
 }
 
-// start wants an element to begin; "" when the one around it ends instead.
+// start returns the name of the next start element, or "" if the enclosing element ends instead.
 func (p *parser) start() (string, error) {
 	token, err := p.next()
 	if err != nil {
@@ -161,8 +161,8 @@ func (p *parser) start() (string, error) {
 	return "", nil
 }
 
-// open wants a certain element to begin.
-func (p *parser) open(name string) error {
+// expectStart consumes the start of the named element.
+func (p *parser) expectStart(name string) error {
 	got, err := p.start()
 	if err == nil && got != name {
 		err = fmt.Errorf("the element %s is expected", name)
@@ -170,8 +170,8 @@ func (p *parser) open(name string) error {
 	return err
 }
 
-// end wants the present element to end.
-func (p *parser) end() error {
+// expectEnd consumes the end of the current element.
+func (p *parser) expectEnd() error {
 	got, err := p.start()
 	if err == nil && got != "" {
 		err = errors.New("an element is expected to end")
@@ -179,7 +179,7 @@ func (p *parser) end() error {
 	return err
 }
 
-// text reads an element to its end, which holds nothing but text.
+// text reads the rest of an element that contains only text.
 func (p *parser) text() (string, error) {
 	var out []byte
 	for {
@@ -201,10 +201,10 @@ func (p *parser) text() (string, error) {
 }
 
 func (p *parser) call() (c Call, err error) {
-	if err := p.open("methodCall"); err != nil {
+	if err := p.expectStart("methodCall"); err != nil {
 		return c, err
 	}
-	if err := p.open("methodName"); err != nil {
+	if err := p.expectStart("methodName"); err != nil {
 		return c, err
 	}
 	if c.Method, err = p.text(); err != nil {
@@ -218,7 +218,7 @@ func (p *parser) call() (c Call, err error) {
 		if c.Params, err = p.params(); err != nil {
 			return c, err
 		}
-		if err := p.end(); err != nil {
+		if err := p.expectEnd(); err != nil {
 			return c, err
 		}
 	case name != "":
@@ -241,7 +241,7 @@ func (p *parser) params() (out []Value, err error) {
 		case name != "param":
 			return nil, errors.New("the element param is expected")
 		}
-		if err := p.open("value"); err != nil {
+		if err := p.expectStart("value"); err != nil {
 			return nil, err
 		}
 		v, err := p.value()
@@ -249,15 +249,15 @@ func (p *parser) params() (out []Value, err error) {
 			return nil, err
 		}
 		out = append(out, v)
-		if err := p.end(); err != nil {
+		if err := p.expectEnd(); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// value reads what stands in an element value, to its end. Without an element in it, it is a string.
+// value reads the rest of a value element. Without a type element, the value is a string.
 func (p *parser) value() (Value, error) {
-	if p.left--; p.left < 0 {
+	if p.remaining--; p.remaining < 0 {
 		return Value{}, errors.New("there are too many values")
 	}
 	var text []byte
@@ -284,14 +284,14 @@ func (p *parser) value() (Value, error) {
 			if err != nil {
 				return Value{}, err
 			}
-			return v, p.end()
+			return v, p.expectEnd()
 		default:
 			return Value{}, errors.New("a value is expected")
 		}
 	}
 }
 
-// typed reads the element of a type to its end.
+// typed reads the rest of a type element.
 func (p *parser) typed(name string) (Value, error) {
 	switch name {
 	case "struct":
@@ -306,7 +306,7 @@ func (p *parser) typed(name string) (Value, error) {
 	return Value{Kind: Scalar, Text: text}, err
 }
 
-// scalar judges a text by its type.
+// scalar validates and normalizes text of the named type.
 func scalar(name, text string) (string, error) {
 	bare := strings.TrimSpace(text)
 	switch name {
@@ -340,7 +340,7 @@ func scalar(name, text string) (string, error) {
 
 func (p *parser) array() (Value, error) {
 	out := Value{Kind: Array}
-	if err := p.open("data"); err != nil {
+	if err := p.expectStart("data"); err != nil {
 		return out, err
 	}
 	for {
@@ -349,7 +349,7 @@ func (p *parser) array() (Value, error) {
 		case err != nil:
 			return out, err
 		case name == "":
-			return out, p.end()
+			return out, p.expectEnd()
 		case name != "value":
 			return out, errors.New("the element value is expected")
 		}
@@ -380,7 +380,7 @@ func (p *parser) structure() (Value, error) {
 }
 
 func (p *parser) member(members map[string]Value) error {
-	if err := p.open("name"); err != nil {
+	if err := p.expectStart("name"); err != nil {
 		return err
 	}
 	name, err := p.text()
@@ -390,7 +390,7 @@ func (p *parser) member(members map[string]Value) error {
 	if _, twice := members[name]; twice {
 		return errors.New("a member is given twice")
 	}
-	if err := p.open("value"); err != nil {
+	if err := p.expectStart("value"); err != nil {
 		return err
 	}
 	v, err := p.value()
@@ -398,5 +398,5 @@ func (p *parser) member(members map[string]Value) error {
 		return err
 	}
 	members[name] = v
-	return p.end()
+	return p.expectEnd()
 }

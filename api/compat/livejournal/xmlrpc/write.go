@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Out is a struct that is sent: texts, int64s, and nil for an empty array.
+// Out is a response struct. Its values are strings, int64s, or nil for an empty array.
 type Out map[string]any
 
 const (
@@ -16,7 +16,7 @@ const (
 	tail = "</methodResponse>\n"
 )
 
-// Response is the answer to a call that was done.
+// Response encodes a successful response.
 func Response(o Out) []byte {
 	var b bytes.Buffer
 	b.WriteString(head + "<params><param>")
@@ -25,7 +25,7 @@ func Response(o Out) []byte {
 	return b.Bytes()
 }
 
-// Fault is the answer to one that was not.
+// Fault encodes an error response.
 func Fault(code int, text string) []byte {
 	var b bytes.Buffer
 	b.WriteString(head + "<fault>")
@@ -34,7 +34,7 @@ func Fault(code int, text string) []byte {
 	return b.Bytes()
 }
 
-// write writes the struct as a value, its members in the order of their names.
+// write writes the struct as a value, with members sorted by name.
 func (o Out) write(b *bytes.Buffer) {
 	b.WriteString("<value><struct>")
 	for _, name := range slices.Sorted(maps.Keys(o)) {
@@ -56,5 +56,5 @@ func (o Out) write(b *bytes.Buffer) {
 	b.WriteString("</struct></value>")
 }
 
-// escape writes text; what XML cannot hold becomes U+FFFD.
+// escape writes XML-escaped text. Invalid characters become U+FFFD.
 func escape(b *bytes.Buffer, text string) { _ = xml.EscapeText(b, []byte(text)) }

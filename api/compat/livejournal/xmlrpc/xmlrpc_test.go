@@ -56,8 +56,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// What an attacker sends, or a broken client: the answer says what is wrong and where, and nothing of what was sent.
-func TestRefusals(t *testing.T) {
+// For malicious or broken input, the error states the problem and its position without quoting the input.
+func TestParse_Rejections(t *testing.T) {
 	t.Parallel()
 	deep := strings.Repeat("<array><data><value>", 30) + strings.Repeat("</value></data></array>", 30)
 	for body, want := range map[string]string{
@@ -106,8 +106,8 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// What XML makes large of little is refused early: memory is bounded by what was sent.
-func TestMemoryIsBoundedByTheBody(t *testing.T) {
+// Input that XML would expand is rejected early, so memory is bounded by the body size.
+func TestParse_BoundedMemory(t *testing.T) {
 	const size = 64 << 10
 	for name, body := range map[string]string{
 		"elements":   wrap("<array><data>" + strings.Repeat("<value/>", size/8) + "</data></array>"),
@@ -118,12 +118,12 @@ func TestMemoryIsBoundedByTheBody(t *testing.T) {
 		"members":    wrap("<struct>" + strings.Repeat("<member><name>a</name><value/></member>", size/39) + "</struct>"),
 		"attributes": "<methodCall " + strings.Repeat("a='b' ", size/6) + "/>",
 		"comments":   "<!--" + strings.Repeat("x", size) + "-->" + wrap("x"),
-		// Each declaration would read the one before it as text of another encoding, and make two bytes of one.
+		// Each declaration would decode the previous output again and double its size.
 		"encodings": strings.Repeat(`<?xml version="1.0" encoding="latin1"?>`, 10) + wrap(strings.Repeat("\xe4", size)),
 	} {
 		var err error
 		taken := ^uint64(0)
-		for range 3 { // the runtime allocates now and then, too
+		for range 3 { // the runtime also allocates occasionally
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			_, err = xmlrpc.Parse([]byte(body), xmlrpc.Limits{Values: 2000})
@@ -144,17 +144,17 @@ func TestWrite(t *testing.T) {
 	if got := string(xmlrpc.Response(xmlrpc.Out{"b": int64(-7), "a": "<&\x00", "c": nil})); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	for _, answer := range [][]byte{xmlrpc.Response(nil), xmlrpc.Fault(101, "a\n</x>")} {
+	for _, resp := range [][]byte{xmlrpc.Response(nil), xmlrpc.Fault(101, "a\n</x>")} {
 		var anything struct {
 			XMLName xml.Name
 		}
-		if err := xml.Unmarshal(answer, &anything); err != nil || anything.XMLName.Local != "methodResponse" {
-			t.Errorf("%s: %v", answer, err)
+		if err := xml.Unmarshal(resp, &anything); err != nil || anything.XMLName.Local != "methodResponse" {
+			t.Errorf("%s: %v", resp, err)
 		}
 	}
 }
 
-// Whatever is sent: no panic, no more values than are allowed, and errors that tell little.
+// No input causes a panic, too many values or a revealing error.
 func FuzzParse(f *testing.F) {
 	for _, value := range []string{"x", "<int>1</int>", "<base64>cA==</base64>",
 		"<array><data><value>a</value></data></array>",

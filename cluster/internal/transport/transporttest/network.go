@@ -12,11 +12,11 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 )
 
-// ErrCut is what a sender gets whose message was lost between two nodes of a Network.
-var ErrCut = errors.New("no way to that node")
+// ErrNoRoute is returned to the sender of a message that a Network dropped.
+var ErrCut = errors.New("no route to that node")
 
-// Network is the in-memory twin of a network: the nodes of one process, and the ways between them, each of which can be
-// cut or slowed in one direction. It works in a testing/synctest bubble. Safe for concurrent use.
+// Network is an in-memory network of nodes in one process. Each route can be cut or delayed in one direction. It works
+// in a testing/synctest bubble and is safe for concurrent use.
 type Network struct {
 	timeout time.Duration
 
@@ -27,10 +27,10 @@ type Network struct {
 	drop  func(transport.Message) bool
 }
 
-// way is one direction between two nodes.
+// route is one direction between two nodes.
 type way struct{ from, to raft.ServerAddress }
 
-// NewNetwork is an empty network. A node that does not answer is given up after timeout.
+// NewNetwork returns an empty network whose RPCs time out after timeout.
 func NewNetwork(timeout time.Duration) *Network {
 	return &Network{
 		timeout: timeout,
@@ -40,8 +40,8 @@ func NewNetwork(timeout time.Duration) *Network {
 	}
 }
 
-// Join adds a node, connected to all others. A node that joins again under its address, as after a restart, takes the
-// place of the old one.
+// Join adds a node connected to all others. Joining again at the same address, as after a restart, replaces the old
+// node.
 func (n *Network) Join(addr raft.ServerAddress) *transport.Transport {
 	return transport.New(n.JoinUnguarded(addr), n)
 }
@@ -62,15 +62,15 @@ func (n *Network) JoinUnguarded(addr raft.ServerAddress) *raft.InmemTransport {
 	return joined
 }
 
-// Cut stops all messages from one node to another, answers included; the other direction stays.
+// Cut drops all messages from one node to another, including responses. The reverse direction is unaffected.
 func (n *Network) Cut(from, to raft.ServerAddress) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut[way{from, to}] = true
 }
 
-// Partition cuts all ways between nodes of different groups. Ways inside a group, and of nodes in no group, stay as
-// they are.
+// Partition cuts all routes between nodes of different groups. Routes within a group, and those of unlisted nodes, are
+// unaffected.
 func (n *Network) Partition(groups ...[]raft.ServerAddress) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -83,7 +83,7 @@ func (n *Network) Partition(groups ...[]raft.ServerAddress) {
 	}
 }
 
-// Isolate cuts a node off from all others, both ways.
+// Isolate cuts all routes to and from a node.
 func (n *Network) Isolate(addr raft.ServerAddress) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,21 +94,21 @@ func (n *Network) Isolate(addr raft.ServerAddress) {
 	}
 }
 
-// Delay slows all messages from one node to another, answers included.
+// Delay delays all messages from one node to another, including responses.
 func (n *Network) Delay(from, to raft.ServerAddress, by time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay[way{from, to}] = by
 }
 
-// Drop loses the requests for which lose is true; nil loses none. lose is called by many goroutines at once.
+// Drop drops the requests for which lose returns true; nil drops none. lose is called concurrently.
 func (n *Network) Drop(lose func(transport.Message) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.drop = lose
 }
 
-// Heal takes back every cut and delay; what Drop was told stays.
+// Heal removes all cuts and delays. The Drop filter remains.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

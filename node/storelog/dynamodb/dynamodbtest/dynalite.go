@@ -18,9 +18,9 @@ import (
 // version of dynalite that scripts/ci-deps installs.
 const version = "4.0.0"
 
-// program serves on a free port and prints where. It ends with its standard input, which is open as long as the tests
-// run: a killed test run leaves nothing behind. Tables are there soon. dynalite itself would end when a request is
-// given up halfway, as tests do.
+// program serves on a free port and prints its URL. It exits when its standard input closes, so a killed test run
+// leaves no process behind. It creates tables quickly and ignores ECONNRESET, which would crash dynalite when a test
+// cancels a request.
 const program = `
 process.stdin.on('end', () => process.exit()).resume()
 process.on('uncaughtException', e => { if (e.code !== 'ECONNRESET') { console.error(e); process.exit(1) } })
@@ -37,7 +37,7 @@ type Server struct {
 	process *exec.Cmd
 	stdin   io.Closer // kept, so that it stays open
 	output  bytes.Buffer
-	ended   chan struct{} // closed when end is set
+	ended   chan struct{} // closed when exitErr is set
 	end     error
 }
 
@@ -71,9 +71,9 @@ func startDynalite(ctx context.Context, dir string) (s *Server, err error) {
 		if strings.HasPrefix(s.Endpoint, "http://") {
 			return s, nil
 		}
-		err = errors.New("it ended")
+		err = errors.New("it exited")
 	case <-time.After(testutil.Timeout):
-		err = errors.New("it does not serve")
+		err = errors.New("it is not serving")
 	}
 	return nil, fmt.Errorf("start dynalite: %w", errors.Join(err, s.stop()))
 }
@@ -82,10 +82,10 @@ func startDynalite(ctx context.Context, dir string) (s *Server, err error) {
 func (s *Server) stop() error {
 	select {
 	case <-s.ended:
-		return fmt.Errorf("dynalite has ended by itself: %w\n%s", s.end, s.output.String())
+		return fmt.Errorf("dynalite exited unexpectedly: %w\n%s", s.end, s.output.String())
 	default:
 	}
-	_ = s.process.Process.Kill() // it may end just now
+	_ = s.process.Process.Kill() // it may have just exited
 	<-s.ended
 	return nil
 }

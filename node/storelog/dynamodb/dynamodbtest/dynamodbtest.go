@@ -1,5 +1,4 @@
-// Package dynamodbtest gives tests of several packages a server that speaks DynamoDB's protocol, and empty tables
-// there.
+// Package dynamodbtest provides tests with a DynamoDB-compatible server and empty tables.
 package dynamodbtest
 
 import (
@@ -33,7 +32,7 @@ func Start(t testing.TB) *Server {
 	return server
 }
 
-// Table makes an empty table, and returns the settings for it.
+// Table creates an empty table and returns its settings.
 func (s *Server) Table(t testing.TB) dynamodb.Config {
 	t.Helper()
 	c := dynamodb.Config{
@@ -46,7 +45,7 @@ func (s *Server) Table(t testing.TB) dynamodb.Config {
 	return c
 }
 
-// Open opens the store in a table. Whoever gets it closes it.
+// Open opens the store in a table. The caller must close it.
 func Open(t testing.TB, c dynamodb.Config) *dynamodb.Store {
 	t.Helper()
 	store, err := dynamodb.Open(context.WithoutCancel(t.Context()), c)

@@ -1,5 +1,5 @@
-// Package attempt asks a store that is reached over a network again where that may help, and says what is known of a
-// write whose answer was lost. The store says what its errors mean.
+// Package attempt retries requests to a network store and tracks whether a write with a lost response may have taken
+// effect. The store classifies its own errors.
 package attempt
 
 import (
@@ -12,34 +12,34 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// retryAfter is what clients are told.
+// retryAfter is the RetryAfter of the returned errors.
 const retryAfter = time.Second
 
-// Attempts says how often a store is asked, and how long a request waits in between.
+// Attempts is a retry policy.
 type Attempts struct {
-	Store string // as errors name it
-	Most  int
-	Pause func(attempt int) time.Duration // before the attempt after this one; the first is 1
+	Store   string // the store's name in errors
+	Max     int
+	Backoff func(attempt int) time.Duration // the delay after an attempt; the first is 1
 }
 
-// Fault is what an error of a store, or of the way to it, means.
+// Fault is a classified store or network error.
 type Fault struct {
-	Code    session.Code // when certainly nothing was done
-	Message string
-	Unknown string // when something may have been done; "" = that the store did not answer
-	NotDone bool   // the request did nothing
-	Again   bool   // asking again soon may help
-	Cause   error
+	Code      session.Code // used if definitely nothing was written
+	Message   string
+	Unknown   string // the message if something may have been written; "" = "did not respond"
+	NotDone   bool   // the request had no effect
+	Retryable bool   // a prompt retry may succeed
+	Cause     error
 }
 
 // Error implements error.
 func (f *Fault) Error() string { return f.Message }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (f *Fault) Unwrap() error { return f.Cause }
 
-// Refusal is what the store's caller gets when certainly nothing was done.
-func (f *Fault) Refusal() error {
+// DefiniteError returns the error for a request that definitely had no effect.
+func (f *Fault) DefiniteError() error {
 	e := &session.Error{Code: f.Code, Message: f.Message, RetryAfter: retryAfter, Err: f.Cause}
 	if e.Code == session.CodeInternal {
 		e.RetryAfter = 0
@@ -47,54 +47,53 @@ func (f *Fault) Refusal() error {
 	return e
 }
 
-// Read asks, again where that may help: reading twice does no harm. ask answers nil or a *Fault.
-func (a Attempts) Read(ctx context.Context, ask func() error) error {
-	return a.repeat(ctx, ask, func(f *Fault) error { return f.Refusal() })
+// Read runs an idempotent request with retries. request returns nil or a *Fault.
+func (a Attempts) Read(ctx context.Context, request func() error) error {
+	return a.retry(ctx, request, func(f *Fault) error { return f.DefiniteError() })
 }
 
-// Write tries a conditional write, again where that may help. try answers nil, storelog.ErrChanged, or a *Fault. mine
-// tells, when the condition fails after an answer was lost, whether it was an earlier try of its own that did it; nil =
-// a try knows that by itself. What was done and then changed by others cannot be told from what was not done: then the
-// outcome is unknown.
-func (a Attempts) Write(ctx context.Context, try func() error, mine func() (bool, error)) error {
-	unknown := false // an earlier try may have been done
-	return a.repeat(ctx, func() error {
+// Write runs a conditional write with retries. try returns nil, storelog.ErrChanged or a *Fault. If the condition fails
+// after a lost response, appliedByUs reports whether an earlier try caused that; it is nil if try detects this itself.
+// A write that succeeded and was then overwritten looks like one that failed, so its outcome is CodeOutcomeUnknown.
+func (a Attempts) Write(ctx context.Context, try func() error, appliedByUs func() (bool, error)) error {
+	unknown := false // an earlier try may have succeeded
+	return a.retry(ctx, func() error {
 		err := try()
 		if !unknown || !errors.Is(err, storelog.ErrChanged) {
 			return err
 		}
-		if mine != nil {
-			if done, err := mine(); err == nil && done {
+		if appliedByUs != nil {
+			if done, err := appliedByUs(); err == nil && done {
 				return nil
 			}
 		}
-		return &Fault{Cause: errors.New("the record has changed since the answer was lost")}
+		return &Fault{Cause: errors.New("the record has changed since the response was lost")}
 	}, func(f *Fault) error {
 		if unknown = unknown || !f.NotDone; !unknown {
-			return f.Refusal()
+			return f.DefiniteError()
 		}
-		told := cmp.Or(f.Unknown, a.Store+" did not answer; the change may have been done")
-		return &session.Error{Code: session.CodeOutcomeUnknown, Message: told, RetryAfter: retryAfter, Err: f.Cause}
+		message := cmp.Or(f.Unknown, a.Store+" did not respond; the change may have been made")
+		return &session.Error{Code: session.CodeOutcomeUnknown, Message: message, RetryAfter: retryAfter, Err: f.Cause}
 	})
 }
 
-// repeat asks until there is an answer, or asking again does not help. meaning is told of each fault, and says what the
-// last one means.
-func (a Attempts) repeat(ctx context.Context, ask func() error, meaning func(f *Fault) error) error {
+// retry repeats request until it returns no Fault or retrying cannot help. classify is called for each fault; its last
+// result is returned.
+func (a Attempts) retry(ctx context.Context, request func() error, classify func(f *Fault) error) error {
 	for n := 1; ; n++ {
-		err := ask()
+		err := request()
 		var f *Fault
 		if !errors.As(err, &f) {
 			return err
 		}
-		if told := meaning(f); n == a.Most || !f.Again || !a.pause(ctx, n) {
-			return told
+		if result := classify(f); n == a.Max || !f.Retryable || !a.pause(ctx, n) {
+			return result
 		}
 	}
 }
 
 func (a Attempts) pause(ctx context.Context, attempt int) bool {
-	t := time.NewTimer(a.Pause(attempt))
+	t := time.NewTimer(a.Backoff(attempt))
 	defer t.Stop()
 	select {
 	case <-t.C:

@@ -16,17 +16,17 @@ import (
 
 const slots = 16384
 
-// NodeTimeout is how long a member of a Cluster may be silent before the others think that it is gone.
+// NodeTimeout is the cluster-node-timeout of a Cluster.
 const NodeTimeout = 3 * time.Second
 
 // Cluster is a Redis Cluster.
 type Cluster struct {
 	Masters  []*Server
-	Replicas []*Server // of the masters in their order; or none
+	Replicas []*Server // one per master in the same order, or none
 }
 
-// StartReplicated is StartCluster with a replica for each master, which takes its place when it is gone for some
-// seconds.
+// StartReplicated is StartCluster with one replica per master, which is promoted when the master has been down for a
+// few seconds.
 func StartReplicated(ctx context.Context, dir string, n int) (*Cluster, error) {
 	c, err := StartCluster(ctx, dir, n)
 	if err != nil {
@@ -39,8 +39,8 @@ func StartReplicated(ctx context.Context, dir string, n int) (*Cluster, error) {
 	return c, nil
 }
 
-// StartCluster runs n masters that share the slots. User, with Password, may do there what Hydrastore needs; Redis's
-// default user, what it likes. Call Stop at the end.
+// StartCluster runs n masters that share the slots. User has the permissions that Hydrastore needs, and the default
+// user has all. Call Stop at the end.
 func StartCluster(ctx context.Context, dir string, n int) (*Cluster, error) {
 	c := &Cluster{}
 	for i := range n {
@@ -51,7 +51,7 @@ func StartCluster(ctx context.Context, dir string, n int) (*Cluster, error) {
 		}
 		c.Masters = append(c.Masters, s)
 	}
-	if err := c.meet(ctx); err != nil {
+	if err := c.assignSlots(ctx); err != nil {
 		c.Stop()
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func startMember(ctx context.Context, dir string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return start(ctx, place{dir: dir}, func(port string) []string {
+	return start(ctx, instance{dir: dir}, func(port string) []string {
 		return append(listen("", port),
 			"save \"\"", "appendonly yes", "appendfsync always", "cluster-enabled yes", "cluster-port "+bus,
 			"cluster-node-timeout "+strconv.FormatInt(NodeTimeout.Milliseconds(), 10), "cluster-replica-validity-factor 0",
@@ -72,9 +72,9 @@ func startMember(ctx context.Context, dir string) (*Server, error) {
 	})
 }
 
-// meet deals out the slots and waits until every member agrees.
-func (c *Cluster) meet(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// assignSlots distributes the slots and waits until all members agree.
+func (c *Cluster) assignSlots(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	first := c.Masters[0]
 	for i, s := range c.Masters {
@@ -82,7 +82,7 @@ func (c *Cluster) meet(ctx context.Context) error {
 		defer r.Close()
 		from, to := i*slots/len(c.Masters), (i+1)*slots/len(c.Masters)-1
 		if err := r.ClusterAddSlotsRange(ctx, from, to).Err(); err != nil {
-			return fmt.Errorf("give slots: %w", err)
+			return fmt.Errorf("assign slots: %w", err)
 		}
 		if s == first {
 			continue
@@ -94,7 +94,7 @@ func (c *Cluster) meet(ctx context.Context) error {
 	return c.Await(ctx)
 }
 
-// meet makes a member known to another one, and so to all.
+// meet introduces a member to another one, and so to all.
 func (s *Server) meet(ctx context.Context, other *Server) error {
 	r, to := goredis.NewClient(s.options()), goredis.NewClient(other.options())
 	defer r.Close()
@@ -111,7 +111,7 @@ func (s *Server) meet(ctx context.Context, other *Server) error {
 
 // replicate gives each master a replica.
 func (c *Cluster) replicate(ctx context.Context, dir string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	for i, master := range c.Masters {
 		s, err := startMember(ctx, filepath.Join(dir, "replica"+strconv.Itoa(i)))
@@ -127,9 +127,9 @@ func (c *Cluster) replicate(ctx context.Context, dir string) error {
 		defer of.Close()
 		id, err := of.Do(ctx, "cluster", "myid").Text()
 		if err != nil {
-			return fmt.Errorf("ask a master who it is: %w", err)
+			return fmt.Errorf("get a master's id: %w", err)
 		}
-		// it must have heard of it
+		// Retry until the replica knows the master.
 		if err := eventually(ctx, func() bool { return r.ClusterReplicate(ctx, id).Err() == nil }); err != nil {
 			return fmt.Errorf("replicate: %w", err)
 		}
@@ -137,9 +137,9 @@ func (c *Cluster) replicate(ctx context.Context, dir string) error {
 	return c.Await(ctx)
 }
 
-// Await waits until all members say that the cluster serves, and each that replicates has what its master has.
+// Await waits until all members report cluster_state:ok and all replicas are in sync.
 func (c *Cluster) Await(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	for _, s := range c.members() {
 		r := goredis.NewClient(s.options())
@@ -148,16 +148,16 @@ func (c *Cluster) Await(ctx context.Context) error {
 			info, err := r.ClusterInfo(ctx).Result()
 			return err == nil && strings.Contains(info, "cluster_state:ok") &&
 				strings.Contains(info, "cluster_known_nodes:"+strconv.Itoa(len(c.members()))) &&
-				(s.Says(ctx, "role:master") || s.Says(ctx, "master_link_status:up"))
+				(s.HasInfoLine(ctx, "role:master") || s.HasInfoLine(ctx, "master_link_status:up"))
 		})
 		if err != nil {
 			return fmt.Errorf("wait for the cluster: %w", err)
 		}
 	}
-	return eventually(ctx, func() bool { // members have heard of one another's roles
+	return eventually(ctx, func() bool { // all members know each other's roles
 		masters := 0
 		for _, s := range c.members() {
-			if s.Says(ctx, "role:master") {
+			if s.HasInfoLine(ctx, "role:master") {
 				masters++
 			}
 			r := goredis.NewClient(s.options())
@@ -173,7 +173,7 @@ func (c *Cluster) Await(ctx context.Context) error {
 
 func (c *Cluster) members() []*Server { return slices.Concat(c.Masters, c.Replicas) }
 
-// Addresses of all members.
+// Addresses returns the addresses of all members.
 func (c *Cluster) Addresses() []string {
 	var all []string
 	for _, s := range c.members() {
@@ -189,14 +189,14 @@ func (c *Cluster) Stop() {
 	}
 }
 
-func eventually(ctx context.Context, fact func() bool) error {
-	every := time.NewTicker(20 * time.Millisecond)
-	defer every.Stop()
-	for !fact() {
+func eventually(ctx context.Context, condition func() bool) error {
+	ticker := time.NewTicker(20 * time.Millisecond)
+	defer ticker.Stop()
+	for !condition() {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-every.C:
+		case <-ticker.C:
 		}
 	}
 	return nil

@@ -10,19 +10,19 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-// Pause makes the server silent: it neither answers nor closes connections until Continue.
-func (s *Server) Pause() error { return s.running(testutil.Pause) }
+// Pause suspends the server: it neither replies nor closes connections until Continue.
+func (s *Server) Pause() error { return s.withProcess(testutil.Pause) }
 
-// Continue is Pause undone.
+// Continue resumes a paused server.
 func (s *Server) Continue() error {
-	return s.running(func(p *os.Process) error { return p.Signal(syscall.SIGCONT) })
+	return s.withProcess(func(p *os.Process) error { return p.Signal(syscall.SIGCONT) })
 }
 
-func (s *Server) running(do func(*os.Process) error) error {
+func (s *Server) withProcess(do func(*os.Process) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.process == nil {
-		return errors.New("the server does not run")
+		return errors.New("the server is not running")
 	}
 	return do(s.process.Process)
 }

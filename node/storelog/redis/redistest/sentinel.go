@@ -15,28 +15,28 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 )
 
-// MasterName is what Sentinels call the master.
+// MasterName is the master's name at the Sentinels.
 const MasterName = "sessions"
 
 const sentinels = 3
 
-// Guarded is a master with replicas, and Sentinels that put a replica in its place.
-type Guarded struct {
-	Master    *Server // at first
+// SentinelGroup is a master with replicas and the Sentinels that monitor it.
+type SentinelGroup struct {
+	Master    *Server // the initial master
 	Replicas  []*Server
 	Sentinels []*Server
 }
 
-// GuardedOptions of a Guarded. The zero value has one replica.
-type GuardedOptions struct {
-	TLS      bool // all speak nothing else
+// SentinelOptions configures a SentinelGroup. The zero value has one replica.
+type SentinelOptions struct {
+	TLS      bool // all servers accept only TLS
 	Replicas int  // 0 = 1
 }
 
-// StartGuarded runs them. User, with Password, may do what Hydrastore needs; the default user, what it likes.
-// Call Stop at the end.
-func StartGuarded(ctx context.Context, dir string, o GuardedOptions) (*Guarded, error) {
-	g := &Guarded{}
+// StartSentinelGroup runs a SentinelGroup. User has the permissions that Hydrastore needs, and the default user has
+// all. Call Stop at the end.
+func StartSentinelGroup(ctx context.Context, dir string, o SentinelOptions) (*SentinelGroup, error) {
+	g := &SentinelGroup{}
 	err := g.start(ctx, dir, o)
 	if err != nil {
 		g.Stop()
@@ -45,8 +45,8 @@ func StartGuarded(ctx context.Context, dir string, o GuardedOptions) (*Guarded, 
 	return g, nil
 }
 
-func (g *Guarded) start(ctx context.Context, dir string, with GuardedOptions) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (g *SentinelGroup) start(ctx context.Context, dir string, with SentinelOptions) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	o := Options{
 		AppendOnly: true,
@@ -75,21 +75,21 @@ func (g *Guarded) start(ctx context.Context, dir string, with GuardedOptions) er
 	return g.Await(ctx)
 }
 
-func (g *Guarded) startSentinel(ctx context.Context, dir string) (*Server, error) {
-	authority := g.Master.authority
-	return start(ctx, place{dir: dir, authority: authority, mode: "--sentinel"}, func(port string) []string {
-		return append(listen(authority, port),
+func (g *SentinelGroup) startSentinel(ctx context.Context, dir string) (*Server, error) {
+	certDir := g.Master.certDir
+	return start(ctx, instance{dir: dir, certDir: certDir, mode: "--sentinel"}, func(port string) []string {
+		return append(listen(certDir, port),
 			fmt.Sprintf("sentinel monitor %s 127.0.0.1 %s 2", MasterName, g.Master.port),
-			// A disk that much else writes to holds a server up for a second now and then.
+			// A busy disk can stall a server for a second.
 			"sentinel down-after-milliseconds "+MasterName+" 2000",
 			"sentinel failover-timeout "+MasterName+" 4000",
 		)
 	})
 }
 
-// Await waits until there can be a failover: every Sentinel knows the others and one master, whose replicas follow it.
-func (g *Guarded) Await(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// Await waits until a failover is possible: every Sentinel knows the others and one master, whose replicas are in sync.
+func (g *SentinelGroup) Await(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	for _, s := range g.Sentinels {
 		r := goredis.NewSentinelClient(s.options())
@@ -107,7 +107,8 @@ func (g *Guarded) Await(ctx context.Context) error {
 	return eventually(ctx, func() bool {
 		master, replicas := g.Roles(ctx)
 		for _, s := range replicas {
-			if !s.Says(ctx, "role:slave") || !s.Says(ctx, "master_link_status:up") || !s.Says(ctx, "master_port:"+master.port) {
+			if !s.HasInfoLine(ctx, "role:slave") || !s.HasInfoLine(ctx, "master_link_status:up") ||
+				!s.HasInfoLine(ctx, "master_port:"+master.port) {
 				return false
 			}
 		}
@@ -115,8 +116,8 @@ func (g *Guarded) Await(ctx context.Context) error {
 	})
 }
 
-// Roles asks the Sentinels who is the master; nil, nil while they do not agree on one that knows it.
-func (g *Guarded) Roles(ctx context.Context) (master *Server, replicas []*Server) {
+// Roles returns the master and replicas according to the Sentinels, or nil, nil until they and the master agree.
+func (g *SentinelGroup) Roles(ctx context.Context) (master *Server, replicas []*Server) {
 	port := ""
 	for _, s := range g.Sentinels {
 		r := goredis.NewSentinelClient(s.options())
@@ -134,29 +135,29 @@ func (g *Guarded) Roles(ctx context.Context) (master *Server, replicas []*Server
 			replicas = append(replicas, s)
 		}
 	}
-	if master == nil || !master.Says(ctx, "role:master") {
+	if master == nil || !master.HasInfoLine(ctx, "role:master") {
 		return nil, nil
 	}
 	return master, replicas
 }
 
-// Says looks for a line in what a server tells of replication.
-func (s *Server) Says(ctx context.Context, line string) bool {
+// HasInfoLine reports whether the server's INFO replication has a line.
+func (s *Server) HasInfoLine(ctx context.Context, line string) bool {
 	r := goredis.NewClient(s.options())
 	defer r.Close()
 	info, err := r.Info(ctx, "replication").Result()
 	return err == nil && strings.Contains(info, line+"\r\n")
 }
 
-// Keys is how many keys the server has; 0 when it does not say.
+// Keys returns the server's key count, or 0 after an error.
 func (s *Server) Keys(ctx context.Context) int64 {
 	r := goredis.NewClient(s.options())
 	defer r.Close()
 	return r.DBSize(ctx).Val()
 }
 
-// Addresses of the Sentinels.
-func (g *Guarded) Addresses() []string {
+// Addresses returns the addresses of the Sentinels.
+func (g *SentinelGroup) Addresses() []string {
 	var all []string
 	for _, s := range g.Sentinels {
 		all = append(all, s.Address())
@@ -164,8 +165,8 @@ func (g *Guarded) Addresses() []string {
 	return all
 }
 
-// Stop kills all of them.
-func (g *Guarded) Stop() {
+// Stop kills all servers.
+func (g *SentinelGroup) Stop() {
 	for _, s := range slices.Concat(g.Replicas, []*Server{g.Master}, g.Sentinels) {
 		if s != nil {
 			s.Stop()
@@ -173,16 +174,16 @@ func (g *Guarded) Stop() {
 	}
 }
 
-// Monitor makes all Sentinels guard another master under the same name.
-func (g *Guarded) Monitor(ctx context.Context, master *Server) error {
+// Monitor makes all Sentinels monitor another master under the same name.
+func (g *SentinelGroup) Monitor(ctx context.Context, master *Server) error {
 	for _, s := range g.Sentinels {
 		r := goredis.NewSentinelClient(s.options())
 		defer r.Close()
 		if err := r.Remove(ctx, MasterName).Err(); err != nil {
-			return fmt.Errorf("forget the master: %w", err)
+			return fmt.Errorf("remove the master: %w", err)
 		}
 		if err := r.Monitor(ctx, MasterName, "127.0.0.1", master.port, "2").Err(); err != nil {
-			return fmt.Errorf("name another master: %w", err)
+			return fmt.Errorf("monitor another master: %w", err)
 		}
 	}
 	return nil

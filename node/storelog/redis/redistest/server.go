@@ -1,5 +1,5 @@
-// Package redistest runs real Redis servers for tests, on ports of their own: one, a cluster, or a master with replicas
-// and Sentinels.
+// Package redistest runs real Redis servers on free ports for tests: standalone, as a cluster, or as a master with
+// replicas and Sentinels.
 package redistest
 
 import (
@@ -26,20 +26,20 @@ import (
 )
 
 const (
-	// User and Password log in at a Server whose Options say WithUser. Nobody else may do anything there.
+	// User and Password are the only valid credentials of a Server with Options.WithUser.
 	User     = "hydrastore"
 	Password = "Lantern-6-basalt-oriole"
 
-	patience = 30 * time.Second // until a server answers or ends, on a machine that has much else to do
-	attempts = 5                // another program may be faster to take a port that was free a moment ago
+	waitTimeout     = 30 * time.Second // generous, for a busy machine
+	maxPortAttempts = 5                // another process may take a free port first
 )
 
-// Options of a Server. The zero value keeps nothing on disk and lets everybody in.
+// Options configures a Server. The zero value has no persistence and no authentication.
 type Options struct {
-	AppendOnly bool // every write is on disk before it is answered, and there again after Resume
-	TLS        bool // nothing else is spoken
-	WithUser   bool // User may do what Hydrastore needs; others nothing
-	Waits      bool // User may also do what it needs to wait for replicas
+	AppendOnly bool // fsync every write, so that it survives Stop and Resume
+	TLS        bool // accept only TLS
+	WithUser   bool // only User may connect, with the permissions that Hydrastore needs
+	Waits      bool // User also has redis.WaitPermissions
 	// Master is the server that this one replicates; nil = it is a master.
 	Master *Server
 	// Lines are further lines of redis.conf.
@@ -48,26 +48,26 @@ type Options struct {
 	Program string
 }
 
-// Server is one redis-server. Its data folder stays when it is stopped.
+// Server is one redis-server. Its data directory survives Stop.
 type Server struct {
-	place
+	instance
 	port   string
 	output bytes.Buffer
 
 	mu      sync.Mutex
 	process *exec.Cmd
-	ended   chan struct{}
+	exited  chan struct{}
 }
 
-// place is what a server keeps when it is stopped.
-type place struct {
-	dir       string
-	authority string // folder of its certificates; "" = it speaks no TLS
-	mode      string // "" or "--sentinel"
-	program   string // "" = the one from Path
+// instance is the part of a Server that survives a restart.
+type instance struct {
+	dir     string
+	certDir string // "" = no TLS
+	mode    string // "" or "--sentinel"
+	program string // "" = the one from Path
 }
 
-// Path finds redis-server; an error says how to get it.
+// Path finds redis-server. Its error says how to install it.
 func Path() (string, error) {
 	path, err := exec.LookPath("redis-server")
 	if err != nil {
@@ -87,15 +87,15 @@ func StartReference(t testing.TB) string {
 	return s.Address()
 }
 
-// Start runs a server with its data in the folder dir. Call Stop at the end.
+// Start runs a server with its data in dir. Call Stop at the end.
 func Start(ctx context.Context, dir string, o Options) (*Server, error) {
 	lines := append([]string{"save \"\"", "appendonly no"}, o.Lines...)
 	if o.AppendOnly {
 		lines = append([]string{"save \"\"", "appendonly yes", "appendfsync always"}, o.Lines...)
 	}
 	if o.WithUser {
-		// What the documentation asks for, so that the tests know that it is enough. The default user keeps its
-		// permissions: in its name Redis runs the transactions of its append-only file when it starts.
+		// Grant exactly the documented permissions, so that the tests show they suffice. The default user keeps its own,
+		// because Redis replays the transactions of its append-only file as that user.
 		if !slices.Contains(o.Lines, "user default off") {
 			lines = append(lines, "user default off ~* &* +@all")
 		}
@@ -108,32 +108,31 @@ func Start(ctx context.Context, dir string, o Options) (*Server, error) {
 	if o.Master != nil {
 		lines = append(lines, "replicaof 127.0.0.1 "+o.Master.port)
 	}
-	authority := ""
+	certDir := ""
 	if o.TLS {
-		authority = dir
+		certDir = dir
 		if o.Master != nil {
-			authority = o.Master.authority
+			certDir = o.Master.certDir
 		} else if _, err := testutil.NewCA().Issue(dir, "127.0.0.1", time.Now().Add(24*time.Hour)); err != nil {
 			return nil, err
 		}
 	}
 	return start(
 		ctx,
-		place{dir: dir, authority: authority, program: o.Program},
-		func(port string) []string { return append(lines, listen(authority, port)...) },
+		instance{dir: dir, certDir: certDir, program: o.Program},
+		func(port string) []string { return append(lines, listen(certDir, port)...) },
 	)
 }
 
-// listen says where a server listens, and with whose certificates if there is a folder of them. What it connects to
-// then speaks TLS too.
-func listen(authority, port string) []string {
-	if authority == "" {
+// listen returns the listener settings. With a certDir, incoming and outgoing connections use TLS.
+func listen(certDir, port string) []string {
+	if certDir == "" {
 		return []string{"port " + port, "repl-diskless-sync-delay 0"}
 	}
 	return []string{
 		"port 0", "tls-port " + port, "tls-replication yes", "tls-auth-clients no", "repl-diskless-sync-delay 0",
-		"tls-cert-file " + filepath.Join(authority, "server.pem"), "tls-key-file " + filepath.Join(authority, "server.key"),
-		"tls-ca-cert-file " + filepath.Join(authority, "ca.pem"),
+		"tls-cert-file " + filepath.Join(certDir, "server.pem"), "tls-key-file " + filepath.Join(certDir, "server.key"),
+		"tls-ca-cert-file " + filepath.Join(certDir, "ca.pem"),
 	}
 }
 
@@ -141,14 +140,14 @@ func userLine(permissions string) string {
 	return "user " + User + " on >" + Password + " ~hydrastore:* resetchannels " + permissions
 }
 
-// start tries ports until one is free. lines has what the configuration says beside the usual.
-func start(ctx context.Context, at place, lines func(port string) []string) (*Server, error) {
+// start tries ports until one is free. lines returns the additional configuration.
+func start(ctx context.Context, at instance, lines func(port string) []string) (*Server, error) {
 	if err := os.MkdirAll(at.dir, 0o700); err != nil {
 		return nil, err
 	}
 	var err error
-	for range attempts {
-		s := &Server{place: at}
+	for range maxPortAttempts {
+		s := &Server{instance: at}
 		if s.port, err = freePort(); err != nil {
 			return nil, err
 		}
@@ -173,8 +172,8 @@ func (s *Server) Rewrite(line, by string) error {
 	return os.WriteFile(s.config(), []byte(strings.Replace(string(text), line+"\n", by+"\n", 1)), 0o600)
 }
 
-// Follow makes the server a replica of master from the next Resume on, whatever it has become meanwhile.
-func (s *Server) Follow(master *Server) error {
+// SetReplicaOf makes the server a replica of master from the next Resume on, whatever its current role.
+func (s *Server) SetReplicaOf(master *Server) error {
 	text, err := os.ReadFile(s.config())
 	if err != nil {
 		return err
@@ -187,19 +186,19 @@ func (s *Server) Follow(master *Server) error {
 	return os.WriteFile(s.config(), []byte(strings.Join(lines, "\n")), 0o600)
 }
 
-// Address is its host:port.
+// Address returns the server's host:port.
 func (s *Server) Address() string { return "127.0.0.1:" + s.port }
 
-// Port is the port alone.
+// Port returns the server's port.
 func (s *Server) Port() string { return s.port }
 
-// CAFile has the PEM certificate of the authority that signed the server's, with Options.TLS.
-func (s *Server) CAFile() string { return filepath.Join(s.authority, "ca.pem") }
+// CAFile returns the path of the CA certificate (PEM) of a server with Options.TLS.
+func (s *Server) CAFile() string { return filepath.Join(s.certDir, "ca.pem") }
 
-// options for a client that trusts the server's authority.
+// options returns client options that trust the server's CA.
 func (s *Server) options() *goredis.Options {
 	o := &goredis.Options{Addr: s.Address(), MaxRetries: -1, DialerRetries: 1}
-	if s.authority != "" {
+	if s.certDir != "" {
 		pem, err := os.ReadFile(s.CAFile())
 		roots := x509.NewCertPool()
 		if err == nil {
@@ -212,7 +211,7 @@ func (s *Server) options() *goredis.Options {
 
 func (s *Server) config() string { return filepath.Join(s.dir, "redis.conf") }
 
-// Resume runs the server at the same address and with the same data after a Stop.
+// Resume restarts a stopped server with the same address and data.
 func (s *Server) Resume(ctx context.Context) error {
 	path, err := Path()
 	if s.program != "" {
@@ -234,42 +233,42 @@ func (s *Server) Resume(ctx context.Context) error {
 		s.process = nil
 		return fmt.Errorf("start redis-server: %w", err)
 	}
-	ended := make(chan struct{})
-	s.ended = ended
-	go func(p *exec.Cmd) { _ = p.Wait(); close(ended) }(s.process)
-	return s.await(ctx, ended)
+	exited := make(chan struct{})
+	s.exited = exited
+	go func(p *exec.Cmd) { _ = p.Wait(); close(exited) }(s.process)
+	return s.await(ctx, exited)
 }
 
-// await waits until the server takes connections. It answers LOADING until its data are read.
-func (s *Server) await(ctx context.Context, ended chan struct{}) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// await waits until the server accepts connections. It may still reply LOADING.
+func (s *Server) await(ctx context.Context, exited chan struct{}) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	every := time.NewTicker(10 * time.Millisecond)
-	defer every.Stop()
+	ticker := time.NewTicker(10 * time.Millisecond)
+	defer ticker.Stop()
 	for {
 		c, err := (&net.Dialer{}).DialContext(ctx, "tcp", s.Address())
 		if err == nil {
 			return c.Close()
 		}
 		select {
-		case <-ended:
-			return fmt.Errorf("redis-server ended: %s", s.output.String())
+		case <-exited:
+			return fmt.Errorf("redis-server exited: %s", s.output.String())
 		case <-ctx.Done():
 			return fmt.Errorf("wait for redis-server: %w", ctx.Err())
-		case <-every.C:
+		case <-ticker.C:
 		}
 	}
 }
 
-// Stop kills the server and waits for its end.
+// Stop kills the server and waits for it to exit.
 func (s *Server) Stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.process == nil {
 		return
 	}
-	_ = s.process.Process.Kill() // it may have ended
-	<-s.ended
+	_ = s.process.Process.Kill() // it may have exited already
+	<-s.exited
 	s.process = nil
 }
 

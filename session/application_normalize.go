@@ -6,19 +6,19 @@ import (
 	"unicode/utf8"
 )
 
-// Normal validates what is chosen of an application and returns it in its canonical form.
-func (a Application) Normal() (Application, error) {
+// Normalize validates the settings of an application and returns it in canonical form.
+func (a Application) Normalize() (Application, error) {
 	var err error
 	if a.Name, err = FoldUserName(a.Name); err != nil {
-		return a, renamed(err, "name")
+		return a, withField(err, "name")
 	}
-	if a.People != "" {
-		if a.People, err = FoldUserName(a.People); err != nil {
-			return a, renamed(err, "realm")
+	if a.Realm != "" {
+		if a.Realm, err = FoldUserName(a.Realm); err != nil {
+			return a, withField(err, "realm")
 		}
 	}
-	if a.People == a.Name {
-		a.People = ""
+	if a.Realm == a.Name {
+		a.Realm = ""
 	}
 	if a.Policy == "" {
 		a.Policy = PresetApplication
@@ -36,8 +36,8 @@ func (a Application) Normal() (Application, error) {
 	return a, ValidateApplication(a)
 }
 
-// renamed gives an error about a name the field that it was asked for by.
-func renamed(err error, field string) error {
+// withField returns a copy of a coded error with its Field replaced.
+func withField(err error, field string) error {
 	var e *Error
 	if errors.As(err, &e) {
 		named := *e

@@ -12,24 +12,22 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// presenceInterval is how often a node looks whether the cluster knows it as it
-// is, and how often it says so again while the cluster does not.
-const presenceInterval = time.Second
+// announceInterval is how often a node checks its record in the cluster, and announces itself if the record is stale.
+const announceInterval = time.Second
 
-// presenceGrace is how long that may take before an operator hears of it. After a start there is no leader for a
-// moment.
-const presenceGrace = 5 * time.Second
+// announceGrace is how long announcements may fail before the status reports it. There is briefly no leader after a
+// start.
+const announceGrace = 5 * time.Second
 
-// maxAddressBytes bounds each address that a node tells of itself or of another:
-// a DNS name has at most 253 bytes.
+// maxAddressBytes limits each address that a node sends. A DNS name has at most 253 bytes.
 const maxAddressBytes = 512
 
-// announcement is what this node says about itself.
+// announcement returns this node's current record.
 func (c *Cluster) announcement() *clusterpb.AnnounceRequest {
 	id := c.ident.get()
 	incarnation := id.Incarnation
-	if record := c.table.get(id.NodeID); record.GetRunId() == c.run {
-		incarnation = record.GetIncarnation() // the others may have counted on: see believe
+	if record := c.table.get(id.NodeID); record.GetRunId() == c.runID {
+		incarnation = record.GetIncarnation() // verifyClaim may have raised it
 	}
 	return &clusterpb.AnnounceRequest{
 		ClusterName: c.cfg.ClusterName,
@@ -37,22 +35,21 @@ func (c *Cluster) announcement() *clusterpb.AnnounceRequest {
 		Member: &clusterpb.Member{
 			Id: id.NodeID, Name: c.name, PeerAddress: c.PeerAddress(), ApiAddress: c.cfg.APIAddress,
 			GossipAddress: c.gossipAddress(), FormatLevel: c.cfg.FormatLevel, Incarnation: incarnation,
-			SharedSettings: c.cfg.Terms,
-			RunId:          c.run,
+			SharedSettings: c.cfg.SharedSettings,
+			RunId:          c.runID,
 		},
 	}
 }
 
-// keepPresent announces this node until the cluster knows it by its present
-// addresses, and again whenever it does not: after a removal that this node has
-// not heard of, the answer tells it.
-func (c *Cluster) keepPresent(ctx context.Context) {
-	tick := time.NewTicker(presenceInterval)
+// announceLoop announces this node whenever the cluster lacks its current record. The response also informs a node that
+// missed its own removal.
+func (c *Cluster) announceLoop(ctx context.Context) {
+	tick := time.NewTicker(announceInterval)
 	defer tick.Stop()
-	var missing time.Time // since when the leader does not know this node as it is
+	var missing time.Time // when announcements began to fail
 	for {
 		_, changed := c.Leadership()
-		present, removed, err := c.present(ctx)
+		registered, removed, err := c.ensureRegistered(ctx)
 		if removed {
 			c.becomeRemoved()
 			return
@@ -62,11 +59,11 @@ func (c *Cluster) keepPresent(ctx context.Context) {
 			missing = time.Time{}
 		case missing.IsZero():
 			missing = time.Now()
-		case time.Since(missing) >= presenceGrace:
-			c.reason.set("the cluster's leader does not know this node's present addresses: %v", err)
+		case time.Since(missing) >= announceGrace:
+			c.reason.set("the cluster's leader does not know this node's current addresses: %v", err)
 		}
-		if present {
-			changed = nil // a new leader knows what the last one knew
+		if registered {
+			changed = nil // a new leader already has the record
 		}
 		select {
 		case <-changed:
@@ -77,15 +74,14 @@ func (c *Cluster) keepPresent(ctx context.Context) {
 	}
 }
 
-// present announces this node if that is needed, and reports whether the cluster
-// knows it now, or has removed it. err is why neither is known.
-func (c *Cluster) present(ctx context.Context) (present, removed bool, err error) {
-	// The tombstone alone is not the end: until the configuration has changed, the
-	// others may need this node's vote to change it.
+// ensureRegistered announces this node if necessary, and reports whether it is now registered or has been removed. err
+// explains why neither is known.
+func (c *Cluster) ensureRegistered(ctx context.Context) (registered, removed bool, err error) {
+	// The tombstone alone is not enough: the others may need this node's vote to change the configuration.
 	if _, member := c.server(c.NodeID()); !member && c.table.isRemoved(c.NodeID()) {
 		return false, true, nil
 	}
-	if c.isPresent() {
+	if c.isRegistered() {
 		c.reason.clear()
 		return true, false, nil
 	}
@@ -93,23 +89,22 @@ func (c *Cluster) present(ctx context.Context) (present, removed bool, err error
 	switch {
 	case errors.Is(err, ErrRemoved):
 		return false, true, nil
-	case errors.Is(err, ErrCopy):
+	case errors.Is(err, ErrDuplicateID):
 		c.fatal(err)
 	}
 	return err == nil, false, err
 }
 
-// isPresent reports whether the cluster knows this node as it is, and the leader
-// speaks to it.
-func (c *Cluster) isPresent() bool {
+// isRegistered reports whether the cluster has this node's current record and the leader is in contact with it.
+func (c *Cluster) isRegistered() bool {
 	if _, member := c.server(c.NodeID()); !member || !proto.Equal(c.table.get(c.NodeID()), c.announcement().GetMember()) {
 		return false
 	}
 	r := c.raft.Load()
-	return r.State() == raft.Leader || time.Since(r.LastContact()) < aliveFor(c.cfg.ElectionTimeout)
+	return r.State() == raft.Leader || time.Since(r.LastContact()) < livenessWindow(c.cfg.ElectionTimeout)
 }
 
-// announce tells the leader, through whoever can reach it.
+// announce sends this node's record to the leader, directly or through another node.
 func (c *Cluster) announce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -123,16 +118,15 @@ func (c *Cluster) announce(ctx context.Context) error {
 	}
 	err := error(ErrNoLeader)
 	for _, to := range c.contacts() {
-		err = c.ask(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
-		if err == nil || !temporary(err) {
+		err = c.callProto(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
+		if err == nil || !isRetryable(err) {
 			return err
 		}
 	}
 	return err
 }
 
-// contacts returns whom to announce to: the leader first, then the other members,
-// then the join addresses.
+// contacts returns the peers to announce to: the leader, then the other members, then the join addresses.
 func (c *Cluster) contacts() []link.Peer {
 	var list []link.Peer
 	_, leader := c.raft.Load().LeaderWithID()
@@ -158,8 +152,7 @@ func (c *Cluster) contacts() []link.Peer {
 	return list
 }
 
-// serveAnnounce lets a node in, or passes its announcement on to the leader,
-// once.
+// serveAnnounce admits a node, or forwards its announcement to the leader (at most one hop).
 func (c *Cluster) serveAnnounce(
 	ctx context.Context,
 	from link.Identity,
@@ -174,37 +167,37 @@ func (c *Cluster) serveAnnounce(
 	case q.GetClusterId() != "" && q.GetClusterId() != clusterID:
 		return nil, newError(CodeConflict, "this is cluster %s, the node belongs to cluster %s", clusterID, q.GetClusterId())
 	case !q.GetForwarded() && q.GetMember().GetId() != from.NodeID:
-		return nil, newError(CodeInvalid, "the announcement names another node than the one that proved itself")
+		return nil, newError(CodeInvalid, "the announcement's node id differs from the authenticated one")
 	case !wellFormed(q.GetMember()):
-		return nil, newError(CodeInvalid, "the announcement lacks an id or a peer address, or one of its texts is too long")
+		return nil, newError(CodeInvalid, "the announcement lacks an id or a peer address, or a field is too long")
 	}
 	m, err := c.verifyClaim(ctx, q.GetMember())
 	if err != nil {
 		return nil, err
 	}
-	c.peers.alive(m.GetId())
+	c.peers.markAlive(m.GetId())
 	q = proto.CloneOf(q)
 	q.Member = m
-	if err := c.passOn(ctx, q); err != nil {
+	if err := c.admitOrForward(ctx, q); err != nil {
 		return nil, err
 	}
 	return &clusterpb.AnnounceResponse{ClusterId: clusterID}, nil
 }
 
-// wellFormed reports whether a record may go into the log: every snapshot and
-// every member's memory will hold it.
+// wellFormed reports whether a record is complete and small enough for the log. Every snapshot and every member will
+// hold it.
 func wellFormed(m *clusterpb.Member) bool {
 	for _, addr := range []string{m.GetPeerAddress(), m.GetApiAddress(), m.GetGossipAddress()} {
 		if len(addr) > maxAddressBytes {
 			return false
 		}
 	}
-	return m.GetId() != "" && len(m.GetId()) <= link.MaxIDBytes && len(m.GetSharedSettings()) <= MaxTermsBytes &&
+	return m.GetId() != "" && len(m.GetId()) <= link.MaxIDBytes && len(m.GetSharedSettings()) <= MaxSharedSettingsBytes &&
 		m.GetPeerAddress() != "" &&
 		len(m.GetName()) <= MaxNameBytes
 }
 
-func (c *Cluster) passOn(ctx context.Context, q *clusterpb.AnnounceRequest) error {
+func (c *Cluster) admitOrForward(ctx context.Context, q *clusterpb.AnnounceRequest) error {
 	if _, ok := c.Leading(); ok {
 		return c.admit(ctx, q.GetMember())
 	}
@@ -215,25 +208,24 @@ func (c *Cluster) passOn(ctx context.Context, q *clusterpb.AnnounceRequest) erro
 	return c.atLeaderOnce(ctx,
 		func(ctx context.Context) error { return c.admit(ctx, q.GetMember()) },
 		func(ctx context.Context, to link.Peer) error {
-			return c.ask(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
+			return c.callProto(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
 		})
 }
 
-// becomeRemoved ends this node's part in the cluster: it stops Raft, so that it
-// stands for no election, and remembers the removal across restarts.
+// becomeRemoved stops Raft, so that this node starts no elections, and persists the removal.
 func (c *Cluster) becomeRemoved() {
 	if err := c.ident.update(func(id *identity) { id.Removed = true }); err != nil {
 		c.fatal(err)
 		return
 	}
-	const removed = "the cluster has removed this node: stop it, or empty its data folder and start it as a new node"
+	const removed = "the cluster has removed this node: stop it, or empty its data directory and start it as a new node"
 	c.reason.set(removed)
 	c.log.Warn(removed, "cluster", c.ClusterID())
-	c.retireOnce.Do(func() { close(c.retire) })
+	c.removedOnce.Do(func() { close(c.removed) })
 }
 
-// Join asks the node at a peer address, which belongs to no cluster yet, to join
-// this one, and waits until it is a member. At any node.
+// Join invites the node at peerAddress, which must not belong to a cluster yet, and waits until it is a member. It can
+// be called on any node.
 func (c *Cluster) Join(ctx context.Context, peerAddress string) error {
 	if c.cfg.Standalone {
 		return newError(
@@ -247,13 +239,13 @@ func (c *Cluster) Join(ctx context.Context, peerAddress string) error {
 	}
 	var a clusterpb.InviteResponse
 	q := &clusterpb.InviteRequest{ClusterName: c.cfg.ClusterName, ClusterId: c.ClusterID(), PeerAddress: c.PeerAddress()}
-	err := c.ask(ctx, link.Peer{Addr: peerAddress}, link.PurposeBootstrap, methodInvite, q, &a)
+	err := c.callProto(ctx, link.Peer{Addr: peerAddress}, link.PurposeBootstrap, methodInvite, q, &a)
 	if errors.Is(err, link.ErrUnreachable) {
-		return codeError(
+		return wrapError(
 			CodeConflict,
 			err,
-			"no node that could join waits at %s: start it with the peers of this cluster in its join list, and name its "+
-				"peer address",
+			"no joinable node is listening at %s: start it with this cluster's peers in its join list, and specify its peer "+
+				"address",
 			peerAddress,
 		)
 	}
@@ -269,10 +261,10 @@ func (c *Cluster) Join(ctx context.Context, peerAddress string) error {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return codeError(
+			return wrapError(
 				CodeNoLeader,
 				context.Cause(ctx),
-				"node %s at %s was invited and is no member yet",
+				"node %s at %s was invited but has not joined yet",
 				a.GetNodeId(),
 				peerAddress,
 			)

@@ -7,47 +7,46 @@ import (
 	"testing"
 )
 
-// promise is what people expect of the sessions of any web application.
-type promise string
+// property is an expected session behaviour of any web application.
+type property string
 
 const (
-	changesStay       promise = "a change stays for this browser alone"
-	viewsMakeNothing  promise = "a visitor who only looks gets no session"
-	logInRenews       promise = "a log-in gives the session a new id"
-	logOutEnds        promise = "the old cookie opens nothing after a log-out"
-	oldCookieLogsIn   promise = "the next log-in works with the old cookie"
-	lateSaveIsLost    promise = "a late save does not undo a log-out"
-	lateSaveAfterView promise = "a late save does not undo a log-out after a page view"
-	lateSaveSparesNew promise = "a late save does not change who logged in next"
-	sessionsAreListed promise = "the application can count its sessions"
-	allCanBeEnded     promise = "the application can end all sessions"
-	usersAreKnown     promise = "an operator finds the sessions of a user and ends them"
+	changesPersist            property = "a change stays for this browser alone"
+	viewsCreateNoSession      property = "an anonymous page view creates no session"
+	loginRenewsID             property = "a login renews the session id"
+	logoutInvalidates         property = "the old cookie is invalid after logout"
+	oldCookieLogsIn           property = "the next login works with the old cookie"
+	staleWriteIsDropped       property = "a stale write does not undo a logout"
+	staleWriteAfterView       property = "a stale write does not undo a logout after a page view"
+	staleWriteSparesNextLogin property = "a stale write does not affect the next login"
+	sessionsAreListed         property = "the application can count its sessions"
+	allCanBeCleared           property = "the application can end all sessions"
+	usersAreKnown             property = "an operator finds the sessions of a user and ends them"
 )
 
-// check finds out whether an application keeps a promise. run returns what was wrong, and nil when the promise was
-// kept. It ends the test when the application does not answer.
+// check tests one property. run returns nil if it holds, and fails the test if the application does not respond.
 type check struct {
-	promise promise
-	run     func(t *testing.T, s *site) error
+	property property
+	run      func(t *testing.T, s *site) error
 }
 
 func checks() []check {
 	return []check{
-		{changesStay, checkChanges},
-		{viewsMakeNothing, checkViews},
-		{logInRenews, checkLogIn},
-		{logOutEnds, checkLogOut},
+		{changesPersist, checkChanges},
+		{viewsCreateNoSession, checkViews},
+		{loginRenewsID, checkLogIn},
+		{logoutInvalidates, checkLogOut},
 		{oldCookieLogsIn, checkOldCookie},
-		{lateSaveIsLost, checkLateSave},
-		{lateSaveAfterView, checkLateSaveAfterView},
-		{lateSaveSparesNew, checkLateSaveAfterLogIn},
+		{staleWriteIsDropped, checkStaleWrite},
+		{staleWriteAfterView, checkStaleWriteAfterView},
+		{staleWriteSparesNextLogin, checkStaleWriteAfterLogin},
 		{sessionsAreListed, checkList},
-		{allCanBeEnded, checkClear},
+		{allCanBeCleared, checkClear},
 		{usersAreKnown, checkUsers},
 	}
 }
 
-var nobody = session{} // what a browser sees that has no session, or one without user and changes
+var anonymous = session{} // no session, or one without a user or changes
 
 func checkChanges(t *testing.T, s *site) error {
 	first, second := s.browser(t), s.browser(t)
@@ -59,12 +58,12 @@ func checkChanges(t *testing.T, s *site) error {
 			return fmt.Errorf("the page after change %d: got %v, want %v", n+1, got, want)
 		}
 	}
-	return second.expect("another browser", nobody)
+	return second.expect("another browser", anonymous)
 }
 
 func checkViews(t *testing.T, s *site) error {
 	b := s.browser(t)
-	if err := b.expect("a new browser", nobody); err != nil {
+	if err := b.expect("a new browser", anonymous); err != nil {
 		return err
 	}
 	if cookies := b.cookies(); len(cookies) > 0 {
@@ -76,10 +75,10 @@ func checkViews(t *testing.T, s *site) error {
 func checkLogIn(t *testing.T, s *site) error {
 	b := s.browser(t)
 	b.post("/change")
-	before := b.copy() // as of somebody who gave the user this cookie
+	before := b.copy() // as an attacker who planted this cookie
 	b.logIn("ann")
 	if got := before.view(); got.User != "" {
-		return fmt.Errorf("the cookie from before the log-in opens the session of %s", got.User)
+		return fmt.Errorf("the cookie from before the login opens the session of %s", got.User)
 	}
 	return nil
 }
@@ -89,13 +88,13 @@ func checkLogOut(t *testing.T, s *site) error {
 	b.logIn("ann")
 	b.post("/change")
 	old := b.copy()
-	if got := b.post("/logout"); got != nobody {
-		return fmt.Errorf("the log-out: got %v, want %v", got, nobody)
+	if got := b.post("/logout"); got != anonymous {
+		return fmt.Errorf("logout: got %v, want %v", got, anonymous)
 	}
-	if err := b.expect("the browser", nobody); err != nil {
+	if err := b.expect("the browser", anonymous); err != nil {
 		return err
 	}
-	return old.expect("the old cookie", nobody)
+	return old.expect("the old cookie", anonymous)
 }
 
 func checkOldCookie(t *testing.T, s *site) error {
@@ -105,7 +104,7 @@ func checkOldCookie(t *testing.T, s *site) error {
 	b.post("/logout")
 	old.logIn("bob")
 	if got := old.post("/change"); got.User != "bob" {
-		return fmt.Errorf("the first change after the log-in: got %v, want bob", got)
+		return fmt.Errorf("the first change after the login: got %v, want bob", got)
 	}
 	if got := old.view(); got.User != "bob" {
 		return fmt.Errorf("the page after it: got %v, want bob", got)
@@ -113,7 +112,7 @@ func checkOldCookie(t *testing.T, s *site) error {
 	return nil
 }
 
-func checkLateSave(t *testing.T, s *site) error {
+func checkStaleWrite(t *testing.T, s *site) error {
 	b := s.browser(t)
 	b.logIn("ann")
 	old := b.copy()
@@ -123,20 +122,20 @@ func checkLateSave(t *testing.T, s *site) error {
 	return loggedOut(b, old)
 }
 
-func checkLateSaveAfterView(t *testing.T, s *site) error {
+func checkStaleWriteAfterView(t *testing.T, s *site) error {
 	b := s.browser(t)
 	b.logIn("ann")
 	old := b.copy()
 	save := b.slow()
 	b.post("/logout")
-	if err := old.copy().expect("the old cookie before the late save", nobody); err != nil {
+	if err := old.copy().expect("the old cookie before the stale write", anonymous); err != nil {
 		return err
 	}
 	save()
 	return loggedOut(b, old)
 }
 
-// loggedOut says which of the browsers sees a user.
+// loggedOut returns an error if any of the browsers sees a user.
 func loggedOut(all ...*browser) error {
 	for i, b := range all {
 		if got := b.view(); got.User != "" {
@@ -146,16 +145,16 @@ func loggedOut(all ...*browser) error {
 	return nil
 }
 
-func checkLateSaveAfterLogIn(t *testing.T, s *site) error {
+func checkStaleWriteAfterLogin(t *testing.T, s *site) error {
 	b := s.browser(t)
 	b.logIn("ann")
-	save := b.copy().slow() // its answer never reaches the browser, which has gone on to the log-out
+	save := b.copy().slow() // the browser has moved on and never gets this response
 	old := b.copy()
 	b.post("/logout")
 	old.logIn("bob")
 	save()
 	if got := old.view(); got.User != "bob" {
-		return fmt.Errorf("bob's browser after ann's late save: got %v", got)
+		return fmt.Errorf("bob's browser after ann's stale write: got %v", got)
 	}
 	return nil
 }
@@ -169,7 +168,7 @@ func checkList(t *testing.T, s *site) error {
 	first.logIn("ann")
 	second.logIn("bob")
 	if got, err := s.count(t); err != nil || got != before+2 {
-		return fmt.Errorf("sessions after two log-ins: got %d (%v), want %d", got, err, before+2)
+		return fmt.Errorf("sessions after two logins: got %d (%v), want %d", got, err, before+2)
 	}
 	return nil
 }
@@ -180,7 +179,7 @@ func checkClear(t *testing.T, s *site) error {
 	if !s.clear(t) {
 		return errNoRoute
 	}
-	return b.expect("the browser", nobody)
+	return b.expect("the browser", anonymous)
 }
 
 func checkUsers(t *testing.T, s *site) error {
@@ -203,6 +202,6 @@ func checkUsers(t *testing.T, s *site) error {
 		s.browser(t).logIn("eve")
 		return loggedOut(first)
 	}
-	first.logIn("eve") // with the cookie of a session that the operator has ended
+	first.logIn("eve") // with the cookie of a revoked session
 	return nil
 }

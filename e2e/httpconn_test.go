@@ -13,38 +13,38 @@ import (
 	"time"
 )
 
-// Bounds of one request. Nodes answer within their request timeout (10 s; 20 s under the race detector) or say why not.
+// Timeouts of one request. Nodes respond within their request timeout (10 s; 20 s with the race detector).
 const (
-	dialTimeout   = 30 * time.Second
-	answerTimeout = 60 * time.Second
+	dialTimeout     = 30 * time.Second
+	responseTimeout = 60 * time.Second
 )
 
-// line is one HTTP/1.1 connection to an address, opened when needed and kept. It sends each request once: whatever goes
-// wrong is the caller's to see. Not safe for concurrent use.
-type line struct {
+// httpConn is a lazily opened, persistent HTTP/1.1 connection. It never retries, so the caller sees every failure. It
+// is not safe for concurrent use.
+type httpConn struct {
 	address string
 	conn    net.Conn
 	reader  *bufio.Reader
 }
 
-// request is what a test asks.
+// request is an HTTP request of a test.
 type request struct {
 	method, path string
 	key          string            // Authorization
 	subject      string            // Hydrastore-Session
-	headers      map[string]string // more of them
+	headers      map[string]string // additional headers
 	body         any               // sent as JSON, url.Values as a form; nil = none
 }
 
-// answer is what came back.
-type answer struct {
+// httpResponse is the response to a request.
+type httpResponse struct {
 	status int
 	header http.Header
 	text   []byte
 	body   body
 }
 
-// body holds the members of all answers that tests look at.
+// body is the union of the response fields that tests use.
 type body struct {
 	Key        string
 	ID         string
@@ -82,21 +82,21 @@ type member struct {
 	PeerAddress string `json:"peer_address"`
 }
 
-func newLine(address string) *line { return &line{address: address} }
+func newHTTPConn(address string) *httpConn { return &httpConn{address: address} }
 
-func (l *line) close() {
+func (l *httpConn) close() {
 	if l.conn != nil {
 		l.conn.Close()
 		l.conn = nil
 	}
 }
 
-// do sends the request and reads the answer. After an error the next request takes a new connection.
-func (l *line) do(r request) (answer, error) {
+// do sends the request and reads the response. After an error, the next request reconnects.
+func (l *httpConn) do(r request) (httpResponse, error) {
 	a, err := l.exchange(r)
 	if err != nil {
 		l.close()
-		return answer{}, fmt.Errorf("%s %s at %s: %w", r.method, r.path, l.address, err)
+		return httpResponse{}, fmt.Errorf("%s %s at %s: %w", r.method, r.path, l.address, err)
 	}
 	if a.header.Get("Connection") == "close" {
 		l.close()
@@ -104,34 +104,34 @@ func (l *line) do(r request) (answer, error) {
 	return a, nil
 }
 
-func (l *line) exchange(r request) (answer, error) {
+func (l *httpConn) exchange(r request) (httpResponse, error) {
 	q, err := r.http(l.address)
 	if err != nil {
-		return answer{}, err
+		return httpResponse{}, err
 	}
 	if l.conn == nil {
 		if l.conn, err = net.DialTimeout("tcp", l.address, dialTimeout); err != nil {
-			return answer{}, err
+			return httpResponse{}, err
 		}
 		l.reader = bufio.NewReader(l.conn)
 	}
-	if err := l.conn.SetDeadline(time.Now().Add(answerTimeout)); err != nil {
-		return answer{}, err
+	if err := l.conn.SetDeadline(time.Now().Add(responseTimeout)); err != nil {
+		return httpResponse{}, err
 	}
 	if err := q.Write(l.conn); err != nil {
-		return answer{}, err
+		return httpResponse{}, err
 	}
 	response, err := http.ReadResponse(l.reader, q)
 	if err != nil {
-		return answer{}, err
+		return httpResponse{}, err
 	}
 	defer response.Body.Close()
-	a := answer{status: response.StatusCode, header: response.Header}
+	a := httpResponse{status: response.StatusCode, header: response.Header}
 	if response.Close {
 		a.header.Set("Connection", "close")
 	}
 	if a.text, err = io.ReadAll(response.Body); err != nil {
-		return answer{}, err
+		return httpResponse{}, err
 	}
 	if strings.Contains(a.header.Get("Content-Type"), "json") {
 		err = json.Unmarshal(a.text, &a.body)
@@ -139,7 +139,7 @@ func (l *line) exchange(r request) (answer, error) {
 	return a, err
 }
 
-// http is the request in the form of net/http, which only writes it here.
+// http converts r to an http.Request, which is used only for serialization.
 func (r request) http(address string) (*http.Request, error) {
 	var text io.Reader
 	kind := "application/json"
@@ -171,8 +171,8 @@ func (r request) http(address string) (*http.Request, error) {
 	return q, nil
 }
 
-// expect does the request and makes any other status than want an error that says what the node said.
-func (l *line) expect(want int, r request) (answer, error) {
+// expect sends the request and returns an error with the response body if the status is not want.
+func (l *httpConn) expect(want int, r request) (httpResponse, error) {
 	a, err := l.do(r)
 	if err == nil && a.status != want {
 		err = fmt.Errorf("%s %s at %s: status %d, want %d: %s", r.method, r.path, l.address, a.status, want, a.text)
@@ -180,7 +180,7 @@ func (l *line) expect(want int, r request) (answer, error) {
 	return a, err
 }
 
-// attributes are a session's. A policy has a word under the same name, which is left.
+// attributes are a session's attributes. A policy has a string field of the same name, which is ignored.
 type attributes map[string]any
 
 func (a *attributes) UnmarshalJSON(text []byte) error {

@@ -7,17 +7,16 @@ import (
 	"testing"
 )
 
-// servesItsOwn lets each node alone serve the sessions that it makes, and speak the protocols of others.
-func servesItsOwn(_ int, settings fields) {
+// withLocalSessions makes sessions node-local and enables the FairCom and NetX protocols.
+func withLocalSessions(_ int, settings fields) {
 	settings["storage"] = fields{"shared_sessions": false}
 	settings["protocols"] = fields{"faircom": true, "netx": true, "netx_path": "/x7/v1.2/json"}
 }
 
-// TestOwnSessions: three nodes whose users are one another's and whose sessions are not, with the protocols of others,
-// through kill -9.
-func TestOwnSessions(t *testing.T) {
+// Three nodes share users but not sessions, over all protocols and across kill -9.
+func TestLocalSessions_ThreeNodes(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, servesItsOwn)
+	c := startCluster(t, 3, withLocalSessions)
 	admin, second := c.admin(), c.must(1, http.StatusCreated, logIn(adminName, adminPassword)).body.Key
 	c.must(0, http.StatusCreated, newProtocolUser(admin, protocolPassword))
 	c.must(1, http.StatusUnauthorized, clusterStatus(admin))
@@ -44,16 +43,16 @@ func TestOwnSessions(t *testing.T) {
 	}
 	shown := command{args: []string{"session", "list", "--socket", filepath.Join(c.nodes[0].dir, "operator.sock")}}.run(t)
 	if shown.code != 0 || !strings.Contains(shown.stdout, protocolUser) ||
-		!strings.Contains(shown.stdout, "of node "+status.NodeID+" alone") {
+		!strings.Contains(shown.stdout, "of node "+status.NodeID+" only") {
 		t.Errorf("session list: %+v", shown)
 	}
 
-	netXKey, _ := decodeAs[netXAnswer](t, c.must(0, http.StatusOK, netX("authenticate", protocolUser,
+	netXKey, _ := decodeAs[netXResponse](t, c.must(0, http.StatusOK, netX("authenticate", protocolUser,
 		protocolPassword)).text).Result.(string)
 	if at0, at1 := c.netXValid(0, netXKey), c.netXValid(1, netXKey); at0 != true || at1 != false {
 		t.Errorf("NetX's key: valid %v where it was made, %v elsewhere", at0, at1)
 	}
-	token := decodeAs[fairComAnswer](
+	token := decodeAs[fairComResponse](
 		t,
 		c.must(
 			1,
@@ -90,29 +89,29 @@ func TestOwnSessions(t *testing.T) {
 
 func (c *cluster) netXValid(i int, key string) any {
 	c.t.Helper()
-	return decodeAs[netXAnswer](c.t, c.must(i, http.StatusOK, netX("validateSession", key)).text).Result
+	return decodeAs[netXResponse](c.t, c.must(i, http.StatusOK, netX("validateSession", key)).text).Result
 }
 
 func (c *cluster) fairComPing(i int, token string) int {
 	c.t.Helper()
-	return decodeAs[fairComAnswer](c.t, c.must(i, http.StatusOK, fairCom("pingSession", token, nil)).text).ErrorCode
+	return decodeAs[fairComResponse](c.t, c.must(i, http.StatusOK, fairCom("pingSession", token, nil)).text).ErrorCode
 }
 
-// TestNodeWithAnotherSessionPersistence: it ends when it wants to join, and says why. A member may change its file, and
-// is told of the others.
-func TestNodeWithAnotherSessionPersistence(t *testing.T) {
+// A joining node with a different setting exits with an explanation. An existing member may change its setting and is
+// warned about the others.
+func TestLocalSessions_SettingMismatch(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
-	c.changes = servesItsOwn
-	late := c.place()
+	c.changes = withLocalSessions
+	late := c.allocateNode()
 	c.configure(3, c.peers(), 0)
 	late.start()
 	if code := late.awaitExit(); code != 1 || !strings.Contains(late.log(), "storage.shared_sessions: false") ||
 		!strings.Contains(late.log(), "storage.shared_sessions: true") {
 		t.Errorf("exit code %d, log:\n%s", code, late.log())
 	}
-	late.kill() // it was to end
+	late.kill() // it should have exited
 	c.nodes = c.nodes[:3]
 	c.awaitMembers(0, admin, "leader", "follower", "follower")
 	c.nodes[2].terminate()

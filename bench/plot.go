@@ -15,7 +15,7 @@ import (
 	"gonum.org/v1/plot/vg/vgsvg"
 )
 
-// The picture has no background, so its colours are of middle lightness: they can be read on white and on black.
+// The SVG has no background, so it uses mid-tone colours that are readable on white and on black.
 var (
 	ink    = color.RGBA{R: 0x76, G: 0x7f, B: 0x8c, A: 0xff}
 	grid   = color.NRGBA{R: 0x76, G: 0x7f, B: 0x8c, A: 0x40}
@@ -28,7 +28,7 @@ const (
 	chartHeight = 2.7 * vg.Inch
 	padding     = 0.18 * vg.Inch
 	textSize    = 10
-	headroom    = 1.4 // over the highest point, for the names of the curves
+	headroom    = 1.4 // above the highest point, for the legend
 )
 
 // drawCharts writes all charts into one SVG, side by side.
@@ -89,7 +89,7 @@ func (c chart) plot() (*plot.Plot, error) {
 	return p, nil
 }
 
-// ticks stand where something was measured.
+// ticks returns a tick at each measured value.
 func (c chart) ticks() plot.ConstantTicks {
 	var ticks plot.ConstantTicks
 	for _, at := range c.Curves[0].Points {
@@ -98,9 +98,9 @@ func (c chart) ticks() plot.ConstantTicks {
 	return ticks
 }
 
-// shortTicks are the usual ones with short numbers.
-func shortTicks(least, most float64) []plot.Tick {
-	ticks := plot.DefaultTicks{}.Ticks(least, most)
+// shortTicks returns the default ticks with abbreviated labels.
+func shortTicks(lo, hi float64) []plot.Tick {
+	ticks := plot.DefaultTicks{}.Ticks(lo, hi)
 	for i := range ticks {
 		if !ticks[i].IsMinor() {
 			ticks[i].Label = short(ticks[i].Value)
@@ -109,7 +109,7 @@ func shortTicks(least, most float64) []plot.Tick {
 	return ticks
 }
 
-// short writes a number with k or M for thousands and millions.
+// short formats a number with k for thousands and M for millions.
 func short(n float64) string {
 	text := func(n float64, unit string) string {
 		return strings.TrimSuffix(fmt.Sprintf("%.1f", math.Round(n*10)/10), ".0") + unit

@@ -15,15 +15,15 @@ func maintenance(index, term uint64, data string) *raft.Log {
 	return l
 }
 
-// TestReadsPassOverMaintenance: what a read waits for is the last entry that is not maintenance, where all up to the
-// commit index is known; and maintenance is applied like any other entry.
-func TestReadsPassOverMaintenance(t *testing.T) {
+// Once all entries up to the commit index are scanned, a read waits only for the last non-maintenance entry.
+// Maintenance entries are still applied.
+func TestReadBarrier_SkipsMaintenance(t *testing.T) {
 	t.Parallel()
-	s := new(scribe)
+	s := new(recordingFSM)
 	m, _ := testMachine(s)
 	want := func(commit, index uint64) {
 		t.Helper()
-		if got := m.readable.last(commit); got != index {
+		if got := m.readBarrier.last(commit); got != index {
 			t.Errorf("committed up to %d: a read waits for %d, want %d", commit, got, index)
 		}
 	}
@@ -31,10 +31,10 @@ func TestReadsPassOverMaintenance(t *testing.T) {
 	m.ApplyBatch([]*raft.Log{establishedLog(t, 2, 1, "a"), maintenance(3, 1, "u"), maintenance(4, 1, "v")})
 	want(2, 2)
 	want(4, 2)
-	want(5, 5) // not seen yet: it may be anything
+	want(5, 5) // not scanned yet, so assumed visible
 	m.ApplyBatch([]*raft.Log{maintenance(5, 1, "w"), command(6, 1, "x"), maintenance(7, 1, "y")})
 	want(7, 6)
-	want(5, 5) // asked before the rest was committed
+	want(5, 5) // queried before the rest was committed
 	m.ApplyBatch(
 		[]*raft.Log{
 			{Index: 8, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{})},
@@ -42,22 +42,21 @@ func TestReadsPassOverMaintenance(t *testing.T) {
 		},
 	)
 	want(9, 8)
-	if told := []string{"a leads in 1, self true", "3/1 u", "4/1 v", "5/1 w", "6/1 x", "7/1 y", "9/1 z"}; !slices.Equal(
-		s.told,
-		told,
+	if got := []string{"a leads in 1, self true", "3/1 u", "4/1 v", "5/1 w", "6/1 x", "7/1 y", "9/1 z"}; !slices.Equal(
+		s.calls,
+		got,
 	) {
-		t.Errorf("told %q, want %q", s.told, told)
+		t.Errorf("calls = %q, want %q", s.calls, got)
 	}
-	m.readable.restored(20)
+	m.readBarrier.restored(20)
 	want(20, 20)
 	want(21, 21)
-	m.readable.restored(10) // Raft repeats an old snapshot
+	m.readBarrier.restored(10) // Raft repeats an old snapshot
 	want(20, 20)
 }
 
-// TestReadsMissNoEntryBesideMaintenance: while entries of both kinds are committed, no reader passes over one that is
-// no maintenance.
-func TestReadsMissNoEntryBesideMaintenance(t *testing.T) {
+// While entries of both kinds are being committed, no reader skips a non-maintenance entry.
+func TestReadBarrier_NeverSkipsVisibleEntry(t *testing.T) {
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -77,7 +76,7 @@ func TestReadsMissNoEntryBesideMaintenance(t *testing.T) {
 			logs[i], newest[index] = command(index, 1, ""), index
 		}
 	}
-	var r readable
+	var r readBarrier
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

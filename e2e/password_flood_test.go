@@ -16,13 +16,12 @@ import (
 
 const (
 	floodNetworks = 300
-	floodUsers    = 16 // that log in together, each from a network of its own
+	floodUsers    = 16 // logging in concurrently, each from its own network
 )
 
-// TestWrongPasswordsFromManyNetworksKeepNobodyOut: 300 networks send wrong passwords as fast as they are answered.
-// Users log in meanwhile who have done so from their networks before. How long that takes is reported and not judged:
-// see docs/performance.md.
-func TestWrongPasswordsFromManyNetworksKeepNobodyOut(t *testing.T) {
+// 300 networks send wrong passwords as fast as they can. Meanwhile, users log in from networks that they have used
+// before. Their latency is logged, not asserted: see docs/performance.md.
+func TestPasswordFlood_KnownUsersCanLogIn(t *testing.T) {
 	t.Parallel()
 	rounds := testutil.Count(1, 4)
 	for name, network := range map[string]string{
@@ -32,7 +31,7 @@ func TestWrongPasswordsFromManyNetworksKeepNobodyOut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := startCluster(t, 1, func(_ int, settings fields) {
 				if testutil.Integration {
-					defaultHashing(settings) // what docs/performance.md tells of
+					defaultHashing(settings) // as described in docs/performance.md
 				}
 			})
 			admin := c.admin()
@@ -44,8 +43,8 @@ func TestWrongPasswordsFromManyNetworksKeepNobodyOut(t *testing.T) {
 			quiet := logInTogether(c.nodes[0].api, "198.18.%d.7", "known-", rounds)
 			f := startFlood(c.nodes[0].api, network)
 			defer f.stop()
-			testutil.Eventually(t, "the flood to come from all its networks", f.isWhole)
-			// Log-ins from new networks have no place of their own in a flood from everywhere, so their refusal is no failure.
+			testutil.Eventually(t, "the flood to come from all its networks", f.allStarted)
+			// Logins from new networks have no reserved capacity during a distributed flood, so they may be rejected.
 			unknown := logInTogether(c.nodes[0].api, "198.19.%d.7", "new-", 1)
 			known := logInTogether(c.nodes[0].api, "198.18.%d.7", "known-", rounds)
 			f.stop()
@@ -57,8 +56,8 @@ func TestWrongPasswordsFromManyNetworksKeepNobodyOut(t *testing.T) {
 				unknown,
 				f,
 			)
-			if len(known.refused) > 0 {
-				t.Errorf("users of known networks were refused: %v", known.refused)
+			if len(known.rejected) > 0 {
+				t.Errorf("users of known networks were rejected: %v", known.rejected)
 			}
 		})
 	}
@@ -70,29 +69,29 @@ func logInFrom(address, user, password string) request {
 	return r
 }
 
-// outcomes are the outcomes of log-ins with right passwords.
-type outcomes struct {
-	times   []time.Duration // of those that succeeded
-	refused []string
+// loginResults are the results of logins with correct passwords.
+type loginResults struct {
+	times    []time.Duration // of successful logins
+	rejected []string
 }
 
-func (l outcomes) String() string {
+func (l loginResults) String() string {
 	if len(l.times) == 0 {
-		return fmt.Sprintf("none of %d succeeded", len(l.refused))
+		return fmt.Sprintf("none of %d succeeded", len(l.rejected))
 	}
 	slices.Sort(l.times)
 	at := func(percent int) time.Duration { return l.times[(len(l.times)-1)*percent/100].Round(time.Millisecond) }
-	return fmt.Sprintf("%d of %d succeeded, p50 %v, p95 %v", len(l.times), len(l.times)+len(l.refused), at(50), at(95))
+	return fmt.Sprintf("%d of %d succeeded, p50 %v, p95 %v", len(l.times), len(l.times)+len(l.rejected), at(50), at(95))
 }
 
-// logInTogether lets all users log in at once, so many times.
-func logInTogether(server, network, user string, rounds int) (l outcomes) {
+// logInTogether logs all users in concurrently, rounds times.
+func logInTogether(server, network, user string, rounds int) (l loginResults) {
 	var mu sync.Mutex
 	for range rounds {
 		var all sync.WaitGroup
 		for i := range floodUsers {
 			all.Go(func() {
-				line := newLine(server)
+				line := newHTTPConn(server)
 				defer line.close()
 				begin := time.Now()
 				a, err := line.do(logInFrom(fmt.Sprintf(network, i), fmt.Sprint(user, i), userPassword))
@@ -100,7 +99,7 @@ func logInTogether(server, network, user string, rounds int) (l outcomes) {
 				mu.Lock()
 				defer mu.Unlock()
 				if err != nil || a.status != http.StatusCreated {
-					l.refused = append(l.refused, fmt.Sprintf("%d %s %v", a.status, a.body.Code, err))
+					l.rejected = append(l.rejected, fmt.Sprintf("%d %s %v", a.status, a.body.Code, err))
 					return
 				}
 				l.times = append(l.times, took)
@@ -111,14 +110,13 @@ func logInTogether(server, network, user string, rounds int) (l outcomes) {
 	return l
 }
 
-// flood is clients that send wrong passwords, each from a network of its own, and the next one when the last is
-// answered.
+// flood is a set of clients, one per network, that send wrong passwords in a closed loop.
 type flood struct {
-	begin    time.Time
-	stop     func() // waits for the clients
-	took     time.Duration
-	answered [floodNetworks]atomic.Int64
-	statuses sync.Map // status → *atomic.Int64
+	begin     time.Time
+	stop      func() // waits for the clients
+	took      time.Duration
+	responses [floodNetworks]atomic.Int64
+	statuses  sync.Map // status → *atomic.Int64
 }
 
 func startFlood(server, network string) *flood {
@@ -127,7 +125,7 @@ func startFlood(server, network string) *flood {
 	var clients sync.WaitGroup
 	for i := range floodNetworks {
 		clients.Go(func() {
-			line := newLine(server)
+			line := newHTTPConn(server)
 			defer line.close()
 			for n := 0; ctx.Err() == nil; n++ {
 				a, err := line.do(logInFrom(fmt.Sprintf(network, i+16), fmt.Sprintf("guess-%d-%d", i, n), "not-this-password"))
@@ -136,7 +134,7 @@ func startFlood(server, network string) *flood {
 				}
 				count, _ := f.statuses.LoadOrStore(a.status, new(atomic.Int64))
 				count.(*atomic.Int64).Add(1)
-				f.answered[i].Add(1)
+				f.responses[i].Add(1)
 			}
 		})
 	}
@@ -148,11 +146,11 @@ func startFlood(server, network string) *flood {
 	return f
 }
 
-// isWhole returns an error until each network was answered.
-func (f *flood) isWhole() error {
-	for i := range f.answered {
-		if f.answered[i].Load() == 0 {
-			return fmt.Errorf("network %d was not answered yet", i)
+// allStarted returns an error until every network has received a response.
+func (f *flood) allStarted() error {
+	for i := range f.responses {
+		if f.responses[i].Load() == 0 {
+			return fmt.Errorf("network %d has no response yet", i)
 		}
 	}
 	return nil

@@ -24,11 +24,11 @@ func TestFoldOwner(t *testing.T) {
 	}
 }
 
-// The name of a person is one that FoldOwner leaves as it is: what a list shows can be asked for.
-func TestPersonsNamesAreOwners(t *testing.T) {
+// FoldOwner leaves an application user's name unchanged, so every listed name can be queried.
+func TestAppUser_NameIsFolded(t *testing.T) {
 	t.Parallel()
-	own, shared := session.Application{Name: "shop"}, session.Application{Name: "shop", People: "customers"}
-	cluster := session.Application{Name: "shop", People: session.PeopleOfCluster}
+	own, shared := session.Application{Name: "shop"}, session.Application{Name: "shop", Realm: "customers"}
+	cluster := session.Application{Name: "shop", Realm: session.ClusterRealm}
 	for _, c := range []struct {
 		application session.Application
 		id, want    string
@@ -39,9 +39,9 @@ func TestPersonsNamesAreOwners(t *testing.T) {
 		{own, strings.Repeat("4", 124), "shop/sha256:mq4-qdaVqk73oynhbDpXOfpp4P--O-liTUOYHXvqIcw"},
 		{shared, "42", "customers/42"}, {cluster, "Ada", "ada"}, {cluster, "a/b", ""}, {cluster, "", ""},
 	} {
-		got := c.application.Person(c.id)
+		got := c.application.AppUser(c.id)
 		if got != c.want {
-			t.Errorf("Person(%q) of %+v = %q; want %q", c.id, c.application, got, c.want)
+			t.Errorf("AppUser(%q) of %+v = %q; want %q", c.id, c.application, got, c.want)
 		}
 		if folded, err := session.FoldOwner(got); got != "" && (err != nil || folded != got) {
 			t.Errorf("FoldOwner(%q) = %q, %v", got, folded, err)
@@ -49,8 +49,8 @@ func TestPersonsNamesAreOwners(t *testing.T) {
 	}
 }
 
-// TestAPrefixKeepsItsSpace: who searches for "ann " to end the sessions of ann lee means no anna.
-func TestAPrefixKeepsItsSpace(t *testing.T) {
+// A search for "ann ", to revoke the sessions of ann lee, must not match anna.
+func TestFoldUserPrefix_KeepsTrailingSpace(t *testing.T) {
 	t.Parallel()
 	for prefix, want := range map[string]string{"Ann": "ann", "Ann ": "ann ", " ann": "ann", "Shop/Ann ": "shop/Ann "} {
 		for range 2 { // the API folds a prefix, and the service once more
@@ -66,39 +66,39 @@ func TestAPrefixKeepsItsSpace(t *testing.T) {
 	}
 }
 
-func TestNormalApplication(t *testing.T) {
+func TestApplication_Normalize(t *testing.T) {
 	t.Parallel()
 	a, err := session.Application{
-		Name: " Shop ", People: "SHOP", SessionPatterns: []string{"s:{id}", "a:{id}", "s:{id}"},
-	}.Normal()
-	if err != nil || a.Name != "shop" || a.People != "" || a.Policy != session.PresetApplication ||
+		Name: " Shop ", Realm: "SHOP", SessionPatterns: []string{"s:{id}", "a:{id}", "s:{id}"},
+	}.Normalize()
+	if err != nil || a.Name != "shop" || a.Realm != "" || a.Policy != session.PresetApplication ||
 		strings.Join(a.SessionPatterns, " ") != "a:{id} s:{id}" {
 		t.Errorf("got %+v, %v", a, err)
 	}
 	for field, wrong := range map[string]session.Application{
-		"name": {Name: "a/b"}, "realm": {Name: "a", People: "b/"}, "policy": {Name: "a", Policy: "no name"},
+		"name": {Name: "a/b"}, "realm": {Name: "a", Realm: "b/"}, "policy": {Name: "a", Policy: "no name"},
 		"session_patterns": {Name: "a", SessionPatterns: []string{""}},
 		"user_field":       {Name: "a", UserField: strings.Repeat("a", 257)},
 	} {
 		var e *session.Error
-		if _, err := wrong.Normal(); !errors.As(err, &e) || e.Field != field {
+		if _, err := wrong.Normalize(); !errors.As(err, &e) || e.Field != field {
 			t.Errorf("%+v: %v, want an error about %s", wrong, err, field)
 		}
 	}
-	if _, err := (session.Application{Name: "Cluster"}).Normal(); err == nil {
+	if _, err := (session.Application{Name: "Cluster"}).Normalize(); err == nil {
 		t.Error("an application may be called as the cluster's own users are")
 	}
 }
 
-// Somebody with a long id is no visitor, and is found under the id that the application has.
-func TestLongIDsOfPersons(t *testing.T) {
+// A user with a long id is not anonymous, and can be found by the application's id.
+func TestAppUser_LongID(t *testing.T) {
 	t.Parallel()
 	id := strings.Repeat("uid=ann,", 30)
-	for _, people := range []string{"shop", strings.Repeat("p", session.MaxApplicationNameBytes)} {
-		person := (&session.Application{Name: "shop", People: people}).Person(id)
-		if found, err := session.FoldOwner(people + "/" + id); err != nil || found != person || person == "" ||
-			len(person) > session.MaxUserNameBytes {
-			t.Errorf("%s is %q, and FoldOwner finds %q, %v", id, person, found, err)
+	for _, realm := range []string{"shop", strings.Repeat("p", session.MaxApplicationNameBytes)} {
+		appUser := (&session.Application{Name: "shop", Realm: realm}).AppUser(id)
+		if found, err := session.FoldOwner(realm + "/" + id); err != nil || found != appUser || appUser == "" ||
+			len(appUser) > session.MaxUserNameBytes {
+			t.Errorf("%s is %q, and FoldOwner finds %q, %v", id, appUser, found, err)
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The service needs nothing of a log but what it declares: sessions live and end over one that knows no Raft.
-func TestAnyLogWillDo(t *testing.T) {
+// The service needs only the Log interface: sessions are created and revoked over a log without Raft.
+func TestService_WorksWithoutRaft(t *testing.T) {
 	t.Parallel()
 	const password = "correct-horse-battery"
 	s, ctx := nodetest.New(t, nodetest.Options{AdminPassword: password}), t.Context()
@@ -40,6 +40,6 @@ func TestAnyLogWillDo(t *testing.T) {
 		t.Errorf("log out: %v", err)
 	}
 	if _, err := s.Check(ctx, call); session.CodeOf(err) != session.CodeUnauthenticated {
-		t.Errorf("after the log-out: %v, want %s", err, session.CodeUnauthenticated)
+		t.Errorf("after the logout: %v, want %s", err, session.CodeUnauthenticated)
 	}
 }

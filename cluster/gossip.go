@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// gossipStartTimeout bounds the look-up of gossip's addresses.
+	// gossipStartTimeout limits the resolution of gossip addresses.
 	gossipStartTimeout = 5 * time.Second
-	// gossipInterval is how often gossip's view is taken in when it tells nothing.
+	// gossipInterval is how often the gossip member list is polled when there are no events.
 	gossipInterval = time.Second
 	// rejoinInterval is the pause between attempts to reach members by gossip.
 	rejoinInterval = 2 * time.Second
@@ -23,12 +23,12 @@ const (
 	rejoinTimeout = 10 * time.Second
 )
 
-// startGossip begins to gossip and to take in what it says, with the cluster id as label. What gossip says is
-// a hint: who is alive, and at which peer address.
+// startGossip starts gossip, labeled with the cluster id, and its background loops. Gossip provides only hints: which
+// nodes are alive, and their peer addresses.
 func (c *Cluster) startGossip() error {
 	id := c.ident.get()
 	meta, err := proto.Marshal(
-		&clusterpb.Member{Id: id.NodeID, PeerAddress: c.PeerAddress(), Incarnation: id.Incarnation, RunId: c.run},
+		&clusterpb.Member{Id: id.NodeID, PeerAddress: c.PeerAddress(), Incarnation: id.Incarnation, RunId: c.runID},
 	)
 	if err != nil {
 		return err
@@ -43,11 +43,11 @@ func (c *Cluster) startGossip() error {
 		return fmt.Errorf("start gossip: %w", err)
 	}
 	c.gossip.Store(pool)
-	if c.ctx.Err() != nil { // Shutdown may have found no pool
+	if c.ctx.Err() != nil { // Shutdown may have missed the pool
 		return errors.Join(ErrClosed, pool.Shutdown())
 	}
-	c.goBackground(c.keepGossip)
-	c.goBackground(c.keepTogether)
+	c.goBackground(c.watchGossip)
+	c.goBackground(c.rejoinGossip)
 	return nil
 }
 
@@ -59,7 +59,7 @@ func (c *Cluster) gossipProfile() gossip.Profile {
 	return gossip.LAN
 }
 
-// gossipAddress returns where gossip reaches this node; "" while it does not run.
+// gossipAddress returns this node's gossip address, or "" while gossip is not running.
 func (c *Cluster) gossipAddress() string {
 	if pool := c.gossip.Load(); pool != nil {
 		return pool.Addr()
@@ -67,7 +67,7 @@ func (c *Cluster) gossipAddress() string {
 	return ""
 }
 
-// Gossip returns gossip's numbers; zero before bootstrap.
+// Gossip returns gossip statistics, which are zero before bootstrap.
 func (c *Cluster) Gossip() gossip.Stats {
 	if pool := c.gossip.Load(); pool != nil {
 		return pool.Stats()
@@ -75,8 +75,8 @@ func (c *Cluster) Gossip() gossip.Stats {
 	return gossip.Stats{}
 }
 
-// keepGossip takes in what gossip says.
-func (c *Cluster) keepGossip(ctx context.Context) {
+// watchGossip copies liveness and claims from gossip into c.peers.
+func (c *Cluster) watchGossip(ctx context.Context) {
 	pool := c.gossip.Load()
 	tick := time.NewTicker(gossipInterval)
 	defer tick.Stop()
@@ -88,9 +88,9 @@ func (c *Cluster) keepGossip(ctx context.Context) {
 				continue
 			}
 			alive[m.Name] = true
-			c.verifyClaimLater(&claim)
+			c.verifyClaimAsync(&claim)
 		}
-		c.peers.gossiping(alive)
+		c.peers.setGossipAlive(alive)
 		select {
 		case <-pool.Events():
 		case <-tick.C:
@@ -100,22 +100,22 @@ func (c *Cluster) keepGossip(ctx context.Context) {
 	}
 }
 
-// keepTogether contacts the members that gossip does not have alive: at the
-// start, and after a partition in which both sides gave each other up.
-func (c *Cluster) keepTogether(ctx context.Context) {
+// rejoinGossip contacts the members that gossip does not report alive: at start, and after a partition in which both
+// sides declared each other dead.
+func (c *Cluster) rejoinGossip(ctx context.Context) {
 	pool := c.gossip.Load()
 	pause := gossipInterval / 10
 	for {
 		var missing []string
 		for _, m := range c.table.all() {
-			if addr := m.GetGossipAddress(); addr != "" && m.GetId() != c.NodeID() && !c.peers.gossips(m.GetId()) {
+			if addr := m.GetGossipAddress(); addr != "" && m.GetId() != c.NodeID() && !c.peers.isGossipAlive(m.GetId()) {
 				missing = append(missing, addr)
 			}
 		}
 		if len(missing) > 0 {
 			joining, cancel := context.WithTimeout(ctx, rejoinTimeout)
 			if _, err := pool.Join(joining, missing); err != nil {
-				c.log.Debug("no answer by gossip", "addresses", missing, "error", err)
+				c.log.Debug("cannot reach members by gossip", "addresses", missing, "error", err)
 				pause = rejoinInterval
 			}
 			cancel()
@@ -129,7 +129,7 @@ func (c *Cluster) keepTogether(ctx context.Context) {
 	}
 }
 
-// leaveGossip says goodbye and stops gossiping.
+// leaveGossip broadcasts a leave message and stops gossip.
 func (c *Cluster) leaveGossip(ctx context.Context) error {
 	pool := c.gossip.Load()
 	if pool == nil {
@@ -139,7 +139,7 @@ func (c *Cluster) leaveGossip(ctx context.Context) error {
 	defer cancel()
 	if ctx.Err() == nil {
 		if err := pool.Leave(ctx); err != nil && !errors.Is(err, gossip.ErrShutdown) {
-			c.log.Debug("nobody heard the goodbye by gossip", "error", err)
+			c.log.Debug("cannot broadcast the gossip leave message", "error", err)
 		}
 	}
 	return pool.Shutdown()

@@ -5,7 +5,7 @@ import (
 	"net/url"
 )
 
-// The requests that tests make, in the words of api/openapi.yaml.
+// Request builders, following api/openapi.yaml.
 
 type fields map[string]any
 
@@ -13,8 +13,8 @@ func logIn(user, password string) request {
 	return request{method: http.MethodPost, path: "/v1/sessions", body: fields{"user": user, "password": password}}
 }
 
-// vouch logs a user in without a password, by a service's key.
-func vouch(service, user string, more fields) request {
+// trustedLogin logs a user in with a service's key, without a password.
+func trustedLogin(service, user string, more fields) request {
 	body := fields{"user": user}
 	for name, value := range more {
 		body[name] = value
@@ -22,13 +22,13 @@ func vouch(service, user string, more fields) request {
 	return request{method: http.MethodPost, path: "/v1/sessions", key: service, body: body}
 }
 
-// check asks whether the key is good; that is a use.
+// check validates a key and touches its session.
 func check(key string) request {
 	return request{method: http.MethodGet, path: "/v1/session", key: key}
 }
 
-// look asks the same and keeps nothing alive.
-func look(key string) request {
+// peek validates a key without touching its session.
+func peek(key string) request {
 	return request{method: http.MethodGet, path: "/v1/session?touch=false", key: key}
 }
 
@@ -40,7 +40,7 @@ func logOut(key string) request {
 	return request{method: http.MethodDelete, path: "/v1/session", key: key}
 }
 
-// patch changes a user's attributes by the service's key, if they are at the version etag.
+// patch updates a session's attributes with the service's key, if their version is etag.
 func patch(service, key, etag string, attributes fields) request {
 	r := request{method: http.MethodPatch, path: "/v1/session/attributes", key: service, subject: key, body: attributes}
 	if etag != "" {

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestThePictureShowsAllCharts: an SVG that can be read as XML, with all titles and what was measured.
-func TestThePictureShowsAllCharts(t *testing.T) {
+// The SVG is valid XML and contains all titles and measured values.
+func TestDrawCharts(t *testing.T) {
 	t.Parallel()
 	costs := newCosts("CPU by nodes")
 	for i, nodes := range []float64{1, 3, 5} {
@@ -35,9 +35,9 @@ func TestThePictureShowsAllCharts(t *testing.T) {
 			text.Write(s)
 		}
 	}
-	for _, want := range []string{"CPU by nodes", "Memory", "log-in", "check", "10k", "5M"} {
+	for _, want := range []string{"CPU by nodes", "Memory", "login", "check", "10k", "5M"} {
 		if !strings.Contains(text.String(), want) {
-			t.Errorf("the picture does not say %q: %s", want, text.String())
+			t.Errorf("the SVG does not contain %q: %s", want, text.String())
 		}
 	}
 }

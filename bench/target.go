@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/load"
+	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// target is a system under test: a group of servers and their usual client.
+type target struct {
+	name        string
+	description string // what the client sends for each workload
+	servers     []*server
+	stores      []load.Store
+	urls        []string // of the servers with the Redis protocol
+	// expireBulk expires all sessions of the policy "bulk" at once. It is nil if unsupported.
+	expireBulk func(context.Context) error
+	// grow adds sessions of the policy "bulk" faster than logins can. It is nil if unsupported.
+	grow func(ctx context.Context, sessions int) error
+	// sessionCount returns the number of stored sessions, including expired ones that await removal. It is nil if
+	// unsupported.
+	sessionCount func(context.Context) (int, error)
+}
+
+// cpu returns the total CPU time of all servers.
+func (p *target) cpu() (time.Duration, error) {
+	var all time.Duration
+	for _, s := range p.servers {
+		used, err := s.cpu()
+		if err != nil {
+			return 0, err
+		}
+		all += used
+	}
+	return all, nil
+}
+
+// resident returns the median resident memory of the servers in bytes, because one may have done more work than the
+// others.
+func (p *target) resident() (int64, error) {
+	all := make([]int64, len(p.servers))
+	for i, s := range p.servers {
+		var err error
+		if all[i], err = s.resident(); err != nil {
+			return 0, err
+		}
+	}
+	slices.Sort(all)
+	return all[len(all)/2], nil
+}
+
+// stop stops all servers concurrently.
+func (p *target) stop() {
+	var wait sync.WaitGroup
+	for _, s := range p.servers {
+		wait.Go(s.stop)
+	}
+	wait.Wait()
+}
+
+// ready waits until every store can create and check a session.
+func (p *target) ready(ctx context.Context) error {
+	for _, store := range p.stores {
+		err := await(ctx, p.servers, func(ctx context.Context) error {
+			key, err := store.Create(ctx, "first", session.DefaultPolicyName)
+			if err != nil {
+				return err
+			}
+			return store.Check(ctx, key, session.Linearizable)
+		})
+		if err != nil {
+			return fmt.Errorf("start %s: %w", p.name, err)
+		}
+	}
+	return nil
+}
+
+// configuration returns the command line of one server of each kind, which contains all settings.
+func (p *target) configuration(dir string) string {
+	text := fmt.Sprintf("%s: %s\n", p.name, p.description)
+	for i, s := range p.servers {
+		if i == 0 || s.command.Path != p.servers[i-1].command.Path {
+			text += " "
+			for _, arg := range s.command.Args {
+				if arg == "" {
+					arg = `""`
+				}
+				text += " " + strings.ReplaceAll(arg, dir+string(filepath.Separator), "")
+			}
+			text += "\n"
+		}
+	}
+	return text
+}
+
+// testbed builds and runs the targets of one run.
+type testbed struct {
+	dir      string
+	store    string   // storage.type of Hydrastore
+	nodes    int      // size of a Hydrastore cluster
+	settings []string // additional Hydrastore flags
+}
+
+// addresses returns n free addresses.
+func (l *testbed) addresses(n int) ([]string, error) {
+	all := make([]string, n)
+	for i := range all {
+		var err error
+		if all[i], err = testutil.FreeAddress(); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// start builds and starts the named target. A name with an @ is an earlier commit of Hydrastore.
+func (l *testbed) start(ctx context.Context, name string) (*target, error) {
+	launch := map[string]func(context.Context, *target) error{
+		"etcd": l.etcd, "redis": l.redis, "redis-single": l.redisSingle, "echo": l.echo,
+	}[name]
+	if launch == nil {
+		launch = l.hydrastore
+	}
+	p := &target{name: name}
+	err := launch(ctx, p)
+	if err == nil {
+		err = p.ready(ctx)
+	}
+	if err != nil {
+		p.stop()
+		return nil, err
+	}
+	return p, nil
+}

@@ -1,0 +1,305 @@
+package storelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const (
+	// term is the constant term of all entries: there are no leaders.
+	term = 1
+	// entriesPerRead is the number of entries per read request: at most 4 MiB.
+	entriesPerRead = 16
+	// maxMissingRetries is how often a missing entry is assumed to be concurrently compacted before it counts as lost.
+	maxMissingRetries = 3
+)
+
+// errDiverged means that the store lacks entries that this server has applied.
+var errDiverged = errors.New("the store has a different history")
+
+// appliedPosition is how far this server has applied the log.
+type appliedPosition struct {
+	number  uint64         // of the last entry; 0 = none
+	id      string         // of the last entry
+	entries []appliedEntry // entries that were applied and may still be in the store, oldest first
+}
+
+// appliedEntry holds what is needed to delete an entry.
+type appliedEntry struct {
+	number      uint64
+	id, version string
+}
+
+// trim removes and returns the entries up to a number.
+func (p *appliedPosition) trim(upTo uint64) []appliedEntry {
+	n := 0
+	for n < len(p.entries) && p.entries[n].number <= upTo {
+		n++
+	}
+	old := p.entries[:n]
+	p.entries = slices.Clone(p.entries[n:])
+	return old
+}
+
+// readHead reads the head, creating it if the store has none.
+func (l *Log) readHead(ctx context.Context) (*head, error) {
+	for {
+		records, now, err := l.store.Get(ctx, headName)
+		if err != nil {
+			return nil, err
+		}
+		l.clock.observe(now)
+		known := l.known.Load()
+		switch r := records[0]; {
+		case r.Version == "":
+			if err := l.createHead(ctx); err != nil {
+				return nil, err
+			}
+		case known != nil && known.version == r.Version:
+			return known, nil
+		default:
+			return decodeHead(r)
+		}
+	}
+}
+
+// createHead writes the first head. Another server may be faster.
+func (l *Log) createHead(ctx context.Context) error {
+	value, err := (&head{Format: headFormat, History: newID(), Key: l.self.Key}).encode()
+	if err != nil {
+		return err
+	}
+	if _, err = l.store.Put(ctx, headName, value, ""); errors.Is(err, ErrChanged) {
+		return nil
+	}
+	return err
+}
+
+// catchUp applies the entries up to a head that this server has read or written.
+func (l *Log) catchUp(ctx context.Context, h *head) error {
+	if h == l.known.Load() {
+		return nil
+	}
+	l.applying.Lock()
+	defer l.applying.Unlock()
+	err := l.catchUpLocked(ctx, h)
+	if ctx.Err() == nil {
+		l.setCatchUpError(err)
+	}
+	return err
+}
+
+// setCatchUpError records why this server cannot catch up, and logs each new reason once.
+func (l *Log) setCatchUpError(err error) {
+	before := l.catchUpErr.Load()
+	if err == nil {
+		l.catchUpErr.Store(nil)
+		return
+	}
+	if l.catchUpErr.Store(&err); before == nil || (*before).Error() != err.Error() {
+		l.logger.Warn("this server cannot read the log and rejects requests while it retries; check the store",
+			slog.Any("error", err))
+	}
+}
+
+func (l *Log) catchUpLocked(ctx context.Context, h *head) (err error) {
+	known := l.known.Load()
+	if known != nil && h.version == known.version {
+		return nil
+	}
+	// Heads can arrive here out of order. A head read from now on is at least as new as the applied state.
+	latest := known != nil && h.Change <= known.Change
+	if latest {
+		if h, err = l.readHead(ctx); err != nil {
+			return err
+		}
+	}
+	for tries := 0; ; tries++ {
+		err := l.advance(ctx, h)
+		if latest && errors.Is(err, errDiverged) {
+			err = l.restart(ctx, h)
+		}
+		switch {
+		case err == nil:
+			l.accept(h)
+			return nil
+		case errors.Is(err, errMissingRecord) && tries == maxMissingRetries:
+			return &session.Error{
+				Code:       session.CodeUnavailable,
+				RetryAfter: time.Second,
+				Message:    "the store has lost a part of the log that its head refers to",
+				Err:        err,
+			}
+		case !errors.Is(err, errDiverged) && !errors.Is(err, errMissingRecord) && !errors.Is(err, ErrChanged):
+			return err
+		}
+		if h, err = l.readHead(ctx); err != nil {
+			return err
+		}
+		latest = true
+	}
+}
+
+// accept records a head that is fully applied.
+func (l *Log) accept(h *head) {
+	known := l.known.Load()
+	l.known.Store(h)
+	if known != nil && known.KeyChange != 0 && h.KeyChange == 0 && h.Key == l.self.Key {
+		l.logger.Info("re-encryption finished", "key", l.config.Keys.ID())
+	}
+	if known == nil || known.Snapshot.ID == h.Snapshot.ID {
+		return
+	}
+	l.snapshots.bytes.Store(0)
+	if !l.snapshots.writing.Load() { // otherwise this server may have to delete them
+		l.position.trim(h.Previous.Number)
+	}
+}
+
+// advance applies the entries up to h. It returns errDiverged if h does not continue the applied log.
+func (l *Log) advance(ctx context.Context, h *head) error {
+	if h.Number < l.position.number {
+		return errDiverged
+	}
+	if l.position.number < h.Previous.Number || l.position.number == 0 && h.Snapshot.Number > 0 {
+		if err := l.load(ctx, h.Snapshot); err != nil {
+			return err
+		}
+	}
+	if id, known := h.idAt(l.position.number); known && id != l.position.id {
+		return errDiverged
+	}
+	var ids []string
+	if h.Number > l.position.number {
+		var err error
+		if ids, err = l.entryIDsFrom(ctx, h, max(1, l.position.number)); err != nil {
+			return err
+		}
+		if l.position.number > 0 {
+			if ids[0] != l.position.id {
+				return errDiverged
+			}
+			ids = ids[1:]
+		}
+	}
+	l.history.Store(&h.History)
+	return l.applyAll(ctx, ids)
+}
+
+// restart discards the applied state, part of which the store has lost, and reloads from the store's snapshot. Index
+// tokens of the old history become invalid on all servers.
+func (l *Log) restart(ctx context.Context, h *head) error {
+	if h.History == l.ID() {
+		next := h.next()
+		next.History = newID()
+		if err := l.putHead(ctx, next, h.version); err != nil {
+			return err
+		}
+		*h = *next // h is not shared yet
+	}
+	l.logger.Error("the store has lost entries that were acknowledged; this server reloads its state from the store",
+		slog.Uint64("applied", l.position.number), slog.Uint64("stored", h.Number))
+	l.metrics.losses.Inc()
+	l.history.Store(&h.History)
+	if err := l.load(ctx, h.Snapshot); err != nil {
+		return err
+	}
+	select {
+	case l.reseed <- struct{}{}:
+	default:
+	}
+	return l.advance(ctx, h)
+}
+
+// putHead replaces the head if it has the expected version.
+func (l *Log) putHead(ctx context.Context, h *head, expected string) error {
+	if h.Key != l.self.Key {
+		h.Key, h.KeyChange = l.self.Key, h.Change
+	}
+	value, err := h.encode()
+	if err != nil {
+		return err
+	}
+	h.version, err = l.store.Put(ctx, headName, value, expected)
+	return err
+}
+
+func (l *Log) applyAll(ctx context.Context, ids []string) error {
+	for len(ids) > 0 {
+		group := ids[:min(len(ids), entriesPerRead)]
+		entries, err := l.entries(ctx, group)
+		if err != nil {
+			return err
+		}
+		for i, e := range entries {
+			if err := l.apply(group[i], e); err != nil {
+				return err
+			}
+		}
+		ids = ids[len(group):]
+	}
+	return nil
+}
+
+// entries returns the entries with these ids. This server's pending writes are taken from memory.
+func (l *Log) entries(ctx context.Context, ids []string) ([]entry, error) {
+	all := make([]entry, len(ids))
+	var missing []string
+	var indexes []int
+	for i, id := range ids {
+		if w, own := l.waiting.Load(id); own {
+			all[i] = w.(*pendingWrite).entry
+			continue
+		}
+		missing, indexes = append(missing, id), append(indexes, i)
+	}
+	if len(missing) == 0 {
+		return all, nil
+	}
+	read, err := l.readEntries(ctx, missing)
+	if err != nil {
+		return nil, err
+	}
+	for i, e := range read {
+		all[indexes[i]] = e
+	}
+	return all, nil
+}
+
+// apply applies the next entry and delivers its results to local callers.
+func (l *Log) apply(id string, e entry) error {
+	if ahead := time.Duration(e.clockMS-l.clock.nowMS()) * time.Millisecond; l.config.MaxAhead > 0 &&
+		ahead > l.config.MaxAhead {
+		return &session.Error{Code: session.CodeUnavailable, RetryAfter: time.Second, Message: fmt.Sprintf(
+			"another server wrote an entry whose time is %v ahead of this server's clock: synchronize the clocks of all "+
+				"servers (NTP)",
+			ahead.Round(time.Second),
+		)}
+	}
+	began := l.config.Monotonic()
+	applied, err := l.machine.Apply(l.position.number+1, term, e.data)
+	if err != nil {
+		l.config.Fatal(fmt.Errorf("apply the log in the store: %w", err))
+		return session.ErrInternal("apply the log", err)
+	}
+	l.metrics.applySeconds.Observe((l.config.Monotonic() - began).Seconds())
+	l.position.number, l.position.id = applied.Index, id
+	l.snapshots.bytes.Add(int64(len(e.data) + len(e.recent)))
+	l.position.entries = append(l.position.entries, appliedEntry{applied.Index, id, e.version})
+	l.hooks.Applied(applied)
+	l.applied.store(applied.Index)
+	if w, own := l.waiting.Load(id); own {
+		w := w.(*pendingWrite)
+		w.resolved.Store(true)
+		if len(w.commands) > 0 {
+			w.commands.Complete(applied.Index, applied.Batches[0].Results)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,76 @@
+package session
+
+import (
+	"context"
+	"time"
+)
+
+// MovePhase specifies whether a cluster is serving, and if not, why.
+type MovePhase string
+
+const (
+	PhaseOpen      MovePhase = "open"      // serving
+	PhaseRestoring MovePhase = "restoring" // a backup or another cluster's state is being restored
+	PhaseClosed    MovePhase = "closed"    // frozen for a migration, until MigrationReopen or MigrationLeave
+	PhaseMigrated  MovePhase = "migrated"  // migrated: another cluster serves its sessions
+)
+
+// MigrationStatus is a cluster's migration state.
+type MigrationStatus struct {
+	Phase    MovePhase
+	Origin   string    // the backup or cluster being restored, or last restored; "" = none
+	Target   string    // after a migration, the id of the cluster that serves the sessions
+	Number   uint64    // identifies this restore or the last close; 0 = the cluster is open
+	At       time.Time // when the cluster stopped serving, in replicated time; zero while open
+	Users    int       // with an account
+	Sessions int       // may include expired sessions
+	Meta
+}
+
+// MigrationStep is one step of a migration. Each field lists the kinds that use it.
+type MigrationStep struct {
+	Kind MoveStepKind
+	// Number identifies the close (MigrationReopen, MigrationLeave) or the restore (MigrationFinish). For MigrationReopen,
+	// 0 means the latest close.
+	Number uint64
+	Force  bool   // see MigrationReopen
+	Target string // MigrationLeave: the id of the target cluster
+	// MigrationFinish: the source of the restore, and the expected counts.
+	Origin          string
+	Users, Sessions int
+}
+
+// MoveStepKind is the kind of a MigrationStep.
+type MoveStepKind string
+
+const (
+	// MigrationClose stops the cluster from serving. A closed cluster can be closed again; each close gets a new number.
+	MigrationClose MoveStepKind = "close"
+	// MigrationReopen lets a closed cluster serve again. With Force it also reopens a migrated cluster with its old state,
+	// or a restoring cluster with no state.
+	MigrationReopen MoveStepKind = "open"
+	// MigrationLeave records that the target serves the sessions from now on. It follows the restore and precedes
+	// MigrationFinish.
+	MigrationLeave MoveStepKind = "leave"
+	// MigrationFinish lets a cluster serve after a Restore with MigrationRestore. It fails with CodeExists if repeated.
+	MigrationFinish MoveStepKind = "finish"
+)
+
+// SealsField is the Error.Field while nodes are still deriving seal keys. The caller should retry.
+const SealsField = "seals"
+
+// Moves closes and reopens clusters for a migration. The sessions are transferred as a backup: see Backups. It is for
+// operators on the node's Unix socket (Call.Operator).
+type Moves interface {
+	Moving(ctx context.Context, c Call) (MigrationStatus, error)
+	// Move performs a step. It returns CodeConflict if the current phase does not allow it.
+	Move(ctx context.Context, c Call, s MigrationStep) (MigrationStatus, error)
+}
+
+// ErrOperatorOnly rejects a request that requires an operator on the node's Unix socket.
+func ErrOperatorOnly() error {
+	return &Error{
+		Code:    CodeForbidden,
+		Message: "only an operator may do this, over the node's own Unix socket (api.socket)",
+	}
+}
