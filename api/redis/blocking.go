@@ -69,6 +69,11 @@ func (c *conn) awaitPop(pop session.Command, w *waiter) (keyspace.Reply, error) 
 	queues.enter(w)
 	defer queues.leave(w)
 	defer c.setBlocked(false)
+	if queues.behindParked(w) { // a follower may not have applied the push that is due to the earlier client
+		if err := c.hub().registry.catchUp(c.requestContext(), c.keyspace); err != nil {
+			return keyspace.Reply{}, err
+		}
+	}
 	queues.yield(c.requestContext(), w)
 	for {
 		w.signaled.Store(false)

@@ -54,6 +54,19 @@ func TestBlockingPop_ServesInOrderOfArrival(t *testing.T) {
 	}
 }
 
+func TestBlockingPop_ServesInOrderOnALaggingNode(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	follower, pusher := h.peer(), h.open()
+	follower.lagging.Store(true)
+	for range 10 {
+		first, second := follower.block("BLPOP q 0"), follower.open()
+		pusher.play(":2", "RPUSH q 1 2")
+		second.play(`["q" "2"]`, "BLPOP q 0")
+		first.expect(`["q" "1"]`)
+	}
+}
+
 func TestBlockingPop_TimesOutWithoutWriting(t *testing.T) {
 	t.Parallel()
 	h := start(t)

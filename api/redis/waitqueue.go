@@ -44,6 +44,13 @@ func (q *waitQueues) enter(w *waiter) {
 	}
 }
 
+// behindParked reports whether a parked waiter is first in one of w's queues.
+func (q *waitQueues) behindParked(w *waiter) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.ContainsFunc(w.keys, func(key waitKey) bool { return q.queues[key][0].parked })
+}
+
 // yield delays a new waiter while earlier ones have their turn. Clients that have not found a list empty do not wait
 // for each other, so pops from a long list run concurrently.
 func (q *waitQueues) yield(ctx context.Context, w *waiter) {
