@@ -57,7 +57,7 @@ func (l *loader) storageSettings() []Setting {
 	return append(settings, Setting{
 		Key: "storage.shared_sessions", Alias: "user.sessionPersistence", Default: "true", value: negated(&c.SessionsAtNode),
 		Help: "`true`: every node accepts every session key. `false`: only the node that created a session accepts and " +
-			"lists it. Must be the same on all nodes. See [backends](backends.md#sessions-of-one-node).",
+			"lists it. Must be the same on all nodes. See [backends](backends.md#node-local-sessions).",
 	})
 }
 
@@ -105,7 +105,7 @@ func (s *storageInput) redisSettings() []Setting {
 				"session; the node logs a warning at startup."},
 		{Key: "storage.wait_replicas", Default: "0", value: integer().into(&r.WaitReplicas),
 			Help: "Redis: number of replicas (per master) that must have the data of a write or read before the node " +
-				"responds. With fewer replicas online, requests fail. 0: a [failover](backends.md#a-failover) can lose " +
+				"responds. With fewer replicas online, requests fail. 0: a [failover](backends.md#failover) can lose " +
 				"acknowledged writes."},
 		{Key: "storage.connect_timeout", Default: "1s",
 			value: duration(10*time.Millisecond, time.Minute).into(&r.DialTimeout),

@@ -92,35 +92,35 @@ func TestThrottle_DocumentedDefaults(t *testing.T) {
 func limitsTable() string {
 	a, n := api.DefaultConfig(), node.DefaultLimits()
 	rows := []struct{ what, limit string }{
-		{"Body of a request; without a key, or in a protocol beside REST; over the operator's socket",
+		{"Request body; without a key or in a non-REST protocol; over the operator socket",
 			size(int(a.MaxBodyBytes)) + "; " + size(int(a.MaxKeylessBodyBytes)) + "; " +
 				size(int(a.MaxOperatorBodyBytes))},
 		{"Total size of request and response bodies on a node",
-			size(int(a.MaxHeldBytes)) + "; the slowest clients are cut off first"},
-		{"Requests under way on one HTTP/2 connection", thousands(a.MaxStreams)},
-		{"Followers of events at a node", thousands(n.Subscribers)},
+			size(int(a.MaxHeldBytes)) + "; the slowest clients are disconnected first"},
+		{"Concurrent requests on one HTTP/2 connection", thousands(a.MaxStreams)},
+		{"Event subscribers per node", thousands(n.Subscribers)},
 		{"Request line and headers", size(a.MaxHeaderBytes)},
-		{"Time for the headers, for the whole request", fmt.Sprintf("%v, %v", a.ReadHeaderTimeout, a.ReadTimeout)},
-		{"Silence on a kept connection", a.IdleTimeout.String()},
-		{"User name, trimmed, composed (NFKC) and folded", size(session.MaxUserNameBytes)},
+		{"Read timeout for the headers, for the whole request", fmt.Sprintf("%v, %v", a.ReadHeaderTimeout, a.ReadTimeout)},
+		{"Idle timeout of a keep-alive connection", a.IdleTimeout.String()},
+		{"User name, after trimming, NFKC and case folding", size(session.MaxUserNameBytes)},
 		{"Password", fmt.Sprintf("%d characters to %s", session.MinPasswordRunes, size(session.MaxPasswordBytes))},
 		{
 			"Policy name; policies; policies of one user",
 			fmt.Sprintf("%s; %d; %d", size(session.MaxPolicyNameBytes), session.MaxPolicies, session.MaxPoliciesPerUser),
 		},
 		{
-			"Limit on sessions of one user or address; on all sessions",
+			"Highest session limit per user or address; in total",
 			fmt.Sprintf("%s; %s", thousands(session.MaxSessionsPerOwner), thousands(session.MaxSessions)),
 		},
 		{
-			"Any timer of a policy",
+			"Any timeout of a policy",
 			fmt.Sprintf("%v to %s days", session.MinIdleTimeout, thousands(int(session.MaxTimeout/(24*time.Hour)))),
 		},
 		{
-			"Earlier keys of a session that are known as such; the grace of a rotated one",
+			"Superseded keys remembered per session; rotation grace period",
 			fmt.Sprintf("%d; %v", session.MaxRetiredKeys, session.MaxRotateGrace),
 		},
-		{"Session key, of the longest format", size(session.MaxKeyBytes)},
+		{"Session key, in the longest format", size(session.MaxKeyBytes)},
 		{"User agent", size(session.MaxUserAgentBytes)},
 		{
 			"Attributes of a session",
@@ -146,7 +146,7 @@ func limitsTable() string {
 		{"Attributes under `attributes: local`, in the memory of a node", size(n.LocalAttributeBytes)},
 		{"Value of a sealed attribute", fmt.Sprintf("%d bytes less", session.SealOverheadBytes)},
 		{
-			"Safe password; earlier ones that are still in use",
+			"Passphrase; previous passphrases",
 			fmt.Sprintf(
 				"%s to %s; %d",
 				size(session.MinPassphraseBytes),
@@ -177,7 +177,7 @@ func limitsTable() string {
 		},
 		{"NetX: parameters, `id` of a request", fmt.Sprintf("%d, %s", netx.MaxParams, size(netx.MaxIDBytes))},
 		{
-			"Applications; name of one; its session patterns, length of one",
+			"Applications; name; session patterns per application, pattern length",
 			fmt.Sprintf("%s; %s; %d, %s", thousands(session.MaxApplications), size(session.MaxApplicationNameBytes),
 				session.MaxPatterns, size(session.MaxPatternBytes)),
 		},
@@ -199,10 +199,10 @@ func limitsTable() string {
 			),
 		},
 		{"Page of a list", fmt.Sprintf("%d, at most %s", session.DefaultPageSize, thousands(session.MaxPageSize))},
-		{"Counters of wrong passwords, in the cluster", thousands(session.MaxAttemptCounters) + "; the oldest makes room"},
+		{"Failed login counters, in the cluster", thousands(session.MaxAttemptCounters) + "; the oldest is evicted"},
 		{
-			"Networks with a past login, in the cluster",
-			fmt.Sprintf("%s, remembered for %.0f days; the oldest makes room",
+			"Subnets with a past login, in the cluster",
+			fmt.Sprintf("%s, remembered for %.0f days; the oldest is evicted",
 				thousands(session.MaxKnownNetworks), session.KnownNetworkLifetime.Hours()/24),
 		},
 		{
@@ -211,14 +211,14 @@ func limitsTable() string {
 				session.ChallengeLifetime.Seconds(), thousands(session.MaxUsedChallenges)),
 		},
 		{"LiveJournal's protocol: arguments of a request", thousands(livejournal.MaxArguments)},
-		{"Sessions that one request ends by their numbers", thousands(session.MaxSessionNumbers)},
-		{"Writes waiting at a node", thousands(n.QueueCommands)},
+		{"Sessions that one request revokes by number", thousands(session.MaxSessionNumbers)},
+		{"Queued writes per node", thousands(n.QueueCommands)},
 		{"Commands, bytes in a batch", fmt.Sprintf("%s, %s", thousands(n.BatchCommands), size(n.BatchBytes))},
 		{
-			"Batches of a node under way; waiting at the leader",
+			"Batches in flight per node; queued at the leader",
 			fmt.Sprintf("%d; %s", n.BatchesInFlight, thousands(n.InboxBatches)),
 		},
-		{"Audit lines waiting to be written", thousands(audit.DefaultQueueLines)},
+		{"Queued audit lines", thousands(audit.DefaultQueueLines)},
 		{
 			"Failed logins per node that are logged individually; the rest are summed once a second",
 			fmt.Sprintf("%d a second, %d at once", service.LoginFailuresPerSecond, service.LoginFailuresBurst),
@@ -226,7 +226,7 @@ func limitsTable() string {
 		{"Configuration file", size(config.MaxFileBytes)},
 	}
 	var out strings.Builder
-	out.WriteString("| what | limit |\n| --- | --- |\n")
+	out.WriteString("| Item | Limit |\n| --- | --- |\n")
 	for _, r := range rows {
 		fmt.Fprintf(&out, "| %s | %s |\n", r.what, r.limit)
 	}
