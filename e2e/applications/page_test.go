@@ -65,7 +65,7 @@ func (c client) staleWriteCell() string {
 		}
 	}
 	if _, broken := c.breaks[staleWriteAfterView]; broken {
-		return "dropped, until [the old cookie is used again](#when-a-late-save-logs-in-again)"
+		return "dropped, until [the old cookie is used again](#stale-writes-with-reused-ids)"
 	}
 	return "dropped"
 }
