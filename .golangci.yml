@@ -1,4 +1,4 @@
-# golangci-lint v2. `scripts/lint` runs it in the pinned version.
+# golangci-lint v2. `scripts/lint` runs the pinned version.
 version: "2"
 
 run:
@@ -8,18 +8,18 @@ run:
 linters:
   default: none
   enable:
-    - bodyclose       # a response body that stays open keeps its connection
+    - bodyclose       # an unclosed response body leaks its connection
     - errcheck
     - errorlint       # errors are compared with Is and As, never by text
     - copyloopvar
-    - gochecknoinits  # no init(): many nodes live in one process
+    - gochecknoinits  # no init(): many nodes run in one process
     - gocritic
     - govet
     - ineffassign
     - lll             # 120 columns
     - misspell
     - nilerr
-    - noctx           # everything outside carries a context
+    - noctx           # every network request has a context
     - nolintlint
     - revive
     - sloglint
@@ -34,14 +34,14 @@ linters:
       tab-width: 1
     errcheck:
       exclude-functions:
-        - (io.Closer).Close       # of what was only read
+        - (io.Closer).Close       # after reading only
         - (*os.File).Close
         - (net.Conn).Close
         - (net.Listener).Close
         - (net.Conn).SetDeadline
         - (net.Conn).SetReadDeadline
         - (net.Conn).SetWriteDeadline
-        - fmt.Fprint              # to a person's terminal
+        - fmt.Fprint              # terminal output
         - fmt.Fprintf
         - fmt.Fprintln
         - os.Remove
@@ -54,7 +54,7 @@ linters:
     revive:
       rules:
         - name: exported
-          # Of constants and variables the comment says the meaning; repeating the name would be noise.
+          # Comments on constants and variables need not start with the name.
           arguments: [disableChecksOnConstants, disableChecksOnVariables, disableStutteringCheck]
         - name: package-comments
         - name: context-as-argument
@@ -75,13 +75,13 @@ linters:
     presets: [std-error-handling, common-false-positives]
     rules:
       - linters: [lll]
-        source: '`|//go:generate' # texts in raw strings, and commands, are not wrapped
+        source: '`|//go:generate' # raw strings and commands are not wrapped
       - path: _test\.go
         linters: [lll]
-        source: '^[^\t]|<value>' # within raw strings; XML as it is sent
+        source: '^[^\t]|<value>' # lines inside raw strings; literal XML
       - path: _test\.go
         linters: [noctx, unparam, bodyclose, errcheck, errorlint, gocritic, misspell, sloglint]
-      # Raft still sends the fields that it calls deprecated, so that the transport must carry them.
+      # Raft still sends its deprecated fields, so the transport must carry them.
       - path: cluster/
         text: "SA1019.*raft\\."
 

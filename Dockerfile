@@ -1,11 +1,11 @@
-# From the sources (build), or around a program of `make release` (release).
+# Where the binary comes from: the sources (build) or `make release` (release).
 ARG FROM=build
 
 # Build: a static binary, with the module cache kept between builds.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
-# Behind a proxy: --build-arg GOPROXY=… or HTTPS_PROXY=…, and --secret id=build_ca,src=ca.pem if it opens TLS.
+# Behind a proxy: --build-arg GOPROXY=… or HTTPS_PROXY=…, and --secret id=build_ca,src=ca.pem if it intercepts TLS.
 ARG GOPROXY
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=secret,id=build_ca,target=/etc/ssl/certs/build_ca.pem \
     go mod download
@@ -15,11 +15,11 @@ RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache
     CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${VERSION} -X main.commit=${COMMIT}" -o /out/ ./cmd/hydrastore && \
     mkdir -p /out/data
 
-# Release: what scripts/release has built. Needs no other image.
+# Release: the binary that scripts/release built. Needs no base image.
 FROM scratch AS release
 COPY dist/image /out
 
-# Run: the binary and nothing else, as nobody in particular.
+# Run: only the binary, as an unprivileged user.
 FROM ${FROM} AS binary
 FROM scratch
 COPY --from=binary /out/hydrastore /usr/bin/hydrastore
@@ -27,9 +27,9 @@ COPY --from=binary --chown=65532:65532 /out/data /var/lib/hydrastore
 USER 65532:65532
 ENV HYDRASTORE_NODE_DATA_DIR=/var/lib/hydrastore
 VOLUME /var/lib/hydrastore
-# API, peers, gossip (over UDP too), the Redis protocol
+# API, peers, gossip (TCP and UDP), Redis protocol
 EXPOSE 8700 8701 8702 8702/udp 8703
-# SIGTERM drains: see "Stopping a node" in docs/operations.md.
+# SIGTERM drains the node; see docs/operations.md.
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=2s --timeout=2s --start-period=30s --retries=3 CMD ["/usr/bin/hydrastore", "health"]
 ENTRYPOINT ["/usr/bin/hydrastore"]

@@ -1,16 +1,16 @@
-# Three nodes and HAProxy in front, on one machine:
+# Three nodes behind HAProxy, on one machine:
 #
-#   make up        # makes secrets once (.env), builds, starts, waits until ready
+#   make up        # generates secrets once (.env), builds, starts, waits until ready
 #   curl -s http://127.0.0.1:8690/readyz
-#   make down      # stops; the data stay in volumes
+#   make down      # stops the containers and keeps the volumes
 #
-# For production give each node a machine of its own: three copies on one disk survive no disk.
+# In production, run each node on its own machine. Three replicas on one disk do not survive a disk failure.
 
 x-node: &node
   image: hydrastore
   pull_policy: never
   restart: unless-stopped
-  # drain_delay, running requests and the transfer of leadership fit in here
+  # covers drain_delay, in-flight requests and the leadership transfer
   stop_grace_period: 25s
   read_only: true # a node writes to its volume only
   cap_drop: [ALL]
@@ -27,10 +27,10 @@ x-environment: &environment
   HYDRASTORE_GOSSIP_LISTEN: :8702
   # for the session libraries of applications
   HYDRASTORE_PROTOCOLS_REDIS_LISTEN: :8703
-  # Why was somebody logged out? docker compose exec hydrastore1 hydrastore audit --of-user NAME
+  # To see a user's history: docker compose exec hydrastore1 hydrastore audit --of-user NAME
   HYDRASTORE_AUDIT_FILE: /var/lib/hydrastore/audit.log
   HYDRASTORE_AUDIT_MAX_MIB: "1024"
-  # this network: what comes from there came through HAProxy
+  # the Compose network, from which HAProxy connects
   HYDRASTORE_API_TRUSTED_PROXIES: 172.30.86.0/24
 
 services:
@@ -38,7 +38,7 @@ services:
     <<: *node
     build:
       context: .
-      # Those that are set in the environment of `make up` reach the build.
+      # Passed to the build if set in the environment of `make up`.
       args: [VERSION, COMMIT, GOPROXY, HTTP_PROXY, HTTPS_PROXY, NO_PROXY]
       secrets: [build_ca]
     environment: {<<: *environment, HYDRASTORE_NODE_NAME: hydrastore1, HYDRASTORE_PEER_ADVERTISE: "hydrastore1:8701"}
@@ -57,7 +57,7 @@ services:
   haproxy:
     image: haproxy:2.6
     restart: unless-stopped
-    stop_signal: SIGUSR1 # HAProxy finishes the requests that it has
+    stop_signal: SIGUSR1 # HAProxy finishes in-flight requests
     environment:
       {LB_LISTEN: ":8690", NODE1: "hydrastore1:8700", NODE2: "hydrastore2:8700", NODE3: "hydrastore3:8700",
        REDIS_LISTEN: ":8703", REDIS1: "hydrastore1:8703", REDIS2: "hydrastore2:8703", REDIS3: "hydrastore3:8703"}
@@ -78,6 +78,6 @@ volumes:
   data3:
 
 secrets:
-  # CA certificates (PEM) of a proxy that opens TLS between the build and the Go modules.
+  # CA certificates (PEM) of a proxy that intercepts TLS during Go module downloads.
   build_ca:
     file: ${BUILD_CA:-/dev/null}

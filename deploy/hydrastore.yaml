@@ -1,5 +1,5 @@
-# A single node for the programs on this machine.
-# docs/install.md makes a cluster of three nodes of it. docs/configuration.md lists all settings.
+# A single node for applications on this machine.
+# docs/install.md shows how to form a cluster. docs/configuration.md lists all settings.
 # To check this file: hydrastore config check hydrastore.yaml
 
 node:
@@ -11,7 +11,7 @@ encryption: {keys_file: /etc/hydrastore/encryption.keys}
 
 audit: {file: /var/lib/hydrastore/audit.log, max_mib: 1024}
 
-# To answer other machines, too. Without api.tls, put a load balancer with TLS in front.
+# To serve other machines. Without api.tls, put a load balancer with TLS in front.
 # api:
 #   listen: :8700
 #   tls: {cert_file: /etc/hydrastore/node1.example.pem, key_file: /etc/hydrastore/node1.example.key}

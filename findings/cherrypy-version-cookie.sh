@@ -1,19 +1,18 @@
 #!/usr/bin/env bash
-# CherryPy 18.10.0 (Python 3.11): a visitor who has a cookie named `version` cannot log in.
+# CherryPy 18.10.0 (Python 3.11): a user with a cookie named `version` cannot log in.
 #
-# Any script of the site can set a cookie, for example a banner that remembers which version of it was closed.
-# CherryPy reads cookies with http.cookies of Python's standard library. That module knows `version`, `path`, `domain`,
-# `expires`, `secure` and `comment` as attributes of a cookie. An attribute before any cookie makes it drop the header.
-# So all other cookies are gone, the session's too, and no error says so.
-# Browsers send older cookies first, so a session cookie that is older than the other one still works.
+# Any script on a site can set such a cookie, for example a banner that records which version was dismissed. CherryPy
+# parses cookies with Python's http.cookies, which treats `version`, `path`, `domain`, `expires`, `secure` and `comment`
+# as cookie attributes. If an attribute precedes the first cookie, it silently drops the whole header, including the
+# session cookie. Browsers send older cookies first, so an older session cookie still works.
 #
-# Seen: two browsers log in, and each asks for a page.
+# Observed: two browsers log in, and each requests a page.
 #   cookies `banner` and session_id:  ann
-#   cookies `version` and session_id: nobody, however often ann logs in
+#   cookies `version` and session_id: no user, however often ann logs in
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 python3 -m venv python
 python/bin/pip install --quiet --disable-pip-version-check cherrypy==18.10.0
 
@@ -49,7 +48,7 @@ threading.Thread(target=server.serve_forever, daemon=True).start()
 
 
 def visit(banner):
-    """Closes a banner that sets the cookie of that name, logs in twice, and returns the user after each log-in."""
+    """Closes a banner that sets the cookie of that name, logs in twice, and returns the user after each login."""
     cookies = http.cookiejar.CookieJar()
     browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor(cookies))
     get = lambda path: browser.open(f"http://127.0.0.1:{server.server_port}{path}", timeout=10).read().decode()

@@ -1,18 +1,17 @@
 #!/usr/bin/env bash
-# redis/go-redis 9.23.0: a cluster client writes into its caller's list of addresses.
+# redis/go-redis 9.23.0: a cluster client writes into the caller's address slice.
 #
-# ClusterOptions.Addrs takes the first members to ask. The client appends each member that it hears of to that slice.
-# append uses spare capacity where there is some, and that memory is the caller's. So what stands behind the list there
-# is overwritten. Two clients of one list write to the same memory at once, which the race detector reports.
-# A copy of the list for each client prevents it.
+# ClusterOptions.Addrs lists the seed nodes, and the client appends each node that it discovers to that slice. If the
+# slice has spare capacity, append overwrites the caller's memory after it. Two clients that share a slice write to the
+# same memory concurrently, which the race detector reports. Giving each client a copy prevents this.
 #
-# The server is alicebob/miniredis 2.35.0, which says that it is the only member of a cluster.
+# The server is alicebob/miniredis 2.35.0, which reports itself as the only member of a cluster.
 #
-# Seen: the second of four names is "not asked for" before the first command, and 127.0.0.1:PORT after it.
+# Observed: the second of four names is "not asked for" before the first command, and 127.0.0.1:PORT after it.
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 cat > main.go <<'GO'
 package main
 

@@ -4,13 +4,13 @@
 # The compiler writes each local of a multiple assignment before it evaluates the next value.
 # An error closes the upvalues of all active functions, including those that continue after pcall.
 #
-# Seen:
+# Observed:
 #   a, b = b, a with 1 and 2:                            2 2 (Lua 5.1: 2 1)
 #   a closure increments a local after a caught error:   0   (Lua 5.1: 1)
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 
 cat > main.lua <<'LUA'
 local a, b = 1, 2

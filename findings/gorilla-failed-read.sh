@@ -1,21 +1,21 @@
 #!/usr/bin/env bash
-# gorilla/sessions 1.4.0 with boj/redistore 1.4.1: one read that fails erases the visitor's session.
+# gorilla/sessions 1.4.0 with boj/redistore 1.4.1: one failed read erases the user's session.
 #
-# store.Get returns a session and an error. The README of gorilla/sessions ignores the error: it says that the error
-# comes from decoding an old cookie, and that there is always a session, even if empty.
-# With a store in Redis the same error also means that Redis did not answer. The session is then empty as well,
-# but it has the visitor's real ID. When the page saves its one change, the store writes that over everything else.
+# store.Get returns a session and an error. The README of gorilla/sessions ignores the error, explaining that it comes
+# from decoding an old cookie and that a session is always returned. With a Redis store, the error can also mean that
+# Redis did not respond. The session is then empty but has the user's real ID, so saving one change overwrites all other
+# values.
 #
 # The server is alicebob/miniredis 2.35.0, which keeps its data over a restart.
 #
-# Seen: ann changes the language while Redis restarts. Redis loses nothing, and saving reports no error.
+# Observed: ann changes the language while Redis restarts. Redis loses nothing, and saving reports no error.
 #   before: map[user:ann]
 #   after:  map[language:fr], so ann is logged out
 # A page that stops at any error of store.Get keeps the session.
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 
 cat > main.go <<'GO'
 package main
@@ -44,16 +44,16 @@ func main() {
 	check(err)
 
 	var cookie string
-	// page reads the visitor's session, waits for work, and saves the session if the page has changed it.
+	// page reads the user's session, waits for work, and saves the session if the page has changed it.
 	page := func(key, value string, work func()) string {
-		request, answer := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
+		request, response := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
 		request.Header.Set("Cookie", cookie)
 		session, _ := store.Get(request, "session") // as in the README
 		work()
 		if key != "" {
 			session.Values[key] = value
-			check(session.Save(request, answer))
-			cookie = answer.Result().Cookies()[0].String()
+			check(session.Save(request, response))
+			cookie = response.Result().Cookies()[0].String()
 		}
 		return fmt.Sprint(session.Values)
 	}

@@ -1,18 +1,17 @@
 #!/usr/bin/env bash
-# hashicorp/memberlist 0.6.0: a broadcast that is a little too long is never sent, and nobody is told.
+# hashicorp/memberlist 0.6.0: a slightly oversized broadcast is silently never sent.
 #
-# TransmitLimitedQueue is the library's queue for messages of the program that go to all nodes.
-# It takes a message of any length. With each packet it hands out those messages that still fit.
-# One that does not fit into an empty packet (1,400 bytes by default) waits for ever.
-# QueueBroadcast returns no error, the log says nothing, and the message stays in the queue.
-# So a program whose messages grow slowly works for months, and then its nodes stop hearing from each other.
+# TransmitLimitedQueue holds the application's broadcasts. It accepts messages of any length, and adds to each packet
+# those that fit. A message that does not fit into an empty packet (1,400 bytes by default) stays queued forever.
+# QueueBroadcast returns no error, and nothing is logged. An application whose messages grow slowly can work for months
+# and then stop delivering them.
 #
-# Seen: one node queues messages of 1,300, 1,390, 1,400 and 2,000 bytes for another one.
+# Observed: one node queues messages of 1,300, 1,390, 1,400 and 2,000 bytes for another one.
 #   10 seconds later the other node has those of 1,300 and 1,390 bytes. The queue still has the other two.
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 
 cat > main.go <<'GO'
 package main
@@ -32,7 +31,7 @@ func (m message) Message() []byte                       { return m }
 func (m message) Invalidates(memberlist.Broadcast) bool { return false }
 func (m message) Finished()                             {}
 
-// program is what memberlist asks for broadcasts and gives those of other nodes.
+// program is the memberlist delegate: it supplies broadcasts and receives those of other nodes.
 type program struct {
 	*memberlist.TransmitLimitedQueue
 	received chan int
@@ -76,9 +75,9 @@ func main() {
 	for len(receiver.received) > 0 {
 		received[<-receiver.received] = true
 	}
-	told := bytes.Contains(log.Bytes(), []byte("[WARN]")) || bytes.Contains(log.Bytes(), []byte("[ERR]"))
-	fmt.Printf("received: %v; still queued: %d; warnings: %v\n", received, sender.NumQueued(), told)
-	if len(received) != 2 || !received[1300] || !received[1390] || sender.NumQueued() != 2 || told {
+	warned := bytes.Contains(log.Bytes(), []byte("[WARN]")) || bytes.Contains(log.Bytes(), []byte("[ERR]"))
+	fmt.Printf("received: %v; still queued: %d; warnings: %v\n", received, sender.NumQueued(), warned)
+	if len(received) != 2 || !received[1300] || !received[1390] || sender.NumQueued() != 2 || warned {
 		fmt.Println("CHANGED: this is not what was seen")
 		os.Exit(1)
 	}

@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
-# hashicorp/memberlist 0.6.0: a node that returns at another address joins with success, and the others ignore it.
+# hashicorp/memberlist 0.6.0: a node that rejoins from a new address succeeds, but the others ignore it.
 #
-# This is what a container does that was killed and starts again: the same name, another address.
-# Join returns no error and the number of nodes that it reached. The new node then lists all members, itself included.
-# The others keep the old address until they find it dead, and then they list no such node at all.
-# They take the new address only when they forget the dead one. Until then nothing tells the new node.
+# This happens when a killed container restarts with the same name and a new address. Join returns the number of nodes
+# reached and no error, and the new node lists all members. The others keep the old address until they declare it dead,
+# and then omit the node. They accept the new address only after they have pruned the dead entry. The new node is not
+# notified.
 #
-# Seen with the default LAN settings: Join returns 2 and no error.
+# Observed with the default LAN settings: Join returns 2 and no error.
 # 20 s later the other two list 2 members, the new one 3.
 # In three longer runs it took 49, 60 and 61 s until both others knew the node; 51 s with DeadNodeReclaimTime = 1 s.
-# A node that calls Leave before it stops is taken back at once. One that was killed cannot call it.
+# A node that calls Leave before it stops is accepted immediately. One that was killed cannot call it.
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 
 cat > main.go <<'GO'
 package main
@@ -41,7 +41,7 @@ func start(name string) *memberlist.Memberlist {
 	return list
 }
 
-// port is where a node believes another one to be; 0 if it knows none of that name.
+// port returns the port that a node has on record for the named member, or 0.
 func port(list *memberlist.Memberlist, name string) uint16 {
 	for _, member := range list.Members() {
 		if member.Name == name {
@@ -60,7 +60,7 @@ func main() {
 	for port(a, "c") == 0 || port(b, "c") == 0 {
 		time.Sleep(10 * time.Millisecond)
 	}
-	check(c.Shutdown()) // as if killed: it does not say goodbye
+	check(c.Shutdown()) // as if killed: it does not call Leave
 
 	c = start("c")
 	joined, err := c.Join([]string{a.LocalNode().Address(), b.LocalNode().Address()})

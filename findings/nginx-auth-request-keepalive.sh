@@ -1,20 +1,19 @@
 #!/usr/bin/env bash
-# nginx 1.22.1: two bytes in the answer of an auth_request endpoint turn off the reuse of its connections.
+# nginx 1.22.1: a two-byte body in an auth_request response disables connection reuse.
 #
-# With `auth_request`, nginx asks another server before each request whether it may pass.
-# The settings for reusing connections to that server (`keepalive` and so on) are in place, and they work,
-# as long as the answer has no body. nginx throws the body away unread, and the connection with it.
-# An endpoint that says "ok" costs a new connection for each request; over TLS that is a handshake for each request.
+# With `auth_request`, nginx sends a subrequest to authorize each request. `keepalive` and the related settings work
+# only while the response has no body. nginx discards a body unread and closes the connection. An endpoint that returns
+# "ok" therefore costs a new connection, and with TLS a handshake, for each request.
 #
-# Seen: 20 requests one after the other, all answered with 200.
-#   endpoint answers 200 with Content-Length: 0:    1 connection
-#   endpoint answers 200 with the 2-byte body "ok": 20 connections
+# Observed: 20 sequential requests, all with status 200.
+#   endpoint returns 200 with Content-Length: 0:    1 connection
+#   endpoint returns 200 with the 2-byte body "ok": 20 connections
 #
 # Needs: Debian 12 on amd64.
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'kill "$(cat "$folder/nginx.pid")" 2> /dev/null || true; rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'kill "$(cat "$workdir/nginx.pid")" 2> /dev/null || true; rm -rf "$workdir"' EXIT
+cd "$workdir"
 chmod 755 .
 apt-get download -qq nginx=1.22.1-9+deb12u12 2> /dev/null
 dpkg -x nginx_*.deb .
@@ -22,7 +21,7 @@ dpkg -x nginx_*.deb .
 cat > main.py <<'PYTHON'
 import http.client, http.server, pathlib, socket, subprocess, sys, threading, time
 
-folder = pathlib.Path.cwd()
+workdir = pathlib.Path.cwd()
 
 
 class Endpoint(http.server.BaseHTTPRequestHandler):
@@ -51,20 +50,20 @@ with socket.socket() as free:
     free.bind(("127.0.0.1", 0))
     port = free.getsockname()[1]
 
-(folder / "page").write_text("page")
-(folder / "nginx.conf").write_text(f"""
-pid {folder}/nginx.pid;
-error_log {folder}/error.log;
+(workdir / "page").write_text("page")
+(workdir / "nginx.conf").write_text(f"""
+pid {workdir}/nginx.pid;
+error_log {workdir}/error.log;
 worker_processes 1;
 events {{}}
 http {{
     access_log off;
-    client_body_temp_path {folder}/t1; proxy_temp_path {folder}/t2; fastcgi_temp_path {folder}/t3;
-    uwsgi_temp_path {folder}/t4; scgi_temp_path {folder}/t5;
+    client_body_temp_path {workdir}/t1; proxy_temp_path {workdir}/t2; fastcgi_temp_path {workdir}/t3;
+    uwsgi_temp_path {workdir}/t4; scgi_temp_path {workdir}/t5;
     upstream endpoint {{ server 127.0.0.1:{endpoint.server_port}; keepalive 8; }}
     server {{
         listen 127.0.0.1:{port};
-        root {folder};
+        root {workdir};
         location / {{ auth_request /auth; }}
         location = /auth {{
             internal;
@@ -75,23 +74,23 @@ http {{
     }}
 }}
 """)
-subprocess.run([folder / "usr/sbin/nginx", "-c", folder / "nginx.conf"], check=True)
+subprocess.run([workdir / "usr/sbin/nginx", "-c", workdir / "nginx.conf"], check=True)
 
 
 def connections(body):
-    """Counts the connections for 20 requests whose check is answered with that body."""
+    """Counts the connections for 20 requests whose subrequest returns that body."""
     Endpoint.body, Endpoint.connections = body, 0
     for _ in range(20):
         client = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
         client.request("GET", "/page")
-        answer = client.getresponse()
-        assert (answer.status, answer.read()) == (200, b"page"), answer.status
+        response = client.getresponse()
+        assert (response.status, response.read()) == (200, b"page"), response.status
         client.close()
     return Endpoint.connections
 
 
 two, empty = connections(b"ok"), connections(b"")
-print(f"20 checks: {empty} connections with an empty answer, {two} with a body of 2 bytes")
+print(f"20 checks: {empty} connections with an empty response, {two} with a body of 2 bytes")
 if (empty, two) != (1, 20):
     sys.exit("CHANGED: this is not what was seen")
 PYTHON

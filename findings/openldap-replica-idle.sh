@@ -1,33 +1,33 @@
 #!/usr/bin/env bash
-# OpenLDAP 2.5.13: somebody changes a user's phone number, and the user is locked out for not having logged in.
+# OpenLDAP 2.5.13: changing an active user's phone number locks the account for inactivity.
 #
-# `pwdMaxIdle` locks accounts that nobody has used for some time. `lastbind` notes each user's last log-in for that.
-# A replica notes the log-ins that it answers in its own copy of the user. The first server does not hear of them.
-# When anything about the user changes on the first server, the replica takes over that server's copy of the user.
-# The last log-in in that copy may be months old. So a user who logs in at the replica every day is suddenly idle.
+# `pwdMaxIdle` locks accounts that have been unused for some time, and `lastbind` records each user's last login. A
+# replica records the logins that it serves only in its own copy of the entry. When the entry changes on the first
+# server, the replica replaces its copy with that server's, whose last login may be months old. A user who logs in at
+# the replica every day then counts as idle.
 #
-# Seen: pwdMaxIdle is 8 seconds. Ann logs in on the first server once, then at the replica every 2 seconds.
+# Observed: pwdMaxIdle is 8 seconds. Ann logs in on the first server once, then at the replica every 2 seconds.
 #   After 10 seconds her phone number changes on the first server.
-#   Her next log-in at the replica: Invalid credentials (49)
+#   Her next login at the replica: Invalid credentials (49)
 #
 # Needs: Debian 12 on amd64.
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'for file in "$folder"/*.pid; do kill "$(cat "$file")" || true; done; sleep 1; rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'for file in "$workdir"/*.pid; do kill "$(cat "$file")" || true; done; sleep 1; rm -rf "$workdir"' EXIT
+cd "$workdir"
 apt-get download -qq slapd=2.5.13+dfsg-5 ldap-utils=2.5.13+dfsg-5 libldap-2.5-0=2.5.13+dfsg-5 \
     libltdl7 libsasl2-2 libwrap0 2> /dev/null
 for package in *.deb; do dpkg -x "$package" .; done
-export LD_LIBRARY_PATH=$folder/usr/lib/x86_64-linux-gnu:$folder/lib/x86_64-linux-gnu LDAPNOINIT=1
-PATH=$folder/usr/bin:$PATH
-first=ldapi://${folder//\//%2F}%2Ffirst.sock
-replica=ldapi://${folder//\//%2F}%2Freplica.sock
+export LD_LIBRARY_PATH=$workdir/usr/lib/x86_64-linux-gnu:$workdir/lib/x86_64-linux-gnu LDAPNOINIT=1
+PATH=$workdir/usr/bin:$PATH
+first=ldapi://${workdir//\//%2F}%2Ffirst.sock
+replica=ldapi://${workdir//\//%2F}%2Freplica.sock
 admin=(-x -D cn=admin,dc=example -w example)
 
-# login ADDRESS logs ann in and prints the answer.
+# login ADDRESS logs ann in and prints the result.
 login() { ldapwhoami -H "$1" -x -D uid=ann,dc=example -w example 2>&1 || true; }
 
-# start NAME ADDRESS runs a server with the settings that both have and those of the standard input.
+# start NAME ADDRESS runs a server with the common settings and those from standard input.
 start() {
     mkdir "$1"
     cat > "$1.conf" <<CONF
@@ -38,12 +38,12 @@ modulepath usr/lib/ldap
 moduleload back_mdb
 moduleload ppolicy
 moduleload syncprov
-pidfile $folder/$1.pid
+pidfile $workdir/$1.pid
 database mdb
 suffix dc=example
 rootdn cn=admin,dc=example
 rootpw example
-directory $folder/$1
+directory $workdir/$1
 lastbind on
 overlay ppolicy
 ppolicy_default cn=policy,dc=example

@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
-# PySyncObj 0.3.17, a Raft library: one server with a wrong clock takes away the locks of all others.
+# PySyncObj 0.3.17, a Raft library: one server with a wrong clock releases the locks of all others.
 #
-# ReplLockManager gives out locks that all servers agree on. A lock ends when its holder has been silent for
-# autoUnlockTime. Until then the library renews it, and a healthy holder keeps it for as long as it wants.
-# Each renewal carries the time of the server that sends it, and it also removes every lock that looks old at that time.
-# Servers that hold no lock send renewals too. So it is enough that one of them is ahead by more than autoUnlockTime.
+# ReplLockManager provides replicated locks. A lock expires when its holder has been silent for autoUnlockTime, and the
+# library renews it for a healthy holder. Each renewal carries the sender's clock and removes every lock that has
+# expired by that clock. Servers without locks send renewals too, so one clock that is ahead by more than autoUnlockTime
+# releases all locks.
 #
-# Seen: autoUnlockTime is 5 seconds. One server holds a lock, and another one asks for it again and again.
+# Observed: autoUnlockTime is 5 seconds. One server holds a lock, and another one requests it repeatedly.
 #   for 10 seconds: the other one does not get it
-#   a third server joins, which never asks for a lock and whose clock is a minute ahead: the other one gets the lock
-# The first one is still at work then. Nothing tells it, unless it asks isAcquired before each step.
+#   a third server joins, which requests no lock and whose clock is a minute ahead: the other one gets the lock
+# The first server continues working and is not notified, unless it calls isAcquired before each step.
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 python3 -m venv python
 python/bin/pip install --quiet --disable-pip-version-check pysyncobj==0.3.17
 
@@ -39,7 +39,7 @@ def third(addresses):
 
 
 def gets_lock(locks, seconds):
-    """Asks for the lock for that time and reports whether the server got it."""
+    """Requests the lock for that duration and reports whether the server got it."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         if locks.tryAcquire("job", sync=True, timeout=10):
@@ -66,7 +66,7 @@ def main():
     if not same:
         print("CHANGED: this is not what was seen")
     sys.stdout.flush()
-    os._exit(0 if same else 1)  # the library's threads would go on
+    os._exit(0 if same else 1)  # the library's threads would keep running
 
 
 third(sys.argv[1:]) if len(sys.argv) > 1 else main()

@@ -1,20 +1,19 @@
 #!/usr/bin/env bash
 # hashicorp/raft 1.8.0 and hashicorp/raft-boltdb 2.3.1: the library and its usual log store do not build together.
 #
-# Both come from the same maker. `go get` takes both without a word, as each one alone is fine.
-# raft 1.8.0 asks for go-metrics 0.7.0, a minor release that dropped the package `compat`. raft-boltdb still imports it.
-# Go picks one version of go-metrics for the whole program, so nobody finds out before the build.
-# raft 1.7.3 with the same raft-boltdb builds.
+# `go get` accepts both, because each works alone. raft 1.8.0 requires go-metrics 0.7.0, a minor release that removed
+# the package `compat`, which raft-boltdb still imports. Go selects one version of go-metrics for the whole program, so
+# the conflict appears only at build time. raft 1.7.3 builds with the same raft-boltdb.
 #
-# Seen: the build fails, as go-metrics v0.7.0 "does not contain package github.com/hashicorp/go-metrics/compat".
+# Observed: the build fails, as go-metrics v0.7.0 "does not contain package github.com/hashicorp/go-metrics/compat".
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
 
 # build VERSION builds a program with that version of raft and with raft-boltdb 2.3.1.
 build() {
-    mkdir "$folder/$1"
-    cd "$folder/$1"
+    mkdir "$workdir/$1"
+    cd "$workdir/$1"
     cat > main.go <<'GO'
 package main
 
@@ -32,15 +31,15 @@ GO
     go mod tidy && go build -o program .
 }
 
-if ! (build v1.7.3) > "$folder/older.txt" 2>&1; then
-    cat "$folder/older.txt"
+if ! (build v1.7.3) > "$workdir/older.txt" 2>&1; then
+    cat "$workdir/older.txt"
     echo "CHANGED: raft 1.7.3 does not build"
     exit 1
 fi
 echo "raft 1.7.3 with raft-boltdb 2.3.1: builds"
-if (build v1.8.0) > "$folder/newer.txt" 2>&1; then
+if (build v1.8.0) > "$workdir/newer.txt" 2>&1; then
     echo "CHANGED: raft 1.8.0 builds"
     exit 1
 fi
 echo "raft 1.8.0 with raft-boltdb 2.3.1:"
-grep 'go-metrics.*compat' "$folder/newer.txt"
+grep 'go-metrics.*compat' "$workdir/newer.txt"

@@ -1,18 +1,18 @@
 #!/usr/bin/env bash
-# hashicorp/raft 1.7.3: a leader that no other voter can hear still passes VerifyLeader.
+# hashicorp/raft 1.7.3: a leader that is partitioned from all other voters still passes VerifyLeader.
 #
-# VerifyLeader asks the other servers whether this server is still the leader. A majority must answer.
-# The majority is counted from the voters, but the answers of non-voters count too.
-# So two non-voters (read replicas, or new servers that are catching up) can confirm a leader that has lost its voters.
-# Who calls VerifyLeader before each read to exclude stale reads does not get that promise in such a cluster.
+# VerifyLeader requires a quorum of servers to confirm the leader. The quorum size is computed from the voters, but
+# responses from non-voters count too. Two non-voters (read replicas, or new servers that are catching up) can thus
+# confirm a leader that has lost its voters. In such a cluster, calling VerifyLeader before each read does not prevent
+# stale reads.
 #
-# Seen: 3 voters, the leader cut off from the other 2, default timeouts. VerifyLeader must fail at once or wait.
+# Observed: 3 voters, the leader cut off from the other 2, default timeouts. VerifyLeader must fail at once or wait.
 #   without non-voters: 0 calls succeed
 #   with 2 non-voters:  thousands succeed, until the leader's lease of half a second ends
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 
 cat > main.go <<'GO'
 package main
@@ -78,7 +78,7 @@ func confirmations(nonvoters int) (count int) {
 			wires[voter.ID].Disconnect(raft.ServerAddress(leader))
 		}
 	}
-	time.Sleep(50 * time.Millisecond) // answers that were on their way have arrived
+	time.Sleep(50 * time.Millisecond) // in-flight responses have arrived
 	for servers[leader].VerifyLeader().Error() == nil {
 		count++
 	}

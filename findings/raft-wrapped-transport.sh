@@ -1,18 +1,18 @@
 #!/usr/bin/env bash
-# hashicorp/raft 1.7.3: a transport that is wrapped to log or to measure makes a returning server depose the leader.
+# hashicorp/raft 1.7.3: wrapping the transport for logging or metrics lets a returning server depose the leader.
 #
-# Pre-vote keeps a server that was cut off from disturbing the others when it returns. It is on by default.
-# The library finds out by a type assertion whether the transport can do it: RequestPreVote is not in the interface
-# raft.Transport. A wrapper `struct{ raft.Transport }` passes on every method of the interface, so this one is lost.
-# Everything compiles and works, and pre-vote is off. One warning at the start says so.
+# Pre-vote, which is on by default, keeps a partitioned server from disrupting the others when it returns. The library
+# detects support for it by a type assertion, because RequestPreVote is not part of raft.Transport. A wrapper `struct{
+# raft.Transport }` forwards only the interface's methods and so disables pre-vote. The only sign is one warning at
+# startup.
 #
-# Seen: one of two followers is cut off for 4 seconds and returns. The leader and the other follower were never apart.
-#   the library's transport:      no election, the same term goes on
+# Observed: one of two followers is cut off for 4 seconds and returns. The leader and the other follower stay connected.
+#   the library's transport:      no election, the term is unchanged
 #   the same transport, wrapped:  the leader is deposed within 10 seconds, and the term has grown
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 
 cat > main.go <<'GO'
 package main
@@ -33,7 +33,7 @@ func (nothing) Apply(*raft.Log) any                 { return nil }
 func (nothing) Snapshot() (raft.FSMSnapshot, error) { return nil, io.EOF }
 func (nothing) Restore(io.ReadCloser) error         { return nil }
 
-// measured is how a wrapper begins: it passes everything on. Methods that measure would follow.
+// measured is a minimal wrapper that forwards every method of the interface.
 type measured struct{ raft.Transport }
 
 func check(err error) {
@@ -87,7 +87,7 @@ func elections(wrap func(raft.Transport) raft.Transport) uint64 {
 			wires[follower].Connect(wire.LocalAddr(), wire)
 		}
 	}
-	// The leader waits longer after each failure, here for up to 10 s, before it sends entries to the follower again.
+	// The leader backs off after each failure, here for up to 10 s, before it sends entries to the follower again.
 	for end := time.Now().Add(15 * time.Second); time.Now().Before(end) && servers[leader].CurrentTerm() == before; {
 		time.Sleep(10 * time.Millisecond)
 	}

@@ -4,7 +4,7 @@
 # The command reference says: "An error is returned for out of range indexes." Only the low 32 bits of the index count,
 # so 4294967297 (2^32 + 1) means 1. LINDEX treats the same index as out of range.
 #
-# Seen, with the list a b c:
+# Observed, with the list a b c:
 #   LSET list 4294967297 x: OK, and the list is a x c
 #   LINDEX list 4294967297: nil
 set -euo pipefail

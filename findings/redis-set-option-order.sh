@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Redis 8.8.0: whether SET accepts XX together with IFEQ depends on their order.
 #
-# Seen, with the key k holding a:
+# Observed, with the key k holding a:
 #   SET k b XX IFEQ a: ERR syntax error
 #   SET k b IFEQ a XX: OK
 set -euo pipefail

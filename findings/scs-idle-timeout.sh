@@ -1,18 +1,18 @@
 #!/usr/bin/env bash
-# alexedwards/scs 2.9.0: with an idle timeout, a page that was still loading undoes the log-out.
+# alexedwards/scs 2.9.0: with an idle timeout, an in-flight request undoes a logout.
 #
-# IdleTimeout ends a session after some time without a request. So each request must renew the session, also one that
-# only reads it. The library renews it by saving all of it again at the end of the request, as it was at the beginning.
-# If the visitor has logged out meanwhile, that brings the session back: the same token, with the user in it.
-# The answer sets the cookie again too. Without IdleTimeout, a request that only reads saves nothing.
+# IdleTimeout expires inactive sessions, so even read-only requests must renew them. The library does so at the end of a
+# request, by saving the whole session as it was at the start. If the user has logged out meanwhile, this restores the
+# session with the same token and user. The response also sets the cookie again. Without IdleTimeout, a read-only
+# request saves nothing.
 #
-# Seen: a browser opens a slow report, logs out, and then the report arrives.
-#   IdleTimeout off:        the next page knows no user
+# Observed: a browser opens a slow report, logs out, and then the report arrives.
+#   IdleTimeout off:        the next page finds no user
 #   IdleTimeout 20 minutes: the next page greets ann, who has logged out
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 
 cat > main.go <<'GO'
 package main
@@ -35,7 +35,7 @@ func check(err error) {
 	}
 }
 
-// visit returns the user of the first page right after a log-out, and again when a slow report has arrived.
+// visit returns the user of the first page right after a logout, and again when a slow report has arrived.
 func visit(idle time.Duration) (loggedOut, later string) {
 	manager := scs.New()
 	manager.IdleTimeout = idle
@@ -57,10 +57,10 @@ func visit(idle time.Duration) (loggedOut, later string) {
 	check(err)
 	browser := &http.Client{Jar: cookies}
 	get := func(path string) string {
-		answer, err := browser.Get(server.URL + path)
+		response, err := browser.Get(server.URL + path)
 		check(err)
-		defer answer.Body.Close()
-		body, err := io.ReadAll(answer.Body)
+		defer response.Body.Close()
+		body, err := io.ReadAll(response.Body)
 		check(err)
 		return string(body)
 	}
@@ -80,7 +80,7 @@ func main() {
 	same := true
 	for _, idle := range []time.Duration{0, 20 * time.Minute} {
 		loggedOut, later := visit(idle)
-		fmt.Printf("IdleTimeout %v: user %s after the log-out, %s after the report\n", idle, loggedOut, later)
+		fmt.Printf("IdleTimeout %v: user %s after the logout, %s after the report\n", idle, loggedOut, later)
 		same = same && loggedOut == `""` && (later == `"ann"`) == (idle > 0)
 	}
 	if !same {

@@ -1,24 +1,23 @@
 #!/usr/bin/env bash
-# Vert.x 4.5.14 (Redis 7.0.15): a visitor whose session has ended waits 2 seconds for the next page.
+# Vert.x 4.5.14 (Redis 7.0.15): a request with an expired session waits 2 seconds.
 #
-# In a cluster, a new session may not have reached the server that gets the next request.
-# So when the store does not know the session of a cookie, Vert.x asks again every 5 ms, for 2 seconds.
-# With sessions in Redis there is nothing to wait for, and it does the same.
-# Browsers keep sending the cookie of a session that has ended. So this is everybody who returns after a break.
-# `RedisSessionStore.create(vertx, 0, redis)` turns it off.
+# In a cluster, a new session may not have reached the server that receives the next request. If the store does not find
+# a session, Vert.x therefore retries every 5 ms for 2 seconds. It does so with Redis too, where there is nothing to
+# wait for. Browsers keep sending the cookie of an expired session, so every returning user is affected.
+# `RedisSessionStore.create(vertx, 0, redis)` disables the retries.
 #
-# Seen: a session ends after 1 second without a request, and the browser asks for a page after 2 seconds.
-#   sessions in memory: the page comes at once
-#   sessions in Redis:  the page takes 2 seconds, and Redis is asked for the session more than 20 times
+# Observed: a session expires after 1 second without a request, and the browser requests a page after 2 seconds.
+#   sessions in memory: the page loads immediately
+#   sessions in Redis:  the page takes 2 seconds, and Redis is queried for the session more than 20 times
 #
 # Needs: Debian 12 on amd64, Java 17 and Maven.
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+workdir=$(mktemp -d)
+trap 'rm -rf "$workdir"' EXIT
+cd "$workdir"
 apt-get download -qq redis-tools=5:7.0.15-1~deb12u10 libatomic1 libjemalloc2 liblzf1 2> /dev/null
 for package in *.deb; do dpkg -x "$package" .; done
-cp usr/bin/redis-check-rdb redis-server # one program with two names
+cp usr/bin/redis-check-rdb redis-server # one binary with two names
 cat > pom.xml <<'XML'
 <project>
   <modelVersion>4.0.0</modelVersion>
@@ -51,7 +50,7 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 
 public class Main {
-    /** Returns the milliseconds that a page takes for a visitor whose session has ended. */
+    /** Returns the milliseconds that a page takes for a user whose session has expired. */
     static long wait(Vertx vertx, SessionStore store) throws Exception {
         var pages = Router.router(vertx);
         pages.route().handler(SessionHandler.create(store).setSessionTimeout(1000));

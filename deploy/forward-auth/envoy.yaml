@@ -1,9 +1,9 @@
-# Envoy 1.38 or newer in front of a site that only users of Hydrastore may see.
+# Envoy 1.38 or newer in front of a site that requires a Hydrastore login.
 #
 #   envoy -c deploy/forward-auth/envoy.yaml
 #
-# The nodes must list this proxy in api.trusted_proxies, and name their cookie in api.cookie.name. The site listens at
-# 127.0.0.1:8000. docs/protect-a-site.md explains the rest.
+# The nodes must list this proxy in api.trusted_proxies, and set api.cookie.name. The site listens on
+# 127.0.0.1:8000. See docs/protect-a-site.md.
 static_resources:
   listeners:
     - name: site
@@ -15,10 +15,10 @@ static_resources:
                 "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
                 stat_prefix: site
                 use_remote_address: true
-                # Remote_User would be Remote-User to many applications.
+                # Many applications treat Remote_User as Remote-User.
                 common_http_protocol_options: {headers_with_underscores_action: DROP_HEADER}
                 http_filters:
-                  # What a client says of itself does not count.
+                  # Remove identity headers sent by the client.
                   - name: envoy.filters.http.header_mutation
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
@@ -38,7 +38,7 @@ static_resources:
                   - name: envoy.filters.http.ext_authz
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthz
-                      # Where no node answers, nobody knows: 503, not the 403 that Envoy would say.
+                      # If no node responds, return 503 instead of Envoy's default 403.
                       status_on_error: {code: ServiceUnavailable}
                       allowed_headers:
                         patterns:
@@ -49,7 +49,7 @@ static_resources:
                       http_service:
                         server_uri: {uri: "http://hydrastore", cluster: hydrastore, timeout: 15s}
                         path_override: /v1/forward-auth?status=200&redirect=true
-                        # The response has the request's cookies without Hydrastore's. The site gets only those.
+                        # Hydrastore returns the request's cookies without its own. The site receives only those.
                         authorization_request:
                           headers_to_add: [{key: sec-hydrastore-filter-cookies, value: "1"}]
                         authorization_response:
@@ -64,7 +64,7 @@ static_resources:
                     - name: site
                       domains: ["*"]
                       routes:
-                        # What everybody may see: the pages with which people log in and out.
+                        # The login and logout pages are public.
                         - match: {prefix: /.hydrastore/}
                           route: {cluster: hydrastore}
                           typed_per_filter_config:
@@ -81,7 +81,7 @@ static_resources:
         endpoints: [{lb_endpoints: [{endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 8000}}}}]}]
     - name: hydrastore
       connect_timeout: 1s
-      # A node that is starting or has no majority is left out.
+      # Skip nodes that are starting or have no quorum.
       health_checks:
         - timeout: 1s
           interval: 1s

@@ -1,13 +1,13 @@
--- Asks Hydrastore whether a request may pass, and leaves the answer in variables of the transaction.
+-- Authenticates a request with Hydrastore and stores the result in transaction variables.
 
 local check = "http://127.0.0.1:8081/v1/forward-auth?redirect=true"
 
--- What Hydrastore looks at. The headers of a request are lists that begin at 0; httpclient wants them to begin at 1.
-local passed = { "authorization", "cookie", "user-agent", "sec-fetch-mode", "x-forwarded-for", "x-forwarded-proto" }
+-- The headers that Hydrastore reads. HAProxy's header lists start at 0, but httpclient expects them to start at 1.
+local forwarded = { "authorization", "cookie", "user-agent", "sec-fetch-mode", "x-forwarded-for", "x-forwarded-proto" }
 
 core.register_action("hydrastore", { "http-req" }, function(txn)
     local headers, sent = {}, txn.http:req_get_headers()
-    for _, name in ipairs(passed) do
+    for _, name in ipairs(forwarded) do
         local values = sent[name]
         if values then
             headers[name] = {}
@@ -21,12 +21,12 @@ core.register_action("hydrastore", { "http-req" }, function(txn)
     headers["x-forwarded-uri"] = { txn.f:pathq() }
     headers["sec-hydrastore-filter-cookies"] = { "1" }
 
-    local answer = core.httpclient():get({ url = check, headers = headers, timeout = 15000 })
+    local response = core.httpclient():get({ url = check, headers = headers, timeout = 15000 })
     local function header(name)
-        local values = answer.headers and answer.headers[name]
+        local values = response.headers and response.headers[name]
         return values and values[0] or ""
     end
-    txn:set_var("txn.hydrastore_status", answer.status or 0)
+    txn:set_var("txn.hydrastore_status", response.status or 0)
     txn:set_var("txn.hydrastore_location", header("location"))
     txn:set_var("txn.hydrastore_user", header("remote-user"))
     txn:set_var("txn.hydrastore_groups", header("remote-groups"))

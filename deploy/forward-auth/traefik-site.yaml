@@ -4,30 +4,30 @@ http:
     site:
       entryPoints: [site]
       rule: PathPrefix(`/`)
-      priority: 1 # after all others, which would otherwise have to have longer rules
-      middlewares: [no-names, hydrastore]
+      priority: 1 # the lowest, so that other routers win regardless of rule length
+      middlewares: [strip-identity, hydrastore]
       service: site
-    # What everybody may see: the pages with which people log in and out.
+    # The login and logout pages are public.
     pages:
       entryPoints: [site]
       rule: PathPrefix(`/.hydrastore/`)
-      middlewares: [another-node]
+      middlewares: [retry-next-node]
       service: hydrastore
     checks:
       entryPoints: [checks]
       rule: Path(`/v1/forward-auth`)
-      middlewares: [filter-cookies, another-node]
+      middlewares: [filter-cookies, retry-next-node]
       service: hydrastore
 
   middlewares:
-    # What a client says of itself does not count, in either spelling.
-    no-names:
+    # Remove identity headers sent by the client, with hyphens or underscores.
+    strip-identity:
       headers:
         customRequestHeaders: {Remote-User: "", Remote-Groups: "", Remote_User: "", Remote_Groups: ""}
-    # Where a node cannot be reached, the next one is asked. What was sent to a node is never sent again.
-    another-node:
+    # Try the next node if one is unreachable. A request that reached a node is never retried.
+    retry-next-node:
       retry: {attempts: 3}
-    # The response has the request's cookies without Hydrastore's. The site gets only those.
+    # Hydrastore returns the request's cookies without its own. The site receives only those.
     filter-cookies:
       headers:
         customRequestHeaders: {Sec-Hydrastore-Filter-Cookies: "1"}

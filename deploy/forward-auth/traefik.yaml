@@ -1,13 +1,13 @@
-# Traefik 3 in front of a site that only users of Hydrastore may see.
+# Traefik 3 in front of a site that requires a Hydrastore login.
 #
 #   cd deploy/forward-auth && traefik --configFile=traefik.yaml
 #
-# traefik-site.yaml has the routes. The nodes must list this proxy in api.trusted_proxies, and name their cookie in
-# api.cookie.name. docs/protect-a-site.md explains the rest.
+# traefik-site.yaml has the routes. The nodes must list this proxy in api.trusted_proxies and set api.cookie.name. See
+# docs/protect-a-site.md.
 entryPoints:
   site:
     address: 127.0.0.1:8080
-  # Each check goes through here to a node that is ready: forwardAuth takes a single address.
+  # Balances the checks over the ready nodes, because forwardAuth takes a single address.
   checks:
     address: 127.0.0.1:8081
     forwardedHeaders: {trustedIPs: [127.0.0.1]}

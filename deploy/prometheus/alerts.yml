@@ -1,9 +1,9 @@
-# What an operator of log-ins wants to know. docs/monitoring.md says for each alert what to do.
+# Alerting rules for Hydrastore. docs/monitoring.md has a runbook for each alert.
 #
-#   critical   people cannot log in, or one more failure stops the cluster: wake somebody
-#   warning    look at it today
+#   critical   users cannot log in, or one more failure stops the cluster: page the on-call operator
+#   warning    investigate the same day
 #
-# alerts_test.yml tests them: promtool test rules deploy/prometheus/alerts_test.yml
+# To test the rules: promtool test rules deploy/prometheus/alerts_test.yml
 groups:
   - name: hydrastore
     rules:
@@ -12,8 +12,8 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: No node serves. Nobody can log in, and nobody who is logged in is recognized.
-          description: Start the nodes that are down. "hydrastore cluster members" on one that runs shows which.
+          summary: No node is ready. Logins and session checks fail.
+          description: Start the nodes that are down. Run "hydrastore cluster members" on a running node to list them.
 
       - alert: HydrastoreNoSpareNode
         expr: max by (job) (hydrastore_failures_tolerated) == 0 and max by (job) (hydrastore_members) > 1
@@ -28,8 +28,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not serve."
-          description: Look whether its process runs, and at the last lines of its log. The other nodes serve meanwhile.
+          summary: "{{ $labels.instance }} is down or not ready."
+          description: Check its process and the end of its log. The other nodes continue to serve.
 
       - alert: HydrastoreRequestsFail
         expr: |
@@ -38,24 +38,24 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the requests fail."
-          description: Search the nodes' logs for the status 5xx. The lines have the reason.
+          summary: "{{ $value | humanizePercentage }} of requests fail."
+          description: Search the nodes' logs for 5xx statuses. The log lines include the cause.
 
       - alert: HydrastoreSlowWrites
         expr: histogram_quantile(0.99, sum by (job, le) (rate(hydrastore_commit_seconds_bucket[5m]))) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Log-ins and log-outs are slow. Of 100 writes one takes {{ $value | humanizeDuration }}.
-          description: Look at the nodes' disks, processors and network. A slow disk has an alert of its own.
+          summary: Logins and logouts are slow. The p99 write latency is {{ $value | humanizeDuration }}.
+          description: Check the nodes' disks, CPUs and network. A slow disk also triggers HydrastoreSlowDisk.
 
       - alert: HydrastoreSlowDisk
         expr: rate(hydrastore_log_write_seconds_total[5m]) / rate(hydrastore_log_writes_total[5m]) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a write.
-          description: Find out what else uses this disk, or move the data folder to a faster one.
+          summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} per write.
+          description: Check for other load on this disk, or move the data directory to a faster one.
 
       - alert: HydrastoreDiskFull
         expr: hydrastore_data_disk_free_bytes < 1e9 + 2 * hydrastore_data_dir_bytes
@@ -70,8 +70,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of a limit on sessions is used. At 100% log-ins are refused."
-          description: Raise the limit of the policy or the cluster, or end sessions that nobody needs.
+          summary: "{{ $value | humanizePercentage }} of a session limit is used. At 100% logins are rejected."
+          description: Raise the limit of the policy or the cluster, or revoke unneeded sessions.
 
       - alert: HydrastoreMemoryBudget
         expr: max by (job) (hydrastore_memory_used_bytes / (hydrastore_memory_budget_bytes > 0)) > 0.9
@@ -107,8 +107,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: More passwords are wrong than right. Somebody guesses, or an application has an old password.
-          description: The audit trail names the users and the addresses. Block an address that guesses at your proxy.
+          summary: Most password attempts fail, because of an attack or an application with an old password.
+          description: The audit log lists the users and addresses. Block attacking addresses at your proxy.
 
       - alert: HydrastoreClockSkew
         expr: (hydrastore_clock_skew_seconds and hydrastore_raft_leader == 1) > 1
@@ -116,15 +116,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The nodes' clocks differ by {{ $value | humanizeDuration }}.
-          description: Repair the time service (NTP) of the machine that is wrong. Its logs show wrong times.
+          description: Fix time synchronization (NTP) on the affected machine. Its log timestamps are wrong.
 
       - alert: HydrastoreCertificateExpiring
         expr: hydrastore_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A certificate of {{ $labels.instance }} ({{ $labels.listener }}) ends in {{ $value | humanizeDuration }}.
-          description: Put a new one in its place. The node uses it at once.
+          summary: The {{ $labels.listener }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: Replace the certificate file. The node reloads it automatically.
 
       - alert: HydrastoreNoBackup
         expr: |
@@ -133,5 +133,5 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Nobody has made a backup for more than a day.
-          description: Look at the service or the job that runs "hydrastore backup". Delete this alert if you want no backups.
+          summary: No backup has run for more than a day.
+          description: Check the job that runs "hydrastore backup". Delete this alert if you do not take backups.

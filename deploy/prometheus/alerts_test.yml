@@ -1,4 +1,4 @@
-# Each alert fires when it should, and no other does. Run: promtool test rules deploy/prometheus/alerts_test.yml
+# Checks that exactly the expected alerts fire. Run: promtool test rules deploy/prometheus/alerts_test.yml
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 
@@ -33,7 +33,7 @@ tests:
           - {labels: '{alertname="HydrastoreNodeDown"}', value: 3}
           - {labels: '{alertname="HydrastoreUnavailable"}', value: 1}
 
-  - name: a single node is healthy, though nothing may fail
+  - name: a healthy single node fires no alert, although it tolerates no failure
     interval: 1m
     input_series:
       - {series: 'up{job="hydrastore", instance="node1"}', values: "1x30"}
@@ -56,7 +56,7 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 30m}
 
-  - name: everything else that can go wrong
+  - name: resource, latency, error and password alerts
     interval: 1m
     input_series:
       - {series: 'hydrastore_session_limit_used{job="hydrastore", instance="node1"}', values: "0.95x30"}
@@ -87,7 +87,7 @@ tests:
           - {labels: '{alertname="HydrastoreRequestsFail"}', value: 1}
           - {labels: '{alertname="HydrastorePasswordGuessing"}', value: 1}
 
-  - name: a backup is made after 10 hours, and no other
+  - name: the only backup runs after 10 hours
     interval: 5m
     input_series:
       - {series: 'hydrastore_backup_pause_seconds_count{job="hydrastore"}', values: "0x120 1x400"}
