@@ -67,8 +67,8 @@ func (c *Core) submitChunks(ctx context.Context, owner, encoded []byte) (*fsmpb.
 func commandOwner(c *fsmpb.Command) []byte {
 	m := c.ProtoReflect()
 	kind := m.Get(m.WhichOneof(m.Descriptor().Oneofs().ByName("kind"))).Message().Interface()
-	if authorized, ok := kind.(interface{ GetAuthority() *fsmpb.Caller }); ok {
-		return authorized.GetAuthority().GetKeyHash()
+	if authorized, ok := kind.(interface{ GetCaller() *fsmpb.Caller }); ok {
+		return authorized.GetCaller().GetKeyHash()
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
 func TestFairLock_AlternatesOwnersAndSkipsCancelledCallers(t *testing.T) {
@@ -34,4 +36,15 @@ func TestFairLock_AlternatesOwnersAndSkipsCancelledCallers(t *testing.T) {
 			t.Errorf("got the order %s, want %s", order, want)
 		}
 	})
+}
+
+func TestCommandOwner_IsCallersKeyHash(t *testing.T) {
+	t.Parallel()
+	transact := &fsmpb.Transact{Caller: &fsmpb.Caller{KeyHash: []byte("hash")}}
+	if got := commandOwner(&fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: transact}}); string(got) != "hash" {
+		t.Errorf("got owner %q, want the caller's key hash", got)
+	}
+	if got := commandOwner(&fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{}}}); got != nil {
+		t.Errorf("got owner %q for a command without a caller", got)
+	}
 }
