@@ -25,7 +25,7 @@ func TestMigration(t *testing.T) {
 	service, to, _ := newOperator(t)
 	ctx := t.Context()
 	step := func(
-		c *client.Client, s session.MigrationStep, code session.Code, want session.MovePhase,
+		c *client.Client, s session.MigrationStep, code session.Code, want session.MigrationPhase,
 	) session.MigrationStatus {
 		t.Helper()
 		got, err := c.Migrate(ctx, s)

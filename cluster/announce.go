@@ -230,8 +230,7 @@ func (c *Cluster) Join(ctx context.Context, peerAddress string) error {
 	if c.cfg.Standalone {
 		return newError(
 			CodeConflict,
-			"this server keeps its sessions for itself (storage.type local), and no other can join: "+
-				"start it with storage.type raft",
+			"this server is standalone (storage.type local), so no node can join: start it with storage.type raft",
 		)
 	}
 	if c.raft.Load() == nil {

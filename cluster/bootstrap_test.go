@@ -304,7 +304,7 @@ func TestJoin_RejectsSettingsMismatch(t *testing.T) {
 			t.Errorf("ended with %v, want ErrTerms that names them", err)
 		}
 	case <-time.After(testTimeout):
-		t.Error("the newcomer goes on")
+		t.Error("the new node is still running")
 	}
 	if got := len(nodes[0].Members()); got != 3 {
 		t.Errorf("%d members, want 3", got)
@@ -330,7 +330,7 @@ func TestConfig_Validate(t *testing.T) {
 	for name, spoil := range map[string]func(*cluster.Config){
 		"data directory": func(c *cluster.Config) { c.Dir = "" },
 		"fatal handler":  func(c *cluster.Config) { c.Fatal = nil },
-		"terms": func(c *cluster.Config) {
+		"shared settings": func(c *cluster.Config) {
 			c.SharedSettings = strings.Repeat("x", cluster.MaxSharedSettingsBytes+1)
 		},
 		"node name":         func(c *cluster.Config) { c.Name = strings.Repeat("x", cluster.MaxNameBytes+1) },

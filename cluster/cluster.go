@@ -285,8 +285,8 @@ func (c *Cluster) Leadership() (Leadership, <-chan struct{}) {
 	return l, changed
 }
 
-// Leading reports whether this node leads in an established epoch right now, by
-// its own knowledge: another leader may exist already. ReadIndex excludes that.
+// Leading reports whether this node considers itself the leader of an established epoch. Another leader may already
+// exist; ReadIndex rules that out.
 func (c *Cluster) Leading() (epoch uint64, ok bool) {
 	l, _ := c.leadership.get()
 	if !l.Self || !c.leads(l.Epoch) {

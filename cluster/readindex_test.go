@@ -249,14 +249,15 @@ func (h *history) finish() {
 	}
 }
 
-func (h *history) add(client int, begun time.Duration, in registerOp, out any, unknown bool) {
+func (h *history) add(client int, started time.Duration, in registerOp, out any, unknown bool) {
 	ended := int64(time.Since(h.start))
 	if unknown {
 		ended = int64(time.Hour) // it may take effect at any time from now on
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: in, Output: out, Call: int64(begun), Return: ended})
+	h.ops = append(h.ops,
+		porcupine.Operation{ClientId: client, Input: in, Output: out, Call: int64(started), Return: ended})
 	switch {
 	case unknown:
 	case in.write:
@@ -267,7 +268,7 @@ func (h *history) add(client int, begun time.Duration, in registerOp, out any, u
 }
 
 func (h *history) write(ctx context.Context, client int, v uint64, at *node) {
-	begun := time.Since(h.start)
+	started := time.Since(h.start)
 	p := at.Propose(number(v))
 	select {
 	case <-p.Done():
@@ -277,15 +278,15 @@ func (h *history) write(ctx context.Context, client int, v uint64, at *node) {
 	if err := p.Err(); errors.Is(err, cluster.ErrNotLeader) {
 		time.Sleep(time.Millisecond) // definitely not applied; avoid a busy loop
 	} else {
-		h.add(client, begun, registerOp{true, v}, nil, err != nil)
+		h.add(client, started, registerOp{true, v}, nil, err != nil)
 	}
 }
 
 func (h *history) read(ctx context.Context, client int, at, leader *node) {
-	begun := time.Since(h.start)
+	started := time.Since(h.start)
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	if v, err := followerRead(ctx, at, leader); err == nil {
-		h.add(client, begun, registerOp{}, v, false)
+		h.add(client, started, registerOp{}, v, false)
 	}
 }

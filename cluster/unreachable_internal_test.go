@@ -38,8 +38,8 @@ func TestFailureTracker_ReportsLatestCause(t *testing.T) {
 		u.failed("a:1", errors.New("connection refused"))
 		time.Sleep(unreachableGrace)
 		for _, c := range []struct{ cause, want string }{
-			{"no answer from port 40001", "no answer from port 40001"},
-			{"no answer from port 40002", "no answer from port 40001"}, // the same cause, so the text is unchanged
+			{"no response from port 40001", "no response from port 40001"},
+			{"no response from port 40002", "no response from port 40001"}, // the same cause, so the text is unchanged
 			{"another key", "another key"},
 		} {
 			if why, _ := u.failed("a:1", errors.New(c.cause)); why != c.want {

@@ -31,8 +31,8 @@ func (c *Cluster) member(r *raft.Raft, s raft.Server, leader bool) Member {
 		m.Suffrage = Voter
 	}
 	if t := c.table.get(id); t != nil {
-		m.Name, m.APIAddress, m.GossipAddress, m.FormatLevel, m.SharedSettings = t.GetName(), t.GetApiAddress(), t.GetGossipAddress(),
-			t.GetFormatLevel(), t.GetSharedSettings()
+		m.Name, m.APIAddress, m.GossipAddress, m.FormatLevel, m.SharedSettings =
+			t.GetName(), t.GetApiAddress(), t.GetGossipAddress(), t.GetFormatLevel(), t.GetSharedSettings()
 	}
 	if m.Self {
 		m.Alive, m.Healthy, m.LastSeen = true, true, time.Now()

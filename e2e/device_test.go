@@ -53,7 +53,7 @@ func TestDeviceBinding_Browser(t *testing.T) {
 		return nil
 	})
 	testutil.Eventually(t, "the audit log to report the copy", func() error {
-		if !bytes.Contains(c.nodes[other].auditText(), []byte(`"key_refused"`)) {
+		if !bytes.Contains(c.nodes[other].auditText(), []byte(`"key_rejected"`)) {
 			return fmt.Errorf("it does not")
 		}
 		return nil

@@ -329,7 +329,7 @@ func (s *state) createApplicationKey(a *application, key *fsmpb.CreateSession) {
 	rec.roles, rec.methods, rec.flags = roleService, methodService, sessionPermanent
 	rec.key, _ = keyHash(key.KeyHash)
 	rec.id, _ = sessionID(key.Id)
-	slot := s.placeSession(rec)
+	slot := s.storeSession(rec)
 	s.activity.current().logins++
 	if s.events != nil {
 		s.reportSession(EventLogin, slot, func(e *Event) { e.Method = "trusted" })

@@ -91,12 +91,12 @@ func TestExpiry_EntryBudget(t *testing.T) {
 	}
 	l.clock += 24 * 3600_000
 	for _, c := range []struct {
-		says uint32
-		want int
+		budget uint32
+		want   int
 	}{{0, 7}, {1, 1}, {300, 300}, {fsm.MaxEndsOfEntry, fsm.MaxEndsOfEntry}, {300,
 		sessions - 7 - 1 - 300 - fsm.MaxEndsOfEntry}, {300, 0}} {
-		if l.ends = c.says; len(l.apply().Ended) != c.want {
-			t.Errorf("an entry with budget %d left %d sessions, want it to remove %d", c.says, l.m.Stats().Sessions, c.want)
+		if l.ends = c.budget; len(l.apply().Ended) != c.want {
+			t.Errorf("an entry with budget %d left %d sessions, want it to remove %d", c.budget, l.m.Stats().Sessions, c.want)
 		}
 	}
 }

@@ -117,9 +117,9 @@ func BenchmarkSearch1M(b *testing.B) {
 			began := threadTime()
 			for range b.N {
 				after, found, done := uint64(0), 0, false
-				begun := threadTime()
+				started := threadTime()
 				list := m.Search(prefix, true)
-				search = max(search, threadTime()-begun)
+				search = max(search, threadTime()-started)
 				for !done && found < session.DefaultPageSize {
 					var part []fsm.Record
 					began := threadTime()

@@ -92,8 +92,7 @@ func (s *state) decodeCluster(c *fsmpb.BeginImport, b bounds) (in decodedCluster
 	return in, nil
 }
 
-// decodeSealKeys gives the seal keys that there will be: the moved ones, and of those that nodes have made as many as
-// there is room for.
+// decodeSealKeys returns the seal keys after an import: the imported ones, and as many of the existing ones as fit.
 func (s *state) decodeSealKeys(c *fsmpb.BeginImport) (keys []SealKey, err *session.Error) {
 	if len(c.SealKeys) > session.MaxSealKeys || uint64(s.seals.last)+uint64(c.LastSealKey) > math.MaxUint32 {
 		return nil, errLimit("seal_keys")

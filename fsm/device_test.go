@@ -179,7 +179,7 @@ func TestDevice_ReportsStolenKeyOnce(t *testing.T) {
 		return n
 	}
 	if n := rejections(); n != 1 {
-		t.Errorf("three spent keys in four commands: %d reports, want 1", n)
+		t.Errorf("three superseded keys in four commands: %d reports, want 1", n)
 	}
 	if !l.m.SupersededKeyReported(idOf(1)) {
 		t.Error("SupersededKeyReported = false, want true")

@@ -21,7 +21,7 @@ const (
 	// EventReauthenticated is a rotation in which the user authenticated again; see Method.
 	EventReauthenticated     EventKind = "reauthenticated"
 	EventDeviceBound         EventKind = "device_bound"          // a session was bound to a device
-	EventKeyRejected         EventKind = "key_refused"           // an expired key of a bound session was used
+	EventKeyRejected         EventKind = "key_rejected"          // an expired key of a bound session was used
 	EventSessionEnded        EventKind = "session_ended"         // see Cause
 	EventUserSessionsRevoked EventKind = "user_sessions_revoked" // all of a user's sessions except Session
 	EventUserCreated         EventKind = "user_created"
@@ -64,8 +64,8 @@ type Event struct {
 	UserAgent   string
 	Version     uint64 // of the user or policy after the change; the format level
 
-	// how a log-in, or a reauthentication, was proved: "password", "directory", "trusted", "application" where a value of
-	// one names the user, or "delegation" where a session of the user made one for a program
+	// The authentication method of a login or reauthentication: "password", "directory", "trusted", "application" if an
+	// application's session value names the user, or "delegation" for a delegated session.
 	Method    string
 	Label     string     // the user's name for the session
 	Parent    session.ID // of a delegated session

@@ -159,7 +159,7 @@ func importFrom(l *log, from *fsm.Machine, o backup.Options) *backup.Content {
 	return c
 }
 
-// wantSameExport compares what two clusters would be moved as.
+// wantSameExport compares the exports of two clusters.
 func wantSameExport(t *testing.T, got, want exported) {
 	t.Helper()
 	if !proto.Equal(got.cluster, want.cluster) || !equalMessages(got.revisions, want.revisions) {

@@ -12,7 +12,7 @@ const firstRestore = 2
 // goldenMigration is a history in which every migration command succeeds, with all its fields. It ends in
 // PhaseMigrated.
 func goldenMigration() []goldenStep {
-	const origin = "golden-home"
+	const origin = "golden-source"
 	standard := timers("default", 1_800_000, 43_200_000, -1)
 	standard.Caller = nil
 	web := timers("web", 600_000, 7_200_000, 60_000)
@@ -59,7 +59,7 @@ func goldenMigration() []goldenStep {
 		Methods: []fsmpb.Method{fsmpb.Method_METHOD_DIRECTORY},
 	}
 	ofShop := &fsmpb.StoredSession{
-		KeyHash: bytesOf(hashOf(1)), Id: bytesOf(idOf(5)), User: "people/42", Policy: "web", Number: 3,
+		KeyHash: bytesOf(hashOf(1)), Id: bytesOf(idOf(5)), User: "members/42", Policy: "web", Number: 3,
 		CreatedMs: start - 1000, LastUseMs: start - 1000, LastActivityMs: start - 1000, AuthMs: start - 1000,
 		IdleMs: ptr(int64(600_000)), WindowMs: 18_750, Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
 		Methods: []fsmpb.Method{fsmpb.Method_METHOD_SERVICE}, AttributesVersion: 430,
@@ -68,7 +68,7 @@ func goldenMigration() []goldenStep {
 		},
 	}
 	first.Label, first.SubjectHash, first.SidHash = "laptop", identityOf(1), identityOf(2)
-	ofProgram := &fsmpb.StoredSession{
+	delegated := &fsmpb.StoredSession{
 		KeyHash: bytesOf(keyOf(6)), Id: bytesOf(idOf(6)), User: "ann", Policy: "web", Number: 5, Label: "backup script",
 		CreatedMs: start - 900, LastUseMs: start - 900, LastActivityMs: start - 900, AuthMs: start - 900,
 		IdleMs: ptr(int64(0)), Parent: bytesOf(idOf(1)), Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
@@ -108,14 +108,14 @@ func goldenMigration() []goldenStep {
 				Preferences: []*fsmpb.Attribute{{Name: "colour", Value: []byte(`"green"`)}},
 				Account:     ann,
 			},
-			{Name: "zoë", LastNumber: 7}, {Name: "bare", LastNumber: 30}, {Name: "people/42", LastNumber: 3},
+			{Name: "zoë", LastNumber: 7}, {Name: "bare", LastNumber: 30}, {Name: "members/42", LastNumber: 3},
 			{
 				Name:       "shop",
 				LastNumber: 2,
 				Account: &fsmpb.StoredAccount{
 					Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}, CreatedMs: start - 100, Version: 451,
 					Application: &fsmpb.StoredApplication{
-						Settings:  &fsmpb.ApplicationSettings{Policy: "web", Realm: "people", Profile: "name: own"},
+						Settings:  &fsmpb.ApplicationSettings{Policy: "web", Realm: "members", Profile: "name: own"},
 						Salt:      bytesOf(keyOf(73)),
 						CreatedMs: start - 100,
 					},
@@ -136,7 +136,7 @@ func goldenMigration() []goldenStep {
 			"import_sessions",
 			importSessions(
 				&fsmpb.ImportSessions{
-					Origin: origin, ImportId: 3, Sessions: []*fsmpb.StoredSession{first, permanent, ofShop, ofProgram, onDevice},
+					Origin: origin, ImportId: 3, Sessions: []*fsmpb.StoredSession{first, permanent, ofShop, delegated, onDevice},
 				},
 			),
 		},

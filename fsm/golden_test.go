@@ -33,7 +33,7 @@ type goldenHistory struct {
 
 // goldenHistories together contain a successful instance of every command, with all its fields.
 func goldenHistories() []goldenHistory {
-	return []goldenHistory{{"snapshot.golden", goldenSteps()}, {"snapshot_moved.golden", goldenMigration()}}
+	return []goldenHistory{{"snapshot.golden", goldenSteps()}, {"snapshot_migrated.golden", goldenMigration()}}
 }
 
 // goldenSteps holds all commands except those for migration.
@@ -42,11 +42,8 @@ func goldenSteps() []goldenStep {
 	admin.Mode = fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN
 	policy := timers("web", 1_800_000, 43_200_000, -1)
 	policy.AttributesWrite = fsmpb.AttributesWriter_ATTRIBUTES_WRITER_BEARER
-	policy.MaxSessionsPerUser, policy.MaxSessionsPerAddress, policy.MaxSessions = ptr(uint32(5)),
-		ptr(uint32(50)),
-		ptr(
-			uint32(1000),
-		)
+	policy.MaxSessionsPerUser, policy.MaxSessionsPerAddress = ptr(uint32(5)), ptr(uint32(50))
+	policy.MaxSessions = ptr(uint32(1000))
 	policy.OnLimit, policy.SingleSession = fsmpb.OnLimit_ON_LIMIT_EVICT_IDLE, ptr(false)
 	policy.PermanentCounted = ptr(true)
 	policy.ExpectedVersion = nil
@@ -65,7 +62,7 @@ func goldenSteps() []goldenStep {
 	}
 	shop := application("shop", 70)
 	shop.Settings = &fsmpb.ApplicationSettings{
-		Policy: "default", UserField: "passport.user", Realm: "people", SessionPatterns: []string{"s:{id}"},
+		Policy: "default", UserField: "passport.user", Realm: "members", SessionPatterns: []string{"s:{id}"},
 		MaxMemoryBytes: 1 << 20, Eviction: "volatile-ttl", ScriptsDisabled: true, Framework: "express",
 	}
 	shop.Salt = bytesOf(keyOf(73))
@@ -174,7 +171,7 @@ func goldenSteps() []goldenStep {
 		{"put_user", putUser(admin)},
 		{"put_policy", putPolicy(policy)},
 		{"create_session", create(password)},
-		{"create_session_vouched", create(byService)},
+		{"create_session_trusted", create(byService)},
 		{"create_session_third", create(third)},
 		{"create_session_fourth", create(fourth)},
 		{"touch_session", &fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{
@@ -220,13 +217,13 @@ func goldenSteps() []goldenStep {
 			loginFailed(&fsmpb.LoginFailed{User: "ann", Address: goldenAddress(3), Reason: fsmpb.LoginFailed_REASON_PASSWORD}),
 		},
 		{"login_failed_unreported", loginFailed(&fsmpb.LoginFailed{Reason: fsmpb.LoginFailed_REASON_UNREPORTED, Count: 12})},
-		{"create_session_outside", create(&fsmpb.CreateSession{
+		{"create_session_external", create(&fsmpb.CreateSession{
 			KeyHash: bytesOf(keyOf(50)), Id: bytesOf(idOf(50)), User: "xan", Policy: "web", Address: goldenAddress(5),
 			External: &fsmpb.ExternalLogin{
 				GrantsPolicy: true,
 				Roles:        &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}},
 			}})},
-		{"rotate_session_outside", rotate(external)},
+		{"rotate_session_external", rotate(external)},
 		{
 			"upgrade_password",
 			upgradePassword(&fsmpb.UpgradePassword{User: "ann", ExpectedVersion: 11, PasswordHash: "$argon2id$dearer"}),
@@ -237,16 +234,16 @@ func goldenSteps() []goldenStep {
 		{"take_attempt_second", takeAttempt(attempt)},
 		{"take_attempt_third", takeAttempt(attempt)},
 		{
-			"give_back_attempt",
+			"refund_attempt",
 			&fsmpb.Command{
 				Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: &fsmpb.RefundAttempt{Attempt: taken(1), Correct: true}},
 			},
 		},
 		{"create_session_permanent", create(fifth)},
-		{"create_session_own_idle", create(sixth)},
+		{"create_session_idle_override", create(sixth)},
 		{"rotate_session", rotate(rotationAt(2, 40))},
 		{"rotate_session_again", rotate(rotationAt(2, 99))},
-		{"rotate_session_vouched", rotate(reauthenticated)},
+		{"rotate_session_trusted", rotate(reauthenticated)},
 		{"rotate_session_password", rotate(withPassword)},
 		{"rotate_session_fourth", rotate(rotationAt(41, 43))},
 		{"create_session_over", create(over)},
@@ -309,17 +306,17 @@ func goldenSteps() []goldenStep {
 			Changes: []*fsmpb.AttributeChange{{Name: "colour", Value: []byte(`"green"`)}, {Name: "size", Delete: true}}})},
 		{"put_policy_hex", putPolicy(hex)},
 		{"create_session_hex", create(withHex)},
-		{"create_session_took_along", create(tookAlong)},
+		{"create_session_carried", create(tookAlong)},
 		{"create_session_node_only", create(nodeOnly)},
-		{"create_session_ends", create(ending)},
+		{"create_session_revokes", create(ending)},
 		{"create_session_writes_local", create(local)},
 		{"create_session_carries", create(carrying)},
 		{"put_user_renamed", putUser(&fsmpb.PutUser{
 			Name: "old", Mode: fsmpb.PutUser_MODE_UPDATE, NewName: "elder", ResetAttempts: ptr(uint32(7)),
 			Caller: system()})},
-		{"forget_attempts_user", &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: &fsmpb.ResetAttempts{
+		{"reset_attempts_user", &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: &fsmpb.ResetAttempts{
 			User: "ann", UserHash: 7, Caller: system()}}}},
-		{"forget_attempts_address", &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: &fsmpb.ResetAttempts{
+		{"reset_attempts_address", &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: &fsmpb.ResetAttempts{
 			Address: goldenAddress(3), Caller: system()}}}},
 		{"patch_attributes_long", patch(&fsmpb.PatchAttributes{
 			KeyHash: bytesOf(keyOf(40)), Caller: system(), MaxAttributesBytes: session.MaxAttributesBytes,
@@ -335,13 +332,13 @@ func goldenSteps() []goldenStep {
 			Application: "shop", Generation: 2, DetectedFramework: "laravel"}}}},
 		{"put_application_other", putApplication(application("forum", 72))},
 		{"delete_application", deleteApplication(&fsmpb.DeleteApplication{Name: "forum", Caller: system()})},
-		{"ask_seal_keys", sealQuery().Command()},
-		{"answer_seal_keys", fsm.SealReply{QueryID: sealQuery().ID, Node: "node-a", Opens: true}.Command()},
+		{"query_seal_keys", sealQuery().Command()},
+		{"reply_seal_keys", fsm.SealReply{QueryID: sealQuery().ID, Node: "node-a", Opens: true}.Command()},
 		{"create_session_identity", create(known)},
 		{"delegate_session", delegate(script)},
 		{"create_session_identity_other", create(other)},
-		{"end_identity", endIdentity(&fsmpb.RevokeIdentity{
-			SubjectHash: identityOf(1), SidHash: identityOf(3), RealmUsers: []string{"people/42"}, TokenHash: identityOf(4),
+		{"revoke_identity", endIdentity(&fsmpb.RevokeIdentity{
+			SubjectHash: identityOf(1), SidHash: identityOf(3), RealmUsers: []string{"members/42"}, TokenHash: identityOf(4),
 			TokenExpiryMs: start + 600_000, Caller: system()})},
 		{"put_policy_device", putPolicy(device)},
 		{"create_session_device", create(onDevice)},
@@ -360,12 +357,12 @@ func goldenSteps() []goldenStep {
 
 // goldenTransactions use all fields. The last one conflicts and leaves a reservation.
 func goldenTransactions() []*fsmpb.Transaction {
-	stale := setText(1, "late", "people/42")
+	stale := setText(1, "late", "members/42")
 	stale.Hints[0].FreshIds, stale.Hints[0].LoadedSeq = true, 99
 	both := operation("mset", fsm.PlainKey("n"), "1", sessionKey(5), "x")
 	both.Db, both.InScript, both.Hints = 3, true, []*fsmpb.OwnerHint{{Arg: 2}}
 	return []*fsmpb.Transaction{
-		transaction(75, setText(1, "cart", "people/42"), operation("hset", sessionKey(2), "user", "7"), both),
+		transaction(75, setText(1, "cart", "members/42"), operation("hset", sessionKey(2), "user", "7"), both),
 		transaction(76, operation("rename", sessionKey(1), sessionKey(4)), operation(fsm.OpWatch, fsm.PlainKey("w"))),
 		transaction(77, operation("sadd", fsm.PlainKey("s"), "a", "b", "c"), operation("spop", fsm.PlainKey("s"))),
 		{Operations: []*fsmpb.Operation{stale, operation("hgetall", sessionKey(2))}, Imported: true},

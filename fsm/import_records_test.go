@@ -122,7 +122,7 @@ func TestImportSessions_Validates(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := restoringLog(t, fsm.Options{})
-			l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "cid", LastNumber: 10_000},
+			l.must(importUsers(&fsmpb.ImportUsers{Origin: "source", Users: []*fsmpb.StoredUser{{Name: "cid", LastNumber: 10_000},
 				{
 					Name:       "off",
 					LastNumber: 100,
@@ -236,7 +236,7 @@ func TestImportUsers_Validates(t *testing.T) {
 			t.Parallel()
 			l := restoringLog(t, fsm.Options{})
 			l.must(sealCommand(putSealKey(0)))
-			command := importUsers(&fsmpb.ImportUsers{Origin: "home", Users: c.users})
+			command := importUsers(&fsmpb.ImportUsers{Origin: "source", Users: c.users})
 			if c.code != codeOK {
 				wantRejection(l, command, c.code, c.field)
 				return
@@ -252,7 +252,7 @@ func TestImportUsers_Validates(t *testing.T) {
 			}
 			other := proto.Clone(c.users[1]).(*fsmpb.StoredUser)
 			other.LastNumber++
-			r := l.do(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{other}}))
+			r := l.do(importUsers(&fsmpb.ImportUsers{Origin: "source", Users: []*fsmpb.StoredUser{other}}))
 			if codeOf(r) == codeOK || fieldOf(r) != "user" && fieldOf(r) != "last_number" {
 				t.Errorf("another one of that name: got %v %q", codeOf(r), fieldOf(r))
 			}
@@ -268,7 +268,7 @@ func TestImport_RemovesOrphans(t *testing.T) {
 		l.must(
 			importUsers(
 				&fsmpb.ImportUsers{
-					Origin: "home",
+					Origin: "source",
 					Users:  []*fsmpb.StoredUser{{Name: fmt.Sprintf("bare-%d", i), LastNumber: uint64(20_000 + i)}},
 				},
 			),
@@ -276,7 +276,7 @@ func TestImport_RemovesOrphans(t *testing.T) {
 	}
 	l.must(sessionsOf(importedSessionOfAnn(1)))
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{EndsPerEntry: 2})
-	l.must(finishImport("home", 0, 1))
+	l.must(finishImport("source", 0, 1))
 	l.must(create(trustedLogin(500, "bare-3")))
 	for _, want := range []int{4, 2, 2} { // ann and bare-3 have sessions
 		if got := l.m.Stats().ShellUsers; got != want {
@@ -307,9 +307,9 @@ func TestImportUsers_LimitsApplications(t *testing.T) {
 		}})
 	}
 	l := restoringLog(t, fsm.Options{})
-	wantRejection(l, importUsers(&fsmpb.ImportUsers{Origin: "home", Users: users}), codeInvalid, "application")
+	wantRejection(l, importUsers(&fsmpb.ImportUsers{Origin: "source", Users: users}), codeInvalid, "application")
 	for _, want := range []uint64{session.MaxApplications, 0} {
-		if got := l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: users[1:]})).GetCount(); got != want {
+		if got := l.must(importUsers(&fsmpb.ImportUsers{Origin: "source", Users: users[1:]})).GetCount(); got != want {
 			t.Errorf("imported %d users, want %d", got, want)
 		}
 	}

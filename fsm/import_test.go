@@ -18,8 +18,8 @@ func TestImport_RejectsRepeatAfterServing(t *testing.T) {
 	t.Parallel()
 	l := restoringLog(t, fsm.Options{})
 	l.must(sessionsOf(importedSessionOfAnn(1)))
-	l.must(finishImport("home", 0, 1))
-	second := smallImport("home")
+	l.must(finishImport("source", 0, 1))
+	second := smallImport("source")
 	second.Restart, second.History = true, l.m.History()
 	wantRejection(l, beginImport(second), session.CodeExists, "origin")
 }
@@ -29,7 +29,7 @@ func TestImport_Abort(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(sealCommand(putSealKey(0)))
-	c := smallImport("home")
+	c := smallImport("source")
 	key := putSealKey(1)
 	c.SealKeys, c.LastSealKey = []*fsmpb.StoredSealKey{
 		{Id: 2, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check},
@@ -38,7 +38,8 @@ func TestImport_Abort(t *testing.T) {
 	c.Policies = append(c.Policies, &fsmpb.StoredPolicy{Policy: proto.Clone(c.Policies[0].Policy).(*fsmpb.PutPolicy)})
 	c.Policies[1].Policy.Name = "web"
 	l.must(beginImport(c))
-	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 10_000}}}))
+	l.must(
+		importUsers(&fsmpb.ImportUsers{Origin: "source", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 10_000}}}))
 	l.must(sessionsOf(importedSessionOfAnn(1)))
 	wantRejection(l, openCluster(), codeConflict, "restoring")
 	history := l.m.History()
@@ -74,7 +75,7 @@ func TestBeginImport_Validates(t *testing.T) {
 		return keys
 	}
 	codeOf := func(change func(*fsmpb.BeginImport)) *fsmpb.Command {
-		c := smallImport("home")
+		c := smallImport("source")
 		change(c)
 		return beginImport(c)
 	}
@@ -99,7 +100,7 @@ func TestBeginImport_Validates(t *testing.T) {
 			c.Policies = append(c.Policies,
 				&fsmpb.StoredPolicy{})
 		}), codeInvalid, "policies"},
-		"authority": {codeOf(func(c *fsmpb.BeginImport) { c.Policies[0].Policy.Caller = system() }),
+		"caller": {codeOf(func(c *fsmpb.BeginImport) { c.Policies[0].Policy.Caller = system() }),
 			codeInvalid, "policies"},
 		"a policy's version": {codeOf(func(c *fsmpb.BeginImport) { c.Policies[0].Version = 101 }), codeInvalid,
 			"policies"},
@@ -160,27 +161,27 @@ func TestBeginImport_Preconditions(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	begin := func(origin string) *fsmpb.Command { return beginImport(smallImport(origin)) }
 	l.must(create(trustedLogin(1, "bob")))
-	wantRejection(l, begin("home"), codeConflict, "sessions")
+	wantRejection(l, begin("source"), codeConflict, "sessions")
 	l.must(putUser(account("ann", "$hash")))
-	wantRejection(l, begin("home"), codeConflict, "users")
+	wantRejection(l, begin("source"), codeConflict, "users")
 	l.must(deleteUser(&fsmpb.DeleteUser{Name: "ann", Caller: system()}))
 	if r := l.apply(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: system()}),
-		begin("home")).Batches[0].Results[1]; fieldOf(
+		begin("source")).Batches[0].Results[1]; fieldOf(
 		r,
 	) != "sessions" {
 		t.Errorf("with a session that is dead and not removed yet: got %v %q", codeOf(r), fieldOf(r))
 	}
 	l.apply()
 	l.must(closeCluster())
-	again := smallImport("home")
+	again := smallImport("source")
 	again.Restart = true
-	wantRejection(l, begin("home"), codeConflict, "closed")
+	wantRejection(l, begin("source"), codeConflict, "closed")
 	wantRejection(l, beginImport(again), codeConflict, "closed")
 	wantRejection(l, sessionsOf(importedSessionOfAnn(1)), codeConflict, "closed")
 	l.must(openCluster())
 	wantRejection(l, sessionsOf(importedSessionOfAnn(1)), codeConflict, "open")
-	l.must(begin("home"))
-	wantRejection(l, begin("home"), codeConflict, "history") // a duplicate of the same command
+	l.must(begin("source"))
+	wantRejection(l, begin("source"), codeConflict, "history") // a duplicate of the same command
 	begin = func(origin string) *fsmpb.Command {
 		c := smallImport(origin)
 		c.History = l.m.History()
@@ -190,16 +191,16 @@ func TestBeginImport_Preconditions(t *testing.T) {
 	wantRejection(l, closeCluster(), codeConflict, "restoring")
 	wantRejection(l, openCluster(), codeConflict, "restoring")
 	wantRejection(l, finishImport("another", 0, 0), codeConflict, "origin")
-	wantRejection(l, finishImport("home", 1, 0), codeConflict, "users")
-	wantRejection(l, finishImport("home", 0, 1), codeConflict, "sessions")
+	wantRejection(l, finishImport("source", 1, 0), codeConflict, "users")
+	wantRejection(l, finishImport("source", 0, 1), codeConflict, "sessions")
 	history := l.m.History()
-	l.must(finishImport("home", 0, 0))
-	if now := l.m.MigrationStatus(); now != (fsm.MigrationStatus{CloseNumber: 1, Origin: "home", SealLast: 0}) ||
+	l.must(finishImport("source", 0, 0))
+	if now := l.m.MigrationStatus(); now != (fsm.MigrationStatus{CloseNumber: 1, Origin: "source", SealLast: 0}) ||
 		l.m.History() != history+1 {
 		t.Errorf("%+v in history %d, want to be open in %d", now, l.m.History(), history+1)
 	}
-	wantRejection(l, begin("home"), session.CodeExists, "origin")
-	wantRejection(l, finishImport("home", 0, 0), session.CodeExists, "origin")
+	wantRejection(l, begin("source"), session.CodeExists, "origin")
+	wantRejection(l, finishImport("source", 0, 0), session.CodeExists, "origin")
 	l.must(begin("another"))
 }
 
@@ -208,7 +209,7 @@ func TestImport_Restart(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(sealCommand(putSealKey(0)))
-	first := smallImport("home")
+	first := smallImport("source")
 	first.SealKeys, first.LastSealKey = []*fsmpb.StoredSealKey{
 		{Id: 2, Salt: make([]byte, 16), MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: make([]byte, 16)},
 	}, 2
@@ -216,7 +217,7 @@ func TestImport_Restart(t *testing.T) {
 	if now := l.m.MigrationStatus(); now.SealOffset != 1 {
 		t.Fatalf("seal keys are moved by %d, want 1", now.SealOffset)
 	}
-	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50}}}))
+	l.must(importUsers(&fsmpb.ImportUsers{Origin: "source", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50}}}))
 	sealing := importedSessionOfAnn(7)
 	sealing.Attributes = []*fsmpb.Attribute{{Name: "token", Value: sealedValue(3, 't')}}
 	l.must(sessionsOf(sealing))
@@ -225,8 +226,8 @@ func TestImport_Restart(t *testing.T) {
 	defer running.Release()
 	want := snapshotOf(t, l.m)
 	late := []*fsmpb.Command{
-		importRevisions(&fsmpb.ImportRevisions{Origin: "home"}),
-		importUsers(&fsmpb.ImportUsers{Origin: "home"}), sessionsOf(importedSessionOfAnn(8)), finishImport("home", 0, 1),
+		importRevisions(&fsmpb.ImportRevisions{Origin: "source"}),
+		importUsers(&fsmpb.ImportUsers{Origin: "source"}), sessionsOf(importedSessionOfAnn(8)), finishImport("source", 0, 1),
 		beginImport(first),
 	}
 	first = proto.Clone(first).(*fsmpb.BeginImport)
@@ -256,7 +257,7 @@ func TestImport_Restart(t *testing.T) {
 	l.must(
 		importUsers(
 			&fsmpb.ImportUsers{
-				Origin:   "home",
+				Origin:   "source",
 				ImportId: firstRestore + 1,
 				Users:    []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50}},
 			},
@@ -266,7 +267,7 @@ func TestImport_Restart(t *testing.T) {
 	sealing.Attributes[0].Value = sealedValue(6, 't')
 	l.must(
 		importSessions(
-			&fsmpb.ImportSessions{Origin: "home", ImportId: firstRestore + 1, Sessions: []*fsmpb.StoredSession{sealing}},
+			&fsmpb.ImportSessions{Origin: "source", ImportId: firstRestore + 1, Sessions: []*fsmpb.StoredSession{sealing}},
 		),
 	)
 	if l.m.LastSeq() != before+1 || before != 1 {
@@ -288,7 +289,7 @@ func TestImport_ReplacesOpenCluster(t *testing.T) {
 		t.Fatalf("the sample has too little: %+v", m.Stats())
 	}
 	before, history, seq, version := m.Stats(), m.History(), m.LastSeq(), m.ExportCluster().Version
-	c := smallImport("home")
+	c := smallImport("source")
 	c.History = history
 	l.wantCode(beginImport(proto.Clone(c).(*fsmpb.BeginImport)), codeConflict)
 	c.Restart = true
@@ -324,7 +325,9 @@ func TestImport_ReplacesOpenCluster(t *testing.T) {
 	}
 	l.must(
 		importUsers(
-			&fsmpb.ImportUsers{Origin: "home", ImportId: history + 1, Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 5}}},
+			&fsmpb.ImportUsers{
+				Origin: "source", ImportId: history + 1, Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 5}},
+			},
 		),
 	)
 	if l.apply().Emptied {
@@ -333,10 +336,10 @@ func TestImport_ReplacesOpenCluster(t *testing.T) {
 	active := importedSessionOfAnn(1)
 	active.LastUseMs, active.LastActivityMs = l.clock, l.clock
 	l.must(
-		importSessions(&fsmpb.ImportSessions{Origin: "home", ImportId: history + 1,
+		importSessions(&fsmpb.ImportSessions{Origin: "source", ImportId: history + 1,
 			Sessions: []*fsmpb.StoredSession{active}}),
 	)
-	l.must(finishRestore(history+1, "home", 0, 1))
+	l.must(finishRestore(history+1, "source", 0, 1))
 	if m.History() != history+2 {
 		t.Errorf("history %d after %d", m.History(), history)
 	}
@@ -347,7 +350,7 @@ func TestImport_ReplacesOpenCluster(t *testing.T) {
 func TestImport_KeepsUnusedSealKeys(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	c := smallImport("home")
+	c := smallImport("source")
 	for id := range uint32(session.MaxSealKeys) {
 		key := putSealKey(id)
 		c.SealKeys = append(
@@ -358,7 +361,7 @@ func TestImport_KeepsUnusedSealKeys(t *testing.T) {
 	c.LastSealKey = session.MaxSealKeys
 	l.must(beginImport(c))
 	wantRejection(l, sealCommand(putSealKey(session.MaxSealKeys)), codeTooLarge, "seal_keys")
-	l.must(finishImport("home", 0, 0))
+	l.must(finishImport("source", 0, 0))
 	l.must(sealCommand(putSealKey(session.MaxSealKeys)))
 }
 
@@ -366,13 +369,13 @@ func TestImport_KeepsUnusedSealKeys(t *testing.T) {
 func TestImport_DoesNotReuseVersions(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	c := smallImport("home")
+	c := smallImport("source")
 	c.Version = 1_000_000
 	l.must(beginImport(c))
 	l.must(
 		importUsers(
 			&fsmpb.ImportUsers{
-				Origin: "home",
+				Origin: "source",
 				Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 50, Account: &fsmpb.StoredAccount{
 					Roles: []fsmpb.Role{plain}, Version: 999_999}}},
 			},
@@ -381,7 +384,7 @@ func TestImport_DoesNotReuseVersions(t *testing.T) {
 	s := importedSessionOfAnn(1)
 	s.AttributesVersion = 5_000_000
 	l.must(sessionsOf(s))
-	l.must(finishImport("home", 1, 1))
+	l.must(finishImport("source", 1, 1))
 	if u, _ := l.m.User("ann"); u.Version != 999_999 {
 		t.Errorf("ann's version is %d", u.Version)
 	}
@@ -408,10 +411,10 @@ func TestImport_DoesNotReuseVersions(t *testing.T) {
 func TestBeginImport_RejectsStale(t *testing.T) {
 	t.Parallel()
 	l := restoringLog(t, fsm.Options{})
-	late := smallImport("home")
+	late := smallImport("source")
 	late.Restart, late.History = true, l.m.History()
 	l.must(sessionsOf(importedSessionOfAnn(1)))
-	l.must(finishImport("home", 0, 1))
+	l.must(finishImport("source", 0, 1))
 	wantRejection(l, beginImport(late), codeConflict, "history")
 	late.History = l.m.History()
 	wantRejection(l, beginImport(late), session.CodeExists, "origin") // it has served since
@@ -466,8 +469,8 @@ func TestImportRevisions_Validates(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := newLog(t, fsm.Options{})
-			l.must(beginImport(smallImport("home")))
-			command := importRevisions(&fsmpb.ImportRevisions{Origin: "home", Policies: c.history})
+			l.must(beginImport(smallImport("source")))
+			command := importRevisions(&fsmpb.ImportRevisions{Origin: "source", Policies: c.history})
 			if c.code != codeOK {
 				wantRejection(l, command, c.code, c.field)
 				return
@@ -485,7 +488,7 @@ func TestImportRevisions_Validates(t *testing.T) {
 				wantRejection(
 					l,
 					importRevisions(&fsmpb.ImportRevisions{
-						Origin: "home", Policies: []*fsmpb.StoredRevisions{revisionsOf("default", 3)},
+						Origin: "source", Policies: []*fsmpb.StoredRevisions{revisionsOf("default", 3)},
 					}),
 					codeConflict,
 					"revisions",
@@ -500,7 +503,7 @@ func TestImportRevisions_MustPrecedeSessions(t *testing.T) {
 	t.Parallel()
 	l := restoringLog(t, fsm.Options{})
 	history := importRevisions(&fsmpb.ImportRevisions{
-		Origin: "home", Policies: []*fsmpb.StoredRevisions{revisionsOf("default", 2)},
+		Origin: "source", Policies: []*fsmpb.StoredRevisions{revisionsOf("default", 2)},
 	})
 	wantRejection(l, importRevisions(&fsmpb.ImportRevisions{Origin: "elsewhere"}), codeConflict, "origin")
 	l.must(history)

@@ -198,7 +198,7 @@ func (o *overlay) createSession(c *cell) {
 		copy(r.id[:], appendUints(nil, o.random().Uint64(), o.random().Uint64()))
 	}
 	o.setContent(&r, c, t)
-	slot := s.placeSession(r)
+	slot := s.storeSession(r)
 	if c.owner == "" {
 		return
 	}

@@ -36,17 +36,18 @@ func importedSessionOfAnn(n int) *fsmpb.StoredSession {
 	}
 }
 
-// restoringLog returns a log whose cluster is importing from "home" and already has ann.
+// restoringLog returns a log whose cluster is importing from "source" and already has ann.
 func restoringLog(t testing.TB, o fsm.Options) *log {
 	t.Helper()
 	l := newLog(t, o)
-	l.must(beginImport(smallImport("home")))
-	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 10_000}}}))
+	l.must(beginImport(smallImport("source")))
+	l.must(
+		importUsers(&fsmpb.ImportUsers{Origin: "source", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 10_000}}}))
 	return l
 }
 
 func sessionsOf(sessions ...*fsmpb.StoredSession) *fsmpb.Command {
-	return importSessions(&fsmpb.ImportSessions{Origin: "home", Sessions: sessions})
+	return importSessions(&fsmpb.ImportSessions{Origin: "source", Sessions: sessions})
 }
 
 // wantRejection applies a command that must fail and change nothing.
@@ -244,14 +245,14 @@ func TestEvents_MigrationScript(t *testing.T) {
 	l := newLog(t, fsm.Options{Events: true})
 	l.must(putPolicy(timers("old", 60_000, 0, 0)))
 	l.must(putPolicy(timers("default", 60_000, 0, 0)))
-	begin := smallImport("home")
+	begin := smallImport("source")
 	web := timers("web", 60_000, 0, 0)
 	web.Caller = nil
 	begin.Policies = append(begin.Policies, &fsmpb.StoredPolicy{Policy: web, Version: 40})
 	begin.Limits = &fsmpb.StoredLimits{MaxSessions: 70, Version: 50}
 	restart := proto.Clone(begin).(*fsmpb.BeginImport)
 	restart.Restart, restart.History = true, firstRestore
-	ann := importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{
+	ann := importUsers(&fsmpb.ImportUsers{Origin: "source", Users: []*fsmpb.StoredUser{
 		{
 			Name:       "ann",
 			LastNumber: 8,
@@ -263,27 +264,28 @@ func TestEvents_MigrationScript(t *testing.T) {
 		command *fsmpb.Command
 		want    string
 	}{
-		{beginImport(begin), "import_begun system=true origin=home\npolicy_deleted policy=old system=true\npolicy_changed " +
-			"policy=default system=true\n" +
-			"policy_created policy=web system=true\nlimits_changed system=true"},
+		{beginImport(begin),
+			"import_begun system=true origin=source\npolicy_deleted policy=old system=true\npolicy_changed " +
+				"policy=default system=true\n" +
+				"policy_created policy=web system=true\nlimits_changed system=true"},
 		{beginImport(begin), ""},
 		{ann, "user_imported user=ann password=true system=true"},
 		{ann, ""},
 		{sessionsOf(importedSessionOfAnn(1)), "session_imported session=1 user=ann number=1 policy=default system=true"},
-		{beginImport(restart), "import_begun count=1 system=true users=1 origin=home"},
+		{beginImport(restart), "import_begun count=1 system=true users=1 origin=source"},
 		{annRetry, "user_imported user=ann password=true system=true"},
-		{importSessions(&fsmpb.ImportSessions{Origin: "home", ImportId: firstRestore + 1,
+		{importSessions(&fsmpb.ImportSessions{Origin: "source", ImportId: firstRestore + 1,
 			Sessions: []*fsmpb.StoredSession{
 				importedSessionOfAnn(1), importedSessionOfAnn(2),
 			}}), "session_imported session=1 user=ann number=1 " +
 			"policy=default system=true\n" +
 			"session_imported session=2 user=ann number=2 policy=default system=true"},
-		{finishRestore(firstRestore+1, "home", 0, 0), ""},
-		{finishRestore(firstRestore+1, "home", 1, 2), "import_finished count=2 system=true users=1 origin=home"},
-		{closeCluster(), "cluster_closed count=2 system=true users=1 origin=home"},
+		{finishRestore(firstRestore+1, "source", 0, 0), ""},
+		{finishRestore(firstRestore+1, "source", 1, 2), "import_finished count=2 system=true users=1 origin=source"},
+		{closeCluster(), "cluster_closed count=2 system=true users=1 origin=source"},
 		{closeCluster(), ""},
 		{touch(1), ""},
-		{openCluster(), "cluster_opened count=2 system=true users=1 origin=home"},
+		{openCluster(), "cluster_opened count=2 system=true users=1 origin=source"},
 		{openCluster(), ""},
 	} {
 		var got []string

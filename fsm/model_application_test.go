@@ -97,7 +97,7 @@ func (m *model) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 		code = session.CodeForbidden
 	}
 	if code != "" {
-		set(r, code, "authority")
+		set(r, code, "caller")
 		return
 	}
 	u := m.users[c.Name]
@@ -151,7 +151,7 @@ func (m *model) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) {
 		code = session.CodeForbidden
 	}
 	if code != "" {
-		set(r, code, "authority")
+		set(r, code, "caller")
 		return
 	}
 	u := m.users[c.Name]
@@ -177,7 +177,7 @@ func (m *model) authorizeApplication(a *fsmpb.Caller, r *fsmpb.Result) *modelUse
 		code = session.CodeForbidden
 	}
 	if code != "" {
-		set(r, code, "authority")
+		set(r, code, "caller")
 		return nil
 	}
 	return by.user

@@ -198,7 +198,7 @@ func privileged(roles []fsmpb.Role) bool {
 func mayActForOthers(by *modelSession) bool { return by == nil || privileged(by.effectiveRoles()) }
 
 func set(r *fsmpb.Result, code session.Code, field string) {
-	if field == "authority" { // an internal field that clients do not know
+	if field == "caller" { // an internal field that clients do not know
 		field = ""
 	}
 	if r.Rejection = nil; code != "" {
@@ -250,7 +250,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 			return
 		}
 		if !mayActForOthers(by) {
-			set(r, session.CodeForbidden, "authority")
+			set(r, session.CodeForbidden, "caller")
 			return
 		}
 	}
@@ -332,9 +332,9 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 			return
 		}
 	}
-	brings := c.WritesLocal ||
+	supplies := c.WritesLocal ||
 		slices.ContainsFunc(c.Attributes, func(a *fsmpb.Attribute) bool { return !strings.HasPrefix(a.Name, "hydrastore.") })
-	if brings && !p.bearer && !free && c.Caller == nil {
+	if supplies && !p.bearer && !free && c.Caller == nil {
 		set(r, session.CodeForbidden, "attributes")
 		return
 	}
@@ -555,7 +555,7 @@ func (m *model) revoke(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 		}
 		if c.Caller != nil {
 			if _, code := m.authorize(c.Caller, nil); code != "" {
-				set(r, code, "authority")
+				set(r, code, "caller")
 				return
 			}
 		}
@@ -580,7 +580,7 @@ func (m *model) revoke(c *fsmpb.RevokeSession, r *fsmpb.Result) {
 	case code == session.CodeForbidden && c.Caller.OrOwner || code == "" && s == nil:
 		set(r, session.CodeNotFound, "")
 	case code != "":
-		set(r, code, "authority")
+		set(r, code, "caller")
 	default:
 		m.remove(s)
 		count(r, 1)
@@ -596,7 +596,7 @@ func (m *model) revokeMany(c *fsmpb.RevokeSessions, r *fsmpb.Result) {
 			by = m.by
 		}
 	} else if code != "" {
-		set(r, code, "authority")
+		set(r, code, "caller")
 		return
 	}
 	var owner *modelUser
@@ -632,7 +632,7 @@ func (m *model) exempt(u *modelUser, id []byte) *modelSession {
 func (m *model) revokeUser(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) {
 	u := m.users[c.User]
 	if _, code := m.authorize(c.Caller, u); code != "" {
-		set(r, code, "authority")
+		set(r, code, "caller")
 		return
 	}
 	count(r, 0)
@@ -670,7 +670,7 @@ func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 		}
 	}
 	if code != "" {
-		set(r, code, "authority")
+		set(r, code, "caller")
 		return
 	}
 	stored, anyAdmin := u != nil && u.stored, false
@@ -784,7 +784,7 @@ func (m *model) changeUser(u *modelUser, c *fsmpb.PutUser, roles []fsmpb.Role) {
 
 func (m *model) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) {
 	if _, code := m.authorize(c.Caller, nil); code != "" {
-		set(r, code, "authority")
+		set(r, code, "caller")
 		return
 	}
 	u := m.users[c.Name]

@@ -181,9 +181,9 @@ func compareReads(t *testing.T, h *history, got *fsm.Machine, want *model) {
 		s := want.liveByKey(bytesOf(keyOf(n)))
 		r, ok := got.SessionByKey(keyOf(n))
 		compareSession(t, want, s, r, ok, bytesOf(keyOf(n)))
-		spent, ok := got.SessionBySupersededKey(keyOf(n))
-		if s := want.bySupersededKey(bytesOf(keyOf(n))); ok != (s != nil) || ok && spent.ID != s.id {
-			t.Fatalf("key %d is spent: %v, want %v", n, ok, s != nil)
+		superseded, ok := got.SessionBySupersededKey(keyOf(n))
+		if s := want.bySupersededKey(bytesOf(keyOf(n))); ok != (s != nil) || ok && superseded.ID != s.id {
+			t.Fatalf("key %d is superseded: %v, want %v", n, ok, s != nil)
 		}
 		s = want.byID(bytesOf(idOf(n)))
 		if !want.serves(s) {

@@ -25,7 +25,7 @@ type modelCounters struct{ user, address, subnetUser, subnet string }
 
 // countersOf names the counters of an attempt.
 func countersOf(address []byte, user uint32) (c modelCounters, ok bool) {
-	network, subnet := string(address), "site "
+	network, subnet := string(address), "subnet "
 	switch {
 	case len(address) != 16:
 		network = "unknown"
@@ -85,12 +85,12 @@ func (m *model) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
 	if len(c.Address) == 0 {
 		addressShare, known = 0, true
 	}
-	userOfSite, addressOfSite := modelSubnetShare(userShare), modelSubnetShare(addressShare)
+	userOfSubnet, addressOfSubnet := modelSubnetShare(userShare), modelSubnetShare(addressShare)
 	if known {
-		userOfSite, addressOfSite = 0, 0
+		userOfSubnet, addressOfSubnet = 0, 0
 	}
-	byUser := max(m.wait(k.user, userShare, userWindow), m.wait(k.subnetUser, userOfSite, userWindow))
-	byAddress := max(m.wait(k.address, addressShare, addressWindow), m.wait(k.subnet, addressOfSite, addressWindow))
+	byUser := max(m.wait(k.user, userShare, userWindow), m.wait(k.subnetUser, userOfSubnet, userWindow))
+	byAddress := max(m.wait(k.address, addressShare, addressWindow), m.wait(k.subnet, addressOfSubnet, addressWindow))
 	if byUser > 0 || byAddress > 0 {
 		set(r, session.CodeThrottled, "user")
 		if byAddress > byUser {
@@ -105,7 +105,7 @@ func (m *model) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) {
 			k.user,
 			userShare,
 		), UserShareMs: userShare, AddressRun: m.countAttempt(k.address, addressShare), AddressShareMs: addressShare,
-		SubnetUserRun: m.countAttempt(k.subnetUser, userOfSite), SubnetRun: m.countAttempt(k.subnet, addressOfSite),
+		SubnetUserRun: m.countAttempt(k.subnetUser, userOfSubnet), SubnetRun: m.countAttempt(k.subnet, addressOfSubnet),
 	}}
 }
 

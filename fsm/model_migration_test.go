@@ -470,8 +470,8 @@ func (m *model) adopt(u *modelUser) {
 // sequence numbers and dead sessions are not migrated.
 func (m *model) migrated(at int64) *model {
 	to := newModel(m.ends)
-	to.clock, to.gracesUntil, to.floor, to.version, to.limits, to.limitsVersion = m.clock, m.gracesUntil, m.floor, m.version,
-		m.limits, m.limitsVersion
+	to.clock, to.gracesUntil, to.floor, to.version, to.limits, to.limitsVersion =
+		m.clock, m.gracesUntil, m.floor, m.version, m.limits, m.limitsVersion
 	to.sealKeys, to.lastSealKey = slices.Clone(m.sealKeys), m.lastSealKey
 	to.policies = map[string]*modelPolicy{}
 	for name, p := range m.policies {

@@ -9,7 +9,7 @@ import (
 
 func (m *model) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) {
 	if _, code := m.authorize(c.Caller, nil); code != "" {
-		set(r, code, "authority")
+		set(r, code, "caller")
 		return
 	}
 	old := m.policies[c.Name]
@@ -174,7 +174,7 @@ func (p *modelPolicy) raise(under []*modelSession, lifetime int64) {
 
 func (m *model) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) {
 	if _, code := m.authorize(c.Caller, nil); code != "" {
-		set(r, code, "authority")
+		set(r, code, "caller")
 		return
 	}
 	p := m.policies[c.Name]

@@ -63,7 +63,7 @@ func (l *modelLimits) impossible() string {
 
 func (m *model) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) {
 	if _, code := m.authorize(c.Caller, nil); code != "" {
-		set(r, code, "authority")
+		set(r, code, "caller")
 		return
 	}
 	if c.ExpectedVersion != nil && *c.ExpectedVersion != m.limitsVersion {
@@ -232,7 +232,7 @@ func (m *model) anonymous(l modelLimit) []*modelSession {
 	})
 }
 
-func (m *model) applicationVictim(l modelLimit, s *modelSession, visitor bool) *modelSession {
+func (m *model) applicationVictim(l modelLimit, s *modelSession, isAnonymous bool) *modelSession {
 	if l.owner {
 		return m.victim(l)
 	}
@@ -242,7 +242,7 @@ func (m *model) applicationVictim(l modelLimit, s *modelSession, visitor bool) *
 			return o
 		}
 	}
-	if visitor || m.count(l)-len(anonymous) < l.limit {
+	if isAnonymous || m.count(l)-len(anonymous) < l.limit {
 		return nil
 	}
 	for _, o := range m.of(l.of) {

@@ -306,7 +306,7 @@ func (m *model) rotate(c *fsmpb.RotateSession, r *fsmpb.Result) {
 		set(r, session.CodeConflict, "user")
 		return
 	case a.GetTrusted() && !mayActForOthers(by):
-		set(r, session.CodeForbidden, "authority")
+		set(r, session.CodeForbidden, "caller")
 		return
 	case a.GetTrusted() && privileged(s.user.roles):
 		set(r, session.CodeForbidden, "user")

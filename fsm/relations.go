@@ -250,7 +250,7 @@ func (s *state) createDelegated(c *fsmpb.DelegateSession, parent uint32, key ses
 	related := relations{parent: parentRec.id, label: c.Label}
 	x.related = s.arena.Put(related.encode())
 	s.setExtras(&rec, x)
-	slot := s.placeSession(rec)
+	slot := s.storeSession(rec)
 	s.activity.current().logins++
 	if s.events != nil {
 		s.reportSession(EventLogin, slot, func(e *Event) { e.Method, e.UserAgent = "delegation", c.UserAgent })

@@ -124,8 +124,8 @@ func (s *state) alive(slot uint32) bool {
 	return !u.disabled() && !s.revoked(u, r) && s.clock < s.deadline(r) && s.parentAlive(r)
 }
 
-// placeSession stores and indexes a record with a higher sequence number than all others.
-func (s *state) placeSession(rec sessionRec) uint32 {
+// storeSession inserts and indexes a record with a higher sequence number than all others.
+func (s *state) storeSession(rec sessionRec) uint32 {
 	ss := &s.sessions
 	slot := ss.recs.Take(s.shared)
 	ss.links.Ensure(slot)

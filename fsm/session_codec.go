@@ -134,8 +134,8 @@ func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b bou
 		return "idle_ms"
 	}
 	rec.createdMS, rec.lastUseMS, n.extras.idleMS, n.extras.windowMS = m.CreatedMs, m.LastUseMs, idle, m.WindowMs
-	rec.flags |= sessionPermanent*bit(m.Permanent) | sessionAddressBound*bit(m.BindAddress) | sessionIdleOverride*bit(
-		m.IdleMs != nil)
+	rec.flags |= sessionPermanent*bit(m.Permanent) | sessionAddressBound*bit(m.BindAddress) |
+		sessionIdleOverride*bit(m.IdleMs != nil)
 	if m.LastActivityMs < m.LastUseMs {
 		rec.flags |= sessionTickled
 		n.extras.activityMS = m.LastActivityMs
@@ -318,5 +318,5 @@ func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
 	p := s.policies.byIndex[rec.policy]
 	p.latestCreationMS = max(p.latestCreationMS, rec.createdMS)
 	s.countSealed(n.attributes, 1)
-	return s.placeSession(rec)
+	return s.storeSession(rec)
 }

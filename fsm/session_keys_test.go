@@ -87,7 +87,7 @@ func TestSupersededKey_RevokesSession(t *testing.T) {
 		"patch": func(key int) *fsmpb.Command {
 			return patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(key)), Caller: system()})
 		},
-		"authority": func(key int) *fsmpb.Command {
+		"caller": func(key int) *fsmpb.Command {
 			return revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: callerKey(key)})
 		},
 		"replacing login": func(key int) *fsmpb.Command {
@@ -179,14 +179,16 @@ func TestSupersededKey_ValidOnArrivalIsNotReuse(t *testing.T) {
 	proved.Reauthentication = &fsmpb.Reauthentication{UserVersion: 2}
 	rotated.Validated, proved.Validated = true, true
 	for name, use := range map[string]*fsmpb.Command{
-		"touch": touched(1, nil), "touch by a service": touched(1, callerKey(6, service)), "touch by a spent key": touched(2,
+		"touch": touched(1, nil), "touch by a service": touched(1,
+			callerKey(6, service)), "touch by a superseded key": touched(2,
 			inTime(callerKey(5, service))),
-		"patch": patched(1, nil), "patch by a service": patched(1, callerKey(6, service)), "patch by a spent key": patched(2,
+		"patch": patched(1, nil), "patch by a service": patched(1,
+			callerKey(6, service)), "patch by a superseded key": patched(2,
 			inTime(callerKey(5, service))),
 		"rotate": rotate(rotated), "rotate by a proof": rotate(proved),
 		"alter":       alter(&fsmpb.AlterSession{KeyHash: bytesOf(keyOf(1)), Validated: true}),
 		"preferences": patchPreferences(&fsmpb.PatchPreferences{KeyHash: bytesOf(keyOf(1)), Validated: true}),
-		"authority":   revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: inTime(callerKey(5, service))}),
+		"caller":      revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: inTime(callerKey(5, service))}),
 	} {
 		if applied := l.apply(use); codeOf(applied.Batches[0].Results[0]) != codeUnauthenticated || len(applied.Ended) > 0 {
 			t.Errorf("%s: %v, ended %+v", name, applied.Batches[0].Results[0], applied.Ended)
@@ -401,7 +403,7 @@ func TestLoginRetry_EarlierKeysDoNotRevoke(t *testing.T) {
 	}
 	l.wantCode(rotate(rotation(10, 20)), codeUnauthenticated)
 	if _, ok := l.m.SessionByKey(keyOf(14)); ok {
-		t.Error("a key that was spent before the repetition did not end the session")
+		t.Error("a key that was superseded before the repetition did not end the session")
 	}
 }
 
@@ -457,17 +459,17 @@ func TestRestore_RejectsInvalidKeyHistory(t *testing.T) {
 	with := func(change func(retired []*fsmpb.RetiredKey)) []byte {
 		return forge(t, data, block.Sessions, func(s *fsmpb.SnapshotSession) { change(s.Session.Retired) })
 	}
-	for name, damage := range map[string][]byte{
+	for name, corrupt := range map[string][]byte{
 		"twice the same retired key": with(func(k []*fsmpb.RetiredKey) { k[1].Hash = k[0].Hash }),
 		"its own key is retired":     with(func(k []*fsmpb.RetiredKey) { k[1].Hash = bytesOf(keyOf(4)) }),
 		"an endless grace":           with(func(k []*fsmpb.RetiredKey) { k[2].GraceMs = start + 3600_001 }),
 		"graces that fall":           with(func(k []*fsmpb.RetiredKey) { k[0].GraceMs++ }),
 	} {
 		t.Run(name, func(t *testing.T) {
-			if bytes.Equal(damage, data) {
+			if bytes.Equal(corrupt, data) {
 				t.Fatal("the snapshot was not modified")
 			}
-			wantRestoreRejected(t, l.m, damage)
+			wantRestoreRejected(t, l.m, corrupt)
 		})
 	}
 }

@@ -327,7 +327,7 @@ func (s *state) logIn(c *fsmpb.CreateSession, l *login) uint32 {
 		l.extras.device.keyExpiryMS = s.clock + session.DeviceRegistrationTime.Milliseconds()
 	}
 	s.setExtras(&rec, l.extras)
-	slot := s.placeSession(rec)
+	slot := s.storeSession(rec)
 	s.activity.current().logins++
 	s.countSealed(l.blob, 1)
 	if l.idem != nil {
@@ -406,7 +406,7 @@ func (s *state) carryOver(c *fsmpb.CreateSession, l *login, old uint32) ([]byte,
 type LoginParams struct {
 	Policy          string // its name
 	KeyFormat       session.KeyFormat
-	Attributes      session.AttributesPlace
+	Attributes      session.AttributesLocation
 	AttributesWrite session.AttributesWriter // for node-local attributes
 }
 
@@ -452,7 +452,7 @@ func (s *state) checkLoginParams(c *fsmpb.CreateSession, l *login) *session.Erro
 
 func isReserved(name string) bool { return strings.HasPrefix(name, session.ReservedAttributePrefix) }
 
-func attributesLocation(local bool) session.AttributesPlace {
+func attributesLocation(local bool) session.AttributesLocation {
 	if local {
 		return session.AttributesLocal
 	}

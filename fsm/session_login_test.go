@@ -292,7 +292,7 @@ func TestApply_MalformedCommandChangesNothing(t *testing.T) {
 		"trusted without caller": {at(func(c *fsmpb.CreateSession) { c.Caller = nil }), codeInvalid},
 		"trusted with version":   {at(func(c *fsmpb.CreateSession) { c.UserVersion = 3 }), codeInvalid},
 		"local but not local":    {at(func(c *fsmpb.CreateSession) { c.WritesLocal = true }), codeInvalid},
-		"empty authority":        {at(func(c *fsmpb.CreateSession) { c.Caller = &fsmpb.Caller{} }), codeInvalid},
+		"empty caller":           {at(func(c *fsmpb.CreateSession) { c.Caller = &fsmpb.Caller{} }), codeInvalid},
 		"key and system": {at(func(c *fsmpb.CreateSession) {
 			c.Caller = &fsmpb.Caller{System: true,
 				KeyHash: key}

@@ -59,7 +59,7 @@ func TestNodeLocal_SupersededKeyUnknownElsewhere(t *testing.T) {
 	l.wantCode(touch(1), session.CodeUnauthenticated)
 	_, known := l.m.SessionBySupersededKey(keyOf(1))
 	if _, rotated := l.m.KeyExpiry(keyOf(1)); known || rotated {
-		t.Errorf("another node knows the key: as spent %v, as rotated %v", known, rotated)
+		t.Errorf("another node knows the key: as superseded %v, as rotated %v", known, rotated)
 	}
 	l.origin = "node-a"
 	l.must(touch(2))

@@ -157,7 +157,7 @@ func wantRestoreRejected(t *testing.T, m *fsm.Machine, data []byte) {
 	before := snapshotOf(t, m)
 	err := m.Restore(bytes.NewReader(data))
 	if err == nil || !strings.HasPrefix(err.Error(), "restore state: ") {
-		t.Fatalf("restored %d bytes of damage: %v", len(data), err)
+		t.Fatalf("restored %d bytes of corrupt data: %v", len(data), err)
 	}
 	if !bytes.Equal(snapshotOf(t, m), before) {
 		t.Fatalf("%v: and the old state has changed", err)
@@ -176,7 +176,7 @@ func TestRestore_RejectsCorruptSnapshot(t *testing.T) {
 		wantRestoreRejected(t, l.m, flipped)
 		wantRestoreRejected(t, l.m, data[:random.IntN(len(data))])
 	}
-	for name, damage := range map[string][]byte{
+	for name, corrupt := range map[string][]byte{
 		"nothing":       nil,
 		"another file":  []byte("SQLite format 3\x00 and so on, for a while"),
 		"later version": append([]byte("HYDRAFSM\x7f\x00\x00\x00"), data[12:]...),
@@ -185,7 +185,7 @@ func TestRestore_RejectsCorruptSnapshot(t *testing.T) {
 		"no trailer":    data[:len(data)-trailerBytes],
 		"twice":         append(bytes.Clone(data[:len(data)-trailerBytes]), data[12:]...),
 	} {
-		t.Run(name, func(t *testing.T) { wantRestoreRejected(t, l.m, damage) })
+		t.Run(name, func(t *testing.T) { wantRestoreRejected(t, l.m, corrupt) })
 	}
 }
 
@@ -325,7 +325,7 @@ func TestRestore_RejectsFutureVersions(t *testing.T) {
 	data := snapshotOf(t, l.m)
 	header := func(change func(*fsmpb.SnapshotHeader)) []byte { return forge(t, data, block.Header, change) }
 	sessions := func(change func(*fsmpb.SnapshotSession)) []byte { return forge(t, data, block.Sessions, change) }
-	for name, damage := range map[string][]byte{
+	for name, corrupt := range map[string][]byte{
 		"a policy's version":  header(func(h *fsmpb.SnapshotHeader) { h.Cluster.Policies[0].Version = limits + 1 }),
 		"the limits' version": header(func(h *fsmpb.SnapshotHeader) { h.Cluster.Limits.Version++ }),
 		"a user's version": forge(t, data, block.Users, func(u *fsmpb.SnapshotUser) {
@@ -339,10 +339,10 @@ func TestRestore_RejectsFutureVersions(t *testing.T) {
 		"invalid UTF-8":             sessions(func(s *fsmpb.SnapshotSession) { s.Session.UserAgent = "a\xffn" }),
 	} {
 		t.Run(name, func(t *testing.T) {
-			if bytes.Equal(damage, data) {
+			if bytes.Equal(corrupt, data) {
 				t.Fatal("the snapshot was not modified")
 			}
-			wantRestoreRejected(t, l.m, damage)
+			wantRestoreRejected(t, l.m, corrupt)
 		})
 	}
 }
@@ -386,11 +386,12 @@ func withoutIndex(t testing.TB, snapshot []byte) []byte {
 func TestRestore_AcceptsGrowthBeyondImportBounds(t *testing.T) {
 	t.Parallel()
 	l := restoringLog(t, fsm.Options{})
-	l.must(importRevisions(&fsmpb.ImportRevisions{Origin: "home", Policies: []*fsmpb.StoredRevisions{
+	l.must(importRevisions(&fsmpb.ImportRevisions{Origin: "source", Policies: []*fsmpb.StoredRevisions{
 		{Policy: "default", Lifetimes: []*fsmpb.StoredLifetime{{UntilMs: start + 60_000, LifetimeMs: 1000}}},
 	}}))
-	l.must(importUsers(&fsmpb.ImportUsers{Origin: "home", Users: []*fsmpb.StoredUser{{Name: "bob", LastNumber: 1 << 60}}}))
-	l.apply(finishImport("home", 0, 0), create(trustedLogin(1, "bob")))
+	l.must(
+		importUsers(&fsmpb.ImportUsers{Origin: "source", Users: []*fsmpb.StoredUser{{Name: "bob", LastNumber: 1 << 60}}}))
+	l.apply(finishImport("source", 0, 0), create(trustedLogin(1, "bob")))
 	r, _ := restored(t, snapshotOf(t, l.m), fsm.Options{}).SessionByKey(keyOf(1))
 	if r.Number != 1<<60+1 || r.CreatedMS != start+60_001 {
 		t.Errorf("got number %d, created at %d", r.Number, r.CreatedMS)

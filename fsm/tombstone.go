@@ -18,7 +18,7 @@ import (
 //
 // A revocation also leaves a ban on the pair of key and user. Nothing lifts it, and it lasts for the session's TTL.
 type tombstone struct {
-	person     userDigest // the user of the session
+	user       userDigest // the user of the session
 	number     uint64     // the sequence number of the session
 	isBan      bool
 	reads      uint8 // of the key by the application since the logout, less those that countSave has paired
@@ -52,7 +52,7 @@ func (s *state) leavesBan(r *sessionRec, cause Cause) bool {
 
 func (s *state) newTombstone(r *sessionRec) tombstoneEntry {
 	return tombstoneEntry{
-		Key: r.key, Value: tombstone{person: digestUser(s.userName(r.user)), number: r.seq},
+		Key: r.key, Value: tombstone{user: digestUser(s.userName(r.user)), number: r.seq},
 		ExpiryMS: s.clock + session.TombstoneLifetime.Milliseconds(),
 	}
 }
@@ -149,11 +149,11 @@ func (o *overlay) suppresses(c *cell, hint *fsmpb.OwnerHint) bool {
 		return true
 	case t == nil:
 		return false
-	case hint.Unreadable && c.owner == "" && o.s.bans.Get(banName(c.hash, t.person), o.s.clock) != nil:
+	case hint.Unreadable && c.owner == "" && o.s.bans.Get(banName(c.hash, t.user), o.s.clock) != nil:
 		return true
 	case hint.Unreadable || hint.Partial: // it may be anonymous, unless the library would have taken another id for that
 		return c.session == nil && freshIDs
-	case t.person != digestUser([]byte(hint.Owner)):
+	case t.user != digestUser([]byte(hint.Owner)):
 		return false
 	case o.tx.Imported || hint.LoginChangesId || hint.LoadedSeq != 0 && hint.LoadedSeq == t.number:
 		return true
@@ -177,7 +177,7 @@ func (t *tombstone) countSave() { t.pairsReads, t.reads = true, max(t.reads, 1)-
 // noteLogin records a new session of a user. If the tombstone is another user's, a stale write would hand that user's
 // session to the new one, so the tombstone is in force again.
 func (t *tombstone) noteLogin(user string) {
-	t.superseded, t.pairsReads = t.person != digestUser([]byte(user)), false
+	t.superseded, t.pairsReads = t.user != digestUser([]byte(user)), false
 }
 
 // reportReturn raises an event for the first session of a user who was just revoked.
@@ -220,7 +220,7 @@ func (s *state) removeBanned() {
 func encodeTombstone(e *tombstoneEntry) *fsmpb.Tombstone {
 	t := e.Value
 	return &fsmpb.Tombstone{
-		Name: slices.Clone(e.Key[:]), User: t.person[:], Seq: t.number, ExpireAt: e.ExpiryMS, Ban: t.isBan,
+		Name: slices.Clone(e.Key[:]), User: t.user[:], Seq: t.number, ExpireAt: e.ExpiryMS, Ban: t.isBan,
 		Reads: uint32(t.reads), PairsReads: t.pairsReads, Superseded: t.superseded,
 	}
 }
@@ -230,7 +230,7 @@ func decodeTombstone(m *fsmpb.Tombstone) (e tombstoneEntry, ok bool) {
 		return e, false
 	}
 	return tombstoneEntry{Key: ttlmap.Key(m.Name), ExpiryMS: m.ExpireAt, Value: tombstone{
-		person: userDigest(m.User), number: m.Seq, isBan: m.Ban, reads: uint8(m.Reads), pairsReads: m.PairsReads,
+		user: userDigest(m.User), number: m.Seq, isBan: m.Ban, reads: uint8(m.Reads), pairsReads: m.PairsReads,
 		superseded: m.Superseded,
 	}}, true
 }

@@ -132,11 +132,11 @@ func (s *state) mutUser(slot uint32) *userRec { return s.users.recs.Mut(slot, s.
 func (s *state) addUser(name string) uint32 {
 	u := &s.users
 	u.serial++
-	return s.placeUser(userRec{serial: u.serial, lastNumber: u.floor, createdMS: s.clock, roles: roleUser}, []byte(name))
+	return s.storeUser(userRec{serial: u.serial, lastNumber: u.floor, createdMS: s.clock, roles: roleUser}, []byte(name))
 }
 
-// placeUser stores and indexes a record.
-func (s *state) placeUser(rec userRec, name []byte) uint32 {
+// storeUser inserts and indexes a record.
+func (s *state) storeUser(rec userRec, name []byte) uint32 {
 	u := &s.users
 	slot := u.recs.Take(s.shared)
 	u.links.Ensure(slot)

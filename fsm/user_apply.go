@@ -74,8 +74,8 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	return nil
 }
 
-// errName says why a user cannot have a name that is taken: by an account, by somebody who has a session, or by the
-// sessions of a deleted user, which are being removed.
+// errName returns the error for a name that is taken: by an account, by a user who has a session, or by a deleted user
+// whose sessions are still being removed.
 func (s *state) errName(name string) *session.Error {
 	if slot := s.findUser(name); s.users.recs.At(slot).stored() || s.hasActiveSession(slot) {
 		return session.ErrNameTaken()

@@ -121,7 +121,7 @@ func (s *state) insertUser(u *decodedUser, serial uint64) (slot uint32) {
 	rec.serial, rec.password, rec.verifier = serial, s.arena.Put([]byte(u.password)), s.arena.Put([]byte(u.verifier))
 	rec.policies, rec.preferences = s.arena.Put(u.policies), s.arena.Put(u.preferences)
 	s.countSealedValue([]byte(u.verifier), 1)
-	if slot = s.placeUser(rec, []byte(u.name)); u.application != nil {
+	if slot = s.storeUser(rec, []byte(u.name)); u.application != nil {
 		u.application.user = slot
 		s.storeApplication(u.application)
 	}

@@ -51,19 +51,19 @@ func BenchmarkBackup(b *testing.B) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	operator := session.Call{Operator: true}
-	begun := time.Now()
+	started := time.Now()
 	restored, err := n.Restore(b.Context(), operator, file, session.RestoreOptions{Sessions: session.KeepSessions})
 	if err != nil {
 		b.Fatal(err)
 	}
-	if restoring := time.Since(begun); restored.Sessions == 1_000_000 {
+	if restoring := time.Since(started); restored.Sessions == 1_000_000 {
 		b.ReportMetric(restoring.Seconds(), "s/restore")
 	}
 
 	for range b.N {
 		without := longestLogin(b, n, func() { time.Sleep(5 * time.Second) })
 		var size int64
-		begun := time.Now()
+		started := time.Now()
 		with := longestLogin(b, n, func() {
 			saved, err := n.Backup(b.Context(), operator)
 			if err != nil {
@@ -77,7 +77,7 @@ func BenchmarkBackup(b *testing.B) {
 			}
 			size = counted.n
 		})
-		b.ReportMetric(time.Since(begun).Seconds(), "s/backup")
+		b.ReportMetric(time.Since(started).Seconds(), "s/backup")
 		b.ReportMetric(1000*histogramSum(b, registry, "hydrastore_backup_pause_seconds")/float64(b.N), "ms-writes-held-up")
 		b.ReportMetric(float64(size)/1e6, "MB")
 		b.ReportMetric(float64(with.Microseconds())/1000, "ms-longest-login")
@@ -110,13 +110,13 @@ func longestLogin(b *testing.B, n *node.Node, during func()) (longest time.Durat
 	var load sync.WaitGroup
 	load.Go(func() {
 		for i := 0; !stop.Load(); i++ {
-			begun := time.Now()
+			started := time.Now()
 			if _, err := n.Login(b.Context(), session.Call{Operator: true}, session.Login{User: fmt.Sprint("new-", i),
 				Trusted: true}); err != nil {
 				b.Error(err)
 				return
 			}
-			longest = max(longest, time.Since(begun))
+			longest = max(longest, time.Since(started))
 		}
 	})
 	during()

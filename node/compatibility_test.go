@@ -34,7 +34,7 @@ var writeCompatibility = flag.Bool("update", false, "regenerate the files in tes
 
 const (
 	compatibility   = "testdata/compatibility/"
-	savedDataDir    = compatibility + "folder.tar.gz" // a stopped node's data directory: a snapshot and the log after it
+	savedDataDir    = compatibility + "datadir.tar.gz" // a stopped node's data directory: a snapshot and the log after it
 	savedBackup     = compatibility + "cluster.backup"
 	savedKeys       = compatibility + "keys.json" // of the sessions that both hold
 	savedMessages   = compatibility + "messages.txt"

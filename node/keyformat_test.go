@@ -172,7 +172,7 @@ func TestKeyFormats_RejectsWrongSessionNumber(t *testing.T) {
 	if _, err := c.nodes[1].Logout(ctx, with(right.Key)); err != nil {
 		t.Fatal(err)
 	}
-	c.wantDead("after the spent key with the right number was used", next.Key)
+	c.wantDead("after the superseded key with the right number was used", next.Key)
 }
 
 // A new key format applies to the next login on every node. A node with a stale policy regenerates the key.

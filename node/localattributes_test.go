@@ -282,7 +282,7 @@ func TestLocalAttributes_PolicyChangeAppliesAtOnce(t *testing.T) {
 	c.policy(0, "web", session.PolicyChange{IdleTimeout: ptr(time.Hour)})
 	s := c.trustedLogin(app, 0, "web")
 	for round := range 12 {
-		place := []session.AttributesPlace{session.AttributesShared, session.AttributesLocal}[round%2]
+		place := []session.AttributesLocation{session.AttributesShared, session.AttributesLocal}[round%2]
 		if _, err := c.nodes[round%3].PatchPolicy(ctx, session.Call{Operator: true}, "web",
 			session.PolicyChange{Attributes: &place}); err != nil {
 			t.Fatal(err)
@@ -315,7 +315,7 @@ func TestLocalAttributes_PolicyChangeAppliesAtOnce(t *testing.T) {
 				shown++
 			}
 		}
-		if want := map[session.AttributesPlace]int{session.AttributesShared: 3,
+		if want := map[session.AttributesLocation]int{session.AttributesShared: 3,
 			session.AttributesLocal: 1}[place]; shown != want {
 			t.Errorf("round %d: %d nodes return the login's attributes, want %d", round, shown, want)
 		}

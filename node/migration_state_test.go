@@ -136,11 +136,11 @@ func costsOf(t *testing.T, took time.Duration) auth.Params {
 	p := auth.Params{MemoryKiB: 8 << 10, Iterations: 1, Parallelism: 1}
 	fastest := took
 	for range 5 {
-		begun := time.Now()
+		started := time.Now()
 		if _, _, err := auth.NewSealKey(nil, firstPassphrase, p); err != nil {
 			t.Fatal(err)
 		}
-		fastest = min(fastest, max(time.Since(begun), time.Millisecond))
+		fastest = min(fastest, max(time.Since(started), time.Millisecond))
 	}
 	p.Iterations = uint32(min(64, 1+took/fastest))
 	return p

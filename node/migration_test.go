@@ -19,7 +19,7 @@ var byOperator = session.Call{Operator: true}
 
 func (c *testCluster) migrate(i int, s session.MigrationStep) session.MigrationStatus {
 	c.t.Helper()
-	m, err := c.nodes[i].Move(c.t.Context(), byOperator, s)
+	m, err := c.nodes[i].Migrate(c.t.Context(), byOperator, s)
 	if err != nil {
 		c.t.Fatalf("step %s: %v", s.Kind, err)
 	}
@@ -70,7 +70,7 @@ func (c *testCluster) mustRestoreForMigration(i int, file []byte) session.Migrat
 }
 
 // wantClosed checks that all nodes reject requests and report why, since when, and what an operator can do.
-func (c *testCluster) wantClosed(phase session.MovePhase, when string, says ...string) {
+func (c *testCluster) wantClosed(phase session.MigrationPhase, when string, texts ...string) {
 	c.t.Helper()
 	for i, n := range c.nodes {
 		testutil.Eventually(c.t, fmt.Sprintf("node %d to be %s %s", i+1, phase, when), func() error {
@@ -84,7 +84,7 @@ func (c *testCluster) wantClosed(phase session.MovePhase, when string, says ...s
 				if session.CodeOf(err) != session.CodeUnavailable {
 					return fmt.Errorf("%s: got %w", what, err)
 				}
-				for _, text := range append(slices.Clone(says), "has been closed since "+status.PhaseSince.Format(time.RFC3339)) {
+				for _, text := range append(slices.Clone(texts), "has been closed since "+status.PhaseSince.Format(time.RFC3339)) {
 					if !strings.Contains(err.Error(), text) {
 						return fmt.Errorf("%s: got %w, want it to contain %q", what, err, text)
 					}
@@ -113,7 +113,7 @@ func TestMigration_SealedValuesOpenOnEveryNode(t *testing.T) {
 	for _, i := range []int{2, 0} {
 		_, err := c.restoreForMigration(t.Context(), i, bytes.NewReader(file))
 		if session.CodeOf(err) != session.CodeConflict || !strings.Contains(err.Error(), "encryption.passphrase") {
-			t.Errorf("at node %d, while node 3 has not the password: got %v, want a conflict", i+1, err)
+			t.Errorf("at node %d, while node 3 lacks the passphrase: got %v, want a conflict", i+1, err)
 		}
 		c.awaitReady(i) // nothing was started
 	}
@@ -184,7 +184,7 @@ func TestMigration_PhaseSurvivesRestart(t *testing.T) {
 		}
 	}
 
-	if _, err := old.nodes[0].Move(t.Context(), byOperator,
+	if _, err := old.nodes[0].Migrate(t.Context(), byOperator,
 		session.MigrationStep{Kind: session.MigrationReopen}); session.CodeOf(
 		err,
 	) != session.CodeConflict {
@@ -230,16 +230,16 @@ func TestRestore_OvertakenRestoreIsRejected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	file := c.backup(0)
-	for _, move := range []session.RestoreMove{"", session.MigrationRestore} {
+	for _, mode := range []session.MigrationMode{"", session.MigrationRestore} {
 		from := file
-		if move != "" {
+		if mode != "" {
 			from = startCluster(t, 1, nil).closeAndBackUp(0)
 		}
 		slow, rest := io.Pipe()
 		ended := make(chan error, 1)
 		go func() {
 			_, err := c.nodes[1].Restore(t.Context(), byOperator, slow, session.RestoreOptions{
-				Sessions: session.KeepSessions, Migration: move, Replace: true,
+				Sessions: session.KeepSessions, Migration: mode, Replace: true,
 			})
 			ended <- err
 		}()

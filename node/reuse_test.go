@@ -72,7 +72,7 @@ func TestRotate_InFlightRequestsAreNotReuse(t *testing.T) {
 		served := app
 		served.Subject = &session.Presented{Key: keys[name]}
 		h := sendAsync(t.Context(), name, func(ctx context.Context) error { return request(ctx, with(keys[name]), served) })
-		h.awaitIn(t, "raftlog.(*readGate).wait", "core.(*Core).readFrom", "batching.(*Outbox).Submit")
+		h.awaitIn(t, "raftlog.(*readGate).wait", "core.(*Core).readMinIndex", "batching.(*Outbox).Submit")
 		all = append(all, h)
 	}
 	next := map[string]session.Key{}
@@ -130,7 +130,7 @@ func TestKeyReuse_ReportsFailedRevocation(t *testing.T) {
 	defer cancel()
 	h := sendAsync(
 		ctx,
-		"use of a spent key",
+		"use of a superseded key",
 		func(ctx context.Context) error { return failed(away.Peek(ctx, read(old))) },
 	)
 	h.awaitIn(t, "service.(*Service).resolveKey")

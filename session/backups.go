@@ -30,20 +30,20 @@ type RestoreOptions struct {
 	Extend bool
 	// Migration is set when the backup comes from a cluster that is being migrated. If empty, the cluster discards its
 	// state and resumes serving once the restore completes.
-	Migration RestoreMove
+	Migration MigrationMode
 	// Replace lets a migration overwrite a cluster that already has users or sessions.
 	Replace bool
 }
 
-// RestoreMove selects what a restore does as part of a migration.
-type RestoreMove string
+// MigrationMode selects what a restore does as part of a migration.
+type MigrationMode string
 
 const (
 	// MigrationCheck reads the backup and reports what would prevent a migration. It changes nothing.
-	MigrationCheck RestoreMove = "check"
+	MigrationCheck MigrationMode = "check"
 	// MigrationRestore restores everything, but the cluster serves only after MigrationFinish. It fails with CodeExists if
 	// this migration has already completed.
-	MigrationRestore RestoreMove = "import"
+	MigrationRestore MigrationMode = "import"
 )
 
 // Restored is the result of a restore.

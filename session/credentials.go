@@ -77,6 +77,6 @@ func ErrChallengeExpired() *Error {
 // ErrNoMD5Login rejects MD5 logins when the cluster has no seal key.
 func ErrNoMD5Login() *Error {
 	return &Error{Code: CodeConflict, Field: "md5_login",
-		Message: "log-ins by MD5 and by challenge need a encryption.passphrase, the same on all nodes: without one the " +
-			"cluster keeps no MD5 of a password"}
+		Message: "logins by MD5 and by challenge need the same encryption.passphrase on all nodes: without it the " +
+			"cluster stores no MD5 of a password"}
 }

@@ -118,7 +118,7 @@ func (l Login) RequestHash(subject string) (h RequestHash, ok bool) {
 		WriteParts(body, "permanent")
 	}
 	if l.Anonymous {
-		WriteParts(body, "visitor")
+		WriteParts(body, "anonymous")
 	}
 	if l.BindAddress {
 		WriteParts(body, "bind")

@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// MovePhase specifies whether a cluster is serving, and if not, why.
-type MovePhase string
+// MigrationPhase specifies whether a cluster is serving, and if not, why.
+type MigrationPhase string
 
 const (
-	PhaseOpen      MovePhase = "open"      // serving
-	PhaseRestoring MovePhase = "restoring" // a backup or another cluster's state is being restored
-	PhaseClosed    MovePhase = "closed"    // frozen for a migration, until MigrationReopen or MigrationLeave
-	PhaseMigrated  MovePhase = "migrated"  // migrated: another cluster serves its sessions
+	PhaseOpen      MigrationPhase = "open"      // serving
+	PhaseRestoring MigrationPhase = "restoring" // a backup or another cluster's state is being restored
+	PhaseClosed    MigrationPhase = "closed"    // frozen for a migration, until MigrationReopen or MigrationLeave
+	PhaseMigrated  MigrationPhase = "migrated"  // another cluster serves its sessions
 )
 
 // MigrationStatus is a cluster's migration state.
 type MigrationStatus struct {
-	Phase    MovePhase
+	Phase    MigrationPhase
 	Origin   string    // the backup or cluster being restored, or last restored; "" = none
 	Target   string    // after a migration, the id of the cluster that serves the sessions
 	Number   uint64    // identifies this restore or the last close; 0 = the cluster is open
@@ -29,7 +29,7 @@ type MigrationStatus struct {
 
 // MigrationStep is one step of a migration. Each field lists the kinds that use it.
 type MigrationStep struct {
-	Kind MoveStepKind
+	Kind MigrationStepKind
 	// Number identifies the close (MigrationReopen, MigrationLeave) or the restore (MigrationFinish). For MigrationReopen,
 	// 0 means the latest close.
 	Number uint64
@@ -40,20 +40,20 @@ type MigrationStep struct {
 	Users, Sessions int
 }
 
-// MoveStepKind is the kind of a MigrationStep.
-type MoveStepKind string
+// MigrationStepKind is the kind of a MigrationStep.
+type MigrationStepKind string
 
 const (
 	// MigrationClose stops the cluster from serving. A closed cluster can be closed again; each close gets a new number.
-	MigrationClose MoveStepKind = "close"
+	MigrationClose MigrationStepKind = "close"
 	// MigrationReopen lets a closed cluster serve again. With Force it also reopens a migrated cluster with its old state,
 	// or a restoring cluster with no state.
-	MigrationReopen MoveStepKind = "open"
+	MigrationReopen MigrationStepKind = "open"
 	// MigrationLeave records that the target serves the sessions from now on. It follows the restore and precedes
 	// MigrationFinish.
-	MigrationLeave MoveStepKind = "leave"
+	MigrationLeave MigrationStepKind = "leave"
 	// MigrationFinish lets a cluster serve after a Restore with MigrationRestore. It fails with CodeExists if repeated.
-	MigrationFinish MoveStepKind = "finish"
+	MigrationFinish MigrationStepKind = "finish"
 )
 
 // SealsField is the Error.Field while nodes are still deriving seal keys. The caller should retry.
@@ -62,9 +62,9 @@ const SealsField = "seals"
 // Moves closes and reopens clusters for a migration. The sessions are transferred as a backup: see Backups. It is for
 // operators on the node's Unix socket (Call.Operator).
 type Moves interface {
-	Moving(ctx context.Context, c Call) (MigrationStatus, error)
-	// Move performs a step. It returns CodeConflict if the current phase does not allow it.
-	Move(ctx context.Context, c Call, s MigrationStep) (MigrationStatus, error)
+	MigrationStatus(ctx context.Context, c Call) (MigrationStatus, error)
+	// Migrate performs a step. It returns CodeConflict if the current phase does not allow it.
+	Migrate(ctx context.Context, c Call, s MigrationStep) (MigrationStatus, error)
 }
 
 // ErrOperatorOnly rejects a request that requires an operator on the node's Unix socket.

@@ -32,10 +32,10 @@ func TestSubnet(t *testing.T) {
 		"fe80::1%eth0": "fe80::",
 	} {
 		if got := session.Subnet(netip.MustParseAddr(address)); got != netip.MustParseAddr(want) {
-			t.Errorf("the site of %s: got %s, want %s", address, got, want)
+			t.Errorf("the subnet of %s: got %s, want %s", address, got, want)
 		}
 	}
 	if got := session.Subnet(netip.Addr{}); got.IsValid() {
-		t.Errorf("the site of no address: got %s", got)
+		t.Errorf("the subnet of no address: got %s", got)
 	}
 }

@@ -32,14 +32,14 @@ const (
 	WriteByBearer  AttributesWriter = "bearer"  // also any client that presents the session's key
 )
 
-// AttributesPlace specifies where a session's attributes are stored.
-type AttributesPlace string
+// AttributesLocation specifies where a session's attributes are stored.
+type AttributesLocation string
 
 const (
-	AttributesShared AttributesPlace = "shared" // the default: replicated to every node
+	AttributesShared AttributesLocation = "shared" // the default: replicated to every node
 	// AttributesLocal keeps attributes only in the memory of the node that wrote them. They are lost when that node stops
 	// or the session ends.
-	AttributesLocal AttributesPlace = "local"
+	AttributesLocal AttributesLocation = "local"
 )
 
 // AddressBinding specifies how the login address restricts later use of a session.
@@ -57,7 +57,7 @@ type Policy struct {
 	IdleTimeout      time.Duration // 0 = none
 	AbsoluteLifetime time.Duration // since login; 0 = none
 	TouchWindow      time.Duration // TouchWindowAuto = idle/32, at most one minute; 0 = every use is written
-	Attributes       AttributesPlace
+	Attributes       AttributesLocation
 	AttributesWrite  AttributesWriter
 	// InactivityTimeout expires a session that has received only tickles for this long, plus a PromptPeriod; 0 = none.
 	InactivityTimeout time.Duration

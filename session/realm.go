@@ -62,7 +62,7 @@ func IsAnonymousGroup(owner string) bool {
 }
 
 // anonymousMarker starts the id of the owner of an anonymous session that a service created.
-const anonymousMarker = RealmSeparator + "visitor:"
+const anonymousMarker = RealmSeparator + "anonymous:"
 
 // AnonymousName returns the owner name for a service's new anonymous session. Each session gets its own owner, because
 // a session's key grants all rights of its owner.

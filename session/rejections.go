@@ -161,7 +161,7 @@ func ErrIdleForbidden() *Error {
 	return &Error{
 		Code:  CodeForbidden,
 		Field: "idle_timeout_s",
-		Message: "only services and admins may ask for a longer idle timeout than the policy's; an admin can change that " +
+		Message: "only services and admins may request a longer idle timeout than the policy's; an admin can change that " +
 			"with allow_longer_idle",
 	}
 }
@@ -315,7 +315,7 @@ func ErrApplicationAccount() *Error {
 	return &Error{
 		Code:  CodeConflict,
 		Field: "user",
-		Message: "this is the account of an application, which keeps its name; " +
+		Message: "this is the account of an application and cannot be renamed or deleted; " +
 			"to delete both: hydrastore app delete",
 	}
 }

@@ -27,13 +27,15 @@ func CheckCredentials(value []byte, l AttributeLimits) error {
 // ErrCredentialsUnsealed rejects a CredentialsAttribute when the cluster has no seal key.
 func ErrCredentialsUnsealed() *Error {
 	return &Error{Code: CodeConflict, Field: "attributes",
-		Message: `"credentials" is kept sealed under the policy "tokenizer", and there is no seal key: set encryption.passphrase, to the same on all nodes; or, to keep it in the clear, encryption.seal_credentials: false`}
+		Message: `"credentials" is kept sealed under the policy "tokenizer", and there is no seal key: ` +
+			`set the same encryption.passphrase on all nodes, or store it unencrypted with encryption.seal_credentials: false`}
 }
 
 // ErrCredentialsLocal rejects a CredentialsAttribute under a policy with node-local attributes.
 func ErrCredentialsLocal() *Error {
 	return Invalid(
 		"attributes",
-		`"credentials" is kept sealed under the policy "tokenizer", and attributes: local keeps nothing sealed: let the policy write shared, or set encryption.seal_credentials: false`,
+		`"credentials" is kept sealed under the policy "tokenizer", and attributes: local cannot seal values: `+
+			`set attributes: shared in the policy, or set encryption.seal_credentials: false`,
 	)
 }

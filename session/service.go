@@ -257,7 +257,7 @@ type PolicyChange struct {
 	IdleTimeout       *time.Duration
 	AbsoluteLifetime  *time.Duration
 	TouchWindow       *time.Duration // TouchWindowAuto = default
-	Attributes        *AttributesPlace
+	Attributes        *AttributesLocation
 	AttributesWrite   *AttributesWriter
 	InactivityTimeout *time.Duration
 	NoTickle          *bool
@@ -283,68 +283,68 @@ type PolicyList struct {
 // methods that it uses. All methods are safe for concurrent use, return only *Error, and return within the node's
 // request timeout or when ctx ends. A write whose ctx has ended may still be applied.
 type Sessions interface {
-	// Login creates a session. Errors: CodeUnauthenticated for every wrong log-in, CodeForbidden, CodeInvalid,
-	// CodeTooLarge, CodeConflict (the user changed meanwhile; ask again), CodeIdempotencyMismatch, CodeThrottled (too many
+	// Login creates a session. Errors: CodeUnauthenticated for any wrong credentials, CodeForbidden, CodeInvalid,
+	// CodeTooLarge, CodeConflict (the user changed concurrently; retry), CodeIdempotencyMismatch, CodeThrottled (too many
 	// wrong passwords), CodeSessionLimit.
 	Login(ctx context.Context, c Call, l Login) (Issued, error)
-	// Check answers for the called session (own or Subject) and counts as a use, unless the read is local.
+	// Check returns the target session (the caller's, or Subject). It counts as a use unless the read is local.
 	Check(context.Context, Call) (Checked, error)
-	// Peek answers as Check does, and is no use.
+	// Peek is like Check, but does not count as a use.
 	Peek(context.Context, Call) (Checked, error)
-	// Touch keeps the called session alive and is no activity: a tickle.
+	// Touch keeps the target session alive without counting as activity: a tickle.
 	Touch(ctx context.Context, c Call) (Checked, error)
-	// Rotate gives the called session another key. The present one works for the policy's RotateGrace and leads to the
-	// same successor, whoever asks, unless the session gains a role by the rotation: then it ends at once. A use after
-	// that ends the session. CodeConflict: rotated too often within the grace. CodeForbidden: the session is bound to a
-	// device, or must be soon.
+	// Rotate issues a new key for the target session. The old key stays valid for the policy's RotateGrace and yields the
+	// same successor for every caller. If the rotation grants the session a role, the old key expires at once. Using it
+	// after it has expired revokes the session. Errors: CodeConflict (too many rotations within the grace period),
+	// CodeForbidden (the session is bound to a device, or must be soon).
 	Rotate(ctx context.Context, c Call) (Issued, error)
-	// Reauthenticate is a Rotate that sets AuthTime, and after which the present key ends at once. CodeConflict: the key
-	// has a successor already, or the user changed meanwhile.
+	// Reauthenticate is a Rotate that sets AuthTime and has no grace period. CodeConflict: the key already has a
+	// successor, or the user changed concurrently.
 	Reauthenticate(ctx context.Context, c Call, p Proof) (Issued, error)
-	// Delegate makes a session for a program that acts for the called session's user. It ends with the called session, its
-	// parent, has no role that the parent lacks, and makes none itself. It has attributes of its own. Limits do not count
-	// it. Errors: CodeForbidden, CodeSessionLimit (the parent has MaxDelegatedSessions).
+	// Delegate creates a delegated session for a program that acts for the target session's user. It ends with the target
+	// session, its parent, has no role that the parent lacks, and cannot delegate. It has separate attributes, and limits
+	// do not count it. Errors: CodeForbidden, CodeSessionLimit (the parent has MaxDelegatedSessions).
 	Delegate(ctx context.Context, c Call, d Delegation) (Issued, error)
-	// RevokeIdentity ends the sessions of somebody whom an identity provider has logged out. It is for services and
-	// admins. CodeExists: the token has done that before, and nothing ends.
+	// RevokeIdentity revokes the sessions of a user whom an identity provider has logged out. It is for services and
+	// admins. CodeExists: the token was already used, and nothing is revoked.
 	RevokeIdentity(ctx context.Context, c Call, e IdentityLogout) (Revoked, error)
 	// PatchAttributes changes attributes and counts as a use. ifMatch nil = unconditionally.
 	PatchAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (Checked, error)
-	// SealAttributes is PatchAttributes for values that are kept encrypted: only the session's own bearer and services see
-	// them. An attribute is either sealed or not; the last patch that names it decides. CodeConflict: the cluster has no
+	// SealAttributes is PatchAttributes for values that are stored encrypted. Only the session's bearer and services can
+	// read them. The last patch that names an attribute decides whether it is sealed. CodeConflict: the cluster has no
 	// seal key.
 	SealAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (Checked, error)
-	// Logout ends the called session. A key that opens nothing is no error: what was asked for is true.
+	// Logout revokes the target session. It is idempotent: an invalid key is not an error.
 	Logout(ctx context.Context, c Call) (Meta, error)
-	// ListSessions lists live sessions; a user without role admin must filter by itself.
+	// ListSessions lists active sessions. A caller without role admin must filter by their own user.
 	ListSessions(ctx context.Context, c Call, f Filter, p Page) (SessionList, error)
-	// RevokeSessions ends exactly what ListSessions would have shown at one point, and answers when all are ended.
+	// RevokeSessions revokes exactly the sessions that ListSessions would have returned at one point in time, and returns
+	// when all are revoked.
 	RevokeSessions(ctx context.Context, c Call, f Filter) (Revoked, error)
 	// GetSession and RevokeSession are for the session's user and admins; for others the session does not exist.
 	GetSession(ctx context.Context, c Call, id ID) (Checked, error)
 	RevokeSession(ctx context.Context, c Call, id ID) (Meta, error)
-	// RevokeUserSessions ends all sessions of a user, or all its permanent ones, in one log entry; or those that are
-	// named.
+	// RevokeUserSessions revokes a user's sessions in one log entry: all of them, the permanent ones, or the listed ones.
 	RevokeUserSessions(ctx context.Context, c Call, user string, which UserSessions) (Revoked, error)
 }
 
-// Devices bind sessions to the devices of their users: Device Bound Session Credentials (docs/device-bound.md). Who
-// asks needs no key: the device's signature proves more.
+// Devices binds sessions to their users' devices: Device Bound Session Credentials (docs/device-bound.md). The caller
+// needs no key, because the device's signature authenticates it.
 type Devices interface {
 	// BindDevice binds the session that the proof's challenge names, which was Issued.Registration, and issues its next
 	// key. Errors: CodeUnauthenticated, CodeConflict (ErrDeviceNotBindable).
 	BindDevice(ctx context.Context, c Call, p DeviceProof) (Issued, error)
-	// RefreshDevice issues the next key of a bound session, or a challenge where the proof answers none that is good. The
-	// present key works on until its own end. CodeUnauthenticated: the session has ended, is not bound, or it is another
-	// device's proof.
+	// RefreshDevice issues the next key of a bound session, or a challenge if the proof signs no valid one. The current
+	// key stays valid until it expires. CodeUnauthenticated: the session has ended or is not bound, or the proof is from
+	// another device.
 	RefreshDevice(ctx context.Context, c Call, p DeviceProof) (DeviceResponse, error)
 }
 
-// Proofs are other ways to prove who one is than a key or a password.
+// Proofs authenticates callers by other means than a key or a password.
 type Proofs interface {
-	// IssueChallenge gives a challenge for a Digest. Everybody may ask. CodeConflict: see ErrNoMD5Login.
+	// IssueChallenge returns a challenge for a Digest. It needs no authentication. CodeConflict: see ErrNoMD5Login.
 	IssueChallenge(ctx context.Context, c Call) (Challenge, error)
-	// Identify tells who asks, by the Credentials or the key of the call. It makes no session.
+	// Identify authenticates the caller by the call's Credentials or key. It creates no session.
 	Identify(ctx context.Context, c Call) (Identified, error)
 }
 
@@ -356,7 +356,7 @@ type Users interface {
 	ListUsers(ctx context.Context, c Call, p Page) (UserList, error)
 	UpdateUser(ctx context.Context, c Call, name string, ch UserChange) (UserResult, error)
 	DeleteUser(ctx context.Context, c Call, name string) (Meta, error)
-	// Unlock forgets wrong passwords, so that log-ins that were throttled are taken again at once.
+	// Unlock resets the counters of wrong passwords, so that throttled logins are accepted again at once.
 	Unlock(ctx context.Context, c Call, w WrongPasswords) (Unlocked, error)
 }
 
@@ -368,7 +368,7 @@ type Policies interface {
 	PutPolicy(ctx context.Context, c Call, name string, ch PolicyChange) (PolicyResult, error)
 	PatchPolicy(ctx context.Context, c Call, name string, ch PolicyChange) (PolicyResult, error)
 	DeletePolicy(ctx context.Context, c Call, name string) (Meta, error)
-	// GetLimits and PatchLimits are about what caps the whole cluster; nil fields of a change stay.
+	// GetLimits and PatchLimits read and update the cluster-wide limits. nil fields of a change are left unchanged.
 	GetLimits(ctx context.Context, c Call) (ClusterLimitsResult, error)
 	PatchLimits(ctx context.Context, c Call, ch ClusterLimitsChange) (ClusterLimitsResult, error)
 }
@@ -379,10 +379,10 @@ type Cluster interface {
 	// AddMember invites the node that waits at peerAddress (host:port of its peer port) into this cluster.
 	AddMember(ctx context.Context, c Call, peerAddress string) (Meta, error)
 	RemoveMember(ctx context.Context, c Call, nodeID string) (Meta, error)
-	// Reseal seals anew, with the present safe password, what earlier ones have sealed: one page of the sessions after
-	// cursor.
+	// Reseal re-encrypts, under the current passphrase, the values that earlier passphrases sealed. It processes one page
+	// of the sessions after cursor.
 	Reseal(ctx context.Context, c Call, cursor string) (Resealed, error)
-	// TransferLeadership to nodeID; "" = the most up-to-date voter.
+	// TransferLeadership makes nodeID the leader; "" = the most up-to-date voter.
 	TransferLeadership(ctx context.Context, c Call, nodeID string) (Meta, error)
 }
 
@@ -413,7 +413,7 @@ type ClusterStatus struct {
 	Healthy     bool
 	Failures    int // servers that can fail without losing quorum
 	// Phase specifies whether the cluster is serving. PhaseSince is when the phase began; zero while open.
-	Phase      MovePhase
+	Phase      MigrationPhase
 	PhaseSince time.Time
 	Members    []Member
 	// MemoryBytes are the accounted bytes of the replicated data. MemoryBudgetBytes is their limit; 0 = none yet.

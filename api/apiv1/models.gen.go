@@ -311,7 +311,7 @@ type Attributes = session.Attributes
 // AttributesLocation Where session attributes are stored. `shared` (default): on every node. `local`: only in the memory of the node
 // that wrote them. Local attributes are lost with that node, have no consistency guarantees and have no version.
 // `If-Match` and sealed attributes then return 400.
-type AttributesLocation = session.AttributesPlace
+type AttributesLocation = session.AttributesLocation
 
 // AttributesWrite `service`: only services and admins may write attributes. `bearer`: the holder of the session's key may write
 // them, too.
@@ -706,7 +706,7 @@ type Migration struct {
 
 // MigrationPhase The cluster serves requests only while it is `open`. `restoring`: a backup or another cluster's data is being
 // loaded. `closed`: its sessions are being migrated to another cluster. `migrated`: another cluster serves them.
-type MigrationPhase = session.MovePhase
+type MigrationPhase = session.MigrationPhase
 
 // MigrationStep defines model for MigrationStep.
 type MigrationStep struct {
@@ -721,8 +721,8 @@ type MigrationStep struct {
 	Origin string `json:"origin,omitempty,omitzero"`
 
 	// Sessions For `finish`: the expected number of sessions.
-	Sessions int                  `json:"sessions,omitempty,omitzero"`
-	Step     session.MoveStepKind `json:"step"`
+	Sessions int                       `json:"sessions,omitempty,omitzero"`
+	Step     session.MigrationStepKind `json:"step"`
 
 	// Target For `leave`: the id of the target cluster.
 	Target string `json:"target,omitempty,omitzero"`
@@ -1010,7 +1010,7 @@ type Resealed struct {
 }
 
 // RestoreMigration defines model for RestoreMigration.
-type RestoreMigration = session.RestoreMove
+type RestoreMigration = session.MigrationMode
 
 // Restored defines model for Restored.
 type Restored struct {

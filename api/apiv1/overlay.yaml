@@ -7,19 +7,19 @@ actions:
   - {target: $.components.schemas.Role, update: {x-go-type: session.Role}}
   - {target: $.components.schemas.Method, update: {x-go-type: session.Method}}
   - {target: $.components.schemas.Eviction, update: {x-go-type: session.Eviction}}
-  - {target: $.components.schemas.AttributesLocation, update: {x-go-type: session.AttributesPlace}}
+  - {target: $.components.schemas.AttributesLocation, update: {x-go-type: session.AttributesLocation}}
   - {target: $.components.schemas.AttributesWrite, update: {x-go-type: session.AttributesWriter}}
   - {target: $.components.schemas.BindAddress, update: {x-go-type: session.AddressBinding}}
   - {target: $.components.schemas.KeyFormat, update: {x-go-type: session.KeyFormat}}
   - {target: $.components.schemas.DeviceBinding, update: {x-go-type: session.DeviceBinding}}
   - {target: $.components.schemas.OnLimit, update: {x-go-type: session.OnLimit}}
-  - {target: $.components.schemas.MigrationPhase, update: {x-go-type: session.MovePhase}}
+  - {target: $.components.schemas.MigrationPhase, update: {x-go-type: session.MigrationPhase}}
   - {target: $.components.schemas.RestoredSessions, update: {x-go-type: session.RestoredSessions}}
-  - {target: $.components.schemas.RestoreMigration, update: {x-go-type: session.RestoreMove}}
+  - {target: $.components.schemas.RestoreMigration, update: {x-go-type: session.MigrationMode}}
   - {target: $.components.schemas.Attributes, update: {x-go-type: session.Attributes}}
   - {target: $.components.schemas.SealedAttributes, update: {x-go-type: session.Attributes}}
   - {target: $.components.schemas.AttributePatch, update: {x-go-type: session.AttributePatch}}
-  - {target: $.components.schemas.MigrationStep.properties.step, update: {x-go-type: session.MoveStepKind}}
+  - {target: $.components.schemas.MigrationStep.properties.step, update: {x-go-type: session.MigrationStepKind}}
   - {target: $.components.schemas.Incident.properties.kind, update: {x-go-type: session.IncidentKind}}
   - {target: $.components.schemas.HistoryEvent.properties.event, update: {x-go-type: session.EventKind}}
   - {target: $.components.schemas.Session.properties.id, update: {x-go-type: session.ID}}

@@ -225,7 +225,8 @@ func TestCluster_Closed(t *testing.T) {
 	h := newFixture(t, nodetest.Options{})
 	ada := h.logIn(session.Login{User: "ada"})
 	b := h.admin()
-	if _, err := h.service.Move(t.Context(), operator, session.MigrationStep{Kind: session.MigrationClose}); err != nil {
+	if _, err := h.service.Migrate(t.Context(), operator,
+		session.MigrationStep{Kind: session.MigrationClose}); err != nil {
 		t.Fatal(err)
 	}
 	b.get("/cluster").want(t, http.StatusOK, "The cluster is closed", "hydrastore cluster open")

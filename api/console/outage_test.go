@@ -99,7 +99,7 @@ func TestConsole_DuringRestore(t *testing.T) {
 	t.Parallel()
 	from, to := newFixture(t, nodetest.Options{}), newFixture(t, nodetest.Options{})
 	b, file := to.admin(), &bytes.Buffer{}
-	if _, err := from.service.Move(t.Context(), operator,
+	if _, err := from.service.Migrate(t.Context(), operator,
 		session.MigrationStep{Kind: session.MigrationClose}); err != nil {
 		t.Fatal(err)
 	}

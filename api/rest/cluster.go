@@ -68,7 +68,7 @@ func (h *Handler) reseal(c echo.Context, call session.Call, p apiv1.ResealParams
 }
 
 func (h *Handler) getMigration(c echo.Context, call session.Call) error {
-	migration, err := h.Service.Moving(c.Request().Context(), call)
+	migration, err := h.Service.MigrationStatus(c.Request().Context(), call)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (h *Handler) stepMigration(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	migration, err := h.Service.Move(c.Request().Context(), call, body.ToDomain())
+	migration, err := h.Service.Migrate(c.Request().Context(), call, body.ToDomain())
 	if err != nil {
 		return err
 	}

@@ -159,8 +159,8 @@ func TestRestore_RejectsForgedBackups(t *testing.T) {
 		"unencrypted":        {plainFirst + plainBody, encryption.ErrUnencrypted},
 		"unencrypted state":  {first + plainBody, encryption.ErrUnencrypted},
 		"another key":        {first + otherBody, encryption.ErrKey},
-		"changed first line": {strings.Replace(first, "c1", "c2", 1) + body, encryption.ErrDamaged},
-		"truncated":          {first + body[:len(body)-1], encryption.ErrDamaged},
+		"changed first line": {strings.Replace(first, "c1", "c2", 1) + body, encryption.ErrCorrupt},
+		"truncated":          {first + body[:len(body)-1], encryption.ErrCorrupt},
 	} {
 		sum := sha256.Sum256([]byte(c.content))
 		r, err := backup.NewReader(strings.NewReader(c.content + string(sum[:])))

@@ -320,7 +320,7 @@ func (x *Lapse) GetSpanMs() int64 {
 	return 0
 }
 
-// MigrationState: see fsm.Machine.Moving.
+// MigrationState: see fsm.Machine.MigrationStatus.
 type MigrationState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Phase         uint32                 `protobuf:"varint,1,opt,name=phase,proto3" json:"phase,omitempty"`

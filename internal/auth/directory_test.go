@@ -100,7 +100,7 @@ func TestDirectory_OpenLDAPBind(t *testing.T) {
 				{"ada", "x", "rejected"},
 				{"unknown-user", "ada" + slapdtest.Password, "rejected"},
 				{"eve", "eve" + slapdtest.Password, "rejected"}, // outside the user pattern's OU
-				{"ada,ou=people", "ada" + slapdtest.Password, "rejected"},
+				{"ada,ou=users", "ada" + slapdtest.Password, "rejected"},
 				{"*", "ada" + slapdtest.Password, "rejected"},
 				{"ａｄａ", "ada" + slapdtest.Password, "rejected"}, // slapd treats full-width letters as the same name
 				{"x\\", "x", "rejected"}, {"#", "x", "rejected"}, {strings.Repeat("é", 64), "x", "rejected"},

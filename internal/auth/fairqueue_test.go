@@ -75,7 +75,7 @@ func TestFairQueue_RoundRobin(t *testing.T) {
 		"the known and others take turns": {9, []string{flood, good, "198.51.100.9", flood + "*", good + "*"},
 			"[0 3 1 4 2]"},
 		"the longest line makes way": {3, []string{flood, flood, flood, good}, "[rejected 0 1 3 2]"},
-		"the greatest site makes way": {3, []string{good, "2001:db8::1", "2001:db8:0:1::1", "198.51.100.9"},
+		"the largest subnet is evicted": {3, []string{good, "2001:db8::1", "2001:db8:0:1::1", "198.51.100.9"},
 			"[rejected 1 0 2 3]"},
 		"and so it does for its own":        {3, []string{flood, flood, flood, flood}, "[rejected 0 1 2 3]"},
 		"a newcomer gets a place":           {2, []string{flood, good, "198.51.100.9"}, "[rejected 0 1 2]"},
@@ -153,11 +153,11 @@ func TestFairQueue_FloodDoesNotStarveNewSubnet(t *testing.T) {
 			begin := time.Now()
 			done, err := queue.Wait(t.Context(), auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, byte(i), 1}), User: "ann"})
 			if err != nil {
-				t.Errorf("site %d: %v", i, err)
+				t.Errorf("subnet %d: %v", i, err)
 				continue
 			}
 			if waited := time.Since(begin); waited > 5*checkTime {
-				t.Errorf("site %d waited %v", i, waited)
+				t.Errorf("subnet %d waited %v", i, waited)
 			}
 			time.Sleep(checkTime)
 			done()

@@ -82,7 +82,7 @@ func TestKeyring_RejectsChangedTruncatedAndMovedData(t *testing.T) {
 	r := ring(encryption.NewKey())
 	for name, f := range formats {
 		stored := f.seal(r, []byte("value"), "1")
-		if _, err := f.open(r, stored, "2"); !errors.Is(err, encryption.ErrDamaged) {
+		if _, err := f.open(r, stored, "2"); !errors.Is(err, encryption.ErrCorrupt) {
 			t.Errorf("moved %s: got %v", name, err)
 		}
 		for i := range stored {
@@ -90,7 +90,7 @@ func TestKeyring_RejectsChangedTruncatedAndMovedData(t *testing.T) {
 			changed[i] ^= 1
 			for _, bad := range [][]byte{changed, stored[:i]} {
 				if _, err := f.open(r, bad, "1"); err == nil {
-					t.Errorf("%s of %d bytes, damaged at %d, was accepted", name, len(bad), i)
+					t.Errorf("%s of %d bytes, corrupted at %d, was accepted", name, len(bad), i)
 				}
 			}
 		}

@@ -35,7 +35,7 @@ var (
 	// ErrUnencrypted protects against forgery, because writing unencrypted data needs no key.
 	ErrUnencrypted = errors.New(`the data is not encrypted: if you trust it, add the line "` + None +
 		`" at the end of encryption.keys_file and restart the node`)
-	ErrDamaged = errors.New("the encrypted data is damaged, truncated or forged")
+	ErrCorrupt = errors.New("the encrypted data is corrupt, truncated or forged")
 )
 
 // Keyring is a list of keys. The first, the current key, encrypts; all decrypt. The zero value holds only None.

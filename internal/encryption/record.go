@@ -38,7 +38,7 @@ func (r Keyring) Seal(plaintext []byte, position string) []byte {
 }
 
 // Open authenticates and decrypts a record. The result may alias an unencrypted record. Errors: ErrKey,
-// ErrUnencrypted, ErrDamaged.
+// ErrUnencrypted, ErrCorrupt.
 func (r Keyring) Open(record []byte, position string) ([]byte, error) {
 	id, body := cutHeader(record)
 	i := slices.IndexFunc(r.keys, func(k *key) bool { return k.id == id && k.aead != nil })
@@ -49,11 +49,11 @@ func (r Keyring) Open(record []byte, position string) ([]byte, error) {
 		return body, nil
 	}
 	if len(record) < Overhead {
-		return nil, ErrDamaged
+		return nil, ErrCorrupt
 	}
 	plaintext, err := r.keys[i].aead.Open(nil, record[headerBytes:nonceEnd], record[nonceEnd:], []byte(position))
 	if err != nil {
-		return nil, ErrDamaged
+		return nil, ErrCorrupt
 	}
 	return plaintext, nil
 }

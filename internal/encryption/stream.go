@@ -43,7 +43,7 @@ type nopCloser struct{ io.Writer }
 func (nopCloser) Close() error { return nil }
 
 // Decrypt returns the plaintext of a stream. It is authenticated in chunks of 64 KiB, and complete only at io.EOF.
-// Errors: ErrKey, ErrUnencrypted, and ErrDamaged, which the reader also returns.
+// Errors: ErrKey, ErrUnencrypted, and ErrCorrupt, which the reader also returns.
 func (r Keyring) Decrypt(source io.Reader, position string) (io.Reader, error) {
 	in := bufio.NewReader(source)
 	start, err := in.Peek(len(ageMagic))
@@ -60,11 +60,11 @@ func (r Keyring) Decrypt(source io.Reader, position string) (io.Reader, error) {
 	if errors.Is(err, ErrKey) {
 		return nil, r.missing("another key")
 	} else if err != nil {
-		return nil, fmt.Errorf("%w: invalid header", ErrDamaged) // age's message can quote the file
+		return nil, fmt.Errorf("%w: invalid header", ErrCorrupt) // age's message can quote the file
 	}
 	found := make([]byte, len(position))
 	if _, err := io.ReadFull(stream, found); err != nil || string(found) != position {
-		return nil, ErrDamaged
+		return nil, ErrCorrupt
 	}
 	return streamReader{stream}, nil
 }
@@ -94,7 +94,7 @@ type streamReader struct{ stream io.Reader }
 func (s streamReader) Read(p []byte) (int, error) {
 	n, err := s.stream.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w: %w", ErrDamaged, err)
+		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return n, err
 }

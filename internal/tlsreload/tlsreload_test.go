@@ -20,7 +20,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/tlsreload"
 )
 
-// files are those of a server, and what the server says about them.
+// files holds a server's certificate files and its log.
 type files struct {
 	t         *testing.T
 	cert, key string
@@ -28,7 +28,7 @@ type files struct {
 	log       bytes.Buffer
 }
 
-// write puts a file in place with a time of its own: a coarse clock must not hide a change.
+// write writes a file with a distinct modification time, so that a coarse clock cannot hide the change.
 func (f *files) write(name string, text []byte) {
 	f.t.Helper()
 	f.age += time.Minute
@@ -41,8 +41,8 @@ func (f *files) write(name string, text []byte) {
 	}
 }
 
-// shown is whom the certificate names that a new connection gets.
-func (f *files) shown(config *tls.Config) string {
+// commonName returns the subject of the certificate that a new connection gets.
+func (f *files) commonName(config *tls.Config) string {
 	f.t.Helper()
 	certificate, err := config.GetCertificate(&tls.ClientHelloInfo{})
 	if err != nil {
@@ -51,7 +51,7 @@ func (f *files) shown(config *tls.Config) string {
 	return certificate.Leaf.Subject.CommonName
 }
 
-func TestRenewedFilesAreReadAgain(t *testing.T) {
+func TestServerConfig_ReloadsRenewedFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	f := &files{t: t, cert: filepath.Join(dir, "node.pem"), key: filepath.Join(dir, "node.key")}
@@ -62,29 +62,29 @@ func TestRenewedFilesAreReadAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := f.shown(config); got != "first" {
-		t.Errorf("at first it shows %q", got)
+	if got := f.commonName(config); got != "first" {
+		t.Errorf("at first got %q", got)
 	}
 	cert, key = certificate(t, "second")
 	f.write(f.cert, cert)
-	if got := f.shown(config); got != "first" || !strings.Contains(f.log.String(), "stays in use") {
-		t.Errorf("with half of the new pair it shows %q and says:\n%s", got, f.log.String())
+	if got := f.commonName(config); got != "first" || !strings.Contains(f.log.String(), "stays in use") {
+		t.Errorf("with half of the new pair got %q and the log:\n%s", got, f.log.String())
 	}
 	f.write(f.key, key)
-	if got := f.shown(config); got != "second" {
-		t.Errorf("with both new files it shows %q", got)
+	if got := f.commonName(config); got != "second" {
+		t.Errorf("with both new files got %q", got)
 	}
 	if err := os.Remove(f.cert); err != nil {
 		t.Fatal(err)
 	}
-	if got := f.shown(config); got != "second" {
-		t.Errorf("without a file it shows %q", got)
+	if got := f.commonName(config); got != "second" {
+		t.Errorf("without a file got %q", got)
 	}
 }
 
-// TestFilesThatBecomeReadable are used, although neither their sizes nor their times change any more: a renewal may
-// copy a key first, and give it to the server's user after that.
-func TestFilesThatBecomeReadable(t *testing.T) {
+// Files that become readable are loaded although their sizes and times are unchanged: a renewal may copy a key first,
+// and change its owner afterwards.
+func TestServerConfig_RetriesUnreadableFiles(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
@@ -98,23 +98,23 @@ func TestFilesThatBecomeReadable(t *testing.T) {
 		}
 		cert, key = certificate(t, "second")
 		f.write(f.cert, cert)
-		f.write(f.key, make([]byte, len(key))) // as good as one that the server must not read
-		if got := f.shown(config); got != "first" {
-			t.Errorf("without a key it shows %q", got)
+		f.write(f.key, make([]byte, len(key))) // simulates an unreadable key
+		if got := f.commonName(config); got != "first" {
+			t.Errorf("without a key got %q", got)
 		}
 		f.age -= time.Minute // the same time as before
 		f.write(f.key, key)
 		time.Sleep(time.Minute)
-		if got := f.shown(config); got != "second" {
-			t.Errorf("once the key can be read it shows %q", got)
+		if got := f.commonName(config); got != "second" {
+			t.Errorf("once the key can be read got %q", got)
 		}
-		if said := strings.Count(f.log.String(), "stays in use"); said != 1 {
-			t.Errorf("the log names the problem %d times, want once", said)
+		if count := strings.Count(f.log.String(), "stays in use"); count != 1 {
+			t.Errorf("the log names the problem %d times, want once", count)
 		}
 	})
 }
 
-func TestLoadNamesTheFiles(t *testing.T) {
+func TestServerConfig_ErrorNamesFiles(t *testing.T) {
 	t.Parallel()
 	_, err := tlsreload.ServerConfig("/none.pem", "/none.key", slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "/none.pem") {

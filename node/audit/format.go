@@ -98,10 +98,8 @@ func endText(l Match) string {
 	case fsm.CauseRevoked.String():
 		return "logged out, because the session was revoked" + byText(l.Line)
 	case fsm.CauseReused.String():
-		return "logged out, because an old key was used from " + cmp.Or(
-			l.ActorIP,
-			"an unknown address",
-		) + ": it may have been stolen"
+		return "logged out, because an old key was used from " + cmp.Or(l.ActorIP, "an unknown address") +
+			": it may have been stolen"
 	case fsm.CauseReplaced.String():
 		return "logged out, because a new login replaced the session"
 	case fsm.CauseEvicted.String():

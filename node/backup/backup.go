@@ -93,7 +93,7 @@ func (m *Manager) Restore(
 ) (session.Restored, error) {
 	requestCtx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
-	if _, err := m.operate(requestCtx, c); err != nil {
+	if _, err := m.requireOperator(requestCtx, c); err != nil {
 		return session.Restored{}, err
 	}
 	history := m.fsm.History()
@@ -102,7 +102,7 @@ func (m *Manager) Restore(
 			"must be %q or %q: a backup can contain sessions that have since been revoked", session.KeepSessions,
 			session.DropSessions)
 	}
-	if !slices.Contains([]session.RestoreMove{"", session.MigrationCheck, session.MigrationRestore}, o.Migration) {
+	if !slices.Contains([]session.MigrationMode{"", session.MigrationCheck, session.MigrationRestore}, o.Migration) {
 		return session.Restored{}, session.Invalid(
 			"migration", "must be %q, %q or absent", session.MigrationCheck, session.MigrationRestore,
 		)

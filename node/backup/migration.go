@@ -15,7 +15,7 @@ import (
 )
 
 // requireOperator admits only operators and waits for a read index, so that this node knows the migration phase.
-func (m *Manager) operate(ctx context.Context, c session.Call) (core.ReadPoint, error) {
+func (m *Manager) requireOperator(ctx context.Context, c session.Call) (core.ReadPoint, error) {
 	if !c.Operator {
 		if _, err := m.config.Authorize(ctx, c); err != nil {
 			return core.ReadPoint{}, err
@@ -28,17 +28,17 @@ func (m *Manager) operate(ctx context.Context, c session.Call) (core.ReadPoint, 
 
 // MigrationStatus returns the cluster's migration phase, read linearizably. It is for operators only (Call.Operator)
 // and works in every phase.
-func (m *Manager) Moving(ctx context.Context, c session.Call) (session.MigrationStatus, error) {
+func (m *Manager) MigrationStatus(ctx context.Context, c session.Call) (session.MigrationStatus, error) {
 	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
-	point, err := m.operate(ctx, c)
+	point, err := m.requireOperator(ctx, c)
 	if err != nil {
 		return session.MigrationStatus{}, err
 	}
-	return m.moving(m.core.WriteMeta(point.Index)), nil
+	return m.status(m.core.WriteMeta(point.Index)), nil
 }
 
-func (m *Manager) moving(meta session.Meta) session.MigrationStatus {
+func (m *Manager) status(meta session.Meta) session.MigrationStatus {
 	state := m.fsm.MigrationStatus()
 	out := session.MigrationStatus{
 		Origin: state.Origin, Target: state.Target, Users: state.Accounts, Sessions: state.Sessions, Meta: meta,
@@ -53,21 +53,23 @@ func (m *Manager) moving(meta session.Meta) session.MigrationStatus {
 	return out
 }
 
-// PhaseOf is the phase, and since when it is not open.
-func PhaseOf(m fsm.MigrationStatus) (phase session.MovePhase, since time.Time) {
+// PhaseOf returns the migration phase and when it began. since is zero while the cluster is open.
+func PhaseOf(m fsm.MigrationStatus) (phase session.MigrationPhase, since time.Time) {
 	if m.Phase != fsm.PhaseOpen {
 		since = time.UnixMilli(m.AtMS).UTC()
 	}
-	return session.MovePhase(m.Phase.String()), since
+	return session.MigrationPhase(m.Phase.String()), since
 }
 
 // Migrate performs one step of a migration to another storage backend: close, reopen, leave or finish. It returns the
 // status after the step. It is for operators only (Call.Operator). Errors: CodeConflict (the step is not allowed in the
 // current phase), CodeInvalid (unknown step).
-func (m *Manager) Move(ctx context.Context, c session.Call, s session.MigrationStep) (session.MigrationStatus, error) {
+func (m *Manager) Migrate(
+	ctx context.Context, c session.Call, s session.MigrationStep,
+) (session.MigrationStatus, error) {
 	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
-	if _, err := m.operate(ctx, c); err != nil {
+	if _, err := m.requireOperator(ctx, c); err != nil {
 		return session.MigrationStatus{}, err
 	}
 	switch s.Kind {
@@ -76,15 +78,15 @@ func (m *Manager) Move(ctx context.Context, c session.Call, s session.MigrationS
 	case session.MigrationReopen:
 		closing := cmp.Or(s.Number, m.fsm.MigrationStatus().CloseNumber) // a delayed reopen must not undo a later close
 		open := &fsmpb.OpenCluster{CloseId: closing, Force: s.Force}
-		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: open}})
+		return m.submitStep(ctx, &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: open}})
 	case session.MigrationLeave:
 		leave := &fsmpb.LeaveCluster{CloseId: s.Number, Target: s.Target}
-		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_LeaveCluster{LeaveCluster: leave}})
+		return m.submitStep(ctx, &fsmpb.Command{Kind: &fsmpb.Command_LeaveCluster{LeaveCluster: leave}})
 	case session.MigrationFinish:
 		finish := &fsmpb.FinishImport{
 			Origin: s.Origin, ImportId: s.Number, Users: uint64(max(0, s.Users)), Sessions: uint64(max(0, s.Sessions)),
 		}
-		return m.step(ctx, &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: finish}})
+		return m.submitStep(ctx, &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: finish}})
 	}
 	return session.MigrationStatus{}, session.Invalid("step", "must be %q, %q, %q or %q",
 		session.MigrationClose, session.MigrationReopen, session.MigrationLeave, session.MigrationFinish)
@@ -93,26 +95,26 @@ func (m *Manager) Move(ctx context.Context, c session.Call, s session.MigrationS
 // closeCluster returns the number of this close operation, even if another one has followed.
 func (m *Manager) closeCluster(ctx context.Context) (session.MigrationStatus, error) {
 	c := &fsmpb.Command{Kind: &fsmpb.Command_CloseCluster{CloseCluster: &fsmpb.CloseCluster{}}}
-	result, index, err := m.throughLog(ctx, c)
+	result, index, err := m.submitAndApply(ctx, c)
 	if err != nil {
 		return session.MigrationStatus{}, err
 	}
-	closed := m.moving(m.core.WriteMeta(index))
+	closed := m.status(m.core.WriteMeta(index))
 	closed.Number = result.GetCloseId()
 	return closed, nil
 }
 
-// submitMigrationStep submits a step and returns the resulting status.
-func (m *Manager) step(ctx context.Context, c *fsmpb.Command) (session.MigrationStatus, error) {
-	_, index, err := m.throughLog(ctx, c)
+// submitStep submits a step and returns the resulting status.
+func (m *Manager) submitStep(ctx context.Context, c *fsmpb.Command) (session.MigrationStatus, error) {
+	_, index, err := m.submitAndApply(ctx, c)
 	if err != nil {
 		return session.MigrationStatus{}, err
 	}
-	return m.moving(m.core.WriteMeta(index)), nil
+	return m.status(m.core.WriteMeta(index)), nil
 }
 
 // submitAndApply submits a command and waits until this node has applied it, so that local state explains a rejection.
-func (m *Manager) throughLog(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+func (m *Manager) submitAndApply(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	result, index, err := m.core.Submit(ctx, c)
 	if m.log.WaitApplied(ctx, index) != nil && err == nil {
 		err = session.ErrOutcomeUnknown()
@@ -126,7 +128,7 @@ const sealKeysPoll = 100 * time.Millisecond
 // awaitSealKeys waits until every member can open the restored sealed values.
 func (m *Manager) awaitSealKeys(ctx context.Context) error {
 	for {
-		err := m.opensWhatCame()
+		err := m.checkSealKeys()
 		if err == nil {
 			return nil
 		}
@@ -139,7 +141,7 @@ func (m *Manager) awaitSealKeys(ctx context.Context) error {
 }
 
 // checkSealKeys returns an error if a member lacks a seal key that is in use.
-func (m *Manager) opensWhatCame() error {
+func (m *Manager) checkSealKeys() error {
 	known, _ := m.fsm.SealKeys()
 	held := m.config.Sealing.KeysByNode()
 	for _, k := range known {
@@ -149,8 +151,8 @@ func (m *Manager) opensWhatCame() error {
 		for _, member := range m.config.Members() {
 			if !slices.Contains(held[member.ID], k.ID) {
 				return &session.Error{Code: session.CodeConflict, Field: session.SealsField, Message: fmt.Sprintf(
-					"%d values are sealed with a key that node %s has not derived, or cannot. Put the encryption.passphrase "+
-						"of the cluster that they come from into encryption.previous_passphrases at each node, and try again",
+					"%d values are sealed with a key that node %s has not derived, or cannot derive: add the "+
+						"encryption.passphrase of the source cluster to encryption.previous_passphrases on each node, and try again",
 					k.Uses, member.Name)}
 			}
 		}

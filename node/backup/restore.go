@@ -31,7 +31,7 @@ type restore struct {
 	manager   *Manager
 	content   *backup.Content
 	seals     []fsm.SealKey
-	migration session.RestoreMove
+	migration session.MigrationMode
 	origin    string
 	// history is the history in which the restore was requested. If another one starts or finishes meanwhile, this restore
 	// is rejected so that it cannot undo later writes.
@@ -98,7 +98,7 @@ func (r *restore) begin(ctx context.Context) (fsm.MigrationStatus, error) {
 		case r.inProgress(): // an earlier attempt succeeded but its response was lost
 			return nil
 		}
-		_, _, err := m.throughLog(ctx, begin)
+		_, _, err := m.submitAndApply(ctx, begin)
 		return err
 	})
 	into := m.fsm.MigrationStatus()
@@ -159,7 +159,7 @@ func (r *restore) finish(ctx context.Context) error {
 
 func (r *restore) step(ctx context.Context, c *fsmpb.Command) error {
 	return r.retry(ctx, func(ctx context.Context) error {
-		_, _, err := r.manager.throughLog(ctx, c)
+		_, _, err := r.manager.submitAndApply(ctx, c)
 		return err
 	})
 }

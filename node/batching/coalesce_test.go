@@ -126,7 +126,7 @@ func TestCoalescer_SharesQueriesUnderLoad(t *testing.T) {
 		}
 		all.Wait()
 		if results < queries*crowd*3/4 {
-			t.Errorf("%d questions for %d calls of a crowd of %d", queries, results, crowd)
+			t.Errorf("%d queries for %d calls of a crowd of %d", queries, results, crowd)
 		}
 		for _, limit := range []time.Duration{5 * way, way, way} {
 			time.Sleep(time.Second)
@@ -219,7 +219,7 @@ func runBursts(t *testing.T, limit int, random *rand.Rand) {
 			free = q.before
 		}
 		if waited := q.started.Sub(free); waited < 0 || waited > 4*time.Millisecond {
-			t.Errorf("a question began %v after it could", waited)
+			t.Errorf("a query began %v after it could", waited)
 		}
 	}
 	var all sync.WaitGroup

@@ -111,7 +111,7 @@ func (f *forwarder) submit(lead cluster.Leadership, a *attempt, request *nodepb.
 	if err != nil {
 		return statusUnsent
 	}
-	answer, err := f.log.cluster.Call(ctx, lead.NodeID, methodSubmit, payload)
+	reply, err := f.log.cluster.Call(ctx, lead.NodeID, methodSubmit, payload)
 	switch {
 	case errors.Is(err, cluster.ErrUnreachable), errors.Is(err, cluster.ErrUnknownNode):
 		return statusUnsent
@@ -119,7 +119,7 @@ func (f *forwarder) submit(lead cluster.Leadership, a *attempt, request *nodepb.
 		return statusUnknown
 	}
 	var response nodepb.SubmitResponse
-	if err := proto.Unmarshal(answer, &response); err != nil {
+	if err := proto.Unmarshal(reply, &response); err != nil {
 		return statusUnknown
 	}
 	return f.accept(a, &response)

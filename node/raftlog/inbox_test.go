@@ -133,7 +133,7 @@ func TestInbox_AcceptsRetryAfterRejection(t *testing.T) {
 	b.Submit("a", request(5, 1, 1, 1))
 	raftlog.FinishSubmissions(b.Take(), cluster.ErrNotLeader)
 	again := b.Submit("a", request(5, 1, 1, 1))
-	if _, answered := again.Outcome(); answered {
+	if _, known := again.Outcome(); known {
 		t.Error("the retry got the old rejection")
 	}
 	if items := b.Take(); len(items) != 1 {

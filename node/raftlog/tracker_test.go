@@ -12,16 +12,16 @@ import (
 // oneCommand returns a batch of one command and a function that waits for its result.
 func oneCommand(t *testing.T) (b *batching.Batch, response func() (uint64, error)) {
 	t.Helper()
-	type answered struct {
+	type report struct {
 		index uint64
 		err   error
 	}
-	batches, reports, over := make(chan *batching.Batch, 1), make(chan answered, 1), make(chan struct{})
+	batches, reports, over := make(chan *batching.Batch, 1), make(chan report, 1), make(chan struct{})
 	outbox := batching.New(limits().Limits, func(b *batching.Batch) { batches <- b; <-over })
 	t.Cleanup(func() { close(over) })
 	go func() {
 		_, index, err := outbox.Submit(t.Context(), &fsmpb.Command{})
-		reports <- answered{index, err}
+		reports <- report{index, err}
 	}()
 	return <-batches, func() (uint64, error) {
 		a := <-reports

@@ -159,13 +159,13 @@ func (s *Ring) deriveKnownKeys(ctx context.Context, known []fsm.SealKey) (curren
 	case len(passwords) > 0 && len(known) > 0 && s.KeyCount() == 0:
 		return false, &configMismatch{
 			"encryption.passphrase is not the one that this cluster's attributes are sealed with, nor is any of " +
-				"encryption.previous_passphrases: give this node the other nodes' values",
+				"encryption.previous_passphrases: give this node the same values as the other nodes",
 		}
 	case missing >= 0:
 		return false, &configMismatch{
 			fmt.Sprintf(
-				"%d attributes are sealed with a key that none of this node's safe passwords gives: put the password that was "+
-					"used before into encryption.previous_passphrases",
+				"%d attributes are sealed with a key that none of this node's passphrases derives: add the earlier passphrase"+
+					" to encryption.previous_passphrases",
 				known[missing].Uses,
 			),
 		}
@@ -200,8 +200,8 @@ func (s *Ring) registerKey(ctx context.Context, last uint32) error {
 	if session.CodeOf(rejection) == session.CodeTooLarge {
 		return &configMismatch{
 			fmt.Sprintf(
-				"this cluster has values sealed with %d different keys: bring them down with `hydrastore cluster reseal` before "+
-					"a new encryption.passphrase",
+				"this cluster has values sealed with %d different keys: run `hydrastore cluster reseal` before you set a new "+
+					"encryption.passphrase",
 				session.MaxSealKeys,
 			),
 		}
@@ -211,7 +211,7 @@ func (s *Ring) registerKey(ctx context.Context, last uint32) error {
 	}
 	s.put(uint32(result.GetVersion()), key, true)
 	s.config.Logger.Info(
-		"a new encryption.passphrase is known; it seals once all nodes have it",
+		"registered a new passphrase; it is used for sealing once all nodes have it",
 		slog.Uint64("seal_key", result.GetVersion()),
 	)
 	return nil

@@ -58,7 +58,7 @@ func (s *Ring) CheckAllNodes(ctx context.Context, keys []fsm.SealKey) error {
 
 func nameOf(members []session.Member, id string) string {
 	if i := slices.IndexFunc(members, func(m session.Member) bool { return m.ID == id }); i >= 0 {
-		return members[i].Name
+		return cmp.Or(members[i].Name, id)
 	}
 	return id
 }
@@ -71,9 +71,8 @@ func errCannotOpen(nodes []string) error {
 	slices.Sort(nodes)
 	return session.Errorf(
 		session.CodeConflict,
-		"what is sealed there opens with no password of node %s, at least in part: "+
-			"give its encryption.passphrase, or one of encryption.previous_passphrases, the value of the cluster that the "+
-			"sessions come from",
+		"some sealed values cannot be opened with any passphrase of node %s: set its encryption.passphrase, or one of "+
+			"its encryption.previous_passphrases, to that of the source cluster",
 		strings.Join(nodes, ", nor of node "),
 	)
 }

@@ -141,7 +141,7 @@ func (s *Service) Ready(local bool) error {
 		return session.ErrStarting("the cluster's first values are not written yet")
 	}
 	if !s.sealing.Ready() {
-		return session.ErrStarting("its encryption.passphrase is compared with the cluster's")
+		return session.ErrStarting("its encryption.passphrase is being checked against the cluster's")
 	}
 	if age > limit {
 		return &session.Error{

@@ -28,15 +28,15 @@ type metrics struct {
 func newMetrics(outside []auth.Authenticator) *metrics {
 	m := &metrics{}
 	m.logins = m.CounterVec("logins_total",
-		"Log-ins at this node by outcome: success, rejected (the caller's fault), failed (the cluster's).", "outcome")
+		"Logins at this node by outcome: success, rejected (the caller's fault), failed (the cluster's).", "outcome")
 	m.expired = m.CounterVec("sessions_ended_total",
 		"Ended sessions by cause, as in the audit log. Every node counts those of the whole cluster.", "cause")
-	m.passwords = m.CounterVec("password_attempts_total", "Passwords tried at this node by outcome: success, invalid, "+
-		"throttled (not looked at), failed (overload or no majority).", "outcome")
+	m.passwords = m.CounterVec("password_attempts_total", "Password attempts at this node by outcome: success, invalid, "+
+		"throttled (not checked), failed (overload or no majority).", "outcome")
 	m.addressMismatches = m.CounterVec("address_mismatches_total", "Session keys presented from an address other than "+
 		"their login address, by policy: log, strict (rejected).", "bind_address")
 	m.authenticated = m.CounterVec("authentications_total",
-		"Passwords judged by each authenticator, by outcome: accepted, rejected, unavailable.", "authenticator", "outcome")
+		"Passwords checked by each authenticator, by outcome: accepted, rejected, unavailable.", "authenticator", "outcome")
 	m.rejectedKeys = m.Counter("device_bound_keys_rejected_total",
 		"Expired keys of device-bound sessions presented at this node. A cookie may have been stolen.")
 	m.backupPause = m.Seconds("backup_pause_seconds",

@@ -1,5 +1,5 @@
-// Package service answers every protocol's requests: it implements the interfaces of package session over a log of
-// commands and the state machine that applies them. It does not know what the log is made of.
+// Package service handles the requests of all protocols. It implements the interfaces of package session over a log of
+// commands and the state machine that applies them, regardless of how the log is stored.
 package service
 
 import (

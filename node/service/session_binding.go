@@ -65,7 +65,7 @@ func (m *addressMismatches) count(r fsm.Record, address netip.Addr) {
 	m.service.logger.Warn("a session key was presented at another address than its login address",
 		slog.String("session", r.ID.String()), slog.String("user", r.User), slog.String("login_address", r.Address.String()),
 		slog.String("address", addressString(address)), slog.String("bind_address", string(r.BindAddress)),
-		slog.Bool("refused", r.BindAddress == session.BindStrict), slog.Int("omitted", omitted))
+		slog.Bool("rejected", r.BindAddress == session.BindStrict), slog.Int("omitted", omitted))
 }
 
 func addressString(a netip.Addr) string {

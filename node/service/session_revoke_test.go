@@ -40,8 +40,8 @@ func TestRevokeSessions_ReportsPartialOutcome(t *testing.T) {
 			defer m.Log.LoseCommands(test.good)()
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			answer := make(chan error, 1)
-			go func() { answer <- failed(m.RevokeListed(ctx, ids)) }()
+			result := make(chan error, 1)
+			go func() { result <- failed(m.RevokeListed(ctx, ids)) }()
 			if test.ended > 0 {
 				testutil.Eventually(t, "the first one to be done", func() error {
 					if m.SessionCount() > 0 {
@@ -52,7 +52,7 @@ func TestRevokeSessions_ReportsPartialOutcome(t *testing.T) {
 			}
 			awaitWaiting(t, m.Log, test.waiting, test.queued)
 			cancel()
-			if err := <-answer; session.CodeOf(err) != session.CodeOutcomeUnknown {
+			if err := <-result; session.CodeOf(err) != session.CodeOutcomeUnknown {
 				t.Errorf("got %v, want %s", err, session.CodeOutcomeUnknown)
 			}
 		})
@@ -77,11 +77,11 @@ func TestReseal_ReportsPartialOutcome(t *testing.T) {
 	defer m.Log.LoseCommands(0)()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	answer := make(chan error, 1)
-	go func() { answer <- failed(m.Reseal(ctx, operator, "")) }()
+	result := make(chan error, 1)
+	go func() { result <- failed(m.Reseal(ctx, operator, "")) }()
 	awaitWaiting(t, m.Log, 1, 2)
 	cancel()
-	if err := <-answer; session.CodeOf(err) != session.CodeOutcomeUnknown {
+	if err := <-result; session.CodeOf(err) != session.CodeOutcomeUnknown {
 		t.Errorf("got %v, want %s", err, session.CodeOutcomeUnknown)
 	}
 }

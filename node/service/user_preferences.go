@@ -28,7 +28,7 @@ func (s *Service) Preferences(ctx context.Context, c session.Call) (session.Pref
 	return session.Preferences{Values: values, Meta: meta}, nil
 }
 
-// PatchPreferences implements netx.Service. It is the bearer's own: no service answers for what a user likes.
+// PatchPreferences implements netx.Service. Only the bearer may call it: a service cannot set a user's preferences.
 func (s *Service) PatchPreferences(
 	ctx context.Context,
 	c session.Call,

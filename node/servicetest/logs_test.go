@@ -51,7 +51,7 @@ func TestRaft(t *testing.T) {
 	runAll(t, raft(1))
 }
 
-// TestLocal is for a cluster of one that opens no port: storage.type local.
+// TestLocal runs the suite on a single node that opens no port: storage.type local.
 func TestLocal(t *testing.T) {
 	t.Parallel()
 	runAll(t, func(t *testing.T, changes ...func(*node.Config)) servers {

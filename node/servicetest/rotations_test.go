@@ -55,13 +55,13 @@ func supersededKey(e *env) {
 	e.advance(2 * time.Minute)
 	e.wantValid("the successor", second)
 	_, err := e.other.Check(e.Context(), with(first))
-	e.wantCode("use of the spent key", err, session.CodeUnauthenticated)
-	e.wantInvalid("the session of a spent key", second)
+	e.wantCode("use of the superseded key", err, session.CodeUnauthenticated)
+	e.wantInvalid("the session of a superseded key", second)
 	one := e.loginUnder("bob", "web")
 	two := e.rotate("rotate", one)
 	e.advance(2 * time.Minute)
 	_, err = e.s.Logout(e.Context(), with(one))
-	e.ok("log out with a spent key", err)
+	e.ok("log out with a superseded key", err)
 	e.wantInvalid("its session", two)
 }
 
@@ -85,7 +85,7 @@ func rotationBound(e *env) {
 	e.wantValid("the session of a forgotten key", i)
 	_, err = e.s.Peek(e.Context(), with(keys[1]))
 	e.wantCode("the oldest that is remembered", err, session.CodeUnauthenticated)
-	e.wantInvalid("the session of a spent key", i)
+	e.wantInvalid("the session of a superseded key", i)
 }
 
 func reauthentication(e *env) {

@@ -23,7 +23,7 @@ type servers struct {
 	clock    *clock // shared by all
 }
 
-// testCase is one test of what nodetest.Service promises, whatever log stands behind it.
+// testCase tests one guarantee of nodetest.Service, for any kind of log.
 type testCase struct {
 	name string
 	run  func(e *env)
@@ -61,7 +61,7 @@ func cases() []testCase {
 		{"users' preferences", preferences},
 		{"subscribers receive every change", subscribeToEvents},
 		{"rotation leads to one successor", rotation},
-		{"a spent key ends its session", supersededKey},
+		{"a superseded key ends its session", supersededKey},
 		{"rotation has a bound", rotationBound},
 		{"devices get the keys of their sessions", boundDevices},
 		{"wrong devices get none", wrongDevices},

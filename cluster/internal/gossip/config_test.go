@@ -24,7 +24,7 @@ func TestStart_RejectsInvalidConfig(t *testing.T) {
 		{"long meta", func(c *gossip.Config) { c.Meta = make([]byte, 513) }, "512"},
 		{"no key", func(c *gossip.Config) { c.Keyring = nil }, "a key is required"},
 		{"bad key", func(c *gossip.Config) { c.Keyring = [][]byte{key1, key2[:17]} }, "key 2 of 2"},
-		{"too many keys", func(c *gossip.Config) { c.Keyring = make([][]byte, 17) }, "at most 16"},
+		{"too many keys", func(c *gossip.Config) { c.Keyring = make([][]byte, 17) }, "the maximum is 16"},
 		{"profile", func(c *gossip.Config) { c.Profile = "moon" }, "moon"},
 		{"address without port", func(c *gossip.Config) { c.BindAddr = "127.0.0.1" }, "host:port"},
 		{"port not a number", func(c *gossip.Config) { c.BindAddr = "127.0.0.1:http" }, "65535"},

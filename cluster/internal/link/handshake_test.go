@@ -139,7 +139,7 @@ func TestHandshake_Rejects(t *testing.T) {
 			p := openPair(t, server, client)
 			err := p.call(t, tc.purpose)
 			if !errors.Is(err, link.ErrRejected) {
-				t.Fatalf("error = %v, want ErrRefused", err)
+				t.Fatalf("error = %v, want ErrRejected", err)
 			}
 			for _, want := range tc.contains {
 				if !strings.Contains(err.Error(), want) {
@@ -173,7 +173,7 @@ func TestHandshake_LogsRejectionOnce(t *testing.T) {
 	p := openPair(t, link.Config{Identity: as("b", "c2")}, link.Config{Identity: as("a", "c1")})
 	for range 5 {
 		if _, err := p.client.RaftStreams().Dial("b@"+addressOf(p.server), waitLimit); !errors.Is(err, link.ErrRejected) {
-			t.Fatalf("error = %v, want ErrRefused", err)
+			t.Fatalf("error = %v, want ErrRejected", err)
 		}
 	}
 	testutil.Eventually(t, "five rejections are counted", func() bool { return p.server.Stats().HandshakesRejected == 5 })

@@ -12,10 +12,10 @@ import (
 func TestInlineHandler_FallsBackToHandler(t *testing.T) {
 	t.Parallel()
 	server := open(t, link.Config{Identity: as("b", "c1")})
-	server.Handle("ask", link.PurposeRPC, func(_ context.Context, _ link.Identity, payload []byte) ([]byte, error) {
+	server.Handle("query", link.PurposeRPC, func(_ context.Context, _ link.Identity, payload []byte) ([]byte, error) {
 		return append([]byte("slow "), payload...), nil
 	})
-	server.HandleInline("ask", func(from link.Identity, payload []byte) ([]byte, bool) {
+	server.HandleInline("query", func(from link.Identity, payload []byte) ([]byte, bool) {
 		return append([]byte("quick "), payload...), from.NodeID == "a" && payload[0]%2 == 0
 	})
 	server.Serve()
@@ -30,7 +30,7 @@ func TestInlineHandler_FallsBackToHandler(t *testing.T) {
 				if i%2 == 1 {
 					want = "slow " + request
 				}
-				response, err := client.Call(ctx, server.Addr(), link.PurposeRPC, "ask", []byte(request))
+				response, err := client.Call(ctx, server.Addr(), link.PurposeRPC, "query", []byte(request))
 				if err != nil || string(response) != want {
 					t.Errorf("got %q, %v; want %q", response, err, want)
 					return

@@ -134,7 +134,7 @@ func TestHandshake_DetectsManInTheMiddle(t *testing.T) {
 			)
 			r = startRelay(t, p.server.Addr(), selfSignedTLS(t))
 			if err := reach(t, p, purpose); !errors.Is(err, link.ErrRejected) {
-				t.Fatalf("through a relay that reads: %v, want ErrRefused", err)
+				t.Fatalf("through a relay that reads: %v, want ErrRejected", err)
 			}
 			if !r.saw("node-of-the-server") {
 				t.Error("the relay did not read the server's hello: it tested nothing")

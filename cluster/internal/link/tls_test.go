@@ -171,7 +171,7 @@ func TestTLS_ReloadsCertificates(t *testing.T) {
 	}
 	renew(serverDir)
 	if err := dial(); !errors.Is(err, link.ErrRejected) {
-		t.Errorf("old certificate at a server of the new CA: %v, want ErrRefused", err)
+		t.Errorf("old certificate at a server of the new CA: %v, want ErrRejected", err)
 	}
 	renew(clientDir)
 	if err := dial(); err != nil {

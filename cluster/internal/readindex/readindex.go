@@ -8,43 +8,35 @@ import (
 	"time"
 )
 
-// A read index, and why it is safe.
+// Safety argument.
 //
-// ReadIndex must return an index that is at least that of every write which was
-// acknowledged, anywhere, before the call began. raft.VerifyLeader does not show
-// that: it counts non-voters, and answers to messages that were processed before
-// the call. Instead the voters are asked for their term.
+// Confirm must return an index that is at least that of every write acknowledged, on any node, before the call began.
+// raft.VerifyLeader does not guarantee that: it counts non-voters, and responses to messages that were processed before
+// the call. This package queries the voters' terms instead.
 //
-// Let E be this leader's epoch, established and applied here, and C Raft's
-// configuration as this node has it. The call begins at time t0; the commit
-// index k is read after t0; a majority Q of the voters of C (this node among
-// them) says after t0: "my current term is E".
+// Let E be this leader's epoch, established and applied here, and C this node's Raft configuration. The call begins at
+// time t0. The commit index k is read after t0. A majority Q of the voters of C, including this node, reports after t0
+// that its current term is E.
 //
-// (1) No leader of a term above E was elected before t0. Suppose one was, and let
-// L be the one with the lowest such term T. A majority of the voters of L's
-// configuration voted for L before t0, and Raft stores a voter's current term T
-// durably before it grants the vote (raft.requestVote, raft.electSelf), and terms
-// never fall. L's log up to its election ends with entries of terms of at most E,
-// and begins like this node's own. So L's configuration is C or the one before it
-// (had this node committed a change since L's election, a majority would have
-// acknowledged it in term E after voting for L in T). Raft changes one server at
-// a time, so the majorities of neighbouring configurations intersect: some node
-// of Q had voted for L before t0, and its term was T or more. But T > E.
+// (1) No leader of a term above E was elected before t0. Suppose one was, and let L be the one with the lowest such
+// term T. A majority of the voters of L's configuration voted for L before t0. Raft stores a voter's current term T
+// durably before it grants the vote (raft.requestVote, raft.electSelf), and terms never decrease. L's log up to its
+// election ends with entries of terms of at most E, and has the same prefix as this node's. So L's configuration is C
+// or the one before it (had this node committed a change since L's election, a majority would have acknowledged it in
+// term E after voting for L in T). Raft changes one server at a time, so the majorities of consecutive configurations
+// intersect: some node of Q had voted for L before t0, and its term was T or more. But T > E.
 //
-// (2) So a write acknowledged before t0 was committed by the leader of a term of
-// at most E. If E: by this node, whose commit index had passed it before it was
-// acknowledged, hence before t0. If below E: by leader completeness it stands in
-// this node's log before the established entry of E, which is committed and
-// applied here before Leading() can report E. In both cases k is not below it.
+// (2) So a write acknowledged before t0 was committed by the leader of a term of at most E. If the term is E, this node
+// committed it, and its commit index had passed the write before the acknowledgement, hence before t0. If the term is
+// below E, then by leader completeness the write is in this node's log before the established entry of E, which is
+// committed and applied here before Leading can report E. In both cases k is not below it.
 //
-// (3) What is returned is the last entry up to k that is not maintenance (cluster/maintenance.go).
-// No maintenance entry is a write that anybody waits for, and all reads are the same before
-// and after it, so that index serves as well as k.
+// (3) The returned index is that of the last entry up to k that is not a maintenance entry (cluster/readbarrier.go). No
+// client waits for a maintenance entry, and it changes the result of no read, so that index is as good as k.
 //
-// The answer to the question is an atomic load, so a voter in the middle of a
-// disk flush answers as well. An answer counts for a round only if the question
-// was sent after the round began; a caller that comes during a round waits for
-// the next. A vote that a caller brings along counts for that caller alone.
+// A voter responds with an atomic load, so it also responds during a disk flush. A response counts for a round only if
+// the query was sent after the round began; a caller that arrives during a round waits for the next. A vote that a
+// caller supplies counts for that caller only.
 
 // queryBackoff is the delay before querying a voter again that failed or is still in an earlier term.
 const queryBackoff = 20 * time.Millisecond
@@ -84,16 +76,16 @@ type Confirmer struct {
 
 // round is one query of a majority of the voters, shared by all callers that arrived before it began.
 type round struct {
-	begun     chan struct{}   // closed when the queries are sent
-	changed   chan struct{}   // closed and replaced with every answer; guarded by Confirmer.mu
-	epoch     uint64          // set before begun closes
-	index     uint64          // set before begun closes
-	confirmed map[string]bool // who confirmed; guarded by Confirmer.mu
-	queried   map[string]bool // who was asked in this round; guarded by Confirmer.mu
-	won       bool            // the answers were a majority; guarded by Confirmer.mu
+	started   chan struct{}   // closed when the queries are sent
+	changed   chan struct{}   // closed and replaced with every response; guarded by Confirmer.mu
+	epoch     uint64          // set before started closes
+	index     uint64          // set before started closes
+	confirmed map[string]bool // voters that confirmed; guarded by Confirmer.mu
+	queried   map[string]bool // voters queried in this round; guarded by Confirmer.mu
+	won       bool            // the responses formed a majority; guarded by Confirmer.mu
 	rejected  bool            // a later term was seen; guarded by Confirmer.mu
-	finished  bool            // has majority, or was refused or given up; guarded by Confirmer.mu
-	waiters   int             // callers who wait; guarded by Confirmer.mu
+	finished  bool            // won, rejected or abandoned; guarded by Confirmer.mu
+	waiters   int             // waiting callers; guarded by Confirmer.mu
 }
 
 // Confirm returns a read index and its epoch. votes are terms that the caller has obtained itself. The error is
@@ -109,7 +101,7 @@ func (c *Confirmer) Confirm(ctx context.Context, votes []Vote) (index, epoch uin
 	return c.join(ctx, epoch, own)
 }
 
-// ConfirmNow is Confirm without asking anybody. It returns false if votes are no majority.
+// ConfirmNow is Confirm without querying any voter. It returns false if votes are not a majority.
 func (c *Confirmer) ConfirmNow(votes []Vote) (index, epoch uint64, ok bool) {
 	epoch, own, err := c.countVotes(votes)
 	if err != nil {
@@ -165,7 +157,7 @@ func (c *Confirmer) join(ctx context.Context, epoch uint64, confirmed map[string
 	r := c.enter()
 	defer c.exit(r)
 	select {
-	case <-r.begun:
+	case <-r.started:
 	case <-ctx.Done():
 		return 0, 0, context.Cause(ctx)
 	}
@@ -224,7 +216,7 @@ func (c *Confirmer) begin() {
 		epoch = 0 // matches no waiter, so all of them fail
 	}
 	r.epoch, r.index = epoch, c.Commit()
-	close(r.begun)
+	close(r.started)
 	if !ok {
 		c.end(r)
 		return
@@ -368,7 +360,7 @@ func (c *Confirmer) recordResponse(r *round, id string, term uint64, err error) 
 
 func newRound() *round {
 	return &round{
-		begun:     make(chan struct{}),
+		started:   make(chan struct{}),
 		changed:   make(chan struct{}),
 		confirmed: map[string]bool{},
 		queried:   map[string]bool{},

@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/encryption"
 )
 
-// What an append costs, fsync included: go test -bench StoreLogs ./cluster/internal/storage
+// Measures an append, including fsync: go test -bench StoreLogs ./cluster/internal/storage
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, kind := range kinds {
 		for _, batch := range []uint64{1, 64} {

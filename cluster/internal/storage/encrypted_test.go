@@ -115,7 +115,7 @@ func TestLog_RejectsAMovedEntry(t *testing.T) {
 	noError(t, raw.GetLog(40, &entry))
 	entry.Index++
 	noError(t, raw.StoreLog(&entry), raw.Close())
-	if _, err := storage.Open(cfg); !errors.Is(err, encryption.ErrDamaged) {
-		t.Errorf("got %v, want ErrDamaged", err)
+	if _, err := storage.Open(cfg); !errors.Is(err, encryption.ErrCorrupt) {
+		t.Errorf("got %v, want ErrCorrupt", err)
 	}
 }

@@ -3,4 +3,4 @@
 package storage
 
 // releaseMappedPages does nothing on this system. The pages stay resident until the kernel reclaims them.
-func forgetMapped(string) {}
+func releaseMappedPages(string) {}

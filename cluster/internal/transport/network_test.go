@@ -98,7 +98,7 @@ func TestNetwork_CutIsOneWay(t *testing.T) {
 		} {
 			c.fault()
 			seen, err := vote(t, a, b)
-			if seen != c.seen || errors.Is(err, transporttest.ErrCut) != c.lost {
+			if seen != c.seen || errors.Is(err, transporttest.ErrNoRoute) != c.lost {
 				t.Errorf("%s: seen %v, error %v", name, seen, err)
 			}
 			network.Heal()

@@ -505,7 +505,7 @@ func (f *fake) Reseal(_ context.Context, c session.Call, cursor string) (session
 	return session.Resealed{Count: 2, Meta: meta}, err
 }
 
-func (f *fake) Move(_ context.Context, c session.Call, step session.MigrationStep) (session.MigrationStatus, error) {
+func (f *fake) Migrate(_ context.Context, c session.Call, step session.MigrationStep) (session.MigrationStatus, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	if err == nil && !c.Operator {

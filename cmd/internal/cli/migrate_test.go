@@ -130,18 +130,20 @@ type killable struct {
 	*killer
 }
 
-func (k *killable) Moving(ctx context.Context, c session.Call) (session.MigrationStatus, error) {
+func (k *killable) MigrationStatus(ctx context.Context, c session.Call) (session.MigrationStatus, error) {
 	if err := k.before("moving"); err != nil {
 		return session.MigrationStatus{}, err
 	}
-	return k.Node.Moving(ctx, c)
+	return k.Node.MigrationStatus(ctx, c)
 }
 
-func (k *killable) Move(ctx context.Context, c session.Call, s session.MigrationStep) (session.MigrationStatus, error) {
+func (k *killable) Migrate(
+	ctx context.Context, c session.Call, s session.MigrationStep,
+) (session.MigrationStatus, error) {
 	if err := k.before(string(s.Kind)); err != nil {
 		return session.MigrationStatus{}, err
 	}
-	m, err := k.Node.Move(ctx, c, s)
+	m, err := k.Node.Migrate(ctx, c, s)
 	return m, k.after(string(s.Kind), err)
 }
 
@@ -157,7 +159,7 @@ func (k *killable) Restore(
 		defer stop()
 		go func() {
 			for ctx.Err() == nil {
-				if m, err := k.Node.Moving(ctx, operator); err == nil && m.Phase == session.PhaseRestoring {
+				if m, err := k.Node.MigrationStatus(ctx, operator); err == nil && m.Phase == session.PhaseRestoring {
 					k.dead.Store(true)
 					stop()
 					return
@@ -253,7 +255,7 @@ func TestMigrate_AbortAfterKill(t *testing.T) {
 			t.Errorf("cluster members printed %s", out)
 		}
 	}
-	closed, err := oneNode.Moving(t.Context(), operator)
+	closed, err := oneNode.MigrationStatus(t.Context(), operator)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -262,7 +264,7 @@ func TestMigrate_AbortAfterKill(t *testing.T) {
 	}
 	verifySessions(t, "given up", oneNode, all)
 	late := session.MigrationStep{Kind: session.MigrationLeave, Number: closed.Number, Target: "another"}
-	if _, err := oneNode.Move(t.Context(), operator, late); session.CodeOf(err) != session.CodeConflict {
+	if _, err := oneNode.Migrate(t.Context(), operator, late); session.CodeOf(err) != session.CodeConflict {
 		t.Errorf("the move ends after it was given up: %v", err)
 	}
 	if _, stderr, code := x.run("cluster open" + socketOf(two)); code == 0 || !strings.Contains(stderr, "--force") {
@@ -352,10 +354,10 @@ func TestMigrate_LostLeaveResponse(t *testing.T) {
 // silentLeave is a node whose responses to the leave step are lost.
 type silentLeave struct{ *node.Node }
 
-func (s *silentLeave) Move(
+func (s *silentLeave) Migrate(
 	ctx context.Context, c session.Call, step session.MigrationStep,
 ) (session.MigrationStatus, error) {
-	m, err := s.Node.Move(ctx, c, step)
+	m, err := s.Node.Migrate(ctx, c, step)
 	if step.Kind == session.MigrationLeave && err == nil {
 		err = session.ErrOutcomeUnknown()
 	}
@@ -375,7 +377,7 @@ func TestMigrate_Preconditions(t *testing.T) {
 		t.Fatal(err)
 	}
 	history := func() string {
-		status, err := oneNode.Moving(t.Context(), operator)
+		status, err := oneNode.MigrationStatus(t.Context(), operator)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -127,7 +127,7 @@ func isPreempted(err error) bool {
 }
 
 // restore streams a backup of the old cluster to the new one.
-func (m *migration) restore(ctx context.Context, how session.RestoreMove) (session.Restored, error) {
+func (m *migration) restore(ctx context.Context, how session.MigrationMode) (session.Restored, error) {
 	file, err := m.from.Backup(ctx)
 	if err != nil {
 		return session.Restored{}, err

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Ref names a blob of an arena: class in the upper 5 bits, index in the lower 27. 0 = no blob, or an empty one.
+// Ref identifies a blob in an arena: the size class in the upper 5 bits, the index in the lower 27. 0 = no blob, or an
+// empty one.
 type Ref uint32
 
 const (
@@ -24,7 +25,7 @@ var blobSizes = [...]int{
 // pins no slab.
 const largeClass = len(blobSizes)
 
-// BlobSize returns the bytes that a blob of a length occupies, or a little more.
+// BlobSize returns an upper bound on the bytes that a blob of the given length occupies.
 func BlobSize(length int) int64 {
 	const page = 8 << 10 // of Go's allocator
 	if class := classOf(length); class != largeClass {
@@ -38,9 +39,9 @@ func classOf(length int) int {
 	return class
 }
 
-// Arena keeps the byte strings of variable length: names, password hashes, user agents, attributes. Blobs never change
-// once written, so a snapshot needs only the directories of slabs; a blob freed while a snapshot may still read it is
-// used again after that snapshot's end only. The same goes for the memory of a slab whose last blob was freed.
+// Arena stores variable-length byte strings: names, password hashes, user agents, attributes. Blobs are immutable, so a
+// snapshot copies only the slab directories. A blob that is freed while a snapshot may read it is reused only after
+// that snapshot ends, as is the memory of an empty slab.
 type Arena struct {
 	classes   [len(blobSizes)]blobClass
 	large     [][]byte
@@ -156,7 +157,7 @@ func (a *Arena) take(class int) uint32 {
 	return a.take(class) // index 0 of class 0 would be ref 0, so every class reserves it
 }
 
-// Get returns a blob's bytes: valid until it is freed, never to be written.
+// Get returns a blob's bytes. They are read-only, and valid until the blob is freed.
 func (a *Arena) Get(ref Ref) []byte {
 	if ref == 0 {
 		return nil
@@ -175,7 +176,7 @@ func blobBytes(cell []byte) []byte {
 func (r Ref) class() int    { return int(r >> blobIndexBits) }
 func (r Ref) index() uint32 { return uint32(r) & (1<<blobIndexBits - 1) }
 
-// Drop frees a blob; shared is the newest running snapshot, 0 when there is none.
+// Drop frees a blob. shared is the newest running snapshot; 0 = none.
 func (a *Arena) Drop(ref Ref, shared uint64) {
 	if ref == 0 {
 		return
@@ -237,8 +238,7 @@ func (a *Arena) SetSnapshots(oldest, newest uint64) {
 	}
 }
 
-// Reclaim recycles some of the blobs that no snapshot reads any more; oldest is the oldest running one, 0 when there is
-// none.
+// Reclaim recycles some of the blobs that no snapshot reads any more. oldest is the oldest running snapshot; 0 = none.
 func (a *Arena) Reclaim(oldest uint64) {
 	for effort := deferredEffort; effort > 0 && len(a.deferred) > 0; {
 		page := a.deferred[0]
@@ -255,7 +255,7 @@ func (a *Arena) Reclaim(oldest uint64) {
 	}
 }
 
-// Freeze returns the blobs as they are now.
+// Freeze returns an immutable view of the current blobs.
 func (a *Arena) Freeze() FrozenArena {
 	f := FrozenArena{large: slices.Clone(a.large)}
 	for i := range a.classes {
@@ -264,7 +264,7 @@ func (a *Arena) Freeze() FrozenArena {
 	return f
 }
 
-// FrozenArena reads the blobs that existed at its making.
+// FrozenArena reads the blobs that existed when Freeze was called.
 type FrozenArena struct {
 	slabs [len(blobSizes)][][]byte
 	large [][]byte

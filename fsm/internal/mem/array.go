@@ -14,20 +14,20 @@ const (
 	chunkLen = 1 << chunkBits
 )
 
-// Array is an array that grows without moving and is frozen by copying its directory. Index 0 is never used,
-// so that 0 can stand for "none".
+// Array is a chunked array that grows without copying its records. Freeze copies only its directory. Index 0 is unused,
+// so that 0 can mean "none".
 //
-// Arrays that a snapshot reads are written through Mut only. Arrays that it does not read may be written through At.
+// Arrays that a snapshot reads must be written through Mut. Others may be written through At.
 type Array[T any] struct {
 	chunks []*[chunkLen]T
 	gens   []uint64 // per chunk: the newest snapshot that does not share it
 	Len    uint32   // indexes allocated, including index 0
 }
 
-// At returns a place for reading. The pointer is valid until the next Mut.
+// At returns a record for reading. The pointer is valid until the next Mut.
 func (c *Array[T]) At(i uint32) *T { return &c.chunks[i>>chunkBits][i%chunkLen] }
 
-// Mut returns a place for writing. shared is the newest running snapshot, 0 when there is none.
+// Mut returns a record for writing. shared is the newest running snapshot; 0 = none.
 func (c *Array[T]) Mut(i uint32, shared uint64) *T {
 	chunk := i >> chunkBits
 	if c.gens[chunk] < shared {
@@ -38,7 +38,7 @@ func (c *Array[T]) Mut(i uint32, shared uint64) *T {
 	return &c.chunks[chunk][i%chunkLen]
 }
 
-// Grow hands out the next index.
+// Grow allocates the next index.
 func (c *Array[T]) Grow(shared uint64) uint32 {
 	if c.Len == 0 {
 		c.Len = 1
@@ -52,10 +52,10 @@ func (c *Array[T]) Grow(shared uint64) uint32 {
 	return i
 }
 
-// Freeze returns the array as it is now. From here on every write must name a newer snapshot as shared.
+// Freeze returns an immutable view of the array. Every later write must pass a newer snapshot as shared.
 func (c *Array[T]) Freeze() Frozen[T] { return Frozen[T]{chunks: slices.Clone(c.chunks), Len: c.Len} }
 
-// Frozen is a chunked array that never changes.
+// Frozen is an immutable chunked array.
 type Frozen[T any] struct {
 	chunks []*[chunkLen]T
 	Len    uint32

@@ -22,7 +22,7 @@ func (s *Snapshots) Begin() uint64 {
 	return s.last
 }
 
-// End forgets a snapshot; a second time it does nothing.
+// End unregisters a snapshot. It is idempotent.
 func (s *Snapshots) End(generation uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -31,7 +31,7 @@ func (s *Snapshots) End(generation uint64) {
 	}
 }
 
-// Bounds returns the oldest and the newest running snapshot, 0 and 0 when there is none.
+// Bounds returns the oldest and the newest running snapshot, or 0 and 0 if there is none.
 func (s *Snapshots) Bounds() (oldest, newest uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

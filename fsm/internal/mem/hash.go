@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// Hasher maps keys to the positions of hash tables. Its seed makes positions unpredictable for whoever picks user names
-// or addresses; nothing that is written or replicated depends on it.
+// Hasher maps keys to hash table positions. Its seed makes them unpredictable for an attacker who picks user names or
+// addresses. No stored or replicated data depends on it.
 type Hasher uint64
 
 // Odd constants from the digits of the golden ratio and of sqrt(2).
@@ -20,12 +20,12 @@ func mix(a, b uint64) uint64 {
 	return hi ^ lo
 }
 
-// Random hashes what is random already: key hashes and ids. Eight bytes suffice.
+// Random hashes a value that is already random, such as a key hash or an id. Eight bytes suffice.
 func (h Hasher) Random(b []byte) uint64 {
 	return mix(binary.LittleEndian.Uint64(b)^uint64(h), hashMul1)
 }
 
-// Bytes hashes what a client may choose.
+// Bytes hashes a value that a client may choose.
 func (h Hasher) Bytes(b []byte) uint64 {
 	sum := mix(uint64(h)^hashMul2, uint64(len(b))^hashMul1)
 	for len(b) >= 8 {

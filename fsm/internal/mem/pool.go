@@ -2,7 +2,7 @@ package mem
 
 import "math/bits"
 
-// Pool is a chunked array whose places are used again. Chunks without a record give their memory back.
+// Pool is a chunked array whose slots are reused. It frees the memory of empty chunks.
 type Pool[T any] struct {
 	Array[T]
 	places slotAllocator
@@ -10,7 +10,7 @@ type Pool[T any] struct {
 	none   *[chunkLen]T // shared by all released chunks, so free slots read as zero, also in snapshots
 }
 
-// Take hands out a free place, whose record is zero.
+// Take allocates a slot, whose record is zero.
 func (r *Pool[T]) Take(shared uint64) uint32 {
 	if len(r.chunks) == 0 {
 		r.places.alloc(chunkLen) // reserve index 0
@@ -41,7 +41,7 @@ func (r *Pool[T]) Release(i uint32) (gone bool) {
 	return gone
 }
 
-// Ensure makes room for what stands beside a record.
+// Ensure allocates a slot in an array that is parallel to a Pool.
 func (c *Array[T]) Ensure(i uint32) {
 	chunk := int(i >> chunkBits)
 	for len(c.chunks) <= chunk {
@@ -52,5 +52,5 @@ func (c *Array[T]) Ensure(i uint32) {
 	}
 }
 
-// Discard forgets what stands beside the records of a chunk.
+// Discard frees a chunk of an array that is parallel to a Pool.
 func (c *Array[T]) Discard(i uint32) { c.chunks[i>>chunkBits] = nil }

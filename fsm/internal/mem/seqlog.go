@@ -7,9 +7,9 @@ import (
 
 const seqRun = 512
 
-// SeqLog keeps the recorded sessions in the order of their creation. Sequence numbers only grow, so it is a sorted list
-// of runs that is appended to at its end; a run that empties goes, and sparse neighbours merge: 8 bytes a session, at
-// worst 32.
+// SeqLog lists the stored sessions in the order of their creation. Sequence numbers only grow, so it is an append-only
+// sorted list of runs. Empty runs are dropped and sparse neighbours are merged. It takes 8 bytes per session, at worst
+// 32.
 type SeqLog struct {
 	runs []seqRange
 }
@@ -25,7 +25,7 @@ type seqRunData struct {
 	slots  [seqRun]uint32
 }
 
-// Append adds a session whose number is greater than all before.
+// Append adds a session whose number is greater than all earlier ones.
 func (l *SeqLog) Append(seq uint64, slot uint32) {
 	last := len(l.runs) - 1
 	if last < 0 || l.runs[last].run.n == seqRun || seq-l.runs[last].base > 1<<32-1 {
@@ -38,7 +38,7 @@ func (l *SeqLog) Append(seq uint64, slot uint32) {
 	r.run.n++
 }
 
-// SeqCursor is a position in the log: valid while nothing changes.
+// SeqCursor is a position in the log. It is valid until the next write.
 type SeqCursor struct{ run, at int }
 
 // Seek returns the position of the first session with at least this number.
@@ -65,7 +65,7 @@ func (l *SeqLog) normal(c SeqCursor) SeqCursor {
 // Next returns the position after c, which must not be the end.
 func (l *SeqLog) Next(c SeqCursor) SeqCursor { return l.normal(SeqCursor{run: c.run, at: c.at + 1}) }
 
-// Prev returns the position before another one, which may be the end.
+// Prev returns the position before c, which may be the end.
 func (l *SeqLog) Prev(c SeqCursor) SeqCursor {
 	if c.at > 0 {
 		return SeqCursor{run: c.run, at: c.at - 1}
@@ -76,7 +76,7 @@ func (l *SeqLog) Prev(c SeqCursor) SeqCursor {
 	return SeqCursor{run: -1}
 }
 
-// Get returns the session at a position; false before the first and behind the last.
+// Get returns the session at a position, or false if the position is out of range.
 func (l *SeqLog) Get(c SeqCursor) (seq uint64, slot uint32, ok bool) {
 	if c.run < 0 || c.run >= len(l.runs) {
 		return 0, 0, false
@@ -94,7 +94,7 @@ func (l *SeqLog) Find(seq uint64) uint32 {
 	return slot
 }
 
-// Remove takes out a session that is there.
+// Remove deletes a session, which must be present.
 func (l *SeqLog) Remove(seq uint64) {
 	c := l.Seek(seq)
 	r := l.runs[c.run].run

@@ -10,8 +10,8 @@ const (
 	tableShrink   = 2 // to half full
 )
 
-// Table maps hashes to slots: open addressing with linear probing, in shards, so that growth rehashes one 256th of it
-// and stalls nobody. An entry keeps 32 bits of its hash, so that probing and growing look at no record.
+// Table maps hashes to slots by open addressing with linear probing. It has 256 shards, so growth rehashes only a small
+// part and causes no long pause. An entry stores 32 bits of its hash, so probing and growing read no record.
 type Table struct {
 	shards [tableShards]tableShard
 	Len    int
@@ -50,7 +50,7 @@ func (t *Table) Find(hash uint64, match func(slot uint32) bool) uint32 {
 	}
 }
 
-// Insert adds a slot that is not there yet.
+// Insert adds a slot, which must not be present.
 func (t *Table) Insert(hash uint64, slot uint32) {
 	s := t.shard(hash)
 	if (s.n+1)*tableLoadDen > len(s.entries)*tableLoadNum {
@@ -95,13 +95,13 @@ func (s *tableShard) locate(hash uint64, slot uint32) int {
 	return i
 }
 
-// Replace puts another slot of the same key in the place of one that is there.
+// Replace substitutes another slot with the same key for one that is present.
 func (t *Table) Replace(hash uint64, slot, by uint32) {
 	s := t.shard(hash)
 	s.entries[s.locate(hash, slot)] = uint64(uint32(hash))<<32 | uint64(by)
 }
 
-// Remove takes out a slot that is there, and closes the gap, so that no tombstones gather.
+// Remove deletes a slot, which must be present. It shifts later entries back, so the table needs no tombstones.
 func (t *Table) Remove(hash uint64, slot uint32) {
 	s := t.shard(hash)
 	gap := s.locate(hash, slot)
@@ -115,8 +115,8 @@ func (t *Table) Remove(hash uint64, slot uint32) {
 			break
 		}
 		// e may fill the gap unless its ideal index lies between the gap and i.
-		home := s.idealIndex(uint32(e >> 32))
-		if (i-home+size)%size >= (i-gap+size)%size {
+		ideal := s.idealIndex(uint32(e >> 32))
+		if (i-ideal+size)%size >= (i-gap+size)%size {
 			s.entries[gap] = e
 			gap = i
 		}

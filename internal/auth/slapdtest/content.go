@@ -43,14 +43,14 @@ directory %s
 func content() string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "dn: %s\nobjectClass: dcObject\nobjectClass: organization\no: Example\ndc: example\n\n", BaseDN)
-	for _, unit := range []string{"people", "accounts", "groups"} {
+	for _, unit := range []string{"users", "accounts", "groups"} {
 		fmt.Fprintf(&out, "dn: ou=%s,%s\nobjectClass: organizationalUnit\nou: %s\n\n", unit, BaseDN, unit)
 	}
 	for _, user := range []string{"ada", "bob", `o\,neil`} {
 		name := strings.ReplaceAll(user, `\`, "")
 		fmt.Fprintf(
 			&out,
-			"dn: uid=%s,ou=people,%s\nobjectClass: inetOrgPerson\nuid: %s\ncn: %s\nsn: %s\nuserPassword: %s%s\n\n",
+			"dn: uid=%s,ou=users,%s\nobjectClass: inetOrgPerson\nuid: %s\ncn: %s\nsn: %s\nuserPassword: %s%s\n\n",
 			user,
 			BaseDN,
 			name,
@@ -99,7 +99,7 @@ func content() string {
 	)
 	fmt.Fprintf(
 		&out,
-		"dn: cn=named,ou=groups,%s\nobjectClass: groupOfNames\ncn: named\nmember: uid=bob,ou=people,%s\n\n",
+		"dn: cn=named,ou=groups,%s\nobjectClass: groupOfNames\ncn: named\nmember: uid=bob,ou=users,%s\n\n",
 		BaseDN,
 		BaseDN,
 	)

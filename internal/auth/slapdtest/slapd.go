@@ -24,7 +24,7 @@ const (
 	BaseDN = "dc=example,dc=org"
 	// UserPattern names the entries of ada and bob, who have the groups staff (both) and ops (ada). Their uid is their
 	// name.
-	UserPattern = "uid={user},ou=people," + BaseDN
+	UserPattern = "uid={user},ou=users," + BaseDN
 	// AccountPattern names eve's entry, which has Active Directory's sAMAccountName and memberOf (group staff).
 	AccountPattern = "cn={user},ou=accounts," + BaseDN
 	// Password is appended to a user's name to form that user's password.

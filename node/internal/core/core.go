@@ -41,12 +41,12 @@ func New(c Config, m *fsm.Machine, l Log) *Core {
 // Collectors returns the metrics of touches.
 func (c *Core) Collectors() []prometheus.Collector { return c.touches.metrics }
 
-// WithTimeout bounds a request by the request timeout, and lets it be judged by when it came.
+// WithTimeout bounds a request by the request timeout, and records its arrival time.
 func (c *Core) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return LazyTimeout(session.WithArrival(ctx), c.config.RequestTimeout)
 }
 
-// CheckOpen refuses while the cluster is not open.
+// CheckOpen returns an error unless the cluster is open.
 func (c *Core) CheckOpen() error {
 	if c.fsm.Phase() == fsm.PhaseOpen {
 		return nil
@@ -57,7 +57,7 @@ func (c *Core) CheckOpen() error {
 	return nil
 }
 
-// NowMS is the replicated time as this node knows it: it goes on where no entry carries the clock.
+// NowMS returns this node's estimate of the replicated clock, which also advances between entries.
 func (c *Core) NowMS() int64 {
 	return max(c.fsm.ClockMS(), c.log.NowMS())
 }

@@ -40,7 +40,7 @@ type Log interface {
 	WaitReason() string
 }
 
-// CheckLog returns an error that says what this server waits for while it has no log.
+// CheckLog returns an error with the reason while this server has no log.
 func (c *Core) CheckLog() error {
 	if c.log.ID() != "" {
 		return nil
@@ -52,8 +52,8 @@ func (c *Core) CheckLog() error {
 	return session.ErrStarting(why)
 }
 
-// Submit sends a command through the log. A refusal is an error, too: that of the state machine, with the index of its
-// entry. The command may have up to fsm.MaxCommandBytes.
+// Submit sends a command through the log. If the state machine rejects it, Submit returns that error with the entry's
+// index. The command may have up to fsm.MaxCommandBytes.
 func (c *Core) Submit(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	if size := command.SizeVT(); size > c.config.CommandBytes {
 		return c.submitLarge(ctx, command, size)

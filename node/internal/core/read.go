@@ -12,11 +12,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// MinIndexFreshness is how old a node's data may be when it answers a min_index read: such reads promise G3 and the
-// upper bound of G4, which allows a second in all.
+// MinIndexFreshness is the maximum staleness of a min_index read. Such reads guarantee G3 and the upper bound of G4,
+// which allows one second in total.
 const MinIndexFreshness = 800 * time.Millisecond
 
-// FreshnessPoll is how often such a read looks whether they are.
+// FreshnessPoll is how often a min_index read rechecks the staleness.
 const FreshnessPoll = 25 * time.Millisecond
 
 // Read waits until this node may serve the call at the consistency that it requests. It fails during a migration.
@@ -28,14 +28,14 @@ func (c *Core) Read(ctx context.Context, call session.Call) (ReadPoint, error) {
 	return point, err
 }
 
-// ReadDuringMigration is Read for what goes on while sessions are being moved.
+// ReadDuringMigration is Read for the requests that are also served during a migration.
 func (c *Core) ReadDuringMigration(ctx context.Context, call session.Call) (ReadPoint, error) {
 	if err := c.CheckLog(); err != nil {
 		return ReadPoint{}, err
 	}
 	switch {
 	case call.MinIndex != "":
-		return c.readFrom(ctx, call.MinIndex)
+		return c.readMinIndex(ctx, call.MinIndex)
 	case call.Consistency == session.Local:
 		return c.ReadLocal()
 	case call.Consistency == session.Linearizable:
@@ -45,7 +45,7 @@ func (c *Core) ReadDuringMigration(ctx context.Context, call session.Call) (Read
 	}
 }
 
-// ReadPoint is what a read may rely on.
+// ReadPoint is the log position and staleness at which a read is served.
 type ReadPoint struct {
 	Index  uint64        // applied by this node
 	TimeMS int64         // the log's time, for touch decisions; 0 unless the read is linearizable
@@ -74,7 +74,7 @@ func (c *Core) ReadLocal() (ReadPoint, error) {
 }
 
 // readMinIndex waits until an index of this history is applied and the node's data is fresh.
-func (c *Core) readFrom(ctx context.Context, token session.IndexToken) (ReadPoint, error) {
+func (c *Core) readMinIndex(ctx context.Context, token session.IndexToken) (ReadPoint, error) {
 	index, err := c.parseToken(token)
 	if err != nil {
 		return ReadPoint{}, err
@@ -83,7 +83,7 @@ func (c *Core) readFrom(ctx context.Context, token session.IndexToken) (ReadPoin
 		return ReadPoint{}, errIndexTimeout()
 	}
 	for {
-		if age, known := c.log.Age(); known && age <= MinIndexFreshness && !c.clockIsLate() {
+		if age, known := c.log.Age(); known && age <= MinIndexFreshness && !c.expiryLags() {
 			return ReadPoint{Index: c.log.Applied(), Age: age}, nil
 		}
 		select {
@@ -96,7 +96,7 @@ func (c *Core) readFrom(ctx context.Context, token session.IndexToken) (ReadPoin
 
 // expiryLags reports whether this node may still hold sessions that are well past their deadline. That can happen with
 // fresh data: a leader that has a quorum but cannot write because of a slow disk does not advance the replicated clock.
-func (c *Core) clockIsLate() bool {
+func (c *Core) expiryLags() bool {
 	limit := c.log.NowMS() - MinIndexFreshness.Milliseconds()
 	if c.fsm.ClockMS() >= limit {
 		return false
@@ -112,7 +112,7 @@ func errIndexTimeout() *session.Error {
 	}
 }
 
-// History names the present history: the cluster and how often it was restored. It changes when indexes begin anew.
+// History identifies the current history: the cluster and its number of restores. It changes when indexes restart.
 func (c *Core) History() string {
 	number, log := c.fsm.History(), c.log.ID()
 	if known := c.historyName.Load(); known != nil && known.number == number && known.log == log {
@@ -166,7 +166,7 @@ func (c *Core) parseToken(token session.IndexToken) (uint64, error) {
 	return index, nil
 }
 
-// ReadMeta describes an answer to a read.
+// ReadMeta returns the response metadata of a read.
 func (c *Core) ReadMeta(call session.Call, p ReadPoint) session.Meta {
 	m := session.Meta{Index: c.token(p.Index), Age: -1}
 	if call.Consistency == session.Local || call.MinIndex != "" {
@@ -175,7 +175,7 @@ func (c *Core) ReadMeta(call session.Call, p ReadPoint) session.Meta {
 	return m
 }
 
-// WriteMeta describes an answer to a write.
+// WriteMeta returns the response metadata of a write.
 func (c *Core) WriteMeta(index uint64) session.Meta {
 	return session.Meta{Index: c.token(index), Age: -1}
 }

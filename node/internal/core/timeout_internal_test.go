@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestLazyTimeout_MatchesContextWithTimeout holds LazyTimeout to context.WithTimeout, whenever somebody begins to wait.
+// TestLazyTimeout_MatchesContextWithTimeout holds LazyTimeout to context.WithTimeout, whenever a caller begins to wait.
 func TestLazyTimeout_MatchesContextWithTimeout(t *testing.T) {
 	t.Parallel()
 	const limit = time.Second

@@ -23,7 +23,7 @@ const (
 	TouchSync                   // past the window: written before the response
 )
 
-// LastSeenWindow is how exact the last use of a session is recorded whose timers no use moves.
+// LastSeenWindow is the precision of a session's recorded last use when no timer depends on it.
 const LastSeenWindow = time.Minute
 
 // TouchModeOf returns how a use, or a tickle, at leader time nowMS must be recorded. Each deadline is the last recorded

@@ -87,15 +87,15 @@ func (c Config) withDefaults() Config {
 // warn logs risky settings at each start.
 func (c Config) warn() {
 	if c.WaitReplicas == 0 && (c.Sentinel.Master != "" || len(c.Cluster) > 0) {
-		c.Logger.Warn("a failover of Redis can undo log-ins and log-outs that were acknowledged: set storage.wait_replicas")
+		c.Logger.Warn("a failover of Redis can undo acknowledged logins and logouts: set storage.wait_replicas")
 	}
 	switch {
 	case c.TLS == nil && !c.isLocal():
 		c.Logger.Warn("sessions travel to Redis in the clear: set storage.options.ssl, unless the network is closed")
 	case c.TLS != nil && c.TLS.InsecureSkipVerify:
 		c.Logger.Warn(
-			"Redis's certificate is NOT VERIFIED (storage.options.ssl_verify: false): whoever is on the way can read and " +
-				"change every session",
+			"Redis's certificate is NOT VERIFIED (storage.options.ssl_verify: false): an attacker on the network can read " +
+				"and change every session",
 		)
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNoRoute is returned to the sender of a message that a Network dropped.
-var ErrCut = errors.New("no route to that node")
+var ErrNoRoute = errors.New("no route to that node")
 
 // Network is an in-memory network of nodes in one process. Each route can be cut or delayed in one direction. It works
 // in a testing/synctest bubble and is safe for concurrent use.
@@ -22,21 +22,21 @@ type Network struct {
 
 	mu    sync.RWMutex
 	nodes map[raft.ServerAddress]*raft.InmemTransport
-	cut   map[way]bool
-	delay map[way]time.Duration
+	cut   map[route]bool
+	delay map[route]time.Duration
 	drop  func(transport.Message) bool
 }
 
 // route is one direction between two nodes.
-type way struct{ from, to raft.ServerAddress }
+type route struct{ from, to raft.ServerAddress }
 
 // NewNetwork returns an empty network whose RPCs time out after timeout.
 func NewNetwork(timeout time.Duration) *Network {
 	return &Network{
 		timeout: timeout,
 		nodes:   make(map[raft.ServerAddress]*raft.InmemTransport),
-		cut:     make(map[way]bool),
-		delay:   make(map[way]time.Duration),
+		cut:     make(map[route]bool),
+		delay:   make(map[route]time.Duration),
 	}
 }
 
@@ -66,7 +66,7 @@ func (n *Network) JoinUnguarded(addr raft.ServerAddress) *raft.InmemTransport {
 func (n *Network) Cut(from, to raft.ServerAddress) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.cut[way{from, to}] = true
+	n.cut[route{from, to}] = true
 }
 
 // Partition cuts all routes between nodes of different groups. Routes within a group, and those of unlisted nodes, are
@@ -89,7 +89,7 @@ func (n *Network) Isolate(addr raft.ServerAddress) {
 	defer n.mu.Unlock()
 	for other := range n.nodes {
 		if other != addr {
-			n.cut[way{addr, other}], n.cut[way{other, addr}] = true, true
+			n.cut[route{addr, other}], n.cut[route{other, addr}] = true, true
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (n *Network) Isolate(addr raft.ServerAddress) {
 func (n *Network) Delay(from, to raft.ServerAddress, by time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.delay[way{from, to}] = by
+	n.delay[route{from, to}] = by
 }
 
 // Drop drops the requests for which lose returns true; nil drops none. lose is called concurrently.
@@ -122,15 +122,15 @@ func (n *Network) Request(m transport.Message) error {
 	drop := n.drop
 	n.mu.RUnlock()
 	if drop != nil && drop(m) {
-		return fmt.Errorf("%s to %s: %w", m.Kind, m.To, ErrCut)
+		return fmt.Errorf("%s to %s: %w", m.Kind, m.To, ErrNoRoute)
 	}
-	return n.pass(m, way{m.From, m.To})
+	return n.pass(m, route{m.From, m.To})
 }
 
 // Response implements Faults.
-func (n *Network) Response(m transport.Message) error { return n.pass(m, way{m.To, m.From}) }
+func (n *Network) Response(m transport.Message) error { return n.pass(m, route{m.To, m.From}) }
 
-func (n *Network) pass(m transport.Message, w way) error {
+func (n *Network) pass(m transport.Message, w route) error {
 	n.mu.RLock()
 	delay := n.delay[w]
 	n.mu.RUnlock()
@@ -140,7 +140,7 @@ func (n *Network) pass(m transport.Message, w way) error {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	if n.cut[w] {
-		return fmt.Errorf("%s from %s to %s: %w", m.Kind, w.from, w.to, ErrCut)
+		return fmt.Errorf("%s from %s to %s: %w", m.Kind, w.from, w.to, ErrNoRoute)
 	}
 	return nil
 }
@@ -148,7 +148,7 @@ func (n *Network) pass(m transport.Message, w way) error {
 func (n *Network) cutAll(group, other []raft.ServerAddress) {
 	for _, from := range group {
 		for _, to := range other {
-			n.cut[way{from, to}] = true
+			n.cut[route{from, to}] = true
 		}
 	}
 }

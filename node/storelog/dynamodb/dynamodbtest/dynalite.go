@@ -37,15 +37,15 @@ type Server struct {
 	process *exec.Cmd
 	stdin   io.Closer // kept, so that it stays open
 	output  bytes.Buffer
-	ended   chan struct{} // closed when exitErr is set
-	end     error
+	exited  chan struct{} // closed when exitErr is set
+	exitErr error
 }
 
 // startDynalite runs an empty server from the packages in dir.
 func startDynalite(ctx context.Context, dir string) (s *Server, err error) {
 	s = &Server{
 		process: exec.CommandContext(context.WithoutCancel(ctx), "node", "-e", program),
-		ended:   make(chan struct{}),
+		exited:  make(chan struct{}),
 	}
 	s.process.Dir = dir
 	s.process.Stderr = &s.output
@@ -61,10 +61,10 @@ func startDynalite(ctx context.Context, dir string) (s *Server, err error) {
 	}
 	line := make(chan string, 1)
 	go func() {
-		defer close(s.ended)
+		defer close(s.exited)
 		text, _ := bufio.NewReader(out).ReadString('\n')
 		line <- strings.TrimSpace(text)
-		s.end = s.process.Wait()
+		s.exitErr = s.process.Wait()
 	}()
 	select {
 	case s.Endpoint = <-line:
@@ -81,11 +81,11 @@ func startDynalite(ctx context.Context, dir string) (s *Server, err error) {
 // stop kills the server. It returns an error if the server had already exited.
 func (s *Server) stop() error {
 	select {
-	case <-s.ended:
-		return fmt.Errorf("dynalite exited unexpectedly: %w\n%s", s.end, s.output.String())
+	case <-s.exited:
+		return fmt.Errorf("dynalite exited unexpectedly: %w\n%s", s.exitErr, s.output.String())
 	default:
 	}
 	_ = s.process.Process.Kill() // it may have just exited
-	<-s.ended
+	<-s.exited
 	return nil
 }

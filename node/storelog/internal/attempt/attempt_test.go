@@ -37,7 +37,7 @@ func responses(calls *int, errs ...error) func() error {
 func TestRead(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		answers []error
+		replies []error
 		want    session.Code
 	}{
 		"at once":               {[]error{nil}, ""},
@@ -46,8 +46,8 @@ func TestRead(t *testing.T) {
 		"what helps no further": {[]error{lost, rejected}, session.CodeInternal},
 	} {
 		calls := 0
-		err := threeAttempts().Read(t.Context(), responses(&calls, c.answers...))
-		if session.CodeOf(err) != c.want || calls != len(c.answers) || err != nil && !errors.Is(err, errCause) {
+		err := threeAttempts().Read(t.Context(), responses(&calls, c.replies...))
+		if session.CodeOf(err) != c.want || calls != len(c.replies) || err != nil && !errors.Is(err, errCause) {
 			t.Errorf("%s: %v after %d", name, err, calls)
 		}
 	}
@@ -56,7 +56,7 @@ func TestRead(t *testing.T) {
 func TestWrite(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		answers     []error
+		replies     []error
 		appliedByUs func() (bool, error) // nil = try detects it itself
 		want        session.Code
 		changed     bool
@@ -87,9 +87,9 @@ func TestWrite(t *testing.T) {
 		"no response, then only failures": {[]error{lost, notDone, notDone}, nil, session.CodeOutcomeUnknown, false},
 	} {
 		calls := 0
-		err := threeAttempts().Write(t.Context(), responses(&calls, c.answers...), c.appliedByUs)
+		err := threeAttempts().Write(t.Context(), responses(&calls, c.replies...), c.appliedByUs)
 		if errors.Is(err, storelog.ErrChanged) != c.changed || !c.changed && session.CodeOf(err) != c.want ||
-			calls != len(c.answers) {
+			calls != len(c.replies) {
 			t.Errorf("%s: %v after %d", name, err, calls)
 		}
 		if c.want == session.CodeOutcomeUnknown &&
