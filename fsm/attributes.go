@@ -148,6 +148,14 @@ func attributesOf(blob []byte) (out []Attribute) {
 	return out
 }
 
+// storedAttributes converts a blob for a stored record. The values alias the blob.
+func storedAttributes(blob []byte) (out []*fsmpb.Attribute) {
+	for name, value := range eachAttribute(blob) {
+		out = append(out, &fsmpb.Attribute{Name: string(name), Value: value})
+	}
+	return out
+}
+
 func encodeAttributes(list []Attribute) (out []*fsmpb.Attribute) {
 	for _, a := range list {
 		out = append(out, &fsmpb.Attribute{Name: a.Name, Value: a.Value})

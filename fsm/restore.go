@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
@@ -40,6 +38,7 @@ type builder struct {
 	lastSeq        uint64   // from the header; sessions.lastSeq is that of the last restored session until the end
 	lastUserSerial uint64   // of the last restored user
 	purges         []uint32 // the users whose revoked sessions await removal
+	records        recordDecoder
 }
 
 func (b *builder) read(r io.Reader) error {
@@ -64,24 +63,17 @@ func (b *builder) restoreRecord(kind block.Kind, record []byte) bool {
 	case block.Chunks:
 		return unmarshalInto(record, b.restoreChunk)
 	case block.Users:
-		return unmarshalInto(record, b.restoreUser)
+		m, ok := b.records.user(record)
+		return ok && b.restoreUser(m)
 	case block.Sessions:
-		return unmarshalInto(record, b.restoreSession)
+		m, ok := b.records.session(record)
+		return ok && b.restoreSession(m)
 	case block.Keys:
 		return unmarshalInto(record, b.restoreKey)
 	case block.Tombstones:
 		return unmarshalInto(record, b.restoreTombstone)
 	}
 	return unmarshalInto(record, func(m *fsmpb.ExpiringRecord) bool { return b.restoreExpiring(kind, m) })
-}
-
-// unmarshalInto decodes a record for restore. It uses the standard decoder, which validates UTF-8.
-func unmarshalInto[M any, P interface {
-	*M
-	proto.Message
-}](record []byte, restore func(P) bool) bool {
-	m := P(new(M))
-	return proto.UnmarshalOptions{Merge: true}.Unmarshal(record, m) == nil && restore(m)
 }
 
 func every[T any](all []T, valid func(T) bool) bool {
@@ -124,9 +116,6 @@ func (b *builder) restoreChallengeSecret(m *fsmpb.PutChallengeSecret) bool {
 }
 
 func (b *builder) restoreUser(m *fsmpb.SnapshotUser) bool {
-	if m.User == nil {
-		return false
-	}
 	u, err := b.decodeUser(m.User, snapshotBounds)
 	switch {
 	case err != nil || b.findUser(u.name) != 0 || b.checkUserCapacity(1, int(bit(u.application != nil))) != nil,
@@ -146,7 +135,7 @@ func (b *builder) restoreUser(m *fsmpb.SnapshotUser) bool {
 }
 
 func (b *builder) restoreSession(m *fsmpb.SnapshotSession) bool {
-	if m.Session == nil || m.Seq <= b.sessions.lastSeq || m.Seq > b.lastSeq {
+	if m.Seq <= b.sessions.lastSeq || m.Seq > b.lastSeq {
 		return false
 	}
 	n, err := b.decodeSession(m.Session, snapshotBounds)

@@ -19,7 +19,7 @@ func (e *encoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fsmpb.St
 		AuthMs: cmp.Or(history.authMS, r.createdMS), Permanent: r.permanent(), BindAddress: r.flags&sessionAddressBound != 0,
 		Roles: roleSets.proto[r.roles], Methods: methodSets.proto[r.methods],
 		Address: bytesOrNone(r.address), UserAgent: string(e.blob(r.agent)),
-		Attributes: encodeAttributes(attributesOf(e.blob(r.attributes))), AttributesVersion: r.attributesVersion,
+		Attributes: storedAttributes(e.blob(r.attributes)), AttributesVersion: r.attributesVersion,
 		Label: related.label, Parent: bytesOrNone(related.parent),
 		SubjectHash: bytesOrNone(related.subject), SidHash: bytesOrNone(related.sid),
 	}

@@ -7,11 +7,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -344,6 +348,61 @@ func TestRestore_RejectsFutureVersions(t *testing.T) {
 			}
 			wantRestoreRejected(t, l.m, corrupt)
 		})
+	}
+}
+
+func TestRestore_RejectsInvalidUTF8(t *testing.T) {
+	t.Parallel()
+	m, broken := fsm.New(fsm.Options{}), map[string]bool{}
+	for _, golden := range goldenLogs(t, func(string, []byte, *fsmpb.Result) {}) {
+		data := snapshotOf(t, golden.m)
+		// corrupt breaks the first string of a field that is not tested yet.
+		var field string
+		corrupt := func(record proto.Message) {
+			walkStrings(record.ProtoReflect(), func(name protoreflect.FullName, set func(string)) {
+				if path := fmt.Sprintf("%s of %T", name, record); field == "" && !broken[path] {
+					field, broken[path] = path, true
+					set("a\xffn")
+				}
+			})
+		}
+		for {
+			field = ""
+			forged := forge(t, data, block.Users, func(u *fsmpb.SnapshotUser) { corrupt(u) })
+			if forged = forge(t, forged, block.Sessions, func(s *fsmpb.SnapshotSession) { corrupt(s) }); field == "" {
+				break
+			}
+			if m.Restore(bytes.NewReader(forged)) == nil {
+				t.Errorf("restored invalid UTF-8 in %s", field)
+			}
+		}
+	}
+	if len(broken) < 16 {
+		t.Errorf("tested only %v, want at least 16 strings", broken)
+	}
+}
+
+// Not parallel: it measures the allocations of the process.
+func TestRestore_BoundsMemoryOfForgedRecords(t *testing.T) {
+	const fields, maxBytes = 1 << 20, 24 << 20
+	l := newLog(t, fsm.Options{})
+	l.must(create(trustedLogin(1, "bob")))
+	data := snapshotOf(t, l.m)
+	attributes := slices.Repeat([]*fsmpb.Attribute{{}}, fields)
+	for name, forged := range map[string][]byte{
+		"header": forge(t, data, block.Header, func(h *fsmpb.SnapshotHeader) {
+			h.Cluster.SealKeys = slices.Repeat([]*fsmpb.StoredSealKey{{}}, fields)
+		}),
+		"user":    forge(t, data, block.Users, func(u *fsmpb.SnapshotUser) { u.User.Preferences = attributes }),
+		"session": forge(t, data, block.Sessions, func(s *fsmpb.SnapshotSession) { s.Session.Attributes = attributes }),
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		wantRestoreRejected(t, l.m, forged)
+		runtime.ReadMemStats(&after)
+		if got := after.TotalAlloc - before.TotalAlloc; got > maxBytes {
+			t.Errorf("%s: allocated %d bytes, want at most %d", name, got, maxBytes)
+		}
 	}
 }
 

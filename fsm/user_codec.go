@@ -11,7 +11,7 @@ import (
 func (e *encoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb.StoredUser {
 	*m = fsmpb.StoredUser{
 		Name: string(e.blob(u.name)), LastNumber: u.lastNumber,
-		Preferences: encodeAttributes(attributesOf(e.blob(u.preferences))),
+		Preferences: storedAttributes(e.blob(u.preferences)),
 	}
 	if !u.stored() {
 		return m
