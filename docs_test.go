@@ -16,11 +16,11 @@ var testName = regexp.MustCompile("`(Test[A-Z][A-Za-z0-9_]*)`")
 // Every test that the documentation cites as evidence must exist.
 func TestDocs_NamedTestsExist(t *testing.T) {
 	t.Parallel()
-	there := map[string]bool{}
+	exists := map[string]bool{}
 	for _, s := range sources(t) {
 		for _, d := range s.code.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && s.test {
-				there[f.Name.Name] = true
+				exists[f.Name.Name] = true
 			}
 		}
 	}
@@ -32,8 +32,8 @@ func TestDocs_NamedTestsExist(t *testing.T) {
 		text, err := os.ReadFile(name)
 		for _, m := range testName.FindAllStringSubmatch(string(text), -1) {
 			found++
-			if !there[m[1]] {
-				t.Errorf("%s names %s, which is no test", name, m[1])
+			if !exists[m[1]] {
+				t.Errorf("%s names %s, which does not exist", name, m[1])
 			}
 		}
 		return err

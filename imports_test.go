@@ -232,8 +232,8 @@ func TestImports_ThirdPartyModulesAreConfined(t *testing.T) {
 	t.Parallel()
 	for _, s := range sources(t) {
 		for _, name := range s.imports() {
-			for place, layers := range allowedModuleDirs() {
-				if (name == place || strings.HasPrefix(name, place+"/")) && !slices.ContainsFunc(layers, s.within) {
+			for dir, layers := range allowedModuleDirs() {
+				if (name == dir || strings.HasPrefix(name, dir+"/")) && !slices.ContainsFunc(layers, s.within) {
 					t.Errorf("%s imports %s, which belongs to %v", s.name, name, layers)
 				}
 			}

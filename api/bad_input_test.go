@@ -519,7 +519,7 @@ func TestDecoders_StopAtAttributeLimit(t *testing.T) {
 	for n := range session.MaxAttributes + 1 {
 		many += fmt.Sprintf(`"%d":1,`, n)
 	}
-	many += "this is no JSON"
+	many += "this is not JSON"
 	for _, r := range []request{
 		{method: "POST", target: "/v1/sessions", body: `{"user":"ada","attributes":` + many},
 		{method: "POST", target: "/v1/sessions", body: `{"user":"ada","sealed_attributes":` + many},

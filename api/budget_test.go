@@ -240,7 +240,7 @@ func TestHTTP2Settings(t *testing.T) {
 	for id, limit := range map[http2.SettingID]uint32{
 		http2.SettingMaxConcurrentStreams: 32, http2.SettingInitialWindowSize: 64 << 10, http2.SettingMaxFrameSize: 16 << 10,
 	} {
-		if got, told := settings.Value(id); !told || got > limit {
+		if got, sent := settings.Value(id); !sent || got > limit {
 			t.Errorf("%v is %d, want at most %d", id, got, limit)
 		}
 	}

@@ -51,14 +51,14 @@ func TestDevice_BrowserRefreshesCookie(t *testing.T) {
 		body: `{"user":"ada","password":"` + password + `"}`})
 	wanted := login.Header.Get("Secure-Session-Registration")
 	if !strings.HasPrefix(wanted, "(ES256 RS256);") || quoted(wanted, "path") != registerPath {
-		t.Fatalf("the browser is asked to register by %q", wanted)
+		t.Fatalf("the registration header is %q", wanted)
 	}
 	ada := testutil.NewDevice()
 	bound := h.do(request{method: "POST", target: registerPath, // no cookie: the login may come from another site
 		headers: browserHeaders("Secure-Session-Response", ada.Register(quoted(wanted, "challenge")))})
 	name, refresh, cookie := readInstructions(t, bound)
 	if cookie.MaxAge != int(session.DefaultDeviceCookie.Seconds()) {
-		t.Errorf("the cookie lives for %d s", cookie.MaxAge)
+		t.Errorf("the cookie's Max-Age is %d s", cookie.MaxAge)
 	}
 	requested := h.do(request{method: "POST", target: refresh, headers: browserHeaders("Sec-Secure-Session-Id", name)})
 	challenge := requested.Header.Get("Secure-Session-Challenge")

@@ -155,7 +155,7 @@ func TestEvents_ResetWhenPositionUnavailable(t *testing.T) {
 		h.logout(t, h.login(t, "bob").Key)
 	}
 	if e := h.subscribe(t, "/v1/events", begin, h.admin).want("reset", "", ""); e.Data.Reason != "compacted" {
-		t.Errorf("events that made room: %+v", e)
+		t.Errorf("eviction events: %+v", e)
 	}
 }
 

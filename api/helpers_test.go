@@ -37,7 +37,7 @@ const password = "correct horse battery staple"
 func newFixture(t testing.TB, change ...func(*api.Config)) *fixture {
 	t.Helper()
 	h := &fixture{t: t, log: &logBuffer{}, service: nodetest.New(t, nodetest.Options{
-		Passphrase: "a safe password", Age: 678 * time.Millisecond,
+		Passphrase: "a test passphrase", Age: 678 * time.Millisecond,
 		Others: []session.Member{
 			{ID: "n2", Role: session.NonVoter, State: "unknown", LastContact: 1500 * time.Millisecond, FormatLevel: 1},
 		},

@@ -50,7 +50,7 @@ func (h *router) observe(next echo.HandlerFunc) echo.HandlerFunc {
 		}
 		var code session.Code
 		if err := h.guarded(c, next); err != nil {
-			code = h.answerError(c, id, err)
+			code = h.writeError(c, id, err)
 		}
 		h.finished(c, id, code, time.Since(started))
 		return nil
@@ -92,7 +92,7 @@ func (h *router) guarded(c echo.Context, next echo.HandlerFunc) (err error) {
 }
 
 // writeError writes a problem document or the protocol's equivalent, and logs the cause of an internal error.
-func (h *router) answerError(c echo.Context, id string, err error) session.Code {
+func (h *router) writeError(c echo.Context, id string, err error) session.Code {
 	forwarded := c.Path() == forwardauth.Path
 	if c.Request().Header[rest.HeaderSession] != nil && h.mounted[c.Path()] == nil && !forwarded {
 		err = h.rest.AttributeAuthError(c, err)
@@ -104,7 +104,7 @@ func (h *router) answerError(c echo.Context, id string, err error) session.Code 
 	}
 	switch m := h.mounted[c.Path()]; {
 	case m != nil:
-		err = h.failSpoken(c, m, status, public, err)
+		err = h.writeProtocolError(c, m, status, public, err)
 	case forwarded:
 		err = forwardauth.WriteError(c, status, public)
 	default:
@@ -141,7 +141,7 @@ func (h *router) finished(c echo.Context, id string, code session.Code, took tim
 		if failure, failed := c.Get(failureKey).(session.Code); failed && code == "" {
 			code = failure
 		}
-		protocolAttrs = h.countSpoken(c, m, code)
+		protocolAttrs = h.countOperation(c, m, code)
 	}
 
 	level := s.accessLevel(route, status, m != nil)

@@ -51,7 +51,7 @@ func (h *router) mount(e *echo.Echo, protocols []protocol.Protocol) {
 				r.Methods = append(slices.Clone(r.Methods), http.MethodHead)
 			}
 			m := &protocolRoute{Route: r, name: p.Name, operations: p.Operations}
-			handler := func(c echo.Context) error { return h.speak(c, m) }
+			handler := func(c echo.Context) error { return h.serveProtocol(c, m) }
 			paths := []string{r.Path}
 			if r.Below {
 				paths = append(paths, r.Path+"/*")
@@ -66,7 +66,7 @@ func (h *router) mount(e *echo.Echo, protocols []protocol.Protocol) {
 }
 
 // serveProtocol passes one request to its protocol.
-func (h *router) speak(c echo.Context, m *protocolRoute) error {
+func (h *router) serveProtocol(c echo.Context, m *protocolRoute) error {
 	r := c.Request()
 	if !slices.Contains(m.Methods, r.Method) {
 		allowed := strings.Join(m.Methods, ", ")
@@ -93,7 +93,7 @@ func (h *router) speak(c echo.Context, m *protocolRoute) error {
 	if response.Err != nil {
 		h.noteFailure(c, response.Err)
 	}
-	return h.writeSpoken(c, m, response)
+	return h.writeProtocolResponse(c, m, response)
 }
 
 // failureKey is the Echo context key for the code of an error that the protocol rendered itself.
@@ -107,14 +107,16 @@ func (h *router) noteFailure(c echo.Context, err error) {
 }
 
 // writeProtocolError responds with an error in the protocol's format.
-func (h *router) failSpoken(c echo.Context, m *protocolRoute, status int, public *session.Error, err error) error {
+func (h *router) writeProtocolError(
+	c echo.Context, m *protocolRoute, status int, public *session.Error, err error,
+) error {
 	redacted := *public
 	redacted.Field, redacted.Message, redacted.Err = httpx.Redact(redacted.Field), httpx.Redact(redacted.Message), nil
 	httpx.SetRetryAfter(c, public)
-	return h.writeSpoken(c, m, m.Fail(protocol.Failure{Err: err, Public: &redacted, Status: status}))
+	return h.writeProtocolResponse(c, m, m.Fail(protocol.Failure{Err: err, Public: &redacted, Status: status}))
 }
 
-func (h *router) writeSpoken(c echo.Context, m *protocolRoute, r protocol.Response) error {
+func (h *router) writeProtocolResponse(c echo.Context, m *protocolRoute, r protocol.Response) error {
 	operation := protocol.OtherOperation
 	if slices.Contains(m.operations, r.Operation) {
 		operation = r.Operation
@@ -135,7 +137,7 @@ func (h *router) writeSpoken(c echo.Context, m *protocolRoute, r protocol.Respon
 const resultOK = "ok"
 
 // countOperation counts a protocol operation. HTTP status metrics are not enough: most protocols always return 200.
-func (h *router) countSpoken(c echo.Context, m *protocolRoute, code session.Code) []slog.Attr {
+func (h *router) countOperation(c echo.Context, m *protocolRoute, code session.Code) []slog.Attr {
 	operation, _ := c.Get(operationKey).(string)
 	if operation == "" {
 		operation = protocol.OtherOperation

@@ -39,7 +39,7 @@ func parrot() protocol.Protocol {
 				case "reject":
 					return protocol.Response{Status: 200, ContentType: "text/parrot", Body: []byte("no"), Operation: "say",
 						Err: &session.Error{Code: session.CodeThrottled, Message: "too chatty", RetryAfter: time.Second}}, nil
-				case "defect":
+				case "internal":
 					return protocol.Response{}, errors.New("cause " + rest)
 				}
 				return protocol.Response{
@@ -125,7 +125,7 @@ func TestProtocol_Failures(t *testing.T) {
 		{"POST", "fail " + h.user.Reveal(), "", `400 invalid_request word: no parrot says "hs_[redacted]" (true)`},
 		{"POST", "wait", "", `503 no_quorum : wait (false)`},
 		{"POST", "panic now", "", internalErr},
-		{"POST", "defect deep", "", internalErr},
+		{"POST", "internal deep", "", internalErr},
 		{"POST", "say", "gzip", `415 invalid_request Content-Encoding: compressed bodies are not supported (false)`},
 		{"POST", strings.Repeat("x", 1025), "", `413 too_large body: a body has at most 1024 bytes (false)`},
 		{"GET", "", "", `405 invalid_request : takes POST, PUT only (false)`},

@@ -42,7 +42,7 @@ func parse(args []string, messages io.Writer) (options, error) {
 	flags.BoolVar(&o.fast, "fast", false, "with -bulk: add the sessions by a restore, not by logins")
 	flags.StringVar(&o.curves, "curves", "",
 		"instead of the table: plot cost curves to this SVG file; -bulk is the maximum session count")
-	flags.StringVar(&o.store, "store", "raft", "storage.type of Hydrastore: raft, local, redis and others")
+	flags.StringVar(&o.store, "store", "raft", "Hydrastore's storage backend, such as raft, local or redis")
 	flags.Func("set", "additional Hydrastore setting, such as node.log_store=wal; repeatable", o.set)
 	if err := flags.Parse(args); err != nil {
 		return o, err

@@ -68,13 +68,13 @@ func TestHistory(t *testing.T) {
 	if got, err := root.History(t.Context(), session.HistoryQuery{User: "ada"}); err != nil || !got.Off {
 		t.Errorf("without an audit log: %+v, %v", got, err)
 	}
-	home := netip.MustParseAddr("192.0.2.7")
+	address := netip.MustParseAddr("192.0.2.7")
 	node := &withHistory{Service: service, history: session.History{
 		Next: "next", ReadBackTo: nodetest.Start(), Events: []session.HistoryEvent{
 			{
 				Time: nodetest.Start(), Kind: session.EventLogin, Description: "logged in", User: "shop/42", Session: session.ID{7},
-				Number: 3, Policy: "default", ClientAddress: home, UserAgent: "browser", Method: "password", Actor: "shop",
-				ActorAddress: home,
+				Number: 3, Policy: "default", ClientAddress: address, UserAgent: "browser", Method: "password", Actor: "shop",
+				ActorAddress: address,
 			},
 			{Time: nodetest.Start(), Kind: session.EventSessionEnded, Description: "logged out", Cause: "idle"},
 			{Time: nodetest.Start(), Kind: "login_failed", Description: "could not log in", Reason: "wrong_password"},

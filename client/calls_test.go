@@ -50,7 +50,7 @@ func TestSealedAttributes(t *testing.T) {
 		t.Errorf("an admin is shown %s, %v", seen.Sealed, err)
 	}
 	renewed := httptest.NewServer(handler(t, nodetest.New(t, nodetest.Options{
-		Passphrase: "another safe password", PreviousPassphrases: []string{safePassword}, Before: service,
+		Passphrase: "another test passphrase", PreviousPassphrases: []string{passphrase}, Before: service,
 	}), false))
 	t.Cleanup(renewed.Close)
 	root = newClient(t, client.Config{Addresses: []string{renewed.URL}, Key: admin})

@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	password     = "correct horse battery staple"
-	safePassword = "a safe password"
+	password   = "correct horse battery staple"
+	passphrase = "a test passphrase"
 )
 
 // newServer serves an in-memory service and logs an admin in.
 func newServer(t *testing.T) (*nodetest.Server, *httptest.Server, session.Key) {
 	t.Helper()
 	service := nodetest.New(t, nodetest.Options{
-		Passphrase: safePassword, Age: 678 * time.Millisecond,
+		Passphrase: passphrase, Age: 678 * time.Millisecond,
 		Others: []session.Member{{ID: "n2", Role: session.NonVoter, LastContact: 1500 * time.Millisecond, FormatLevel: 1}},
 	})
 	admin := service.AddUser(t, "root", password, session.RoleAdmin)

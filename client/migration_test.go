@@ -72,7 +72,7 @@ func TestMigration(t *testing.T) {
 		t.Errorf("got %+v", done)
 	}
 	if !service.HasSession(admin) {
-		t.Error("a key has not moved with its session")
+		t.Error("a key was not migrated with its session")
 	}
 
 	step(from, session.MigrationStep{Kind: session.MigrationReopen}, session.CodeConflict, "")

@@ -164,7 +164,7 @@ func badSettings() []badInput {
 		{name: "half a certificate", config: "api: {tls: {cert_file: cert.pem}}", wantErr: "key_file"},
 		{name: "missing certificate", config: "api: {tls: {cert_file: no.pem, key_file: no.key}}", wantErr: "no.pem"},
 		{name: "cookie name", config: "api: {cookie: {name: 'a;b'}}", wantErr: "api.cookie.name"},
-		{name: "a home that is not there", config: "storage: {type: mongodb}", wantErr: "storage.type"},
+		{name: "unknown storage backend", config: "storage: {type: mongodb}", wantErr: "storage.type"},
 		{name: "a setting without effect", config: "storage: {path: tokens}", wantErr: "no effect"},
 		{
 			name:    "data directory is a file",
@@ -214,8 +214,8 @@ func badFiles() []badInput {
 }
 
 func badEnvironment() []badInput {
-	with := func(name, pair, says string) badInput {
-		return badInput{name: name, args: words("server"), environ: []string{pair}, wantErr: says}
+	with := func(name, pair, wantErr string) badInput {
+		return badInput{name: name, args: words("server"), environ: []string{pair}, wantErr: wantErr}
 	}
 	return []badInput{
 		with("unknown variable", "HYDRASTORE_API_LISTN=127.0.0.1:0", "HYDRASTORE_API_LISTEN"),
@@ -232,8 +232,8 @@ func badEnvironment() []badInput {
 }
 
 func badPolicies() []badInput {
-	policy := func(name, fields, says string) badInput {
-		return badInput{name: name, config: "policies: {web: " + fields + "}", wantErr: says}
+	policy := func(name, fields, wantErr string) badInput {
+		return badInput{name: name, config: "policies: {web: " + fields + "}", wantErr: wantErr}
 	}
 	return []badInput{
 		policy("unknown field", "{idle_timeout: 5}", "idle_timeout_s"),

@@ -14,7 +14,7 @@ import (
 func TestCert_ClusterOverTLS(t *testing.T) {
 	t.Parallel()
 	dataDir := t.TempDir()
-	o := &operator{t: t, home: dataDir, environ: []string{"HYDRASTORE_CA_FILE=" + filepath.Join(dataDir, "ca.pem")}}
+	o := &operator{t: t, dir: dataDir, environ: []string{"HYDRASTORE_CA_FILE=" + filepath.Join(dataDir, "ca.pem")}}
 	o.runLine(0, "cert ca", "")
 	c := &cluster{t: t, dir: shortDir(t), changes: func(i int, settings fields) {
 		name := "n" + string(rune('1'+i)) + ".example"
@@ -58,7 +58,7 @@ func (c *cluster) awaitReadyOverTLS(o *operator, s *server) {
 		if s.hasExited() {
 			c.t.Fatalf("%s ended: %v", s.name, s.cmd.ProcessState)
 		}
-		got := command{args: words("health --address https://" + s.api), environ: o.environ, dir: o.home}.run(c.t)
+		got := command{args: words("health --address https://" + s.api), environ: o.environ, dir: o.dir}.run(c.t)
 		if got.code != 0 {
 			return os.ErrDeadlineExceeded
 		}

@@ -21,15 +21,15 @@ import (
 const chromiumPage = `<!doctype html><title>test</title><script type="module">
 for (;;) {
 	const step = await (await fetch('/test/step')).json()
-	let answer
+	let result
 	try {
 		const headers = step.body ? {'Content-Type': 'application/json'} : {}
 		const response = await fetch(step.path, {method: step.method, headers, body: step.body || undefined})
-		answer = {status: response.status, text: await response.text()}
+		result = {status: response.status, text: await response.text()}
 	} catch (error) {
-		answer = {status: 0, text: String(error)}
+		result = {status: 0, text: String(error)}
 	}
-	await fetch('/test/result', {method: 'POST', body: JSON.stringify(answer)})
+	await fetch('/test/result', {method: 'POST', body: JSON.stringify(result)})
 }
 </script>`
 

@@ -12,14 +12,14 @@ import (
 // operator simulates an operator's shell: a HOME with the saved login, and a cluster's addresses.
 type operator struct {
 	t       *testing.T
-	home    string
+	dir     string
 	environ []string
 }
 
 // runLine runs a command line, checks its exit code and returns its standard output.
 func (o *operator) runLine(want int, line, stdin string) string {
 	o.t.Helper()
-	got := command{args: words(line), environ: o.environ, stdin: stdin, dir: o.home}.run(o.t)
+	got := command{args: words(line), environ: o.environ, stdin: stdin, dir: o.dir}.run(o.t)
 	if got.code != want {
 		o.t.Fatalf("hydrastore %s: exit code %d, want %d\n%s%s", line, got.code, want, got.stdout, got.stderr)
 	}
@@ -40,7 +40,7 @@ func (o *operator) runJSON(line string, into any) {
 func TestCLI_OperatorWorkflow(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
-	o := &operator{t: t, home: t.TempDir(), environ: []string{"HYDRASTORE_ADDRESS=" + strings.Join(c.apis(), ",")}}
+	o := &operator{t: t, dir: t.TempDir(), environ: []string{"HYDRASTORE_ADDRESS=" + strings.Join(c.apis(), ",")}}
 
 	o.runLine(3, "whoami", "")
 	o.runLine(3, "login admin --password-file -", "not the password\n")

@@ -219,7 +219,7 @@ func TestConsole_Readable(t *testing.T) {
 	b.do(chromedp.Navigate(host + console.Path))
 	b.click("tbody", "Revoke")
 	b.do(chromedp.WaitVisible(chromedp.CSS("dialog button")))
-	b.wantReadable("console-question")
+	b.wantReadable("console-confirmation")
 }
 
 // Long names are truncated or wrapped, and no table overflows the page.

@@ -115,7 +115,7 @@ func sendGarbage(t *testing.T, network, address string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, _ = fmt.Fprintf(conn, "%d attackers say \x00\xff nothing\r\n\r\n", i)
+		_, _ = fmt.Fprintf(conn, "%d attackers send \x00\xff nothing\r\n\r\n", i)
 		if network == "tcp" {
 			_ = conn.SetReadDeadline(time.Now().Add(responseTimeout))
 			_, _ = io.Copy(io.Discard, conn) // until the node closes it

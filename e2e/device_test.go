@@ -43,7 +43,7 @@ func TestDeviceBinding_Browser(t *testing.T) {
 	c.nodes[leader].kill()
 	b.wantLoggedIn("after the death of the leader", "/v1/session")
 	if next := b.awaitRefresh(refreshPath, "/v1/session"); next == copied || next == "" {
-		t.Errorf("the proof brought no other cookie")
+		t.Errorf("the refresh did not issue a new cookie")
 	}
 	testutil.Eventually(t, "the copied cookie to end", func() error {
 		a := c.send(third, peek(copied))
@@ -118,7 +118,7 @@ func TestDeviceBinding_DocumentedApp(t *testing.T) {
 	first := b.awaitDevice("/device/register", http.StatusOK)
 	b.wantLoggedIn("after the registration", "/me")
 	if next := b.awaitRefresh("/device/refresh", "/me"); next == first || next == "" {
-		t.Errorf("the proof brought no other cookie")
+		t.Errorf("the refresh did not issue a new cookie")
 	}
 	if a := b.do(http.MethodPost, "/logout", ""); a.Status != http.StatusNoContent {
 		t.Errorf("log out: %+v", a)

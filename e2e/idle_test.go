@@ -147,7 +147,8 @@ func (s *watched) watch(t *testing.T, nodes []int, turn int) {
 			t.Errorf("%s: %v", what, err)
 			return
 		case a.status == http.StatusOK && sent.Sub(s.useDone) > idleTimeout+maxExpiryDelay:
-			t.Errorf("%s lives %v after its last use, want at most %v", what, sent.Sub(s.useDone), idleTimeout+maxExpiryDelay)
+			t.Errorf("%s is active %v after its last use, want at most %v", what, sent.Sub(s.useDone),
+				idleTimeout+maxExpiryDelay)
 			return
 		case a.status == http.StatusUnauthorized && responded.Sub(s.useBegan) < idleTimeout-slew:
 			t.Errorf("%s is dead %v after its last use, want at least %v", what, responded.Sub(s.useBegan), idleTimeout)

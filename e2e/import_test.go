@@ -116,7 +116,7 @@ func (r *importFixture) wantTTL(name string, want time.Duration) {
 	r.t.Helper()
 	const slack = time.Minute // a slow machine
 	if got := r.new.TTL(r.t.Context(), name).Val(); got > want || got < want-slack {
-		r.t.Errorf("%s lives for %v, want %v", name, got, want)
+		r.t.Errorf("%s has the TTL %v, want %v", name, got, want)
 	}
 }
 

@@ -20,7 +20,7 @@ const (
 // withLiveJournal enables the protocol on every node, with the passphrase that MD5 logins need.
 func withLiveJournal(_ int, settings fields) {
 	settings["protocols"] = fields{"livejournal": true}
-	settings["tokenizer"] = fields{"safe_password": "a safe password of tests"}
+	settings["encryption"].(fields)["passphrase"] = "a passphrase for tests"
 }
 
 // startLiveJournal starts a cluster with the LiveJournal protocol and a user who may log in with MD5.
@@ -152,7 +152,7 @@ func TestLiveJournal_ChallengeSurvivesFailover(t *testing.T) {
 	}
 	c.nodes[leader].kill()
 	if got := c.curl(others[0], byChallenge("login", fresh)); got["success"] != "OK" {
-		t.Errorf("at a node that lives: %v", got)
+		t.Errorf("on a surviving node: %v", got)
 	}
 	for _, i := range others {
 		for _, challenge := range []string{fresh, used} {

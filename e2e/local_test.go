@@ -167,7 +167,7 @@ func TestLocalStorage_IsSingleNodeCluster(t *testing.T) {
 	s.kill()
 	run(0, " written. Start a new cluster", "recover", "--yes", "--data-dir", dataDir, left)
 
-	sealing := func(_ int, settings fields) { settings["tokenizer"] = fields{"safe_password": "abc123456abcdef"} }
+	sealing := func(_ int, settings fields) { settings["encryption"].(fields)["passphrase"] = "abc123456abcdef" }
 	for _, file := range []string{saved, left} {
 		other := startCluster(t, 1, sealing)
 		run(0, "", "restore", file, "--sessions", "keep", "--socket", filepath.Join(other.nodes[0].dir, "operator.sock"))
@@ -202,12 +202,8 @@ func newLocalServer(t *testing.T) *server {
 	changes := c.changes
 	c.changes = func(i int, settings fields) {
 		changes(i, settings)
-		settings["tokenizer"] = fields{
-			"type":          "local",
-			"path":          filepath.Join(s.dir, "tokens"),
-			"timeout":       20,
-			"safe_password": "abc123456abcdef",
-		}
+		settings["storage"] = fields{"type": "local", "path": filepath.Join(s.dir, "tokens")}
+		settings["encryption"].(fields)["passphrase"] = "abc123456abcdef"
 		settings["policies"] = fields{"default": fields{"touch_window_s": 0}}
 	}
 	c.configure(0, nil, 1)

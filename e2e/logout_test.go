@@ -57,11 +57,11 @@ func TestLogout_HoldsOnAllNodes(t *testing.T) {
 	}
 	rounds := testutil.Count(4, 12)
 	var wg sync.WaitGroup
-	for place, way := range slices.Sorted(maps.Keys(ways)) {
+	for offset, way := range slices.Sorted(maps.Keys(ways)) {
 		wg.Go(func() {
 			for round := range rounds {
-				user := "u" + strconv.Itoa(place) + "-" + strconv.Itoa(round)
-				if err := c.endWhileUsed(service, admin, user, place+round, ways[way]); err != nil {
+				user := "u" + strconv.Itoa(offset) + "-" + strconv.Itoa(round)
+				if err := c.endWhileUsed(service, admin, user, offset+round, ways[way]); err != nil {
 					t.Errorf("%s: %v", way, err)
 				}
 			}

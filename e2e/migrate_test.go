@@ -21,12 +21,12 @@ import (
 
 // migrator runs and kills hydrastore migrate.
 type migrator struct {
-	t      *testing.T
-	dir    string
-	bin    string
-	random *rand.Rand
-	moves  int
-	kills  int
+	t          *testing.T
+	dir        string
+	bin        string
+	random     *rand.Rand
+	migrations int
+	kills      int
 
 	secrets []string // must not appear in any output
 }
@@ -35,9 +35,9 @@ type migrator struct {
 // break something in between and returns a function that repairs it.
 func (m *migrator) migrate(from, to string, n, attempts int, injectFault func() (repair func())) {
 	m.t.Helper()
-	m.moves++
+	m.migrations++
 	start := func() *process {
-		name := fmt.Sprint("migrate-", m.moves)
+		name := fmt.Sprint("migrate-", m.migrations)
 		return startProcess(m.t, m.dir, name, environment(), m.bin, "migrate", "--from", from, "--to", to)
 	}
 	begun := time.Now()
@@ -185,7 +185,7 @@ func TestMigrate_ThroughRedis(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tokenizer := fields{
+	storage := fields{
 		"type":     "redis",
 		"host":     host,
 		"port":     port,
@@ -194,8 +194,7 @@ func TestMigrate_ThroughRedis(t *testing.T) {
 		"options":  fields{"ssl": true, "ssl_ca_file": redis.CAFile()},
 	}
 	over := (&cluster{t: t, dir: shortDir(t), noAdmin: true, changes: func(_ int, settings fields) {
-		stateless(settings,
-			tokenizer)
+		stateless(settings, storage)
 	}}).bootstrap(
 		1,
 	)
@@ -227,7 +226,7 @@ func TestMigrate_ThroughRedis(t *testing.T) {
 		}
 	}
 	if m.kills < 3 {
-		t.Errorf("only %d of 6 attempts were killed before their end: move more sessions", m.kills)
+		t.Errorf("only %d of 6 attempts were killed before their end: migrate more sessions", m.kills)
 	}
 }
 

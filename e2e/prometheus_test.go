@@ -32,8 +32,8 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// TestPrometheus_AlertsOnDeadNode starts a real Prometheus as docs/monitoring.md says, only that it asks more often and
-// waits for nothing. The dashboard's charts have data, and the alerts fire when a node is killed.
+// This test starts a real Prometheus as in docs/monitoring.md, with a shorter scrape interval and no alert delays. The
+// dashboard's charts have data, and the alerts fire when a node is killed.
 func TestPrometheus_AlertsOnDeadNode(t *testing.T) {
 	t.Parallel()
 	testutil.RequireProgram(t, "prometheus")

@@ -88,7 +88,7 @@ func TestProtocols_ShareSessionsWithREST(t *testing.T) {
 	c.must(0, http.StatusCreated, newProtocolUser(admin, protocolPassword))
 	for _, r := range []request{fairCom("pingSession", "", nil), netX("validateSession", "x")} {
 		if a := c.must(2, http.StatusNotFound, r); a.body.Code != "not_found" {
-			t.Errorf("%s at a node that does not speak it: %s", r.path, a.text)
+			t.Errorf("%s on a node that does not serve it: %s", r.path, a.text)
 		}
 	}
 	made := decodeAs[fairComResponse](

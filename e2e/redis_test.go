@@ -27,11 +27,11 @@ func startRedis(t *testing.T) *redistest.Server {
 }
 
 // stateless removes the Raft settings from a node's configuration and adds a storage backend.
-func stateless(settings, tokenizer fields) {
+func stateless(settings, storage fields) {
 	for _, section := range []string{"peer", "gossip", "cluster"} {
 		delete(settings, section)
 	}
-	settings["tokenizer"] = tokenizer
+	settings["storage"] = storage
 }
 
 // withRedis makes every node store its sessions in s.

@@ -27,7 +27,8 @@ func TestSecrets_NeverLeak(t *testing.T) {
 		delete(settings, "encryption") // these secrets must be absent from the plaintext, too
 		settings["log"] = fields{"requests": true, "level": "debug"}
 		settings["gossip"].(fields)["keys"] = []string{base64.StdEncoding.EncodeToString(gossip)}
-		settings["tokenizer"] = fields{"safe_password": safePassword, "timeout": 20}
+		settings["encryption"] = fields{"passphrase": passphrase}
+		settings["tokenizer"] = fields{"timeout": 20} // creates QueryCommander's policy
 		settings["protocols"] = fields{"faircom": true, "netx": true, "netx_path": "/x7/v1.2/json"}
 	})
 	s := &secretScanner{
@@ -36,7 +37,7 @@ func TestSecrets_NeverLeak(t *testing.T) {
 		secrets: map[string][]byte{
 			"gossip key":       gossip,
 			"admin's password": []byte(adminPassword),
-			"safe password":    []byte(safePassword),
+			"passphrase":       []byte(passphrase),
 		},
 	}
 	s.traffic()
@@ -83,7 +84,7 @@ type secretScanner struct {
 	foundUser, foundRoute, foundFailure, foundHash bool
 }
 
-const safePassword = "safe-password-of-this-search-5501"
+const passphrase = "passphrase-of-this-search-5501"
 
 const markedUser = "findable-user-name"
 
@@ -113,7 +114,7 @@ func (s *secretScanner) traffic() {
 	s.misplacedKeys(admin, trusted)
 	s.wrongPasswords(admin)
 	const typed = "typed-where-the-name-belongs-5519" // a common mistake, and names are case-folded
-	s.secret("password in place of the name", typed)
+	s.secret("password instead of the name", typed)
 	s.send(http.StatusUnauthorized, logIn(typed, "whatever-it-may-be"))
 }
 
@@ -129,7 +130,7 @@ func (s *secretScanner) sealed(service, key string) {
 	r := patch(service, key, "", fields{"token": second})
 	r.path = "/v1/session/sealed_attributes"
 	if a := s.send(http.StatusOK, r); !strings.Contains(string(a.text), second) {
-		s.t.Errorf("the service is not shown what it has sealed: %s", a.text)
+		s.t.Errorf("the service does not receive what it has sealed: %s", a.text)
 	}
 	r.body = fields{"hydrastore.token": second}
 	s.send(http.StatusBadRequest, r)
@@ -155,7 +156,7 @@ func (s *secretScanner) credentials(service string) {
 	key := s.issue("key of the session after it", r)
 	p := patch(service, key, "", fields{"credentials": []string{second}})
 	if a := s.send(http.StatusOK, p); !strings.Contains(string(a.text), `"sealed_attributes":{"credentials":["`+second) {
-		s.t.Errorf("the service is not shown the credentials: %s", a.text)
+		s.t.Errorf("the service does not receive the credentials: %s", a.text)
 	}
 	s.send(http.StatusPreconditionFailed, patch(service, key, `"1"`, fields{"credentials": second}))
 }

@@ -68,7 +68,7 @@ func TestRedisBackend_Sentinel(t *testing.T) {
 	c.must(1, http.StatusNoContent, logOut(ended))
 
 	g.Master.Stop()
-	testutil.Eventually(t, "the replica to take the master's place", func() error {
+	testutil.Eventually(t, "the replica to be promoted", func() error {
 		if master, _ := g.Roles(t.Context()); master != g.Replicas[0] {
 			return errors.New("the Sentinels name another one")
 		}

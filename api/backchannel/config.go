@@ -52,10 +52,10 @@ func (i Issuer) Validate() error {
 		return nil
 	}
 	if folded, err := session.FoldUserName(i.Realm); err != nil || folded != i.Realm || session.IsAppUser(folded) {
-		return fmt.Errorf("realm: %q is no name that `hydrastore app add --realm` takes", i.Realm)
+		return fmt.Errorf("realm: %q is not a valid name for `hydrastore app add --realm`", i.Realm)
 	}
 	if i.Realm == session.ClusterRealm {
-		return errors.New("realm: the cluster's own users are no provider's; leave it out")
+		return errors.New(`realm "cluster" cannot be used with an OIDC provider; remove it`)
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
-// Package console shows admins in a browser who is logged in, what happened in the last day, and how the cluster is.
+// Package console is the admin web interface: active sessions, the last day's activity, and the cluster's status.
 //
-// Every page is HTML that the node writes, and works without JavaScript. One small script searches while one types, and
-// refreshes what changes: it asks for the same address with the header Console-Part, and gets the template "live" of
-// the page alone. All that the pages show and do goes through Service, with the key of the admin who is logged
-// in. The console has no rule about sessions of its own.
+// Every page is server-rendered HTML and works without JavaScript. One small script adds incremental search and
+// refresh: it requests the same URL with the Console-Part header and receives only the page's "live" template. All
+// reads and writes go through Service with the logged-in admin's key. The console contains no session rules.
 package console

@@ -120,8 +120,8 @@ func TestConsole_DuringRestore(t *testing.T) {
 	}
 }
 
-// TestConsole_NodeLocalSessions: with storage.shared_sessions false the pages say whose sessions they show, and a
-// person who is logged in elsewhere can still be logged out.
+// With storage.shared_sessions false, the pages name the node whose sessions they list, and a user who is logged in on
+// another node can still be logged out.
 func TestConsole_NodeLocalSessions(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, nodetest.Options{NodeLocalSessions: true})
@@ -155,7 +155,7 @@ func TestCluster_Verdict(t *testing.T) {
 			[]string{"The cluster has no leader.", "two is unreachable.", "waits for a leader"}, "up to date"},
 		"restore": {session.ClusterStatus{NodeID: "n1", LeaderID: "n1", Phase: session.PhaseRestoring,
 			Members: []session.Member{voter}}, []string{"The cluster is closed", "A backup,"}, "keeps working"},
-		"move": {session.ClusterStatus{NodeID: "n1", LeaderID: "n1", Phase: session.PhaseClosed,
+		"migration": {session.ClusterStatus{NodeID: "n1", LeaderID: "n1", Phase: session.PhaseClosed,
 			Members: []session.Member{voter}}, []string{"<code>hydrastore cluster open --socket PATH</code>"}, "keeps working"},
 	} {
 		t.Run(name, func(t *testing.T) {

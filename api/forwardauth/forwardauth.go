@@ -174,7 +174,7 @@ func joinRoles(roles []session.Role) string {
 	return strings.Join(names, ",")
 }
 
-// SkipBody answers without waiting for the body. Proxies announce the one of the request that they hold back, and
+// SkipBody lets the server respond without reading the body. Proxies announce the body of the original request, but
 // never send it.
 func SkipBody(c echo.Context) {
 	if r := c.Request(); r.ContentLength != 0 && r.ProtoMajor == 1 {
@@ -182,8 +182,8 @@ func SkipBody(c echo.Context) {
 	}
 }
 
-// WriteError responds to a proxy, which reads only the status. What is neither yes nor no is 503, so that it can
-// ask another node, and takes no user for logged out.
+// WriteError responds to a proxy, which reads only the status. Any result other than allow or deny is 503, so that the
+// proxy retries on another node and does not treat the user as logged out.
 func WriteError(c echo.Context, status int, public *session.Error) error {
 	header := c.Response().Header()
 	switch status {

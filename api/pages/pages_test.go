@@ -81,7 +81,7 @@ func wantAccessible(t *testing.T, name string, p page) {
 	for _, n := range p.elements(t, func(*html.Node) bool { return true }) {
 		id := attribute(n, "id")
 		if id != "" && ids[id] {
-			t.Errorf("%s: the id %s stands there twice", name, id)
+			t.Errorf("%s: the id %s occurs twice", name, id)
 		}
 		ids[id] = true
 		switch {

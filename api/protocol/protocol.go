@@ -1,8 +1,8 @@
-// Package protocol is what the API's server and the protocols beside REST know of each other.
+// Package protocol defines the interface between the API server and the protocols other than REST.
 //
-// A protocol translates requests into calls of the service and answers into its own form. Everything else is the
-// server's: the listener and its limits, who asks from where, ids, errors and panics, metrics and the log. A protocol
-// sees no net/http request, and the server no word of the protocol.
+// A protocol translates requests into service calls and encodes the responses. The server handles the rest: the
+// listener and its limits, client addresses, request ids, errors and panics, metrics and logging. A protocol does not
+// see the net/http request, and the server does not parse the protocol.
 package protocol
 
 import (

@@ -17,8 +17,7 @@ import (
 // backupType is the media type of backups.
 const backupType = "application/octet-stream"
 
-// backup serves GET /v1/cluster/backup. It takes as long as the client reads, but no read may take longer than any
-// other answer.
+// backup serves GET /v1/cluster/backup. It has no overall timeout, but each write has the timeout of a normal response.
 func (h *Handler) backup(c echo.Context, call session.Call) error {
 	backup, err := h.Service.Backup(c.Request().Context(), call)
 	if err != nil {

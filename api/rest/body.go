@@ -36,9 +36,8 @@ func (h *Handler) readLogin(c echo.Context, call session.Call) (model apiv1.Logi
 	return model, err
 }
 
-// authenticate verifies the caller's key, mostly from this node's memory. A key that is not known there
-// may be so new that only the leader knows of it. What the caller may do is for the service to say, when it is asked
-// for the thing itself.
+// authenticate verifies the caller's key, usually from this node's memory. An unknown key may be so new that only the
+// leader has it. The service authorizes the operation later.
 func (h *Handler) authenticate(ctx context.Context, call session.Call) error {
 	if call.Operator {
 		return nil

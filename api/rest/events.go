@@ -20,12 +20,12 @@ const (
 	eventsType = "text/event-stream"
 	// eventsRetry tells browsers to reconnect after one second.
 	eventsRetry = "retry: 1000\n\n"
-	// StreamKey of a request's context holds when the answer began, where it has no end of its own.
+	// StreamKey is the context key under which a streaming response stores its start time.
 	StreamKey = "stream"
 )
 
-// events serves GET /v1/events. It ends when the client goes, the service ends the stream, or the listeners close: by
-// then load balancers lead its follower to another node.
+// events serves GET /v1/events until the client disconnects, the service ends the stream, or the listeners close. By
+// then, load balancers send the subscriber to another node.
 func (h *Handler) events(c echo.Context, call session.Call, p apiv1.EventsParams) error {
 	subscription := session.SubscribeOptions{State: p.State, After: session.EventID(p.LastEventID)}
 	ctx, cancel := context.WithCancel(c.Request().Context())

@@ -1,18 +1,18 @@
-// Package applications tests real web applications whose sessions are in a store that speaks Redis' protocol. Each
-// folder of testdata has one small application with one session library, such as an Express shop with connect-redis.
-// The package holds tests alone.
+// Package applications tests real web applications that store their sessions over the Redis protocol. Each
+// directory in testdata has one small application with one session library, such as Express with connect-redis.
+// The package contains only tests.
 //
-// All applications have the same routes, so every client of the table is checked for the same promises. Where a library
-// cannot keep a promise, its row says so with the reason. The test fails when the row is wrong.
+// All applications have the same routes, so every client of the table is checked for the same properties. If a
+// library violates a property, its row states the reason. The test fails if the row is wrong.
 //
 // An application is one process for each node of the store. It listens on 127.0.0.1:PORT, keeps its sessions at
 // REDIS_URL for SESSION_SECONDS (1800), and prints "ready" when it listens.
 //
-//	GET /                  reads the session: {"user": "ann", "n": 3}; user is null for a visitor
+//	GET /                  reads the session: {"user": "ann", "n": 3}; user is null if anonymous
 //	POST /change           adds 1 to n in the session
 //	POST /login?user=ann   gives the session a new id and logs the user in, as the framework does it
 //	POST /logout           ends the session
-//	POST /slow?file=PATH   reads the session, makes the file PATH.loaded, waits for the file PATH, then does as /change
+//	POST /slow?file=PATH   reads the session, creates the file PATH.loaded, waits for the file PATH, then acts as /change
 //	GET /list              {"sessions": 2}; 404 where the library has no list
 //	POST /clear            ends all sessions; 404 where the library cannot
 //

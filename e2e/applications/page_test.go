@@ -24,7 +24,7 @@ func TestLibrariesPage(t *testing.T) {
 	before, rest, begins := strings.Cut(string(text), "-update -->\n")
 	_, after, ends := strings.Cut(rest, end)
 	if !begins || !ends {
-		t.Fatal("the page has no place for the table")
+		t.Fatal("the page has no marker for the table")
 	}
 	want := before + "-update -->\n" + librariesTable() + end + after
 	if *update {

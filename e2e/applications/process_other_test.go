@@ -10,4 +10,4 @@ import (
 // processGroup is not supported on this platform: a killed test run may leave processes behind.
 func processGroup() *syscall.SysProcAttr { return nil }
 
-func endGroup(p *os.Process) { _ = p.Kill() } // it may have exited
+func killGroup(p *os.Process) { _ = p.Kill() } // it may have exited

@@ -6,24 +6,24 @@ use XMLRPC::Lite;
 
 my ($user, $password, @urls) = @ARGV;
 
-sub ask {
+sub request {
     my ($node, $mode, %arguments) = @_;
-    my $answer = XMLRPC::Lite->proxy("$urls[$node]/interface/xmlrpc")->call("LJ.XMLRPC.$mode", \%arguments);
-    die "$mode: no answer" unless defined $answer;
-    return $answer;
+    my $response = XMLRPC::Lite->proxy("$urls[$node]/interface/xmlrpc")->call("LJ.XMLRPC.$mode", \%arguments);
+    die "$mode: no response" unless defined $response;
+    return $response;
 }
 
 sub result {
-    my $answer = ask(@_);
-    die "$_[1]: " . $answer->faultstring if $answer->fault;
-    return $answer->result;
+    my $response = request(@_);
+    die "$_[1]: " . $response->faultstring if $response->fault;
+    return $response->result;
 }
 
 sub fault {
     my ($want, @call) = @_;
-    my $answer = ask(@call);
-    die "$call[1]: no fault" unless $answer->fault;
-    die "$call[1]: fault " . $answer->faultcode . ", want $want" unless $answer->faultcode == $want;
+    my $response = request(@call);
+    die "$call[1]: no fault" unless $response->fault;
+    die "$call[1]: fault " . $response->faultcode . ", want $want" unless $response->faultcode == $want;
 }
 
 my $issued = result(0, 'getchallenge');

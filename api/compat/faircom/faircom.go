@@ -80,7 +80,7 @@ type Service interface {
 	Peek(context.Context, session.Call) (session.Checked, error)
 	ListSessions(context.Context, session.Call, session.Filter, session.Page) (session.SessionList, error)
 	Ready(local bool) error
-	// Alter changes what the called session has of its own, and counts as a use. Errors: CodeConflict (a permanent session
+	// Alter changes the caller's per-session settings and touches the session. Errors: CodeConflict (a permanent session
 	// has no idle timeout), CodeForbidden (a longer one than the policy allows).
 	Alter(context.Context, session.Call, session.Alteration) (session.Checked, error)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// cookieHeader with cookieValue must accompany a cookie. A cross-site page cannot send it.
+	// cookieHeader with cookieValue must be sent with a cookie. A cross-site page cannot send it.
 	cookieHeader = "X-Lj-Auth"
 	cookieValue  = "cookie"
 

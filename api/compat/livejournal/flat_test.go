@@ -341,7 +341,7 @@ func TestSession_RenewedAtHalfLife(t *testing.T) {
 			s.wantOK(byCookie, withCookie(key)...)
 			renewed, err := s.peek(1)
 			if more := renewed.ExpiresAt.Sub(made.ExpiresAt); err != nil || more <= length/2 || more > length/2+20*time.Second {
-				t.Fatalf("used a second after: it lives %v longer; %+v, %v", more, renewed, err)
+				t.Fatalf("touched a second later: extended by %v; %+v, %v", more, renewed, err)
 			}
 			s.clock.advance(renewed.ExpiresAt.Add(-2 * time.Second).Sub(s.clock.Wall()))
 			if _, err := s.peek(1); err != nil {

@@ -91,7 +91,7 @@ func newFixture(t *testing.T, setups ...func(*node.Config)) *fixture {
 	c.Hashing = auth.Config{Params: cheap}
 	c.RequestTimeout = waitTimeout // unless a test overrides it
 	c.Clock, c.Logger = s.clock, slog.New(slog.DiscardHandler)
-	c.Sealing = auth.Sealing{Password: "a safe password", Params: cheap}
+	c.Sealing = auth.Sealing{Password: "a test passphrase", Params: cheap}
 	c.Fatal = func(err error) { t.Errorf("the node failed: %v", err) }
 	for _, name := range []string{session.PresetLiveJournalShort, session.PresetLiveJournalLong} {
 		p, _ := session.Preset(name)

@@ -1,6 +1,5 @@
-// Package livejournal speaks LiveJournal's client/server protocol: the flat one and XML-RPC. It translates what is
-// asked into calls of Service and the answers back, and decides nothing about sessions.
-// docs/protocols/livejournal.md is what its users read.
+// Package livejournal implements LiveJournal's client/server protocol, both flat and XML-RPC. It translates requests
+// into calls of Service and contains no session rules. See docs/protocols/livejournal.md.
 package livejournal
 
 import (

@@ -27,9 +27,10 @@ type Service interface {
 	Check(context.Context, session.Call) (session.Checked, error)
 	Peek(context.Context, session.Call) (session.Checked, error)
 	Touch(context.Context, session.Call) (session.Checked, error)
-	// Preferences are what the called session's user has chosen for itself, in whichever session; reading them is a use.
+	// Preferences returns the preferences of the caller's user, which all its sessions share. It touches the session.
 	Preferences(context.Context, session.Call) (session.Preferences, error)
-	// PatchPreferences changes them and is a tickle. They have the limits of attributes, and go with their user.
+	// PatchPreferences changes them and counts as a tickle. They have the limits of attributes, and are deleted with the
+	// user.
 	PatchPreferences(context.Context, session.Call, session.AttributePatch) (session.Checked, error)
 }
 

@@ -118,7 +118,7 @@ func TestResponses_MatchNetXDocs(t *testing.T) {
 		`{"id":3,"method":"setUserPreference","params":["` + strings.ToLower(key) + `x",{"label":"TickleTime","value":"whatever this is"}],"dataContext":"json","jsonrpc":"2.0"}`: `{"id":3,"result":false,"jsonrpc":"2.0"}`,
 		`{"id":null,"method":"setUserPreference","params":["` + key + `",{"value":"no text is parsed","label":"TickleTime"}],"jsonrpc":"2.0"}`:                                    `{"id":null,"result":true,"jsonrpc":"2.0"}`,
 		`{"id":1.50,"method":"validateSession","params":["` + key + `"],"jsonrpc":"2.0"}`:                                                                                         `{"id":1.50,"result":true,"jsonrpc":"2.0"}`,
-		`{"id":"k","method":"getAssetsByFolder","params":["` + key + `",12,false,{}],"dataContext":"json","jsonrpc":"2.0"}`:                                                       `{"id":"k","error":{"code":-32601,"message":"there is no such method here","data":{"code":"not_found"}},"jsonrpc":"2.0"}`,
+		`{"id":"k","method":"getAssetsByQuery","params":["` + key + `",12,false,{}],"dataContext":"json","jsonrpc":"2.0"}`:                                                        `{"id":"k","error":{"code":-32601,"message":"there is no such method here","data":{"code":"not_found"}},"jsonrpc":"2.0"}`,
 		`{"id":"k","method":"getUserPreference","params":["` + strings.Repeat("A", 25) + `","colour"],"jsonrpc":"2.0"}`:                                                           `{"id":"k","error":{"code":-32001,"message":"the session key is not valid, or its session has ended","data":{"code":"unauthenticated"}},"jsonrpc":"2.0"}`,
 	} {
 		if status, got := h.post(body); status != 200 || got != want {

@@ -3,7 +3,7 @@ document.documentElement.classList.add("scripted")
 const live = document.getElementById("live")
 const dialog = document.querySelector("dialog")
 
-const noResponse = `<h1 id="ask">No response</h1><p role="alert">This server is unreachable.</p>
+const noResponse = `<h1 id="dialog-title">No response</h1><p role="alert">This server is unreachable.</p>
 <p class="buttons"><a class="button" data-close href="">Try again</a></p>`
 
 // part fetches the dynamic part of a page. It returns null if the whole page is being reloaded instead.
@@ -17,9 +17,9 @@ async function part(address, why, options = {}) {
 
 // show replaces an element's content and restores the keyboard focus.
 function show(element, text) {
-  if (element.shown === text) return
+  if (element.rendered === text) return
   const at = element.contains(document.activeElement) && document.activeElement.getAttribute("href")
-  element.innerHTML = element.shown = text
+  element.innerHTML = element.rendered = text
   if (at) element.querySelector(`a[href="${CSS.escape(at)}"]`)?.focus()
   localTimes(element)
 }

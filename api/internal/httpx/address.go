@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// AddressResolver tells who really asks. Only a trusted proxy is believed about others.
+// AddressResolver determines the client address of a request. It accepts X-Forwarded-For only from trusted proxies.
 type AddressResolver struct {
 	trusted []netip.Prefix
 	// Unix marks the operator socket, whose clients have no address.
@@ -22,10 +22,11 @@ func NewAddressResolver(trusted []netip.Prefix) AddressResolver {
 	return AddressResolver{trusted: normal}
 }
 
-// Client returns the address of the client, without zone and with v4-mapped v6 as v4; the zero Addr when it is unknown.
+// Client returns the client's address, without zone and with IPv4-mapped addresses unmapped, or the zero Addr if it is
+// unknown.
 //
-// Each proxy appends to X-Forwarded-For whom it speaks for. So the list is read from the right, and only as long as
-// the one who wrote an entry is trusted: everything further left may be made up.
+// Each proxy appends its client to X-Forwarded-For. The list is therefore read from the right, and only while the proxy
+// that wrote an entry is trusted: entries further left may be forged.
 func (a AddressResolver) Client(r *http.Request) netip.Addr {
 	if a.Unix {
 		return netip.Addr{}

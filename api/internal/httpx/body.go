@@ -28,7 +28,7 @@ func (b *BodyBudget) Buffer() *[]byte {
 	return &buffer
 }
 
-// Recycle takes a buffer back. Nothing may refer to its bytes any more.
+// Recycle returns a buffer to the pool. The caller must not keep references to its bytes.
 func (b *BodyBudget) Recycle(buffer *[]byte) {
 	if cap(*buffer) <= maxPooledBytes {
 		*buffer = (*buffer)[:0]
@@ -98,7 +98,7 @@ func bodyTooLarge(limit int64) error {
 	return &StatusError{http.StatusRequestEntityTooLarge, coded}
 }
 
-// RejectBody holds the routes that take none to it: a body there is a misunderstanding.
+// RejectBody returns an error if the request has a body. Routes that take no body call it.
 func RejectBody(r *http.Request) error {
 	held, counted := r.Body.(*Reservation)
 	if !counted {

@@ -12,22 +12,22 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// BodyBudget bounds the bytes of all bodies that one router holds at once: those that arrive, those of requests being
-// served, and answers on their way out.
+// BodyBudget limits the total bytes of the bodies that one router holds: request bodies being read or processed, and
+// responses being written.
 //
-// A client that keeps its body unfinished, or does not read its answer, makes the server wait. When the budget is
-// spent, the one that has made it wait longest is cut off. So slow clients never keep others out. Only when all bytes
-// belong to requests that are being served is a new body refused.
+// A client that stops sending its body or reading its response stalls its request. When the budget is exhausted, the
+// longest-stalled request is evicted, so slow clients cannot lock out others. A new body is rejected only if all bytes
+// belong to requests that are being processed.
 type BodyBudget struct {
 	Limit   int64 // in bytes
 	buffers sync.Pool
 
 	mu      sync.Mutex
 	held    int64
-	waiting list.List // of *Holding whose client is awaited, the longest first
+	waiting list.List // of *Reservation that wait for their client, longest first
 }
 
-// Reservation is what one request holds of the budget. It stands in the place of the request's body.
+// Reservation is one request's share of the budget. It replaces the request's body.
 type Reservation struct {
 	io.ReadCloser
 	budget *BodyBudget
@@ -42,7 +42,7 @@ type Reservation struct {
 	Drained bool // the body reached EOF; owned by the request's goroutine
 }
 
-// Reserve begins a request's holding; End must follow.
+// Reserve starts a request's reservation. The caller must call Release.
 func (b *BodyBudget) Reserve(c echo.Context) *Reservation {
 	r := c.Request()
 	h := &Reservation{ReadCloser: r.Body, budget: b, writer: c.Response().Writer}
@@ -50,7 +50,7 @@ func (b *BodyBudget) Reserve(c echo.Context) *Reservation {
 	return h
 }
 
-// Release gives everything back.
+// Release returns the reserved bytes to the budget and restores the request's body.
 func (h *Reservation) Release(r *http.Request) {
 	r.Body = h.ReadCloser // net/http inspects it once more
 	h.budget.mu.Lock()

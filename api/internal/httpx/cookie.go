@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// CookiePrefix makes browsers insist on Secure, Path=/ and no Domain, so that no sibling host can plant the cookie.
+	// CookiePrefix makes browsers require Secure, Path=/ and no Domain, so that a sibling host cannot set the cookie.
 	CookiePrefix = "__Host-"
 	// TokenAlphabet holds the characters of cookie names, keys and index tokens.
 	TokenAlphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
@@ -39,7 +39,8 @@ func NewCookieManager(name, prefix string) CookieManager {
 // Enabled reports whether the server uses a session cookie.
 func (k CookieManager) Enabled() bool { return k.name != "" }
 
-// Value returns the text of the session cookie. Two cookies of the name are nobody's: no browser sends them.
+// Value returns the value of the session cookie, and whether it was sent. Duplicate cookies yield an empty value,
+// because no browser sends them.
 func (k CookieManager) Value(r *http.Request) (string, bool) {
 	if !k.Enabled() {
 		return "", false
@@ -54,7 +55,7 @@ func (k CookieManager) Value(r *http.Request) (string, bool) {
 	return "", true
 }
 
-// Key returns the key of the session cookie; zero where there is none that a session could have.
+// Key returns the key in the session cookie, or the zero Key if it is missing or malformed.
 func (k CookieManager) Key(r *http.Request) session.Key {
 	text, presented := k.Value(r)
 	if !presented {
@@ -76,7 +77,7 @@ func (k CookieManager) Set(header http.Header, r *http.Request, issued *session.
 	k.Issue(header, r, issued)
 }
 
-// CheckOrigin refuses a change that a page of another origin may have caused: the browser adds the cookie to that, too.
+// CheckOrigin rejects a write that may be cross-origin, because browsers attach the cookie to those too.
 func (k CookieManager) CheckOrigin(r *http.Request) error {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead || SameOrigin(r) {
 		return nil
@@ -85,8 +86,8 @@ func (k CookieManager) CheckOrigin(r *http.Request) error {
 		"a write with a session cookie must come from the same origin: neither Sec-Fetch-Site nor Origin confirms that")
 }
 
-// Issue gives the key to a browser that logs in from this origin, and lets it bind the session to its device if that is
-// wanted. Programs, which send no Origin, get no cookie.
+// Issue sets the cookie for a same-origin browser login, and requests device binding if the policy offers it. Clients
+// that send no Origin get no cookie.
 func (k CookieManager) Issue(header http.Header, r *http.Request, issued *session.Issued) {
 	if !k.Enabled() || !SameOrigin(r) {
 		return
@@ -97,7 +98,7 @@ func (k CookieManager) Issue(header http.Header, r *http.Request, issued *sessio
 	}
 }
 
-// Clear takes the cookie back from whoever presented it.
+// Clear expires the cookie if the request has one.
 func (k CookieManager) Clear(header http.Header, r *http.Request) {
 	if _, presented := k.Value(r); presented {
 		header.Add("Set-Cookie", k.Cookie("", -1).String())
@@ -117,8 +118,8 @@ func (k CookieManager) Cookie(value string, maxAge int) *http.Cookie {
 	}
 }
 
-// SameOrigin trusts Sec-Fetch-Site, which pages cannot forge, and where a browser sends none, an Origin that is this
-// host over TLS (or on this very machine). A request that carries neither is not proved to be same-origin.
+// SameOrigin reports whether a request is same-origin. It trusts Sec-Fetch-Site, which pages cannot forge. Without that
+// header, Origin must be this host, over TLS or on loopback. A request with neither header is not same-origin.
 func SameOrigin(r *http.Request) bool {
 	if sites := r.Header["Sec-Fetch-Site"]; len(sites) > 0 {
 		return len(sites) == 1 && sites[0] == "same-origin"

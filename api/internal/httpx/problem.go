@@ -55,7 +55,8 @@ type StatusError struct {
 func (e *StatusError) Error() string { return e.Coded.Error() }
 func (e *StatusError) Unwrap() error { return e.Coded }
 
-// ProblemOf makes err fit to be shown: whatever is not a coded error is internal, and its text stays inside.
+// ProblemOf returns the status and the public error for err. An error without a code is internal, and its text is
+// hidden.
 func ProblemOf(err error) (status int, public *session.Error) {
 	var withStatus *StatusError
 	if errors.As(err, &withStatus) {
@@ -98,7 +99,7 @@ func routerProblem(err *echo.HTTPError) (int, *session.Error) {
 	return http.StatusInternalServerError, internalError(err)
 }
 
-// WriteProblem answers with a problem document. Nothing of err but code, message and field is shown.
+// WriteProblem responds with a problem document, which exposes only the code, message and field of the error.
 func WriteProblem(c echo.Context, requestID string, status int, public *session.Error) error {
 	problem := ProblemModel(requestID, status, public)
 	SetRetryAfter(c, public)
@@ -120,7 +121,7 @@ func SetRetryAfter(c echo.Context, e *session.Error) {
 	}
 }
 
-// AuthChallenge is how a 401 tells programs what is missing; RFC 9470 has the word for a proof that is too old.
+// AuthChallenge returns the WWW-Authenticate value of a 401. RFC 9470 defines the error for reauthentication.
 func AuthChallenge(code session.Code) string {
 	if code == session.CodeReauthenticate {
 		return `Bearer realm="hydrastore", error="insufficient_user_authentication"`
@@ -131,9 +132,8 @@ func AuthChallenge(code session.Code) string {
 // ProblemModel returns the problem document (RFC 9457) of an error that ProblemOf has returned, with keys redacted.
 func ProblemModel(requestID string, status int, public *session.Error) apiv1.Problem {
 	return apiv1.Problem{
-		Type: typePrefix +
-			string(public.Code), Title: problemKinds[public.Code].title, Status: status, Detail: Redact(public.Message),
-		Code: apiv1.ProblemCode(public.Code), RequestID: requestID, Field: Redact(public.Field),
-		RetryAfterS: apiv1.Seconds(max(0, public.RetryAfter)),
+		Type: typePrefix + string(public.Code), Title: problemKinds[public.Code].title, Status: status,
+		Detail: Redact(public.Message), Code: apiv1.ProblemCode(public.Code), RequestID: requestID,
+		Field: Redact(public.Field), RetryAfterS: apiv1.Seconds(max(0, public.RetryAfter)),
 	}
 }

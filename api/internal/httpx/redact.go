@@ -10,9 +10,9 @@ import (
 // keyPattern matches keys in the ws format, and alphanumeric runs long enough to be an unprefixed key.
 var keyPattern = regexp.MustCompile(`ws:[^\s:]*:[^\s:]*:[A-Za-z0-9]*|[A-Za-z0-9]{25,}`)
 
-// Redact takes whatever looks like a session key out of a text that is shown or logged. Texts name what a client sent,
-// and a client may put its key where it does not belong. Keys that have a prefix are found wherever they stand, others
-// where nothing is stuck to them that could be a part of them.
+// Redact removes anything that resembles a session key from a string that is returned or logged. Messages quote client
+// input, which may contain a misplaced key. Prefixed keys are found anywhere; unprefixed keys only if no alphanumeric
+// character adjoins them.
 func Redact(text string) string {
 	return keyPattern.ReplaceAllStringFunc(redactNative(text), func(found string) string {
 		switch {

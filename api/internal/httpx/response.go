@@ -16,7 +16,7 @@ const HeaderRequestID = "X-Request-Id"
 // ninth entry makes the header map outgrow its small representation, which costs more than building the response.
 const autoLengthLimit = 2048
 
-// WriteBlob writes a whole answer in one piece.
+// WriteBlob writes a complete response in one write.
 func WriteBlob(c echo.Context, status int, contentType string, body []byte) error {
 	c.Response().Header().Set(echo.HeaderContentType, contentType)
 	return writeBody(c, status, body)
@@ -32,7 +32,7 @@ func writeBody(c echo.Context, status int, body []byte) error {
 	return nil
 }
 
-// Send is writeBody for what may be large. Its bytes count as held until the client has taken them.
+// Send writes a response body that may be large. Its bytes count against the budget until they are written.
 func (b *BodyBudget) Send(c echo.Context, status int, body []byte) error {
 	write := func() error { return writeBody(c, status, body) }
 	if len(body) < autoLengthLimit {

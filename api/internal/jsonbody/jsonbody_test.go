@@ -18,7 +18,7 @@ func ignore(string, *jsonbody.Value) error { return nil }
 func TestErrors_Positions(t *testing.T) {
 	t.Parallel()
 	deep := strings.Repeat("[", jsonbody.MaxDepth)
-	for _, test := range []struct{ body, field, place, about string }{
+	for _, test := range []struct{ body, field, position, about string }{
 		{"", "body", "line 1, column 1: ", "the body is empty; a JSON object should be here"},
 		{"\n\n x", "body", "line 3, column 2: ", "a JSON object should be here"},
 		{"{\n\"a\" 1}", "a", "line 2, column 5: ", "expecting ':'"},
@@ -58,8 +58,8 @@ func TestErrors_Positions(t *testing.T) {
 		err := jsonbody.ReadObject([]byte(test.body), ignore)
 		var wrong *session.Error
 		if !errors.As(err, &wrong) || wrong.Field != test.field ||
-			!strings.HasPrefix(wrong.Message, test.place) || !strings.Contains(wrong.Message, test.about) {
-			t.Errorf("%q: got %+v, want field %q, %s%s", test.body, err, test.field, test.place, test.about)
+			!strings.HasPrefix(wrong.Message, test.position) || !strings.Contains(wrong.Message, test.about) {
+			t.Errorf("%q: got %+v, want field %q, %s%s", test.body, err, test.field, test.position, test.about)
 		}
 	}
 }

@@ -24,9 +24,10 @@ func (p *Program) createTableCommand() *cobra.Command {
 	var flags *config.Flags
 	c := &cobra.Command{
 		Use:   "create-table",
-		Short: "Make the table of DynamoDB that storage.table names",
-		Long: `Makes the table and waits until it serves. Reads the configuration as server would; storage.type must be dynamodb.
-The command checks a table that is there already, and leaves it as it is. Permissions: ` + dynamodb.TablePermissions + `.`,
+		Short: "Create the DynamoDB table named by storage.table",
+		Long: `Creates the table and waits until it is active. Loads the same configuration as server;
+storage.type must be dynamodb. An existing table is validated and left unchanged.
+Required permissions: ` + dynamodb.TablePermissions + `.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			settings, err := config.Load(flags.Input(p.Environ, p.getenv))
@@ -34,7 +35,7 @@ The command checks a table that is there already, and leaves it as it is. Permis
 				return err
 			}
 			if settings.DynamoDB.Table == "" {
-				return usagef("backend create-table: storage.type is not dynamodb: name the node's configuration with --config")
+				return usagef("backend create-table: storage.type is not dynamodb: pass the node's configuration with --config")
 			}
 			ctx, cancel := context.WithTimeoutCause(
 				c.Context(),

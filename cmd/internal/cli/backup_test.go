@@ -107,7 +107,7 @@ func TestRestore_RejectedChangesNothing(t *testing.T) {
 	rejected("--sessions=keep or --sessions=drop", "restore "+file+socketOf(one))
 	verifySessions(t, "after rejected requests", oneNode, all)
 
-	other, otherNode := startCluster(t, func(c *node.Config) { c.Sealing.Password = "another-safe-password" })
+	other, otherNode := startCluster(t, func(c *node.Config) { c.Sealing.Password = "another-passphrase" })
 	rejected("cannot be opened with any passphrase of node", "restore --sessions keep "+file+socketOf(other))
 	if err := otherNode.Ready(false); err != nil {
 		t.Errorf("after a restore with another encryption.passphrase: %v", err)
@@ -118,13 +118,13 @@ func TestRestore_RejectedChangesNothing(t *testing.T) {
 func TestRestore_RequiresAllPassphrases(t *testing.T) {
 	t.Parallel()
 	x, dir := newTerminal(t), t.TempDir()
-	const newer = "a-newer-safe-password"
+	const newer = "a-newer-passphrase"
 	early, both := filepath.Join(dir, "early.backup"), filepath.Join(dir, "both.backup")
 	one, oneNode := startCluster(t, nil)
 	populate(t, oneNode)
 	x.must("backup " + early + socketOf(one))
 	two, twoNode := startCluster(t, func(c *node.Config) {
-		c.Sealing.Password, c.Sealing.Previous = newer, []string{safePassword}
+		c.Sealing.Password, c.Sealing.Previous = newer, []string{passphrase}
 	})
 	x.must("restore --sessions keep " + early + socketOf(two))
 	sealed := session.Attributes{"token": json.RawMessage(`"new"`)}

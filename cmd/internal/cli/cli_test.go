@@ -124,7 +124,7 @@ func TestCommands(t *testing.T) {
 			line:  "user passwd --current-password-file " + current + " --new-password-file -",
 			stdin: "long-enough",
 			out:   []string{"your password was updated"},
-			calls: "update ada password=long-enough in place of the-first-one",
+			calls: "update ada password=long-enough instead of the-first-one",
 		},
 		{line: "user add eve --no-password --md5-login", calls: `add eve [user] [] password="" md5_login`},
 		{
@@ -265,7 +265,7 @@ func TestCommands(t *testing.T) {
 				t.Errorf("calls: %s\nwant: login ada ; %s", got, c.calls)
 			}
 			if strings.Contains(c.line, "-o json") && !json.Valid([]byte(stdout)) {
-				t.Errorf("this is no JSON:\n%s", stdout)
+				t.Errorf("invalid JSON:\n%s", stdout)
 			}
 		})
 	}
@@ -310,10 +310,7 @@ func TestClusterReseal_UnknownRemainder(t *testing.T) {
 	x.stdin = password
 	x.must("login ada --password-file -")
 	x.fake.uncounted = true
-	if got := x.must("cluster reseal"); !strings.Contains(
-		got,
-		"3 values resealed. The remaining count is unknown",
-	) ||
+	if got := x.must("cluster reseal"); !strings.Contains(got, "3 values resealed. The remaining count is unknown") ||
 		strings.Contains(got, " remaining\n") {
 		t.Errorf("got %q", got)
 	}

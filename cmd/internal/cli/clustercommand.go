@@ -140,12 +140,12 @@ func (p *Program) clusterTransferCommand() *cobra.Command {
 
 func (p *Program) clusterResealCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "reseal", Short: "Seal attributes anew after encryption.passphrase was changed", Args: cobra.NoArgs,
-		Long: `Encrypts sealed attributes again with the present encryption.passphrase. The cluster goes on serving. Progress is shown
-on standard error.
+		Use: "reseal", Short: "Reseal attributes after a change of encryption.passphrase", Args: cobra.NoArgs,
+		Long: `Re-encrypts sealed attributes with the current encryption.passphrase. The cluster keeps serving.
+Progress is printed on standard error.
 
-When nothing is left under an earlier password, remove it from encryption.previous_passphrases on all nodes. Where
-sessions are kept in a store, nothing is left when this command reports 0 values.`,
+When no values remain under an old passphrase, remove it from encryption.previous_passphrases on all nodes. With an
+external storage backend, none remain when this command reports 0 values.`,
 	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		var all apiv1.Resealed // the sum of all pages

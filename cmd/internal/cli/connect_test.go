@@ -40,16 +40,16 @@ func TestLogin_SavesAddressAndCA(t *testing.T) {
 func TestAppAdd_AlreadyExists(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	home, _ := startCluster(t, nil)
-	x.must("app add shop" + socketOf(home))
+	config, _ := startCluster(t, nil)
+	x.must("app add shop" + socketOf(config))
 	const want = "hydrastore app key shop prints its URL"
-	_, stderr, code := x.run("app add shop" + socketOf(home))
+	_, stderr, code := x.run("app add shop" + socketOf(config))
 	if code != cli.ExitFailure || !strings.Contains(stderr, want) {
 		t.Errorf("got exit code %d and %s, want %q", code, stderr, want)
 	}
 	x.stdin = password
-	x.must("user add ann --new-password-file -" + socketOf(home))
-	if _, stderr, _ := x.run("app add ann" + socketOf(home)); !strings.Contains(stderr, "another user has this name") {
+	x.must("user add ann --new-password-file -" + socketOf(config))
+	if _, stderr, _ := x.run("app add ann" + socketOf(config)); !strings.Contains(stderr, "another user has this name") {
 		t.Errorf("for the name of a user: got %s", stderr)
 	}
 }

@@ -46,8 +46,7 @@ It runs until Ctrl-C. With --once it exits after the checks. The exit code is 1 
 	}
 	c.Flags().BoolVar(&o.Once, "once", false, "exit after the checks")
 	c.Flags().IntVar(&o.PortBase, "port-base", dev.DefaultPortBase, "first port; 0 picks free ports")
-	c.Flags().
-		StringVar(&o.Data, "data", "", "data directory (default: a temporary directory, removed on exit)")
+	c.Flags().StringVar(&o.Data, "data", "", "data directory (default: a temporary directory, removed on exit)")
 	config.AddFileFlag(c.Flags(), &file, "YAML file with policies and limits; its addresses and directories are ignored")
 	c.Flags().BoolVarP(&verbose, "verbose", "v", false, "print the nodes' logs")
 	return c

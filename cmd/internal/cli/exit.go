@@ -91,10 +91,10 @@ func printError(w io.Writer, err error) {
 	var problems config.Problems
 	var coded *session.Error
 	var plain *noHintError
-	var move *migrationError
+	var migration *migrationError
 	switch {
-	case errors.As(err, &move):
-		fmt.Fprintf(w, "hydrastore: %v\n", move)
+	case errors.As(err, &migration):
+		fmt.Fprintf(w, "hydrastore: %v\n", migration)
 	case errors.As(err, &problems):
 		fmt.Fprintf(w, "hydrastore: invalid configuration:\n%v\n", problems)
 	case errors.As(err, &usage):

@@ -274,7 +274,7 @@ func (f *fake) UpdateUser(
 		what += " password=" + *ch.Password
 	}
 	if ch.CurrentPassword != nil {
-		what += " in place of " + *ch.CurrentPassword
+		what += " instead of " + *ch.CurrentPassword
 	}
 	if ch.Roles != nil {
 		what += fmt.Sprintf(" roles=%v", *ch.Roles)
@@ -512,7 +512,7 @@ func (f *fake) Migrate(_ context.Context, c session.Call, step session.Migration
 		err = session.ErrOperatorOnly()
 	}
 	return session.MigrationStatus{
-		Phase: session.PhaseOpen, Users: 3, Sessions: 4, Meta: f.record("move: %s", step.Kind),
+		Phase: session.PhaseOpen, Users: 3, Sessions: 4, Meta: f.record("migration: %s", step.Kind),
 	}, err
 }
 

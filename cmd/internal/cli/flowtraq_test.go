@@ -105,8 +105,8 @@ func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skip
 	if err != nil {
 		t.Fatal(err)
 	}
-	home := httptest.NewServer(server.Handler(false))
-	t.Cleanup(home.Close)
+	httpServer := httptest.NewServer(server.Handler(false))
+	t.Cleanup(httpServer.Close)
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Set("X-Forwarded-For", otherClientIP)
 		server.Handler(false).ServeHTTP(w, r)
@@ -114,7 +114,7 @@ func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skip
 	t.Cleanup(other.Close)
 	x = &terminal{t: t, login: t.TempDir() + "/login.json"}
 	x.environ = []string{
-		"HYDRASTORE_ADDRESS=" + strings.TrimPrefix(home.URL, "http://"),
+		"HYDRASTORE_ADDRESS=" + strings.TrimPrefix(httpServer.URL, "http://"),
 		"HYDRASTORE_LOGIN_FILE=" + x.login,
 	}
 	return x, clock, strings.TrimPrefix(other.URL, "http://")
@@ -184,8 +184,8 @@ func TestFlowTraq_KeysDisabledByDefault(t *testing.T) {
 		"whoami -un ada -up wrong -us":                    cli.ExitUnauthenticated,
 	} {
 		stdout, stderr, code := x.run(line)
-		if told := strings.Contains(stderr, "session keys are disabled"); code != want || stdout != "" ||
-			told != (want == cli.ExitFailure) {
+		if explained := strings.Contains(stderr, "session keys are disabled"); code != want || stdout != "" ||
+			explained != (want == cli.ExitFailure) {
 			t.Errorf("%s: exit code %d, want %d: %s%s", line, code, want, stdout, stderr)
 		}
 	}

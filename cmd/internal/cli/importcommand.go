@@ -23,23 +23,23 @@ func (p *Program) importCommand() *cobra.Command {
 		Use:   "import --from-file FILE --to-file FILE",
 		Short: "Import a running application's sessions from Redis",
 		Long: `Copies the sessions and all other keys of a web application from Redis to Hydrastore, with their TTLs.
-Redis is only read. Nobody is logged out:
+Redis is only read, and users stay logged in:
 
-1. Run the import. The application still uses Redis.
-2. Run it again. It brings only what has changed, and so takes less time.
-3. Give the application its new address and restart it.
+1. Run the import while the application still uses Redis.
+2. Run it again. It copies only the changes, so it is faster.
+3. Configure the application with its new URL and restart it.
 4. Run the import a last time, within ten minutes.
 
---from-file has the address of the old Redis, and --to-file the one that "hydrastore app add" printed. They are files,
-because a list of processes would show the passwords. Several lines in --from-file are several servers of one Redis
-Cluster, or several databases. All sessions go to the database that the new address names.
+--from-file contains the old Redis URL, and --to-file the URL that "hydrastore app add" printed. Files keep the
+passwords out of process lists. For a Redis Cluster or several databases, put one URL per line in --from-file.
+All sessions go to the database in the new URL.
 
-It omits locks, streams, and values over 4 MiB or 100,000 elements, and counts them. Stop queue workers before
+Locks, streams, and values over 4 MiB or 100,000 elements are skipped and counted. Stop queue workers before
 step 2, or jobs may run twice.
 
-What happens in Hydrastore counts: a session that was changed there stays as it is, and one that has ended there is not
-brought again. A session that has ended in Redis between two runs ends in Hydrastore, too, if nobody has used it there.
-For this, --checkpoint-file holds what was brought. It is encrypted with the application's key. Delete it when you have finished.`,
+Changes in Hydrastore win: a session that was modified there is not overwritten, and one that ended there is not
+imported again. A session that ended in Redis between two runs is deleted from Hydrastore unless it was used there.
+--checkpoint-file records the imported keys, encrypted with the application's key. Delete it when you have finished.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if from == "" || to == "" {
@@ -117,7 +117,7 @@ func redisAddresses(path string) ([]*goredis.Options, error) {
 }
 
 // printImport prints the number of keys for each outcome.
-func (p *Program) printImport(s *importer.Summary, notes string) {
+func (p *Program) printImport(s *importer.Summary, checkpointFile string) {
 	printf := func(n int, format string, args ...any) {
 		if n > 0 {
 			fmt.Fprintf(p.Stdout, "%8d  "+format+"\n", append([]any{n}, args...)...)
@@ -128,7 +128,7 @@ func (p *Program) printImport(s *importer.Summary, notes string) {
 	printf(s.Unchanged, "unchanged since the last import")
 	printf(s.LoggedOut, "deleted: ended in Redis since the last import")
 	printf(s.Changed, "kept: changed in Hydrastore")
-	printf(s.Ended, "skipped: ended in Hydrastore (according to %s)", notes)
+	printf(s.Ended, "skipped: ended in Hydrastore (according to %s)", checkpointFile)
 	printf(s.TooLarge, "skipped: larger than 4 MiB or 100,000 elements")
 	for _, reason := range slices.Sorted(maps.Keys(s.Rejected)) {
 		printf(s.Rejected[reason], "skipped: rejected by Hydrastore: %s", reason)

@@ -35,8 +35,8 @@ For limits per user, address or policy, use hydrastore policy set.`,
 	}
 	c.Flags().StringVar(&maxSessions, "max-sessions", "",
 		"maximum sessions in the cluster, across all policies: a number, or none")
-	c.Flags().
-		StringVar(&onLimit, "on-limit", "", "what a log-in does that would exceed it: reject, evict_oldest or evict_idle")
+	c.Flags().StringVar(&onLimit, "on-limit", "",
+		"action when a login would exceed the limit: reject, evict_oldest or evict_idle")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
 		var change session.ClusterLimitsChange
 		if err := setLimit(&change.MaxSessions, "--max-sessions", maxSessions); err != nil {

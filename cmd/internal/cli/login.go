@@ -39,9 +39,8 @@ is printed on standard error instead.`,
 	}
 	f.define(c)
 	c.Flags().StringVar(&login.Policy, "policy", "", "session policy (default: the user's first policy)")
-	c.Flags().
-		BoolVar(&login.Permanent, "permanent", false,
-			"create a session that never expires (an API key); the policy must allow it")
+	c.Flags().BoolVar(&login.Permanent, "permanent", false,
+		"create a session that never expires (an API key); the policy must allow it")
 	c.Flags().Var(&idle, "idle-timeout", "idle timeout of this session: 10m, or none (default: the policy's)")
 	return c
 }

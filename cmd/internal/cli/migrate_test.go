@@ -29,8 +29,8 @@ func TestMigrate(t *testing.T) {
 	one, oneNode := startCluster(t, nil)
 	all := populate(t, oneNode)
 	two, twoNode := startCluster(t, withMemoryStore)
-	const moved = "migrated: 2 accounts, 35 sessions"
-	if out := x.must("migrate --from " + one + " --to " + two); !strings.Contains(out, moved) {
+	const summary = "migrated: 2 accounts, 35 sessions"
+	if out := x.must("migrate --from " + one + " --to " + two); !strings.Contains(out, summary) {
 		t.Errorf("got %s", out)
 	}
 	verifySessions(t, "in the store", twoNode, all)
@@ -244,7 +244,7 @@ func TestMigrate_AbortAfterKill(t *testing.T) {
 	k := &killer{killPoint: killPoint{at: "leave"}}
 	if _, _, code := x.run("migrate --from " + serveKillable(t, k, oneNode) + " --to " + serveKillable(t, k,
 		twoNode)); code == 0 {
-		t.Fatal("the move was not killed")
+		t.Fatal("the migration was not killed")
 	}
 	for _, c := range []struct{ config, want string }{
 		{one, "hydrastore cluster open --socket PATH"},
@@ -265,7 +265,7 @@ func TestMigrate_AbortAfterKill(t *testing.T) {
 	verifySessions(t, "given up", oneNode, all)
 	late := session.MigrationStep{Kind: session.MigrationLeave, Number: closed.Number, Target: "another"}
 	if _, err := oneNode.Migrate(t.Context(), operator, late); session.CodeOf(err) != session.CodeConflict {
-		t.Errorf("the move ends after it was given up: %v", err)
+		t.Errorf("the migration completes after it was aborted: %v", err)
 	}
 	if _, stderr, code := x.run("cluster open" + socketOf(two)); code == 0 || !strings.Contains(stderr, "--force") {
 		t.Errorf("half filled and opened: %d %s", code, stderr)
@@ -370,7 +370,7 @@ func TestMigrate_Preconditions(t *testing.T) {
 	x := newTerminal(t)
 	one, oneNode := startCluster(t, nil)
 	all := populate(t, oneNode)
-	other, otherNode := startCluster(t, func(c *node.Config) { c.Sealing.Password = "another-safe-password" })
+	other, otherNode := startCluster(t, func(c *node.Config) { c.Sealing.Password = "another-passphrase" })
 	full, fullNode := startCluster(t, func(c *node.Config) { c.AdminPassword = clusterAdminPassword })
 	none := filepath.Join(t.TempDir(), "none.yaml")
 	if err := os.WriteFile(none, fmt.Appendf(nil, "node: {data_dir: %s}\n", filepath.Dir(none)), 0o600); err != nil {

@@ -25,19 +25,19 @@ func (p *Program) migrateCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "migrate --from CONFIG|SOCKET --to CONFIG|SOCKET",
 		Short: "Migrate all data to another cluster or storage backend",
-		Long: `Moves users, policies and sessions. The keys that clients have stay good. Each side is a running server, named by
-its configuration file or by its Unix socket (api.socket). Any kind of storage can be on either side (storage.type).
+		Long: `Migrates users, policies and sessions. Session keys stay valid. Each side is a running server, given by
+its configuration file or its Unix socket (api.socket). Either side can use any storage backend (storage.type).
 
-1. The new cluster reads a backup and says whether anything stands in the way. The old cluster still serves.
-2. The old cluster closes: it answers every request with 503. A check extends a session, so checks are refused, too.
-3. The new cluster takes everything. Then it serves, and the old one stays closed. Both never serve at once.
+1. The new cluster validates a backup. The old cluster keeps serving.
+2. The old cluster closes and responds to every request with 503. This includes checks, because they extend sessions.
+3. The new cluster loads all data and starts serving. The old one stays closed. They never serve at the same time.
 
-If the move fails or is interrupted, the old cluster serves again. If this command was killed, run it again: it goes on.
-To give the move up instead: hydrastore cluster open --socket SOCKET, at the old cluster.
+If the migration fails or is interrupted, the old cluster reopens. If this command was killed, run it again to resume.
+To abort instead, run this on the old cluster: hydrastore cluster open --socket SOCKET
 
-The new cluster must hold no users and sessions, unless --drop-target is given. Sealed attributes need the old cluster's
-encryption.passphrase there, at least in encryption.previous_passphrases. Idempotency-Keys and counts of wrong
-passwords are not moved. Settings in the environment are not read: they could not say which side they mean.
+The new cluster must have no users or sessions, unless --drop-target is given. To read sealed attributes, it needs the
+old cluster's encryption.passphrase as its current or a previous passphrase. Idempotency keys and failed login counters
+are not migrated. Environment variables are ignored, because they would apply to both sides.
 
 The new cluster's encryption.keys_file must contain the old cluster's current key, or "none" if that has no key.`,
 		Args: cobra.NoArgs,

@@ -58,50 +58,39 @@ type policyFlags struct {
 }
 
 func (f *policyFlags) define(c *cobra.Command) {
-	c.Flags().
-		StringVar(&f.preset, "preset", "", "start from a preset: "+strings.Join(session.PresetNames(), ", "))
+	c.Flags().StringVar(&f.preset, "preset", "", "start from a preset: "+strings.Join(session.PresetNames(), ", "))
 	c.Flags().StringVar(&f.idle, "idle-timeout", "", "expire sessions after this idle time: 30m, or none")
 	c.Flags().StringVar(&f.absolute, "absolute-lifetime", "", "expire sessions this long after login: 12h, or none")
-	c.Flags().
-		StringVar(&f.window, "touch-window", "", "minimum interval between recorded touches: 20s, 0 to record every touch, "+
-			"or auto for 1/32 of the idle timeout (at most 1m)")
-	c.Flags().
-		StringVar(&f.inactivity, "inactivity-timeout", "",
-			"prompt the user after this long with only touches, and expire the session a minute later: 1h, or none")
+	c.Flags().StringVar(&f.window, "touch-window", "",
+		"minimum interval between recorded touches: 20s, 0 to record every touch, or auto for 1/32 of the "+
+			"idle timeout (at most 1m)")
+	c.Flags().StringVar(&f.inactivity, "inactivity-timeout", "",
+		"prompt the user after this long with only touches, and expire the session a minute later: 1h, or none")
 	c.Flags().Var(&f.noTickle, "no-tickle", "if true, touches do not extend a session")
-	c.Flags().
-		StringVar(&f.bindAddress, "bind-address", "",
-			"handling of requests from an address other than the login's: off, log, or strict (the key is treated as unknown)")
-	c.Flags().
-		StringVar(&f.deviceBound, "device-bound", "", "bind sessions to the browser's device, so that a stolen cookie "+
-			"expires quickly: off, offer (browsers that support it), or require (others are logged out after a minute)")
+	c.Flags().StringVar(&f.bindAddress, "bind-address", "",
+		"handling of requests from an address other than the login's: off, log, or strict (the key is treated as unknown)")
+	c.Flags().StringVar(&f.deviceBound, "device-bound", "",
+		"bind sessions to the browser's device, so that a stolen cookie expires quickly: off, offer "+
+			"(browsers that support it), or require (others are logged out after a minute)")
 	c.Flags().Var(&f.permanentAllowed, "allow-permanent", "allow permanent sessions")
-	c.Flags().
-		Var(&f.longerIdleAllowed, "allow-longer-idle",
-			"let users request a longer idle timeout than the policy's, or none; if false, only services and admins can")
+	c.Flags().Var(&f.longerIdleAllowed, "allow-longer-idle",
+		"let users request a longer idle timeout than the policy's, or none; if false, only services and admins can")
 	c.Flags().StringVar(&f.rotateGrace, "rotate-grace", "",
 		"how long the previous key stays valid after a rotation: 30s, or none")
-	c.Flags().
-		StringVar(&f.keyFormat, "key-format", "", "format of new session keys: "+
-			join(session.KeyFormats(), ", "))
-	c.Flags().
-		StringVar(&f.attributes, "attributes", "",
-			"where attributes are stored: shared (on every node) or local (in the memory of the node that wrote them)")
+	c.Flags().StringVar(&f.keyFormat, "key-format", "",
+		"format of new session keys: "+join(session.KeyFormats(), ", "))
+	c.Flags().StringVar(&f.attributes, "attributes", "",
+		"where attributes are stored: shared (on every node) or local (in the memory of the node that wrote them)")
 	c.Flags().StringVar(&f.attributesWrite, "attributes-write", "", "who can write attributes: service or bearer")
-	c.Flags().
-		StringVar(&f.perUser, "max-sessions-per-user", "", "maximum sessions per user under this policy: a number, or none")
-	c.Flags().
-		StringVar(&f.perAddress, "max-sessions-per-address", "",
-			"maximum sessions per client address under this policy: a number, or none")
+	c.Flags().StringVar(&f.perUser, "max-sessions-per-user", "",
+		"maximum sessions per user under this policy: a number, or none")
+	c.Flags().StringVar(&f.perAddress, "max-sessions-per-address", "",
+		"maximum sessions per client address under this policy: a number, or none")
 	c.Flags().StringVar(&f.total, "max-sessions", "", "maximum sessions under this policy: a number, or none")
-	c.Flags().
-		StringVar(&f.onLimit, "on-limit", "", "what a log-in does that would exceed a limit: reject, evict_oldest or "+
-			"evict_idle")
-	c.Flags().
-		Var(&f.permanentCounted, "count-permanent", "count permanent sessions toward this policy's limits")
-	c.Flags().
-		Var(&f.single, "single-session",
-			"if true, a login revokes the user's other sessions under this policy")
+	c.Flags().StringVar(&f.onLimit, "on-limit", "",
+		"action when a login would exceed a limit: reject, evict_oldest or evict_idle")
+	c.Flags().Var(&f.permanentCounted, "count-permanent", "count permanent sessions toward this policy's limits")
+	c.Flags().Var(&f.single, "single-session", "if true, a login revokes the user's other sessions under this policy")
 }
 
 func (f *policyFlags) change() (session.PolicyChange, error) {

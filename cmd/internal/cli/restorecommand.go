@@ -21,14 +21,14 @@ func (p *Program) restoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "restore FILE --sessions keep|drop", Short: "Restore the cluster from a backup",
 		Args: cobra.ExactArgs(1),
-		Long: `Replaces users, policies and sessions by those of a backup. Needs --socket, at one of the nodes. The cluster may be
-empty or in use.
+		Long: `Replaces all users, policies and sessions with those in a backup. Requires --socket, on one of the nodes.
+The cluster may be empty or in use.
 
-The node verifies the whole file before it changes anything. From then on the cluster serves nobody until everything is
-there. If a restore breaks off, repeat it: it begins anew. - is standard input.
+The node verifies the whole file before it changes anything. The cluster is then unavailable until the restore is
+complete. If a restore is interrupted, repeat it; it starts over. - is standard input.
 
-A backup can hold sessions that were ended since. --sessions=keep makes their keys good again; --sessions=drop omits
-all sessions, but keeps application keys. The time since the backup counts as time without use, unless --extend is
+A backup can contain sessions that were revoked later. --sessions=keep makes their keys valid again; --sessions=drop
+omits all sessions, but keeps application keys. The time since the backup counts as idle time, unless --extend is
 given. The output lists the accounts and application keys that regain access.
 
 The node's encryption.keys_file must contain the backup's key. Sealed attributes need the encryption.passphrase of

@@ -30,8 +30,7 @@ func (f *filterFlags) define(c *cobra.Command) {
 	c.Flags().StringVar(&f.policy, "policy", "", "filter by policy")
 	c.Flags().StringVar(&f.application, "application", "", "filter by application")
 	c.Flags().DurationVar(&f.idleLongerThan, "idle-longer-than", 0, "only sessions idle for longer than this, such as 10m")
-	c.Flags().
-		BoolVar(&f.permanent, "permanent", false, "select permanent sessions instead of regular ones")
+	c.Flags().BoolVar(&f.permanent, "permanent", false, "select permanent sessions instead of regular ones")
 }
 
 func (f *filterFlags) filter() (session.Filter, error) {

@@ -51,7 +51,7 @@ func TestOperatorSocket(t *testing.T) {
 	if out := x.must("cluster open"); !strings.Contains(out, "cluster reopened: 3 users, 4 sessions") {
 		t.Errorf("got %s", out)
 	}
-	if got := x.fake.changes(); got != "update admin password=long-enough; move: open" {
+	if got := x.fake.changes(); got != "update admin password=long-enough; migration: open" {
 		t.Errorf("calls: %s", got)
 	}
 	for _, line := range []string{"whoami", "logout", "login ada", "bench check"} {

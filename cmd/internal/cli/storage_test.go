@@ -21,7 +21,7 @@ import (
 
 const (
 	clusterAdminPassword = "correct-horse-battery"
-	safePassword         = "a-safe-password-of-tests"
+	passphrase           = "a-passphrase-of-tests"
 )
 
 // startCluster runs a real single-node cluster with an operator socket and returns its configuration file. change may
@@ -42,7 +42,7 @@ func startCluster(t *testing.T, change func(*node.Config)) (file string, n *node
 	config.Cluster.PeerListen, config.Cluster.GossipListen = address, "127.0.0.1:0"
 	config.Cluster.Join, config.Cluster.BootstrapExpect = []string{address}, 1
 	config.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}}
-	config.Sealing = node.Sealing{Password: safePassword, Params: config.Hashing.Params}
+	config.Sealing = node.Sealing{Password: passphrase, Params: config.Hashing.Params}
 	config.Logger = slog.New(slog.DiscardHandler)
 	config.Fatal = func(err error) { t.Error(err) }
 	if change != nil {

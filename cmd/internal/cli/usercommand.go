@@ -39,9 +39,9 @@ func (p *Program) userCommand() *cobra.Command {
 type newPasswordFlags struct{ file string }
 
 func (n *newPasswordFlags) define(c *cobra.Command) {
-	c.Flags().
-		StringVar(&n.file, "new-password-file", "", "read the new password from the first line of this file, - for "+
-			"standard input (HYDRASTORE_NEW_PASSWORD; default: prompt)")
+	c.Flags().StringVar(&n.file, "new-password-file", "",
+		"read the new password from the first line of this file, - for standard input "+
+			"(HYDRASTORE_NEW_PASSWORD; default: prompt)")
 }
 
 func (n *newPasswordFlags) read(p *Program, user string) (string, error) {
@@ -62,9 +62,8 @@ func (p *Program) userAddCommand() *cobra.Command {
 	c := &cobra.Command{Use: "add NAME", Short: "Create a user", Args: cobra.ExactArgs(1)}
 	password.define(c)
 	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "comma-separated roles: user, service or admin")
-	c.Flags().
-		StringSliceVar(&policies, "policy", nil,
-			"policies that the user may log in under; the first is the default (default: default and all protocol policies)")
+	c.Flags().StringSliceVar(&policies, "policy", nil,
+		"policies that the user may log in under; the first is the default (default: default and all protocol policies)")
 	c.Flags().BoolVar(&disabled, "disabled", false, "create the user disabled")
 	c.Flags().BoolVar(&none, "no-password", false, "create the user without a password; only services can log the user in")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp)
@@ -85,7 +84,7 @@ func (p *Program) userAddCommand() *cobra.Command {
 	})
 }
 
-const md5LoginHelp = "let it log in by the MD5 of its password, or by a challenge: the cluster keeps that MD5, " +
+const md5LoginHelp = "allow MD5 and challenge-response logins; the cluster stores the password's MD5, " +
 	"sealed with encryption.passphrase"
 
 func (p *Program) userSetCommand() *cobra.Command {
@@ -96,8 +95,8 @@ func (p *Program) userSetCommand() *cobra.Command {
 		Long: "Updates only the given fields. A removed role is removed from the user's sessions immediately.",
 	}
 	c.Flags().StringSliceVar(&roles, "role", nil, "comma-separated roles: user, service or admin")
-	c.Flags().
-		StringSliceVar(&policies, "policy", nil, "policies that the user may log in under; the first is the default")
+	c.Flags().StringSliceVar(&policies, "policy", nil,
+		"policies that the user may log in under; the first is the default")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp+"; --md5-login=false removes it")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		var change session.UserChange
@@ -131,21 +130,21 @@ func requireUserChange(c *cobra.Command, args []string) error {
 func (p *Program) userPasswdCommand() *cobra.Command {
 	var password newPasswordFlags
 	var currentFile string
-	var endPermanent bool
+	var revokePermanent bool
 	c := &cobra.Command{
 		Use: "passwd [NAME]", Short: "Set a password and revoke the user's other sessions",
 		Args: cobra.MaximumNArgs(1),
-		Long: "Sets a user's password, as an admin. Without NAME it sets your own; that needs your present one.\n" +
-			"The user's other sessions end, permanent ones only with --revoke-permanent.",
+		Long: "With NAME, sets that user's password (admins only). Without NAME, changes your own, which requires the\n" +
+			"current one. The user's other sessions are revoked; permanent ones only with --revoke-permanent.",
 	}
 	password.define(c)
-	c.Flags().
-		StringVar(&currentFile, "current-password-file", "", "read your current password from the first line of this file, "+
-			"- for standard input (HYDRASTORE_PASSWORD; default: prompt)")
-	c.Flags().BoolVar(&endPermanent, "revoke-permanent", false, "also revoke permanent sessions")
+	c.Flags().StringVar(&currentFile, "current-password-file", "",
+		"read your current password from the first line of this file, - for standard input "+
+			"(HYDRASTORE_PASSWORD; default: prompt)")
+	c.Flags().BoolVar(&revokePermanent, "revoke-permanent", false, "also revoke permanent sessions")
 	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
 		if len(args) == 0 {
-			return p.changeOwnPassword(ctx, r, passwordChange{currentFile, &password, endPermanent})
+			return p.changeOwnPassword(ctx, r, passwordChange{currentFile, &password, revokePermanent})
 		}
 		if currentFile != "" {
 			return usagef("--current-password-file applies only to your own password: omit NAME")
@@ -154,7 +153,7 @@ func (p *Program) userPasswdCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Password: &text, RevokePermanent: endPermanent})
+		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Password: &text, RevokePermanent: revokePermanent})
 		var coded *session.Error
 		if errors.As(err, &coded) && coded.Field == "current_password" {
 			return fmt.Errorf("%w (omit NAME to change your own password)", err)
@@ -169,9 +168,9 @@ func (p *Program) userPasswdCommand() *cobra.Command {
 
 // passwordChange holds the options for changing the caller's own password.
 type passwordChange struct {
-	currentFile  string
-	next         *newPasswordFlags
-	endPermanent bool
+	currentFile     string
+	next            *newPasswordFlags
+	revokePermanent bool
 }
 
 // changeOwnPassword changes the caller's password.
@@ -179,24 +178,24 @@ func (p *Program) changeOwnPassword(ctx context.Context, r *remote, o passwordCh
 	if r.key.IsZero() {
 		return usagef("--socket has no current user: specify NAME")
 	}
-	own, err := r.Check(ctx, client.Peek())
+	caller, err := r.Check(ctx, client.Peek())
 	if err != nil {
 		return err
 	}
 	current, err := p.readSecret(
-		secretSource{file: o.currentFile, env: "HYDRASTORE_PASSWORD", prompt: "Current password for " + own.User},
+		secretSource{file: o.currentFile, env: "HYDRASTORE_PASSWORD", prompt: "Current password for " + caller.User},
 	)
 	if err != nil {
 		return err
 	}
-	text, err := o.next.read(p, own.User)
+	text, err := o.next.read(p, caller.User)
 	if err != nil {
 		return err
 	}
 	changed, err := r.UpdateUser(
 		ctx,
-		own.User,
-		session.UserChange{Password: &text, CurrentPassword: &current, RevokePermanent: o.endPermanent},
+		caller.User,
+		session.UserChange{Password: &text, CurrentPassword: &current, RevokePermanent: o.revokePermanent},
 	)
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 func TestAlias_QueryCommanderBlocks(t *testing.T) {
 	t.Parallel()
 	const head = "tokenizer:\n  timeout: 20 # minutes\n  safe_password: abc123456abcdef\n"
-	for name, c := range map[string]struct{ yaml, home string }{
+	for name, c := range map[string]struct{ yaml, backend string }{
 		"local":    {head + "  type: local\n  path: /tmp/tokens\n", config.BackendLocal},
 		"dynamodb": {head + "  type: dynamodb\n  table: session_tokens\n", config.BackendDynamoDB},
 		"dynamodb, named": {head + "  type: dynamodb\n  table: session_tokens\n  profile_name: " +
@@ -34,8 +34,8 @@ func TestAlias_QueryCommanderBlocks(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		if got.Backend != c.home || got.Sealing.Password != "abc123456abcdef" {
-			t.Errorf("%s: got home %q", name, got.Backend)
+		if got.Backend != c.backend || got.Sealing.Password != "abc123456abcdef" {
+			t.Errorf("%s: got backend %q", name, got.Backend)
 		}
 		found := false
 		for _, p := range got.GivenPolicies() {

@@ -25,7 +25,7 @@ func (l *loader) authenticatorSettings() []Setting {
 
 		{Key: "authenticator.openldap.user_pattern", value: text().into(&l.openldap.UserPattern),
 			Help: "DN of a user's entry, with `{user}` (or `%s`) for the user name: " +
-				"`uid={user},ou=people,dc=example,dc=org`. Required."},
+				"`uid={user},ou=users,dc=example,dc=org`. Required."},
 		{Key: "authenticator.openldap.base_dn", value: text().into(&l.openldap.BaseDN),
 			Help: "Base DN of the search for groups by `memberUid`, `member` and `uniqueMember`. Required."},
 	}, directorySettings(&l.openldap), []Setting{

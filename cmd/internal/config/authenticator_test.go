@@ -15,7 +15,7 @@ authenticator:
   order: [local, openldap, ldap]
   openldap:
     servers: [ldaps://one.example.org, ldap://two.example.org:1389]
-    user_pattern: uid=%s,ou=people,dc=example,dc=org
+    user_pattern: uid=%s,ou=users,dc=example,dc=org
     base_dn: dc=example,dc=org
     allowed_groups: [staff, "cn=ops,dc=example,dc=org"]
     group_policies: ["cn=ops,dc=example,dc=org=night", staff=day]
@@ -68,7 +68,7 @@ func TestLoad_LDAPErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ environ, want string }{
-		{"ORDER=openldap", "HYDRASTORE_AUTHENTICATOR_ORDER: authenticator.order: local comes first"},
+		{"ORDER=openldap", "HYDRASTORE_AUTHENTICATOR_ORDER: authenticator.order: local must come first"},
 		{"ORDER=local,kerberos", `authenticator.order: use local, openldap or microsoft, got "kerberos"`},
 		{"ORDER=local,ldap,microsoft,openldap", "authenticator.order: microsoft is named twice"},
 		{"ORDER=local,openldap", "authenticator.microsoft.servers: has no effect while microsoft is not in " +
@@ -86,7 +86,7 @@ func TestLoad_LDAPErrors(t *testing.T) {
 		},
 		{"OPENLDAP_GROUP_ROLES=ops=root", "authenticator.openldap.group_roles: \"root\" is not a role"},
 		{"OPENLDAP_CA_FILE=" + notPEM, "holds no PEM certificate"},
-		{"OPENLDAP_TIMEOUT=5s", "authenticator.openldap.timeout: 5s is not below limits.request_timeout"},
+		{"OPENLDAP_TIMEOUT=5s", "authenticator.openldap.timeout: 5s must be below limits.request_timeout"},
 		{"OPENLDAP_TIMEOUT=1ms", "authenticator.openldap.timeout: a duration from 100ms"},
 		{"OPENLDAP_MAX_CONNECTIONS=0", "authenticator.openldap.max_connections: a number from 1"},
 		{"MICROSOFT_DOMAIN=A.VERY.LONG.DOMAIN", "authenticator.microsoft.domain: "},

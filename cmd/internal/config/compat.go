@@ -101,7 +101,7 @@ func (l *loader) addCompatPolicies() {
 		case p.IdleTimeout == 0:
 			l.problem(s.Key, "a number above 0 is needed here")
 		case errors.As(p.Validate(), &invalid):
-			l.problem(s.Key, "gives the policy %s a value that cannot be: %s", p.Name, invalid.Message)
+			l.problem(s.Key, "gives the policy %s an invalid value: %s", p.Name, invalid.Message)
 		default:
 			l.config.Policies = append(l.config.Policies, *p)
 		}

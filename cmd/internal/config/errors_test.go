@@ -48,11 +48,13 @@ func TestLoad_Errors(t *testing.T) {
 			want: []string{":1: node.name: a text is needed here, this is a section"},
 		},
 		{name: "broken YAML", yaml: "api: {listen", want: []string{"this is not valid YAML"}},
-		{name: "tab", yaml: "api:\n\tlisten: x", want: []string{":2: this line begins with a tab: indent with spaces"}},
+		{
+			name: "tab", yaml: "api:\n\tlisten: x", want: []string{":2: this line is indented with a tab: YAML requires spaces"},
+		},
 		{
 			name: "tab behind a space",
 			yaml: "api:\n  listen: x\n \tsocket: x",
-			want: []string{":3: this line begins with a tab"},
+			want: []string{":3: this line is indented with a tab"},
 		},
 		{
 			name: "another column",
@@ -118,7 +120,7 @@ func TestLoad_Errors(t *testing.T) {
 			want: []string{"throttle.per_user: a number from 0 to 1000000 is needed here"},
 		},
 		{
-			name: "no place to wait",
+			name: "queue without capacity",
 			yaml: "throttle: {per_node: 0}",
 			want: []string{"throttle.per_node: a number from 1 to 1000000"},
 		},
@@ -157,7 +159,7 @@ func TestLoad_Errors(t *testing.T) {
 		{
 			name: "all addresses without a name",
 			yaml: "peer: {listen: ':8701'}",
-			want: []string{"peer.advertise: peer.listen is :8701, all addresses of this machine"},
+			want: []string{"peer.advertise: peer.listen is the wildcard address :8701"},
 		},
 		{
 			name: "advertise everywhere",
@@ -255,7 +257,7 @@ func TestLoad_Errors(t *testing.T) {
 		{
 			name: "PROXY without trusted proxies",
 			yaml: "api: {proxy_protocol: true}",
-			want: []string{"api.proxy_protocol: true needs api.trusted_proxies"},
+			want: []string{"api.proxy_protocol: requires api.trusted_proxies"},
 		},
 		{
 			name: "proxy",
@@ -270,7 +272,7 @@ func TestLoad_Errors(t *testing.T) {
 		{
 			name: "empty safe password",
 			yaml: "encryption: {passphrase: ''}",
-			want: []string{"encryption.passphrase: the empty one"},
+			want: []string{"encryption.passphrase: must not be empty or the example value"},
 		},
 		{
 			name:    "short safe password",
@@ -285,7 +287,7 @@ func TestLoad_Errors(t *testing.T) {
 		{
 			name: "earlier safe password of the example",
 			yaml: "encryption: {previous_passphrases: [default_password]}",
-			want: []string{"encryption.previous_passphrases: the empty one"},
+			want: []string{"encryption.previous_passphrases: must not be empty or the example value"},
 		},
 		{
 			name: "tokenizer nonsense",
@@ -322,7 +324,7 @@ func TestLoad_Errors(t *testing.T) {
 		},
 		{name: "compat timers", yaml: "user: {sessionDuration: 99999999999}\nuserdata: {maxsessionkeyage: -1}",
 			want: []string{
-				":1: user.sessionDuration: gives the policy netx a value that cannot be: must be between",
+				":1: user.sessionDuration: gives the policy netx an invalid value: must be between",
 				":2: userdata.maxsessionkeyage: gives the policy flowtraq"}},
 		{
 			name: "compat word misspelt",

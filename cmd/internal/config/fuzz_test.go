@@ -38,7 +38,7 @@ func FuzzLoad(f *testing.F) {
 		default:
 			for _, p := range problems {
 				if !strings.HasPrefix(p.String(), path) && !strings.HasPrefix(p.String(), p.Key) || p.Text == "" {
-					t.Errorf("the problem names no place: %q", p)
+					t.Errorf("the problem has no source: %q", p)
 				}
 			}
 		}

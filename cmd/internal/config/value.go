@@ -318,9 +318,9 @@ func mapping(raw any) (map[string]any, bool) {
 func describe(value any) string {
 	switch v := value.(type) {
 	case string:
-		const most = 60
-		if len(v) > most {
-			v = v[:most] + "…"
+		const maxBytes = 60
+		if len(v) > maxBytes {
+			v = v[:maxBytes] + "…"
 		}
 		return strconv.Quote(v)
 	case map[string]any, map[any]any:

@@ -85,8 +85,8 @@ func openCheckpoint(path string, to *goredis.Options) (*checkpoint, error) {
 }
 
 // errOtherKey means that the checkpoint was encrypted with another application's key, or an earlier key of this one.
-var errOtherKey = errors.New("they were written for another application, database or key. Name another file with " +
-	"--checkpoint-file; then the import knows nothing of earlier runs")
+var errOtherKey = errors.New("it was written for another application, database or key. Choose another file with " +
+	"--checkpoint-file; the import then ignores earlier runs")
 
 // checkpointHeader keeps the import from truncating an unrelated file.
 const checkpointHeader = "notes of hydrastore import, 1\n"

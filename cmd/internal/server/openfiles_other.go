@@ -3,4 +3,4 @@
 package server
 
 // openFileLimit reports no limit on this platform.
-func openFiles() (n int, known bool) { return 0, false }
+func openFileLimit() (n int, known bool) { return 0, false }

@@ -15,7 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 )
 
-// openNode opens the node, with its log where storage.type says.
+// openNode opens the node, with its log in the configured storage backend.
 func (s *Server) openNode(ctx context.Context, o Options, registry *prometheus.Registry) (*node.Node, error) {
 	settings, err := s.nodeConfig(o, registry)
 	if err != nil {
@@ -65,7 +65,7 @@ func configureStore(ctx context.Context, c *node.Config, o Options) (err error) 
 		log.Warn("DynamoDB has no server clock: sessions expire by the servers' clocks, which must be synchronized (NTP)")
 	}
 	if err != nil {
-		return fmt.Errorf("open the store of the sessions (storage.type %s): %w", o.Config.Backend, err)
+		return fmt.Errorf("open storage backend %s: %w", o.Config.Backend, err)
 	}
 	return nil
 }

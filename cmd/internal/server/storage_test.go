@@ -22,7 +22,7 @@ const queryCommanderFile = `tokenizer:
   safe_password: abc123456abcdef
   path: `
 
-// localSettings are what that example gives, on a free port and in a folder of the test.
+// localSettings loads that example with a free port and a temporary directory.
 func localSettings(t *testing.T, dir string) config.Config {
 	t.Helper()
 	file := filepath.Join(dir, "settings.yml")
@@ -96,7 +96,7 @@ func TestLocalStorage_SurvivesRestart(t *testing.T) {
 	c.Audit.File = filepath.Join(t.TempDir(), "audit.log")
 	if c.Backend != config.BackendLocal || len(c.GivenPolicies()) != 1 ||
 		c.GivenPolicies()[0].IdleTimeout != 20*time.Minute {
-		t.Fatalf("home %q, policies %+v", c.Backend, c.GivenPolicies())
+		t.Fatalf("backend %q, policies %+v", c.Backend, c.GivenPolicies())
 	}
 	s := startLocal(t, c)
 	base := "http://" + s.Address()

@@ -1,4 +1,4 @@
-// Command shop runs one small web application, whose sessions are in Redis: shop -library scs. The folders have one
+// Command shop runs one small web application, whose sessions are in Redis: shop -library scs. The subdirectories have one
 // application for each session library.
 package main
 

@@ -13,6 +13,6 @@ if (pcntl_fork() === 0) {
     }
     exit;
 }
-// The server answers one request at a time unless it has workers.
+// The server handles one request at a time unless it has workers.
 putenv('PHP_CLI_SERVER_WORKERS=4');
 pcntl_exec(PHP_BINARY, [...array_slice($argv, 2), '-S', $address, $argv[1]]);

@@ -2,7 +2,7 @@
 
 // The pages of the PHP applications. Nothing here depends on where PHP keeps its sessions.
 
-function answer(): void
+function respond(): void
 {
     header('Content-Type: application/json');
     echo json_encode(['user' => $_SESSION['user_id'] ?? null, 'n' => $_SESSION['n'] ?? 0]);
@@ -51,4 +51,4 @@ if ($page === null) {
 }
 session_start(['cookie_httponly' => true, 'cookie_samesite' => 'Lax']);
 $page();
-answer();
+respond();

@@ -39,22 +39,22 @@ func New(store string, idle time.Duration) (fasthttp.RequestHandler, error) {
 		return nil, err
 	}
 	return func(c *fasthttp.RequestCtx) {
-		answer, err := a.answer(c)
+		body, err := a.route(c)
 		switch {
 		case err != nil:
 			log.Print(err)
 			c.Error("the sessions cannot be reached", fasthttp.StatusInternalServerError)
-		case answer == nil:
+		case body == nil:
 			c.NotFound()
 		default:
 			c.SetContentType("application/json")
-			_ = json.NewEncoder(c).Encode(answer) // the browser may be gone
+			_ = json.NewEncoder(c).Encode(body) // the browser may be gone
 		}
 	}, nil
 }
 
-// answer returns nil for an unknown route.
-func (a application) answer(c *fasthttp.RequestCtx) (any, error) {
+// route returns nil for an unknown route.
+func (a application) route(c *fasthttp.RequestCtx) (any, error) {
 	switch string(c.Method()) + " " + string(c.Path()) {
 	case "GET /":
 		kept, err := a.sessions.Get(c)

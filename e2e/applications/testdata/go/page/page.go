@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// Page shows a session. User is nil for a visitor.
+// Page shows a session. User is nil for an anonymous session.
 type Page struct {
 	User *string `json:"user"`
 	N    int     `json:"n"`
 }
 
-// Of returns the page of a user, "" = a visitor.
+// Of returns the page of a user, "" = anonymous.
 func Of(user string, n int) Page {
 	if user == "" {
 		return Page{N: n}
@@ -23,13 +23,13 @@ func Of(user string, n int) Page {
 	return Page{User: &user, N: n}
 }
 
-// Write answers with a page or a list.
-func Write(w http.ResponseWriter, answer any) {
+// Write responds with a page or a list.
+func Write(w http.ResponseWriter, body any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(answer) // the browser may be gone
+	_ = json.NewEncoder(w).Encode(body) // the browser may be gone
 }
 
-// Fail answers when the store did not.
+// Fail responds with a store error.
 func Fail(w http.ResponseWriter, err error) {
 	log.Print(err)
 	http.Error(w, "the sessions cannot be reached", http.StatusInternalServerError)

@@ -21,7 +21,7 @@ app.post('/change', (req, res) => {
   res.json(page(req))
 })
 
-// Passport gives the session a new id at a log-in and at a log-out.
+// Passport gives the session a new id at login and at logout.
 app.post('/login', (req, res, next) => {
   req.login({ id: req.query.user }, (error) => (error ? next(error) : res.json(page(req))))
 })

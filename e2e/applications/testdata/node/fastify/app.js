@@ -32,7 +32,7 @@ app.post('/change', async (request) => {
   return page(request)
 })
 
-// Passport gives the session a new id at a log-in and at a log-out.
+// Passport gives the session a new id at login and at logout.
 app.post('/login', async (request) => {
   await request.logIn({ id: request.query.user })
   return page(request)

@@ -36,7 +36,7 @@ router.post('/login', async (ctx) => {
 
 router.post('/logout', async (ctx) => {
   await ctx.logout()
-  ctx.session = null // else the next visitor finds what else this one had in the session
+  ctx.session = null // otherwise the browser's next user inherits the session's data
   ctx.body = { user: null, n: 0 }
 })
 

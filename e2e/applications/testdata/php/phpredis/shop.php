@@ -1,6 +1,6 @@
 <?php
 
-// Sessions in Redis through the extension phpredis. These settings may stand in php.ini just as well.
+// Sessions in Redis through the extension phpredis. These settings can also be in php.ini.
 
 $url = parse_url(getenv('REDIS_URL'));
 ini_set('session.save_handler', 'redis');

@@ -1,4 +1,4 @@
-"""A Django application with django.contrib.auth and sessions in the cache. settings.py says where the cache is."""
+"""A Django application with django.contrib.auth and sessions in the cache. settings.py configures the cache."""
 
 import os
 import time
@@ -12,7 +12,7 @@ from django.urls import path
 from django.views.decorators.http import require_POST
 
 
-def answer(request):
+def respond(request):
     user = request.user.get_username() or None
     return JsonResponse({"user": user, "n": request.session.get("n", 0)})
 
@@ -20,19 +20,19 @@ def answer(request):
 @require_POST
 def change(request):
     request.session["n"] = request.session.get("n", 0) + 1
-    return answer(request)
+    return respond(request)
 
 
 @require_POST
 def log_in(request):
     login(request, authenticate(request, username=request.GET["user"]))  # gives the session a new id
-    return answer(request)
+    return respond(request)
 
 
 @require_POST
 def log_out(request):
     logout(request)
-    return answer(request)
+    return respond(request)
 
 
 @require_POST
@@ -45,7 +45,7 @@ def slow(request):
     while not os.path.exists(file) and time.monotonic() < deadline:
         time.sleep(0.005)
     request.session["n"] = n + 1
-    return answer(request)
+    return respond(request)
 
 
 def count(request):
@@ -61,7 +61,7 @@ def clear(request):
 
 
 urlpatterns = [
-    path("", answer),
+    path("", respond),
     path("change", change),
     path("login", log_in),
     path("logout", log_out),

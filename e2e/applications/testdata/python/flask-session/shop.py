@@ -31,21 +31,21 @@ def load_user(name):
 
 
 @app.get("/")
-def answer():
+def respond():
     return jsonify(user=current_user.get_id(), n=session.get("n", 0))
 
 
 @app.post("/change")
 def change():
     session["n"] = session.get("n", 0) + 1
-    return answer()
+    return respond()
 
 
 @app.post("/login")
 def log_in():
     app.session_interface.regenerate(session)  # gives the session a new id
     login_user(User(request.args["user"]))
-    return answer()
+    return respond()
 
 
 @app.post("/logout")
@@ -65,7 +65,7 @@ def slow():
     while not os.path.exists(file) and time.monotonic() < deadline:
         time.sleep(0.005)
     session["n"] = n + 1
-    return answer()
+    return respond()
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ class Sessions:
         return id
 
     def load(self, id):
-        """Returns the fields of a living session and extends it, or returns None."""
+        """Returns the fields of an active session and extends it, or returns None."""
         if not id or not self.redis.exists(self.prefix + id):
             return None
         with self.redis.pipeline() as batch:
@@ -31,7 +31,7 @@ class Sessions:
             return batch.execute()[-1]
 
     def increment(self, id, field):
-        """Adds one to a field of a living session and returns the sum, or returns None."""
+        """Adds one to a field of an active session and returns the sum, or returns None."""
         if not id or not self.redis.exists(self.prefix + id):
             return None
         with self.redis.pipeline() as batch:

@@ -13,20 +13,20 @@ seconds = int(os.environ.get("SESSION_SECONDS", "1800"))
 sessions = Sessions(Redis.from_url(os.environ["REDIS_URL"], decode_responses=True), seconds)
 
 
-def answer(fields):
+def respond(fields):
     return jsonify(user=fields.get("user_id"), n=int(fields.get("n", 0)))
 
 
 def started(fields):
-    """Answers with the cookie of a new session."""
-    response = answer(fields)
+    """Responds with the cookie of a new session."""
+    response = respond(fields)
     response.set_cookie("sid", sessions.create(**fields), max_age=seconds, httponly=True, samesite="Lax")
     return response
 
 
 @app.get("/")
 def read():
-    return answer(sessions.load(request.cookies.get("sid")) or {})
+    return respond(sessions.load(request.cookies.get("sid")) or {})
 
 
 @app.post("/change")
@@ -34,7 +34,7 @@ def change():
     id = request.cookies.get("sid")
     if sessions.increment(id, "n") is None:
         return started({"n": 1})
-    return answer(sessions.load(id) or {})
+    return respond(sessions.load(id) or {})
 
 
 @app.post("/login")
@@ -49,7 +49,7 @@ def log_in():
 @app.post("/logout")
 def log_out():
     sessions.delete(request.cookies.get("sid", ""))
-    response = answer({})
+    response = respond({})
     response.delete_cookie("sid")
     return response
 
@@ -66,7 +66,7 @@ def slow():
         time.sleep(0.005)
     if sessions.increment(id, "n") is None:
         return started({"n": 1})
-    return answer(sessions.load(id) or {})
+    return respond(sessions.load(id) or {})
 
 
 @app.get("/list")

@@ -1,4 +1,4 @@
-# A Rack application with redis-rack for its sessions and Warden for its log-ins.
+# A Rack application with redis-rack for its sessions and Warden for its logins.
 
 require "json"
 require "puma"
@@ -16,7 +16,7 @@ pages = {
   "POST /login" => ->(request) { request.env["warden"].set_user(request.params["user"]) }, # gives the session a new id
   "POST /logout" => lambda do |request|
     request.env["warden"].logout
-    request.session.destroy # as Devise does: without it, the session stays and only forgets its user
+    request.session.destroy # as Devise does: without it, the session stays and only loses its user
   end,
   # Saves the session only when a file appears.
   "POST /slow" => lambda do |request|

@@ -33,7 +33,7 @@ public class Shop {
     System.out.println("ready");
   }
 
-  /** Spring Security gives the session a new id at a log-in, and ends it at a log-out. */
+  /** Spring Security gives the session a new id at login, and ends it at logout. */
   @Bean
   SecurityFilterChain security(HttpSecurity http) throws Exception {
     return http
