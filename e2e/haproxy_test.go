@@ -3,8 +3,10 @@ package e2e_test
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -46,4 +48,85 @@ func startBalancer(t *testing.T, c *cluster) (api, redis string) {
 		return err
 	})
 	return api, redis
+}
+
+// healthChecks are common forms of HAProxy's HTTP check: without a path, with one, and with another method.
+func healthChecks() []string {
+	return []string{"option httpchk", "option httpchk OPTIONS *", "option httpchk /readyz",
+		"option httpchk HEAD /readyz", "option httpchk GET /readyz?from=haproxy"}
+}
+
+// With every form of check, HAProxy uses a ready node and stops using it once it is partitioned from the others.
+func TestHAProxy_HealthChecks(t *testing.T) {
+	t.Parallel()
+	haproxy := testutil.RequireProgram(t, "haproxy")
+	c := startCluster(t, 3, nil)
+	var config strings.Builder
+	config.WriteString("global\n    log stdout format raw local0\ndefaults\n    mode http\n" +
+		"    timeout connect 1s\n    timeout client 30s\n    timeout server 30s\n")
+	stats := freeAddress(t)
+	fmt.Fprintf(&config, "listen stats\n    bind %s\n    stats enable\n    stats uri /\n", stats)
+	for i, check := range healthChecks() {
+		fmt.Fprintf(&config, "backend check%d\n    %s\n    server n1 %s check inter 100ms fall 2 rise 1\n",
+			i, check, c.nodes[0].api)
+	}
+	file := filepath.Join(c.dir, "checks.cfg")
+	if err := os.WriteFile(file, []byte(config.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	startProcess(t, c.dir, "haproxy", environment(), haproxy, "-db", "-f", file)
+
+	l := newHTTPConn(stats)
+	defer l.close()
+	await := func(result string) {
+		t.Helper()
+		testutil.Eventually(t, "all checks to end with "+result, func() error {
+			a, err := l.expect(http.StatusOK, request{method: http.MethodGet, path: "/;csv"})
+			if err == nil && strings.Count(string(a.text), ","+result+",") != len(healthChecks()) {
+				err = fmt.Errorf("HAProxy reports:\n%s", a.text)
+			}
+			return err
+		})
+	}
+	await("L7OK,200")
+	c.nodes[1].kill()
+	c.nodes[2].kill()
+	await("L7STS,503")
+}
+
+// balancer is a TCP-mode HAProxy configuration with a source address that the nodes trust.
+const balancer = `global
+    log stdout format raw local0
+defaults
+    mode tcp
+    timeout connect 1s
+    timeout client 30s
+    timeout server 30s
+listen nodes
+    bind %s
+    server n1 %s source 127.0.0.2 send-proxy-v2 check check-send-proxy inter 100ms
+`
+
+func TestProxyProtocol_PreservesClientAddress(t *testing.T) {
+	t.Parallel()
+	haproxy := testutil.RequireProgram(t, "haproxy")
+	c := startCluster(t, 1, func(_ int, settings fields) {
+		api := settings["api"].(fields)
+		api["trusted_proxies"], api["proxy_protocol"] = []string{"127.0.0.2"}, true
+	})
+	address, config := freeAddress(t), filepath.Join(c.dir, "balancer.cfg")
+	if err := os.WriteFile(config, []byte(fmt.Sprintf(balancer, address, c.nodes[0].api)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	startProcess(t, c.dir, "haproxy", environment(), haproxy, "-db", "-f", config)
+	var got httpResponse
+	testutil.Eventually(t, "a login through the balancer", func() (err error) {
+		l := newHTTPConn(address)
+		defer l.close()
+		got, err = l.expect(http.StatusCreated, logIn(adminName, adminPassword))
+		return err
+	})
+	if got.body.ClientIP != "127.0.0.1" {
+		t.Errorf("got the address %q, want the client's 127.0.0.1, not the balancer's", got.body.ClientIP)
+	}
 }

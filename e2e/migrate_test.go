@@ -166,10 +166,10 @@ func createSessions(t *testing.T, s *server, n int) *tokens {
 
 // Sessions are migrated from one cluster to Redis and on to another cluster, while the command and a cluster member are
 // killed repeatedly. In the end, valid keys are still valid, logged-out keys are rejected, and none is duplicated.
-// HYDRASTORE_E2E_MOVED sets the number of sessions.
+// HYDRASTORE_E2E_MIGRATED sets the number of sessions.
 func TestMigrate_ThroughRedis(t *testing.T) {
 	t.Parallel()
-	n := testutil.CountFromEnv(t, "HYDRASTORE_E2E_MOVED", 1_000, 3_000)
+	n := testutil.CountFromEnv(t, "HYDRASTORE_E2E_MIGRATED", 1_000, 3_000)
 	redis := startRedis(t)
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 2))
