@@ -219,7 +219,7 @@ func TestImport_CopiesAllTypes(t *testing.T) {
 	r.runImport("0 imported", "5 unchanged", "1 skipped: ended")
 }
 
-// The whole migration: check, import, and revoke a user.
+// This test runs the whole migration: check, import, and revoke a user.
 func TestAppCheck_ReportsWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	r := startImportFixture(t)
@@ -242,7 +242,7 @@ func TestAppCheck_ReportsWithoutSecrets(t *testing.T) {
 	r.connect("reader.url", "redis://reader:violet@"+r.old.Options().Addr)
 	out := command{args: []string{"app", "check", "--from-file", "reader.url"}, dir: r.dir}.run(t)
 	for _, want := range []string{
-		"100, 75% with a user", "30 KiB (plain list)", "XADD (1 call)", "1 of an unsupported type", "/2 has keys",
+		"100, 75% with a user", "30 KiB (plain list)", "XADD (1 call)", "1 of an unsupported type", "/2 also has keys",
 		"remember-me", "hydrastore app add NAME --framework flask\n",
 	} {
 		if !strings.Contains(out.stdout, want) || strings.Contains(out.stdout+out.stderr, "violet") {
