@@ -271,7 +271,7 @@ func (l *loader) protocolSettings() []Setting {
 			Help: "OpenID Connect providers that may log users out at `POST /backchannel-logout`. Each item has `issuer`, " +
 				"`client_id` and, for applications that use the Redis protocol, `realm`; one YAML or JSON string in a " +
 				"variable or flag. Must be the same on all nodes. " +
-				"See [applications](applications.md#logout-at-the-identity-provider)."},
+				"See [applications](applications.md#back-channel-logout)."},
 		{Key: "oidc.ca_file", requires: "oidc.issuers", value: caFile(&oidc.TLS.RootCAs),
 			Help: "PEM certificates of the CAs that sign the providers' certificates. Default: the system's CAs."},
 	}
