@@ -41,7 +41,7 @@ func (c *Client) attempt(ctx context.Context, node string, r *request) (rawRespo
 
 // send is open followed by reading the whole response.
 func (c *Client) send(ctx context.Context, node string, r *request, body io.Reader) (rawResponse, *failure) {
-	response, failed := c.open(ctx, node, r, body) //nolint:bodyclose // readBody closes it
+	response, failed := c.open(ctx, node, r, body)
 	if failed != nil {
 		return rawResponse{}, failed
 	}

@@ -64,8 +64,8 @@ func sealKeysDiffer(before, after []byte) bool {
 
 // addChallengeSecret inserts or replaces the secret of an hour. Expired secrets are pruned, so there are at most two.
 func (s *state) addChallengeSecret(secret challengeSecret) {
-	others := slices.DeleteFunc(s.challengeSecrets, func(c challengeSecret) bool { return c.hourMS == secret.hourMS })
-	s.challengeSecrets = append(others, secret)
+	sameHour := func(c challengeSecret) bool { return c.hourMS == secret.hourMS }
+	s.challengeSecrets = append(slices.DeleteFunc(s.challengeSecrets, sameHour), secret)
 	slices.SortFunc(s.challengeSecrets, func(a, b challengeSecret) int { return cmp.Compare(a.hourMS, b.hourMS) })
 }
 

@@ -96,7 +96,9 @@ func (c *conn) awaitPop(pop session.Command, w *waiter) (keyspace.Reply, error) 
 	}
 }
 
-// confirmWrongType returns nil unless a key has the awaited type. As in Redis, other types do not unblock a client.
+// confirmWrongType decides whether a blocked client receives a WRONGTYPE error or keeps waiting (nil). As in Redis,
+// only a key of the awaited type unblocks the client; the error then concerns another key, such as BLMOVE's
+// destination.
 func (c *conn) confirmWrongType(w *waiter) error {
 	var commands []session.Command
 	for _, key := range w.keys {

@@ -36,7 +36,7 @@ func (d *Directory) searchOpenLDAP(c *ldap.Conn, who identity) ([]group, error) 
 	if err != nil {
 		return nil, fmt.Errorf("search the user's groups: %w", err)
 	}
-	return parseGroups(entryDNs(found))
+	return parseGroups(distinguishedNames(found))
 }
 
 // matchingRuleInChain is Active Directory's LDAP_MATCHING_RULE_IN_CHAIN, which follows nested membership.
@@ -70,12 +70,12 @@ func (d *Directory) searchMicrosoft(c *ldap.Conn, who identity) ([]group, error)
 		if err != nil {
 			return nil, fmt.Errorf("search the user's nested groups: %w", err)
 		}
-		names = append(names, entryDNs(found)...)
+		names = append(names, distinguishedNames(found)...)
 	}
 	return parseGroups(names)
 }
 
-func entryDNs(entries []*ldap.Entry) (names []string) {
+func distinguishedNames(entries []*ldap.Entry) (names []string) {
 	for _, e := range entries {
 		names = append(names, e.DN)
 	}

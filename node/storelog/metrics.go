@@ -1,8 +1,9 @@
 package storelog
 
 import (
-	"github.com/prometheus/client_golang/prometheus"
 	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 )
