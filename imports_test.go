@@ -62,7 +62,8 @@ func allowedImports() map[string][]string {
 			"api", "node", "node/audit", "node/webhook", "node/storelog", "fsm/backup", "client", "keyspace", "session",
 			"api/apiv1", "internal/auth", "internal/encryption", "internal/load", "internal/profile", "internal/requestlog",
 		},
-		"e2e": {"client", "session"},
+		"e2e":      {"client", "session"},
+		"examples": {"client", "session"},
 
 		"internal":            {}, // test support
 		"internal/auth":       {"session"},

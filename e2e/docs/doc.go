@@ -1,5 +1,5 @@
-// Package docs runs the commands in README.md and docs as a reader would: block by block, with one shell per page. It
-// contains only tests and runs on Linux.
+// Package docs runs the commands in README.md, docs and examples as a reader would: block by block, with one shell per
+// page. It contains only tests and runs on Linux.
 //
 // # Writing a page
 //

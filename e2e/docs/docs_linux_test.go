@@ -15,7 +15,8 @@ import (
 )
 
 // longRunning matches commands that run until stopped, and captures whether they listen.
-var longRunning = regexp.MustCompile(`\b(hydrastore (?:server|dev)|node \S+\.m?js|redis-server|prometheus)(?:\s|$)` +
+var longRunning = regexp.MustCompile(`\b(hydrastore (?:server|dev)|node \S+\.m?js|python \S+\.py runserver` +
+	`|nginx -p|redis-server|prometheus)(?:\s|$)` +
 	`|\b(?:hydrastore (?:events|backup --every)|curl -N)\b`)
 
 // password is entered at password prompts, unless hydrastore dev has printed another.
@@ -31,18 +32,18 @@ var notRunBlocks = map[string]int{
 // TestPages runs every command of each page.
 func TestPages(t *testing.T) {
 	t.Parallel()
-	for _, program := range []string{"ip", "ss", "ps", "curl", "node", "prometheus", "redis-server"} {
+	for _, program := range []string{"ip", "ss", "ps", "curl", "nginx", "node", "prometheus", "python3", "redis-server"} {
 		testutil.RequireProgram(t, program)
 	}
 	binary, err := testutil.BuildHydrastore(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	paths := []string{"../../README.md"}
-	for _, pattern := range []string{"../../docs/*.md", "../../docs/protocols/*.md"} {
-		more, err := filepath.Glob(pattern)
-		if err != nil {
-			t.Fatal(err)
+	var paths []string
+	for _, pattern := range []string{"README.md", "docs/*.md", "docs/protocols/*.md", "examples/*.md", "examples/*/*.md"} {
+		more, err := filepath.Glob("../../" + pattern)
+		if err != nil || len(more) == 0 {
+			t.Fatalf("%s matches no page: %v", pattern, err)
 		}
 		paths = append(paths, more...)
 	}
